@@ -1,5 +1,5 @@
-//! A forma of 10,000 resources and 20,000 edges through the use cases, from its JSON text on: a provider in memory, SQLite with
-//! durable commits. Prints one line per measurement; run it in release.
+//! Benchmarks the use cases on a forma of 10,000 resources and 20,000 edges, starting from its JSON text. Uses an
+//! in-memory provider and SQLite with durable commits. Prints one line per measurement; run it in release mode.
 
 #[path = "../tests/it/world.rs"]
 mod world;
@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Instant;
 use world::{Cloud, World, forma};
 
-/// As in the program.
+/// The allocator of the `formwork` binary.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -25,7 +25,8 @@ async fn timed<T>(what: &str, work: impl Future<Output = T>) -> T {
     done
 }
 
-/// The median of several plans, each from the text of a forma to what a person is shown: that so many resources change.
+/// Prints the median time of several plans, each from the text of a forma to the changes that a user sees. Asserts that
+/// `changing` resources change.
 async fn plans(what: &str, world: &World, forma: &Json, changing: usize) -> Result<(), Box<dyn Error>> {
     let text = serde_json::to_vec(forma)?;
     let mut times = Vec::new();

@@ -17,12 +17,12 @@ impl Default for BlockingPool {
 }
 
 impl BlockingPool {
-    /// Does the work once it is its turn, while others are answered.
+    /// Waits for a free slot, then runs `work` without blocking other tasks.
     pub(crate) async fn run<T>(&self, work: impl FnOnce() -> T) -> T {
         let _place = self.0.acquire().await;
         match Handle::current().runtime_flavor() {
             RuntimeFlavor::MultiThread => tokio::task::block_in_place(work),
-            // A runtime of one thread serves one command; there is nobody else.
+            // A single-threaded runtime serves one command, so there are no other requests to block.
             _ => work(),
         }
     }

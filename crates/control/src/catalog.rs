@@ -12,12 +12,12 @@ use formwork_plugin::{PluginType, ResourcePlugin};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The types beside those of the platform: what is served outside of this process. The default is none.
+/// The types served outside this process, in addition to the platform's. The default is none.
 #[derive(Default)]
 pub struct OutsideTypes {
-    /// Those that the operator registered.
+    /// The custom types that the operator registered.
     pub custom: CustomTypes,
-    /// Those of plugins.
+    /// The types of plugins.
     pub plugins: PluginTypes,
 }
 
@@ -27,16 +27,16 @@ impl From<CustomTypes> for OutsideTypes {
     }
 }
 
-/// The types of plugins, and what serves them. The default is none.
+/// The types of plugins, and the plugins that serve them. The default is none.
 #[derive(Default)]
 pub struct PluginTypes {
-    /// What may be declared.
+    /// The types that can be declared.
     pub catalog: Option<Arc<dyn Catalog>>,
-    /// What serves which types. A type of the catalog that nothing serves is one whose plugin is broken.
+    /// Each plugin with its types. A type that is in the catalog but is not served has a broken plugin.
     pub served: Vec<(Arc<dyn ResourcePlugin>, Vec<TypeName>)>,
     /// The plugins that serve every type of their namespace. Their types are listed only when they are needed.
     pub namespaces: Vec<Arc<dyn ResourcePlugin>>,
-    /// The schemas of the types, for what is written from what is there.
+    /// The schemas of the types, for extracting code from existing resources.
     pub schemas: Option<Arc<dyn Schemas>>,
     /// The writer of extracts, which can import those schemas. Without one, extracting fails.
     pub writer: Option<Arc<dyn ExtractWriter>>,
@@ -44,7 +44,7 @@ pub struct PluginTypes {
     pub installed: Vec<InstalledPlugin>,
 }
 
-/// A plugin as callers may know of it: nothing of the machine that it is on.
+/// The public description of a plugin. It reveals nothing about the host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InstalledPlugin {
     /// Its name.
@@ -53,7 +53,7 @@ pub struct InstalledPlugin {
     pub version: String,
     /// The first segment of its types.
     pub namespace: String,
-    /// Those of its types that can be used: none, if it is broken or turned off.
+    /// Its usable types: none if it is broken or disabled.
     pub types: Vec<TypeName>,
 }
 
@@ -101,7 +101,7 @@ impl TypeCatalog {
                     && rules.target_namespace().is_some_and(|own| own.eq_ignore_ascii_case(&namespace))
             })
         };
-        // The rules of a large type are built on first use, so the name is looked at first.
+        // The rules of a large type are built on first use, so filter by name first.
         let is_named_so = |name: &TypeName| {
             name.as_str().split("::").next().is_some_and(|it| it.eq_ignore_ascii_case(&namespace))
         };
@@ -126,7 +126,7 @@ impl Catalog for TypeCatalog {
         names.extend(self.custom.names());
         let taken: BTreeSet<TypeName> = names.iter().cloned().collect();
         let plugins: Vec<TypeName> = self.plugins.iter().flat_map(|plugins| plugins.names()).collect();
-        // Without types of plugins there is nothing that a target could be of.
+        // Only the types of plugins use targets.
         let target = (!plugins.is_empty()).then(|| TARGET_TYPE.into());
         names.extend(plugins.into_iter().filter(|name| !taken.contains(name)));
         names.extend(target);
@@ -153,12 +153,12 @@ impl ResourceTypes {
         Self { catalog: services.catalog.clone(), installed: services.installed.clone() }
     }
 
-    /// The plugins that are installed. Like the types that exist, that is no secret from whoever is signed in.
+    /// The installed plugins. Like the list of types, this is visible to every authenticated caller.
     pub fn plugins(&self) -> Vec<InstalledPlugin> {
         self.installed.iter().map(|plugin| self.with_types(plugin)).collect()
     }
 
-    /// A plugin that serves a whole namespace lists its types only now.
+    /// Fills in the types of a plugin that serves a whole namespace, which are listed on demand.
     fn with_types(&self, plugin: &InstalledPlugin) -> InstalledPlugin {
         let mut plugin = plugin.clone();
         let served = self.catalog.served_in(&plugin.namespace).filter(|_| plugin.types.is_empty());

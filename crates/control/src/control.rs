@@ -30,12 +30,12 @@ use formwork_store_core::Store;
 use futures_util::future::BoxFuture;
 use std::sync::{Arc, OnceLock};
 
-/// How [`Control`] behaves.
+/// The options of [`Control`].
 #[derive(Clone, Debug)]
 pub struct ControlOptions {
-    /// Bounds of templates.
+    /// The limits on templates.
     pub limits: Limits,
-    /// How the engine behaves, with the owner that holds its leases.
+    /// The options of the engine, including the owner of its leases.
     pub engine: EngineOptions,
 }
 
@@ -73,7 +73,7 @@ impl Control {
     /// wait for [`Instance::recover`].
     ///
     /// # Errors
-    /// `SECRET_NOT_DECRYPTABLE` where the store belongs to another instance key; faults of the store.
+    /// `SECRET_NOT_DECRYPTABLE` if the store belongs to another instance key; store failures.
     pub fn open(
         store: Arc<dyn Store>,
         key: InstanceKey,
@@ -83,10 +83,10 @@ impl Control {
         Self::open_with(store, key, clock, options, OutsideTypes::default())
     }
 
-    /// Opens the use cases with types beside those of the platform.
+    /// Opens the use cases with custom and plugin types in addition to the platform's.
     ///
     /// # Errors
-    /// `SECRET_NOT_DECRYPTABLE` where the store belongs to another instance key; faults of the store.
+    /// `SECRET_NOT_DECRYPTABLE` if the store belongs to another instance key; store failures.
     pub fn open_with(
         store: Arc<dyn Store>,
         key: InstanceKey,
@@ -114,6 +114,7 @@ impl Control {
                 hooks.clone(),
                 options.engine,
             );
+            // The engine owns its hooks, so their reference back to it is weak and is set afterwards.
             let _ = hooks.engine.set(Arc::downgrade(&engine));
             let directory = Arc::new(PlatformDirectory(platform.clone()));
             let default_project = default_project(&*store).await?.id;
@@ -308,7 +309,7 @@ impl Control {
         &self.inventory
     }
 
-    /// Reports the drift that syncs have recorded.
+    /// Reads objects from their providers and reports their drift.
     pub fn drift_reports(&self) -> &DriftReports {
         &self.drift_reports
     }
@@ -344,8 +345,8 @@ impl Control {
     }
 }
 
-/// Which plugin serves which type. That no custom type is one of the platform's was checked when
-/// the custom types were read.
+/// Builds the registry that maps each type to its plugin. Custom types were checked for clashes with the
+/// platform's when they were loaded.
 fn registry(
     platform: &Arc<Platform>,
     custom: &CustomTypes,
@@ -366,7 +367,7 @@ fn registry(
     }
     for (plugin, types) in plugins {
         for type_name in types {
-            // Whatever is wrong with a plugin is no reason not to start: the type stays with who has it.
+            // A faulty plugin must not prevent startup, so the first registration of a type wins.
             if let Err(clash) = registry.register(plugin.clone(), [type_name]) {
                 tracing::warn!("{clash}; keeping the first");
             }

@@ -32,7 +32,7 @@ impl StackConventions for FrontEndConventions {
         stack_id(project, name)
     }
 
-    /// How a forma wrote its values is left out where the plan shows the values themselves.
+    /// Omits a forma's record of how it wrote its values, if the plan shows the values themselves.
     fn shown_metadata(&self, step: &Step, metadata: &Json) -> Option<Json> {
         let mut metadata = metadata.clone();
         if is_forma_stack(&step.stack) && step.action != Action::Record {

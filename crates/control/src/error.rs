@@ -1,4 +1,4 @@
-//! How a use case fails.
+//! The error type of the use cases.
 
 use formwork_forma_model::is_forma_stack;
 use formwork_identity::IdentityError;
@@ -6,24 +6,24 @@ use formwork_model::{Diagnostic, Diagnostics, ErrorCode, Json, ReleasedCode, Ste
 use formwork_platform::PlatformError;
 use formwork_store_core::{DomainError, DomainFailure, LeaseHolder, StoreError, Unavailable};
 
-/// A refusal or a fault, in the terms of the wire.
+/// A rejected request or an internal failure, as the API reports it.
 #[derive(Debug)]
 pub struct ControlError {
     /// The code.
     pub code: WireCode,
     /// The code in the registry, if it has one. `code` is then the one that it refines, or `UNKNOWN`.
     pub registered: Option<ErrorCode>,
-    /// What to tell a person.
+    /// The message for the user.
     pub message: String,
-    /// Facts.
+    /// Structured details.
     pub meta: Option<Json>,
-    /// What is wrong with the input, place by place.
+    /// The problems in the input, each with its location.
     pub diagnostics: Vec<Diagnostic>,
     source: Option<Box<dyn std::error::Error + Send + Sync>>,
 }
 
 impl ControlError {
-    /// An error without facts.
+    /// An error without details.
     pub fn new(code: WireCode, message: impl Into<String>) -> Self {
         Self {
             code,
@@ -44,12 +44,12 @@ impl ControlError {
         Self { registered: Some(code), ..Self::new(released, message) }
     }
 
-    /// A request that is not of the required shape.
+    /// A malformed request.
     pub(crate) fn validation(message: impl Into<String>) -> Self {
         Self::new(WireCode::ValidationFailed, message)
     }
 
-    /// Something that does not exist, or not for this caller.
+    /// An object that does not exist, or that the caller may not see.
     pub(crate) fn not_found(what: &str, id: &str) -> Self {
         Self::new(WireCode::ResourceNotFound, format!("{what} '{id}' not found."))
     }
@@ -90,7 +90,7 @@ impl ControlError {
         }))
     }
 
-    /// The ledger moved on since the plan was made.
+    /// The state has changed since the plan was made.
     pub(crate) fn moved(step: StepId, plan: &formwork_model::Plan) -> Self {
         let (label, action) =
             plan.step(step).map_or(("?", "?"), |step| (step.label.as_str(), step.action.name()));
@@ -167,7 +167,7 @@ impl From<DomainError> for ControlError {
                 WireCode::VersionConflict,
                 format!("'{id}' changed since it was read (version {found}, expected {expected})."),
             ),
-            // By what is not said: not everybody who may write may see it.
+            // Do not name the object that has the key: a caller who may write may not be allowed to see it.
             DomainError::KeyTaken { ref value, .. } => {
                 Self::new(WireCode::NameConflict, format!("The name '{value}' already exists."))
             }

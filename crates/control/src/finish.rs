@@ -1,4 +1,4 @@
-//! What an operation's end makes of its formation's record: written in the same unit.
+//! Updates the records of stacks, formations and targets when an operation ends, in the same transaction.
 
 use crate::conventions::FrontEndConventions;
 use crate::forma;
@@ -13,7 +13,8 @@ use formwork_model::{Action, Json, OperationKind, OperationStatus, ProjectId, St
 use formwork_store_core::{ObjectWrite, Reader, StoreError};
 use std::sync::{Arc, OnceLock, Weak};
 
-/// Closes formation records. Also runs on recovery, so it depends on nothing that the request knew.
+/// The engine's hook for the end of an operation. It also runs on recovery, so it uses nothing from the
+/// request.
 pub(crate) struct Finisher {
     pub(crate) reader: Arc<dyn Reader>,
     /// The engine that calls this, to ask for the scopes of targets.
@@ -36,7 +37,7 @@ impl Hooks for Finisher {
                     reason: "the formation's record has an unknown format".to_owned(),
                 });
             };
-            // Another operation's business: ours was recorded already.
+            // If this operation is not the pending one, its end has already been recorded.
             let Some(pending) = doc.pending.take().filter(|pending| pending.operation == *ending.operation)
             else {
                 continue;
@@ -58,8 +59,8 @@ impl Hooks for Finisher {
 }
 
 impl Finisher {
-    /// What becomes of a formation's revisions: a deploy that succeeded adds one, a teardown that
-    /// did forgets them all.
+    /// The writes to a formation's revisions: a successful deploy adds one, and a successful delete removes
+    /// all.
     async fn history(
         &self,
         doc: &mut FormationDoc,
@@ -80,7 +81,7 @@ impl Finisher {
     }
 }
 
-/// The records of found objects that resources stand for now.
+/// Deletes the discovery records of the objects that the operation imported.
 fn adopted(ending: &Ending<'_>) -> impl Iterator<Item = ObjectWrite> {
     ending.plan.steps.iter().filter_map(|step| {
         let Action::Adopt { native_id } = &step.action else { return None };
@@ -96,6 +97,7 @@ fn close(doc: &mut FormationDoc, id: &StackId, pending: PendingDeploy, ending: &
     match (pending.kind, ending.status) {
         (OperationKind::Delete, OperationStatus::Succeeded) => {
             doc.status = FormationStatus::Deleted;
+            // Free the name for a new formation.
             doc.name = format!("{}__deleted__{id}", doc.name);
         }
         (OperationKind::Delete, _) => doc.status = FormationStatus::DeleteFailed,
@@ -109,7 +111,7 @@ fn close(doc: &mut FormationDoc, id: &StackId, pending: PendingDeploy, ending: &
     }
 }
 
-/// Outputs and metadata, recomputed on each successful deploy.
+/// Recomputes the outputs and metadata after a successful deploy.
 fn resolve(doc: &mut FormationDoc, id: &StackId, ending: &Ending<'_>) {
     let Some(stack) = ending.plan.stacks.iter().find(|stack| stack.id == *id) else { return };
     let (outputs, metadata) = resolve_outputs(stack, ending.rows);

@@ -1,7 +1,7 @@
 //! Permission checks that run before a request's body is validated, so that a forbidden write gets a permission error
 //! even if its body is invalid.
 //!
-//! A use case decides for itself first of all; this is for requests that do not get that far.
+//! Each use case checks permissions itself. These checks are for requests that never reach it.
 
 use crate::access::actions::{Target, Verb};
 use crate::access::authorise::AccessRequest;
@@ -16,46 +16,46 @@ use formwork_platform::RestAction;
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
-/// A write whose body could not be understood.
+/// The kind of a request whose body is invalid.
 #[derive(Clone, Debug)]
 pub enum Gate {
     /// Nothing beyond authentication.
     Open,
     /// Planning, in the project that the body names.
     PlanFormation(Option<ProjectId>),
-    /// Making a formation in the project that the body names.
+    /// Creating a formation in the project that the body names.
     CreateFormation(Option<ProjectId>),
     /// Changing a formation.
     UpdateFormation(StackId),
-    /// Carrying a kept plan out.
+    /// Applying a saved plan.
     ApplyPlan(PlanHash),
     /// Applying a forma in the project that the body names.
     ApplyForma(Option<ProjectId>),
     /// Planning a forma in the project that the body names.
     PlanForma(Option<ProjectId>),
-    /// Making a resource in the project that the body names.
+    /// Creating a resource in the project that the body names.
     CreateResource(TypeName, Option<ProjectId>),
     /// Changing a resource.
     UpdateResource(TypeName, String),
-    /// Doing one of its route's actions to a resource.
+    /// Running one of a route's actions on a resource.
     ActOnResource(TypeName, String, &'static RestAction),
     /// Checking an orchestration in the project that the body names.
     ValidateOrchestration(Option<ProjectId>),
-    /// Making a file with its bytes in the project that the body names.
+    /// Uploading a file to the project that the body names.
     UploadFile(Option<ProjectId>),
     /// Changing a project.
     UpdateProject(ProjectId),
     /// Setting the prices of a project.
     SetPrices(ProjectId),
-    /// Making a token for the project that the body names.
+    /// Creating a token for the project that the body names.
     CreateToken(Option<ProjectId>),
     /// Attaching policies to a user.
     AttachPolicies(String),
-    /// What admins do: an action on what is in no project.
+    /// An admin-only action on a global resource.
     Admin {
         /// The action.
         action: &'static str,
-        /// The type that it is about.
+        /// The resource type in the SRN.
         srn_type: &'static str,
     },
 }
@@ -92,10 +92,10 @@ impl Gatekeeper {
         }
     }
 
-    /// Whether the caller may do what the request is for, as far as that can be told.
+    /// Checks the caller's permission, as far as that is possible without a valid body.
     ///
     /// # Errors
-    /// The refusal that the use case would begin with.
+    /// The error that the use case's first check would return.
     pub fn check<'a>(&'a self, p: &'a Principal, gate: &'a Gate) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
             match gate {

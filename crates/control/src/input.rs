@@ -1,4 +1,4 @@
-//! Templates and parameters as they come in.
+//! The templates, parameters and names in requests.
 
 use crate::ControlError;
 use formwork_formation::{Document, Limits, Supplied, document_from_json, parse};
@@ -18,12 +18,12 @@ impl fmt::Debug for Parameters {
     }
 }
 
-/// A template as it came in. Credentials may stand in it: `Debug` shows nothing of it.
+/// An unparsed template. It may contain credentials, so `Debug` omits its content.
 #[derive(Clone)]
 pub enum TemplateInput {
     /// As text, JSON or YAML.
     Text {
-        /// What messages call it.
+        /// Its name in error messages.
         name: String,
         /// The text.
         text: String,
@@ -44,10 +44,10 @@ impl fmt::Debug for TemplateInput {
 }
 
 impl TemplateInput {
-    /// The template with its places.
+    /// Parses the template into a document with source locations.
     ///
     /// # Errors
-    /// What is wrong with the text.
+    /// The problems found in the text.
     pub(crate) fn document(&self, limits: &Limits) -> Result<Document, Diagnostics> {
         match self {
             Self::Text { name, text } => parse(name, text.as_bytes(), limits),
@@ -81,12 +81,12 @@ pub(crate) fn check_metadata(metadata: Option<&Json>) -> Result<(), ControlError
     .with_diagnostics(found))
 }
 
-/// A name of a formation, project or token.
+/// Validates the name of a formation, project or token.
 pub(crate) fn check_name(name: &str) -> Result<(), ControlError> {
     check_text("name", name, 255)
 }
 
-/// A name that people read, under the field that it stands in.
+/// Validates a human-readable name. `field` is the request field that errors mention.
 pub(crate) fn check_text(field: &str, name: &str, longest: usize) -> Result<(), ControlError> {
     if name.trim().is_empty() || name.chars().count() > longest {
         return Err(ControlError::validation(format!("`{field}` must have 1 to {longest} characters")));

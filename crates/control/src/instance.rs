@@ -1,5 +1,5 @@
-//! Which instance key a store belongs to: its name is kept there, so that a key that was lost or mixed
-//! up shows before anything is sealed under another one.
+//! Ties a store to its instance key. The store records the key's id, so that a lost or wrong key is detected before
+//! anything is encrypted with another one.
 
 use crate::ControlError;
 use crate::engine::RunningOperations;
@@ -35,15 +35,15 @@ impl Instance {
     /// Makes one small read of the store. Returns whether this process still has the store's instance key.
     ///
     /// # Errors
-    /// Faults of the store.
+    /// The store fails.
     pub fn probe_store(&self) -> BoxFuture<'_, Result<bool, ControlError>> {
         Box::pin(async move { Ok(key_of_store(&*self.reader).await?.is_none_or(|id| id == self.key.id())) })
     }
 
-    /// Takes over what unfinished operations a dead process left, and names them.
+    /// Resumes the unfinished operations of dead processes, and returns their ids.
     ///
     /// # Errors
-    /// Faults of the store. An operation that can't be read is reported and left alone.
+    /// The store fails. An operation that can't be read is reported and left alone.
     pub fn recover<'a>(
         &'a self,
         is_dead: &'a (dyn Fn(&OwnerId) -> bool + Send + Sync),
@@ -56,8 +56,8 @@ impl Instance {
         })
     }
 
-    /// Stops: nothing new starts, what is in flight may end within `grace`, the rest is left to be
-    /// recovered.
+    /// Shuts the engine down. No new work starts, calls in flight have `grace` to finish, and the rest is left for
+    /// recovery.
     pub fn shutdown(&self, grace: Duration) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             self.runs.shutdown(grace).await;
@@ -65,10 +65,10 @@ impl Instance {
     }
 }
 
-/// The public name of the key that a store belongs to; `None` for one that nobody has used yet.
+/// The id of the key that a store belongs to; `None` for an unused store.
 ///
 /// # Errors
-/// Faults of the store.
+/// The store fails.
 pub fn key_of_store(reader: &dyn Reader) -> BoxFuture<'_, Result<Option<KeyId>, ControlError>> {
     Box::pin(async move {
         let found = reader.object(ID).await?.filter(|object| object.type_name == ID);
@@ -76,11 +76,11 @@ pub fn key_of_store(reader: &dyn Reader) -> BoxFuture<'_, Result<Option<KeyId>, 
     })
 }
 
-/// A store's key with what it inherits from the keys that it has replaced. Without that, it neither decrypts what was
-/// stored before a rotation nor makes the same digests.
+/// Adds to a store's key the material inherited from the keys that it replaced. Without that, the key can neither
+/// decrypt data stored before a rotation nor produce the same digests.
 ///
 /// # Errors
-/// `SECRET_NOT_DECRYPTABLE` if the inheritance is damaged or for another key; faults of the store.
+/// `SECRET_NOT_DECRYPTABLE` if the inheritance is damaged or for another key; store failures.
 pub fn with_inheritance(
     reader: &dyn Reader,
     key: InstanceKey,
@@ -98,13 +98,13 @@ pub fn with_inheritance(
     })
 }
 
-/// Makes a key the store's, if it has none yet.
+/// Records `key` as the store's key, if the store has none yet.
 ///
 /// # Errors
-/// `SECRET_NOT_DECRYPTABLE` if it has another one; faults of the store.
+/// `SECRET_NOT_DECRYPTABLE` if it has another one; store failures.
 pub(crate) async fn claim(store: &dyn Store, key: &InstanceKey) -> Result<(), ControlError> {
     let id = key.id();
-    // Asked first, since nearly always it is there: a start writes nothing then.
+    // Read first: the record nearly always exists, and then startup writes nothing.
     let known = match key_of_store(&*store.reader()).await? {
         Some(known) => known,
         None => first_to_claim(store, id).await?,
@@ -116,7 +116,7 @@ pub(crate) async fn claim(store: &dyn Store, key: &InstanceKey) -> Result<(), Co
     Err(ControlError::new(WireCode::SecretNotDecryptable, message))
 }
 
-/// The name of the key that counts: another process may be quicker.
+/// Stores `id` unless another process has stored its own first. Returns the id that won.
 async fn first_to_claim(store: &dyn Store, id: KeyId) -> Result<KeyId, ControlError> {
     let job = Box::new(move |tx: &mut dyn DomainTx| {
         if let Some(found) = tx.get(ID)? {

@@ -3,7 +3,7 @@
 use std::sync::{Mutex, PoisonError};
 use tokio::time::Instant;
 
-/// What the syncs of this process have found since it started, in objects.
+/// The results of this process's syncs since it started, as counts of objects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DriftChecks {
     /// As they were applied.
@@ -28,7 +28,7 @@ pub struct Census {
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
     checks: Mutex<DriftChecks>,
-    /// The last census, and until when it is used.
+    /// The last census, and when it expires.
     pub(crate) census: tokio::sync::Mutex<Option<(Census, Instant)>>,
 }
 

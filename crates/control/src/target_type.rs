@@ -1,8 +1,8 @@
-//! The type `target`: where resources of plugins live, as a resource of its own.
+//! The resource type `target`: a provider configuration that the resources of plugins are deployed to.
 //!
-//! A target is a row like any other: it is created before what lives at it and deleted after, its
-//! configuration may refer to other resources, and the secrets in it are sealed with the row. Nothing
-//! is called to make one. The engine tells a plugin the `config` of the target that an object names.
+//! A target is a row like any other: it is created before its resources and deleted after them, its
+//! configuration may refer to other resources, and its secrets are encrypted with the row. Creating one calls
+//! no provider. The engine passes a plugin the `config` of each object's target.
 
 use async_trait::async_trait;
 use formwork_model::{
@@ -16,7 +16,7 @@ use formwork_plugin::{
 };
 use std::sync::Arc;
 
-/// Parts of the names under which configurations keep credentials.
+/// Substrings that mark a configuration key as a credential.
 const CREDENTIALS: [&str; 7] =
     ["password", "passwd", "secret", "token", "credential", "privatekey", "apikey"];
 
@@ -105,7 +105,7 @@ impl TypeRules for TargetRules {
         });
     }
 
-    /// What stands under a name that says so.
+    /// The configuration values whose keys look like credentials.
     fn sensitive(&self, properties: &Expr) -> Vec<Path> {
         let mut found = Vec::new();
         if let Some(config) = properties.at(&config_path()) {
@@ -119,7 +119,7 @@ fn config_path() -> Path {
     Path::of(["config"])
 }
 
-/// Where credentials stand in the clear.
+/// Collects the paths of plaintext credentials.
 fn credentials(value: &Expr, path: &Path, found: &mut Vec<Path>) {
     if let Expr::Array(_) | Expr::Plain(Json::Array(_)) = value {
         let items = (0..).map_while(|at| Some((at, value.child(&Segment::Index(at))?)));
@@ -135,15 +135,15 @@ fn credentials(value: &Expr, path: &Path, found: &mut Vec<Path>) {
     }
 }
 
-/// Whether a name says that a credential stands under it, however it is spelt.
+/// Whether a key looks like a credential, ignoring case and punctuation.
 fn is_credential(name: &str) -> bool {
     let letters = name.chars().filter(char::is_ascii_alphanumeric);
     let name: String = letters.map(|letter| letter.to_ascii_lowercase()).collect();
     CREDENTIALS.iter().any(|part| name.contains(part))
 }
 
-/// Whether the ledger could not keep a value sealed, so that nobody could reach the target again: a
-/// secret has to be a value of its own.
+/// Whether a string has a secret embedded in it. The state can encrypt only whole values, so this one would
+/// be lost and the target could not be reached again.
 fn is_lost(leaf: &ExprLeaf) -> bool {
     let opaque = |reference: &Ref| reference.visibility == Visibility::Opaque;
     match leaf {
@@ -162,7 +162,7 @@ fn is_namespace(text: &str) -> bool {
         && letters.all(|letter| letter.is_ascii_alphanumeric())
 }
 
-/// What makes targets: nobody is called, so that a call never fails and a repeated one is the same.
+/// The plugin for targets. It calls no provider, so its calls never fail and are idempotent.
 #[derive(Debug)]
 pub(crate) struct TargetPlugin;
 
@@ -182,7 +182,7 @@ impl ResourcePlugin for TargetPlugin {
         Ok(ProgressResult::success(Operation::Create, native_id.into(), shown(&request.properties)))
     }
 
-    /// Nothing is there to be read: what was declared is what it is.
+    /// Returns the prior properties: a target has no live state.
     async fn read(&self, _: &CallContext, request: ReadRequest) -> Result<ReadResult, PluginError> {
         let properties = request.prior_properties.unwrap_or_default();
         Ok(ReadResult::present(request.resource_type, request.native_id, properties))
@@ -198,7 +198,7 @@ impl ResourcePlugin for TargetPlugin {
     }
 }
 
-/// What others may see and refer to of a target.
+/// The properties of a target that other resources may see and refer to.
 fn shown(properties: &Secret<Json>) -> Json {
     let namespace = properties.expose().get("namespace").cloned().unwrap_or_default();
     serde_json::json!({ "namespace": namespace })

@@ -12,7 +12,7 @@ use formwork_store_core::{Reader, StoredObject};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// What is done to a resource.
+/// The kind of a write to a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verb {
     Create,
@@ -30,16 +30,16 @@ fn required(iam: &IamActions, verb: Verb) -> Option<&Arc<str>> {
     }
 }
 
-/// What is written: by a route or by a step of a plan.
+/// The resource that a route or a plan step writes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Target<'a> {
-    /// One that is yet to be made, of these properties.
+    /// A resource to be created with these properties.
     New(&'a Json),
-    /// One that is yet to be made, of properties of which a plan may not know all.
+    /// A resource to be created, some of whose properties may be unknown at plan time.
     Planned(PlannedProperties<'a>),
-    /// One that is there.
+    /// An existing resource.
     Stored(&'a StoredObject),
-    /// One of which nothing but its id matters.
+    /// A resource identified only by its id.
     Named(&'a str),
 }
 
@@ -47,22 +47,22 @@ pub(crate) enum Target<'a> {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PlannedProperties<'a> {
     pub(crate) properties: &'a Planned,
-    /// The logical ids of what the same plan makes.
+    /// The logical ids of the resources that the same plan creates.
     pub(crate) made: &'a BTreeSet<&'a str>,
 }
 
-/// What the routes of a type take.
+/// The permissions that the routes of a type require.
 pub(crate) struct Access {
     route: &'static RestRoute,
-    /// What a template that declares it takes; `None` for what only routes know.
+    /// The actions required to declare the type in a template; `None` for a type that only routes serve.
     iam: Option<IamActions>,
     srn_type: &'static str,
-    /// For what goes by the name of something else: the property that holds its id.
+    /// For a type that uses its parent's SRN: the property that holds the parent's id.
     srn_parent: Option<&'static str>,
 }
 
 impl Access {
-    /// What the routes of a type take.
+    /// Looks up the permissions for a type.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND` for a type without routes.
@@ -79,22 +79,22 @@ impl Access {
         self.srn_type
     }
 
-    /// Whether it takes the admin role beside any action.
+    /// Whether the admin role is required in addition to the action.
     pub(crate) fn admin_only(&self) -> bool {
         self.iam.as_ref().is_some_and(|iam| iam.admin_only)
     }
 
-    /// What listing takes.
+    /// The action required to list resources.
     pub(crate) fn list(&self) -> String {
         self.route.permission(self.route.list)
     }
 
-    /// What reading one resource takes.
+    /// The access request for reading one resource.
     pub(crate) fn getting<'a>(&self, p: &Principal, object: &'a StoredObject) -> AccessRequest<'a> {
         self.doing(p, self.route.get, object)
     }
 
-    /// What reading takes of a project's resources of which nothing is known.
+    /// The access request for reading any resource of a project, whatever its id and tags.
     pub(crate) fn getting_any<'a>(&self, project: &'a ProjectId) -> AccessRequest<'a> {
         AccessRequest {
             action: self.route.permission(self.route.get).into(),
@@ -105,7 +105,7 @@ impl Access {
         }
     }
 
-    /// What one of the route's operations on a resource takes.
+    /// The access request for one of the route's operations on a resource.
     pub(crate) fn doing<'a>(
         &self,
         p: &Principal,
@@ -115,7 +115,7 @@ impl Access {
         self.taking(p, self.route.permission(operation), object)
     }
 
-    /// What an action on a resource takes.
+    /// The access request for an IAM action on a resource.
     pub(crate) fn taking<'a>(
         &self,
         p: &Principal,
@@ -125,7 +125,7 @@ impl Access {
         self.question(p, action, object.project.as_ref(), Target::Stored(object))
     }
 
-    /// What writing takes.
+    /// The access request for a write.
     ///
     /// # Errors
     /// The type has no such route.
@@ -139,7 +139,7 @@ impl Access {
         Ok(self.question(p, self.action(verb)?, project, target))
     }
 
-    /// The action that a write takes.
+    /// The action that a write requires.
     ///
     /// # Errors
     /// The type has no such route.
@@ -166,7 +166,7 @@ impl Access {
         project: Option<&'a ProjectId>,
         target: Target<'_>,
     ) -> AccessRequest<'a> {
-        // What is stored is read only for whom it matters to.
+        // Only tag conditions and parent SRNs need the stored properties.
         let asks_for_tags = p.subject.asks_for_tags();
         let shown = match target {
             Target::Stored(object) if asks_for_tags || self.srn_parent.is_some() => shown_properties(object),
@@ -198,16 +198,16 @@ impl Access {
     }
 }
 
-/// What stands in a name for what is yet to be made.
+/// The placeholder in an SRN for the id of a resource that does not exist yet.
 const ANY: &str = "*";
 
-/// The id by which something goes.
+/// The id part of an SRN.
 enum Name<'a> {
     Is(&'a str),
     Unknown,
 }
 
-/// The id of what something is part of; `*` where it names none.
+/// The parent's id, read from the property `parent`; `*` if it is not set.
 fn text_at<'a>(properties: &'a Json, parent: &str) -> &'a str {
     properties.get(parent).and_then(Json::as_str).unwrap_or(ANY)
 }
@@ -229,7 +229,7 @@ impl<'a> PlannedProperties<'a> {
         Some(Context::of_tags(known))
     }
 
-    /// What the declared thing is part of. No policy can name what the same plan makes.
+    /// The id of the resource's parent. It is `*` if the same plan creates the parent, which no policy can name yet.
     fn parent(self, property: &str) -> Name<'a> {
         let value = match self.properties {
             Tree::Plain(properties) => return Name::Is(text_at(properties, property)),
@@ -244,7 +244,7 @@ impl<'a> PlannedProperties<'a> {
         }
     }
 
-    /// Whether a value is the id of something that the plan makes.
+    /// Whether a value is the id of a resource that the plan creates.
     fn makes(self, from: &[Ref]) -> bool {
         let [
             Ref {
@@ -261,8 +261,8 @@ impl<'a> PlannedProperties<'a> {
     }
 }
 
-/// What the same write takes of an object that it leaves with other tags; `None` if it leaves them
-/// as they are, or nobody asks for them.
+/// The same request, with the tags that the object has after the write. `None` if the tags do not change or none of the
+/// caller's policies has a tag condition.
 pub(crate) fn retagging<'a>(
     p: &Principal,
     question: &AccessRequest<'a>,
@@ -272,7 +272,7 @@ pub(crate) fn retagging<'a>(
     matters.then(|| AccessRequest { context, ..question.clone() })
 }
 
-/// What deleting an object takes; `None` if there is no route that does.
+/// The access request for deleting an object; `None` if its type has no delete route.
 pub(crate) fn deleting<'a>(
     catalog: &TypeCatalog,
     p: &Principal,

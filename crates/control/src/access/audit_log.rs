@@ -12,25 +12,25 @@ use std::sync::Arc;
 
 const ACTION: &str = "audit:ListAuditEntries";
 const SRN_TYPE: &str = "audit";
-/// How far back the audits of several projects are read as one.
+/// The most entries that can be paged through when the logs of several projects are merged.
 const FARTHEST: usize = 1_000;
 
 /// A decision on a write.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AuditEntry {
-    /// When.
+    /// The time of the decision.
     pub at: Timestamp,
-    /// Who asked.
+    /// The caller.
     pub actor: String,
-    /// In which project; `None` for what is in none.
+    /// The project; `None` for a global resource.
     pub project_id: Option<ProjectId>,
-    /// For which action.
+    /// The IAM action.
     pub action: String,
-    /// On what.
+    /// The object of the action.
     pub subject: String,
     /// Whether it was allowed.
     pub allowed: bool,
-    /// Further facts: the resource's name, what decided, what came of it.
+    /// Details: the SRN, the rule that decided, and the outcome.
     pub detail: Json,
 }
 
@@ -52,11 +52,11 @@ impl AuditLog {
         Self { authoriser: authoriser.clone(), reader: services.reader.clone() }
     }
 
-    /// A page of the audit, newest first: of one project, of every project whose audit they may
-    /// read, or of everything for whoever nothing limits.
+    /// A page of the audit log, newest first. It covers the given project, or else every project whose log
+    /// the caller may read. An unrestricted caller gets the whole log.
     ///
     /// # Errors
-    /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for a page that is too far back in the audit of
+    /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for a page that is too far back in the merged log of
     /// several projects.
     pub fn entries<'a>(
         &'a self,
@@ -66,7 +66,7 @@ impl AuditLog {
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<AuditEntry>, ControlError>> {
         Box::pin(async move {
-            // Project by project: what is denied in one must not show among those of all.
+            // Access is checked per project, so that the merged log leaks no entries of a denied project.
             let page = match self.authoriser.reach(p, project, ACTION, SRN_TYPE).await?.as_deref() {
                 None => self.reader.audit_log(None, limit, offset).await?,
                 Some([]) => Page { items: Vec::new(), total: 0 },
@@ -77,7 +77,7 @@ impl AuditLog {
         })
     }
 
-    /// A page of what is in the audit of several projects.
+    /// A page of the merged logs of several projects.
     async fn audit_of(
         &self,
         projects: &[ProjectId],
@@ -95,7 +95,7 @@ impl AuditLog {
             let page = self.reader.audit_log(Some(project), end, 0).await?;
             found.total += page.total;
             found.items.extend(page.items);
-            // Each is in order already; no more than the page needs is kept of them together.
+            // Truncate after each project, to hold no more entries than the page needs.
             found.items.sort_by_key(|entry| std::cmp::Reverse(entry.at));
             found.items.truncate(end);
         }
@@ -105,10 +105,10 @@ impl AuditLog {
 }
 
 impl Authoriser {
-    /// Writes down a read, in a project whose audit has them.
+    /// Audits a read, if its project audits reads.
     ///
     /// # Errors
-    /// Faults of the store: what must be in the audit is not answered without.
+    /// The store fails. A read that must be audited is then not served.
     pub(crate) async fn audit_read(
         &self,
         p: &Principal,

@@ -13,18 +13,18 @@ use std::borrow::Cow;
 pub(crate) struct AccessRequest<'a> {
     /// The action (`agents:CreateAgent`).
     pub(crate) action: Cow<'a, str>,
-    /// On what.
+    /// The resource.
     pub(crate) srn: Srn,
-    /// In which project it is; `None` for what is in none.
+    /// The resource's project; `None` for a global resource.
     pub(crate) project: Option<&'a ProjectId>,
-    /// What conditions may ask of it.
+    /// The values that policy conditions can test.
     pub(crate) context: Context,
-    /// Whether it takes the admin role beside the action.
+    /// Whether the admin role is required in addition to the action.
     pub(crate) admin_only: bool,
 }
 
 impl<'a> AccessRequest<'a> {
-    /// About something in a project.
+    /// A request for a resource in a project.
     pub(crate) fn new(action: impl Into<Cow<'a, str>>, project: &'a ProjectId, srn: Srn) -> Self {
         Self {
             action: action.into(),
@@ -35,12 +35,12 @@ impl<'a> AccessRequest<'a> {
         }
     }
 
-    /// About something in no project, which only admins may do.
+    /// A request for a global resource. It requires the admin role.
     pub(crate) fn global(action: impl Into<Cow<'a, str>>, srn: Srn) -> Self {
         Self { action: action.into(), srn, project: None, context: Context::new(), admin_only: true }
     }
 
-    /// About something that only admins may do.
+    /// Also requires the admin role.
     #[must_use]
     pub(crate) fn for_admins(mut self) -> Self {
         self.admin_only = true;
@@ -54,7 +54,7 @@ impl<'a> AccessRequest<'a> {
 pub(crate) struct Permit(AuditRecord);
 
 impl Permit {
-    /// The line of the audit, now that it is known what the effect is on.
+    /// The audit record, completed with the subject and the details of the write.
     pub(crate) fn record(self, subject: &str, detail: Json) -> AuditRecord {
         let mut record = self.0;
         record.subject = cut(subject);
@@ -65,13 +65,13 @@ impl Permit {
     }
 }
 
-/// The decisions on one write, where it takes several of one action: one for each of its stacks.
+/// The permits for a write that requires the same action several times, once for each of its stacks.
 #[derive(Debug)]
 #[must_use = "a decision on a write is audited with its effect"]
 pub(crate) struct Permits {
     first: Permit,
     others: Vec<Permit>,
-    /// Whether each knows already what it is about.
+    /// Whether each permit already has its own subject.
     named: bool,
 }
 
@@ -82,12 +82,12 @@ impl From<Permit> for Permits {
 }
 
 impl Permits {
-    /// Those of things that are known by name.
+    /// Permits that keep their own subjects.
     pub(crate) fn of_named(first: Permit, others: Vec<Permit>) -> Self {
         Self { first, others, named: true }
     }
 
-    /// The lines of the audit. The first says what the whole write takes, `more`.
+    /// The audit records. Only the first gets `more`, the details of the write as a whole.
     pub(crate) fn records(self, subject: &str, detail: &Json, more: Json) -> Vec<AuditRecord> {
         let Self { first, others, named } = self;
         let of = |permit: Permit, detail: Json| {
@@ -104,25 +104,24 @@ impl Permits {
     }
 }
 
-/// The most characters that the audit keeps of a text that a caller chose: more than any id has.
+/// The most characters of a caller-supplied string that an audit record stores. Every id is shorter.
 const LONGEST: usize = 128;
 
-/// What the audit keeps of a text.
+/// Truncates a string for an audit record.
 fn cut(text: &str) -> String {
     text.chars().take(LONGEST).collect()
 }
 
-/// The answer to whoever may not.
+/// The error for a denied request.
 pub(crate) fn forbidden() -> ControlError {
     ControlError::new(WireCode::Forbidden, "Forbidden")
 }
 
 impl Authoriser {
-    /// The project that something is to be written in.
+    /// Resolves the project of a write.
     ///
     /// # Errors
-    /// As [`project_of`]; that the credential is confined to another project is a
-    /// refusal like others, and in the audit by then.
+    /// As [`project_of`]. If the credential is confined to another project, the denial is audited.
     pub(crate) async fn project_to_write(
         &self,
         p: &Principal,
@@ -136,7 +135,8 @@ impl Authoriser {
             let record = AuditRecord {
                 at: self.clock.now(),
                 actor: p.actor.to_string(),
-                // Theirs: nobody writes into the audit of a project that they cannot reach.
+                // The credential's own project: a caller must not write to the log of one that it cannot
+                // access.
                 project: p.scope.clone(),
                 action: action.to_owned(),
                 subject: String::new(),
@@ -151,11 +151,10 @@ impl Authoriser {
         project
     }
 
-    /// Demands that the principal may write something. `subject` is what it is, as far as that is
-    /// known by now.
+    /// Requires permission for a write. `subject` identifies the object, as far as it is known yet.
     ///
     /// # Errors
-    /// `FORBIDDEN`; that is in the audit by then.
+    /// `FORBIDDEN`, after auditing the denial.
     pub(crate) async fn permit(
         &self,
         p: &Principal,
@@ -170,7 +169,7 @@ impl Authoriser {
         Err(forbidden())
     }
 
-    /// What is decided, as the audit has it.
+    /// Decides a request and returns the decision as an audit record, without storing it.
     pub(crate) fn judged(&self, p: &Principal, question: &AccessRequest<'_>, subject: &str) -> AuditRecord {
         let decision = decision(p, question);
         AuditRecord {
@@ -184,10 +183,10 @@ impl Authoriser {
         }
     }
 
-    /// The projects in which the principal may do what reads things of a type; `None` is all.
+    /// The projects in which the principal may perform a read action on a type; `None` means all.
     ///
-    /// Where no project is named, every project is asked for: a policy may name them by pattern, and
-    /// deny single ones.
+    /// If no project is named, each one is checked: a policy may allow projects by pattern and deny individual
+    /// ones.
     pub(crate) async fn reach(
         &self,
         p: &Principal,
@@ -206,8 +205,8 @@ impl Authoriser {
     }
 }
 
-/// Refuses what would be made in a project that is gone by now: projects are deleted empty, so
-/// whatever is made must be made while its project is there.
+/// Fails if the project has been deleted. Only an empty project can be deleted, so a create must check in its
+/// own transaction that the project still exists.
 pub(crate) fn demand_project(tx: &mut dyn DomainTx, project: &ProjectId) -> Result<(), DomainError> {
     let found = tx.get(project.as_str())?;
     if found.is_some_and(|object| object.type_name == super::projects::TYPE) {

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 pub(crate) const TYPE: &str = "project";
 
-/// How many projects are read in one go.
+/// The number of projects read per query.
 const BATCH: usize = 500;
 
 /// A project.
@@ -20,9 +20,9 @@ pub struct Project {
     pub id: ProjectId,
     /// Its name, unique.
     pub name: String,
-    /// What is set of it.
+    /// Its settings.
     pub settings: ProjectSettings,
-    /// When it was made.
+    /// When it was created.
     pub created_at: Timestamp,
     /// When it last changed.
     pub updated_at: Timestamp,

@@ -26,7 +26,7 @@ impl Authoriser {
     /// Requires an action on each of these stacks, or on `*` if there are none. Each decision is audited.
     ///
     /// # Errors
-    /// `FORBIDDEN`; that is in the audit by then.
+    /// `FORBIDDEN`, after auditing the denial.
     pub(crate) async fn permit_stacks(
         &self,
         p: &Principal,

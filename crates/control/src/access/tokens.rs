@@ -33,12 +33,12 @@ impl Tokens {
         }
     }
 
-    /// Makes a data directory's token the admin's. Doing it again with the same token changes nothing;
-    /// with another one, the directory's old one stops working. `home` tells the directory from those of
-    /// other machines, which may share the store.
+    /// Registers a data directory's token as an admin token. Repeating this with the same token changes
+    /// nothing; a different token replaces the directory's old one. `home` distinguishes the directory from
+    /// those of other machines that share the store.
     ///
     /// # Errors
-    /// Faults of the store.
+    /// The store fails.
     pub fn admin_token<'a>(
         &'a self,
         token: &'a Secret<String>,
@@ -53,6 +53,7 @@ impl Tokens {
                 return Ok(());
             }
             let job = Box::new(move |tx: &mut dyn DomainTx| {
+                // The first directory gets the id `ADMIN`. Any other gets an id derived from its home.
                 let first = tx.get(ADMIN)?;
                 if first.is_some_and(|first| first.doc[HOME] != object.doc[HOME]) {
                     object.id = other;
@@ -65,8 +66,7 @@ impl Tokens {
         })
     }
 
-    /// The project that a token is to be confined to: one that is confined can make only such as are
-    /// confined too.
+    /// The project that a new token is confined to. A confined credential can create only confined tokens.
     pub(crate) async fn token_project(
         &self,
         p: &Principal,
@@ -78,7 +78,7 @@ impl Tokens {
         }
     }
 
-    /// Demands what a token gives: everything within its project.
+    /// Requires unrestricted access, because a token grants everything within its project.
     pub(crate) async fn permit_token(
         &self,
         p: &Principal,
@@ -86,13 +86,13 @@ impl Tokens {
         subject: &str,
     ) -> Result<Permit, ControlError> {
         let srn = Srn::global(TYPE, if subject.is_empty() { "*" } else { subject });
-        // No policy names tokens: without limits is all there is.
+        // No policy covers tokens, so only an unrestricted caller qualifies.
         let question = AccessRequest { admin_only: !p.is_unlimited(), ..AccessRequest::global(action, srn) };
         self.authoriser.permit(p, &question, subject).await
     }
 
-    /// Makes a token. Its plaintext is answered here and never again. A token that is confined to
-    /// a project can make only such as are confined to it too.
+    /// Creates a token. Its plaintext is returned only here. A token that is confined to a project can create
+    /// only tokens confined to that project.
     ///
     /// # Errors
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`, `VALIDATION_FAILED`, `RESOURCE_NOT_FOUND`.
@@ -122,10 +122,10 @@ impl Tokens {
         })
     }
 
-    /// The tokens that the principal sees: none for whoever could not make one.
+    /// The tokens that the principal may see: none if it may not create tokens.
     ///
     /// # Errors
-    /// Faults of the store.
+    /// The store fails.
     pub fn list<'a>(
         &'a self,
         p: &'a Principal,
@@ -146,8 +146,8 @@ impl Tokens {
     /// Revokes a token.
     ///
     /// # Errors
-    /// `RESOURCE_NOT_FOUND`, also where the principal may not see it; `FORBIDDEN`; `VALIDATION_FAILED`
-    /// for the data directory's.
+    /// `RESOURCE_NOT_FOUND`, also if the principal may not see it; `FORBIDDEN`; `VALIDATION_FAILED` for the
+    /// data directory's own token.
     pub fn delete<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
             let permit = self.permit_token(p, "tokens:DeleteToken", id).await?;

@@ -14,9 +14,9 @@ use formwork_store_core::{AuditRecord, DomainError, DomainTx, ListQuery, NewObje
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
-/// The most characters of a name to log in with.
+/// The maximum length of a username, in characters.
 const LONGEST_USERNAME: usize = 64;
-/// The most policies of one user: each request looks at all of them.
+/// The maximum number of policies per user. Every request evaluates all of them.
 const MOST_POLICIES: usize = 100;
 
 /// Manages users, their policies and their logins.
@@ -39,8 +39,8 @@ impl Users {
         }
     }
 
-    /// Signs logins with this key instead of one drawn from the instance key: the one that other
-    /// processes of the deployment have (`JWT_SECRET`).
+    /// Signs logins with this key instead of one derived from the instance key, to match the other processes
+    /// of the deployment (`JWT_SECRET`).
     pub fn sign_logins_with(&self, key: Secret<Vec<u8>>) {
         self.authenticator.sign_logins_with(key);
     }
@@ -48,13 +48,13 @@ impl Users {
     /// Whether there are users.
     ///
     /// # Errors
-    /// Faults of the store.
+    /// The store fails.
     pub fn has_users(&self) -> BoxFuture<'_, Result<bool, ControlError>> {
         Box::pin(async move { Ok(self.reader.objects(&all(1, 0)).await?.total > 0) })
     }
 
-    /// Makes the first user, an admin. Whoever may call this before anybody can log in is for the
-    /// edge to say.
+    /// Creates the first user, an admin. Nobody can log in yet, so the calling code must decide who may do
+    /// this.
     ///
     /// # Errors
     /// `BOOTSTRAP_ALREADY_COMPLETED`, `VALIDATION_FAILED`.
@@ -78,6 +78,7 @@ impl Users {
                 allowed: true,
                 detail: serde_json::json!({ "username": username }),
             };
+            // Check again in the transaction: a concurrent bootstrap may have won.
             self.insert_user(object, record, |tx| match tx.list(&all(1, 0))?.total {
                 0 => Ok(()),
                 _ => Err(already_completed()),
@@ -86,7 +87,7 @@ impl Users {
         })
     }
 
-    /// Makes a user. Admins only.
+    /// Creates a user. Admins only.
     ///
     /// # Errors
     /// `NAME_CONFLICT`, `FORBIDDEN`, `VALIDATION_FAILED`.
@@ -134,10 +135,10 @@ impl Users {
         })
     }
 
-    /// The user who stands behind the credential.
+    /// The user who owns the credential.
     ///
     /// # Errors
-    /// `RESOURCE_NOT_FOUND` for a token, which is nobody's.
+    /// `RESOURCE_NOT_FOUND` for a token, which belongs to no user.
     pub fn current<'a>(&'a self, p: &'a Principal) -> BoxFuture<'a, Result<UserView, ControlError>> {
         Box::pin(async move { Ok(self.user(p.owner.as_str()).await?.view()) })
     }
@@ -166,7 +167,7 @@ impl Users {
         })
     }
 
-    /// Puts policies in place of those a user had. Admins only.
+    /// Replaces a user's policies. Admins only.
     ///
     /// # Errors
     /// `POLICY_NOT_FOUND`, `RESOURCE_NOT_FOUND`, `FORBIDDEN`, `VALIDATION_FAILED`.
@@ -195,11 +196,10 @@ impl Users {
         })
     }
 
-    /// Logs somebody in. `source` is where they come from, to limit how often it is tried.
+    /// Logs a user in. `source` identifies the client, for rate limiting.
     ///
     /// # Errors
-    /// `UNAUTHORIZED`, which says the same and takes as long for a user who does not exist;
-    /// `RATE_LIMITED`.
+    /// `UNAUTHORIZED`, with the same message and timing whether or not the user exists; `RATE_LIMITED`.
     pub fn login<'a>(
         &'a self,
         username: &'a str,
@@ -211,7 +211,7 @@ impl Users {
         )
     }
 
-    /// Whether policies may be attached to a user.
+    /// The access request for attaching policies to a user.
     pub(crate) fn attaching(id: &str) -> AccessRequest<'static> {
         AccessRequest::global("users:AttachUserPolicies", Srn::global(TYPE, id))
     }

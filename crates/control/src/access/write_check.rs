@@ -14,9 +14,9 @@ use std::sync::Arc;
 /// An access decision for a REST call, checked again inside the transaction of the write.
 pub(crate) struct WriteCheck {
     pub(crate) record: AuditRecord,
-    /// The project that must still be there.
+    /// The project that must still exist.
     pub(crate) made_in: Option<ProjectId>,
-    /// What was decided about, if it is there.
+    /// The object of the decision; `None` for a create.
     pub(crate) about: Option<CheckedObject>,
 }
 
@@ -54,6 +54,7 @@ impl Companion for WriteCheck {
 
     fn after(&self, tx: &mut dyn DomainTx, answer: &Json) -> Result<(), DomainError> {
         let mut record = self.record.clone();
+        // The id of a new object is known only after the write.
         if let (true, Some(id)) = (record.subject.is_empty(), answer["shown"]["id"].as_str()) {
             id.clone_into(&mut record.subject);
         }
@@ -62,8 +63,8 @@ impl Companion for WriteCheck {
 }
 
 impl CheckedObject {
-    /// Demands that all these may be deleted. What is missing is told by kind: which they are, is
-    /// not for everybody to know.
+    /// Requires permission to delete all these objects. The error counts them by type and action, because the
+    /// caller may not be allowed to know their ids.
     fn demand_along(&self, objects: &[StoredObject]) -> Result<(), DomainError> {
         let mut missing: BTreeMap<(String, String), usize> = BTreeMap::new();
         for object in objects {
@@ -97,8 +98,8 @@ impl CheckedObject {
         })
     }
 
-    /// Demands that what was done may be done to the object as it is by now: who may change only what
-    /// has a tag can neither give that tag to other things nor take it away, by whichever route.
+    /// Requires that the action is also allowed on the changed object. A caller who may change only objects
+    /// with a certain tag can then neither add that tag to others nor remove it, by any route.
     fn demand_tags(&self, action: &str, changed: &StoredObject) -> Result<(), DomainError> {
         if !self.principal.subject.asks_for_tags() {
             return Ok(());

@@ -22,26 +22,26 @@ use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Who looks for it when nobody asks.
+/// The actor of scheduled discovery.
 const DISCOVERER: &str = "agent:discovery";
 
-/// How long after a target is first known, or changed, it is looked into, in milliseconds.
+/// The delay before the first scan of a new or changed target, in milliseconds.
 const FIRST_LOOK: u64 = 10_000;
 
-/// When an agent looks into which generation of which target next.
+/// The time of the next scan of each target, by row and generation.
 #[derive(Debug, Default)]
 pub struct DiscoveryTimers(BTreeMap<(RowId, Generation), Timestamp>);
 
-/// An object that was found and that nobody declares.
+/// An unmanaged object that discovery found.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FoundResource {
-    /// Where.
+    /// Its target.
     pub target: String,
     /// Its type.
     pub type_name: TypeName,
-    /// The object.
+    /// The provider's id.
     pub native_id: NativeId,
-    /// What it could be called; declared so, or by its id, it is adopted.
+    /// A suggested label. Declaring a resource with this label, or with the id as its label, imports the object.
     pub label: String,
     /// Its properties, secrets masked.
     pub properties: Json,
@@ -50,9 +50,9 @@ pub struct FoundResource {
 /// The result of a discovery run.
 #[derive(Clone, Debug, Default)]
 pub struct DiscoveryReport {
-    /// The objects that nobody declares.
+    /// The unmanaged objects.
     pub found: Vec<FoundResource>,
-    /// The types that could not be looked for, and where.
+    /// The types that could not be listed, each with its target.
     pub left_out: Vec<(String, Undiscovered)>,
 }
 
@@ -90,8 +90,8 @@ impl Discovery {
         }
     }
 
-    /// Looks for objects at a project's targets, or at one of them, that no resource stands for, and keeps what is
-    /// found in place of what was found before.
+    /// Scans a project's targets, or one of them, for unmanaged objects. The results replace those of earlier
+    /// scans.
     ///
     /// # Errors
     /// `FORBIDDEN`, `RESOURCE_NOT_FOUND` for a target that does not exist, `TARGET_REAPED`.
@@ -124,8 +124,9 @@ impl Discovery {
         })
     }
 
-    /// Looks into the targets of all projects that are due: each soon after it is new, and then every `interval`
-    /// milliseconds. `None`: none was. A fault at one target is logged, and the others go on.
+    /// Scans the targets of all projects that are due: each soon after it is created or changed, and then every
+    /// `interval` milliseconds. Returns `None` if none was due. A failure on one target is logged and does not
+    /// stop the others.
     ///
     /// # Errors
     /// The targets can't be listed.
@@ -168,7 +169,7 @@ impl Discovery {
         all: &mut DiscoveryReport,
     ) -> Result<(), ControlError> {
         let discoveries = self.providers.discover(self.search_at(p, project, target).await?).await;
-        // What was listed is of another place if the target was changed meanwhile.
+        // If the target changed during the scan, the results may describe another location.
         let now = self.reader.row(&target.id).await?;
         if now.is_none_or(|now| now.generation != target.generation) {
             return Ok(());
@@ -185,13 +186,13 @@ impl Discovery {
                 docs.push(doc);
             }
         }
-        // Listings of what was found call no plugin, and need the scopes that decided it.
+        // Listing unmanaged resources calls no plugin, so it needs the scopes used here on record.
         scopes.record().await?;
         all.found.extend(docs.iter().map(FoundResource::of));
         self.keep_found(project, target, complete, &docs).await
     }
 
-    /// What to look for at a target, with what is known to be there.
+    /// The discovery request for a target, with the objects and labels that are already known there.
     async fn search_at(
         &self,
         p: &Principal,
@@ -222,7 +223,7 @@ impl Discovery {
         })
     }
 
-    /// Makes the records of the types that were listed to their end what was found; only what differs is written.
+    /// Replaces the records of the completely listed types with `docs`. Writes only the differences.
     async fn keep_found(
         &self,
         project: &ProjectId,

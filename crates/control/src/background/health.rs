@@ -14,24 +14,25 @@ use std::sync::Arc;
 
 /// The object type of the records.
 const HEALTH: &str = "forma_target_health";
-/// How long a target may be out of reach if it says nothing, in milliseconds.
+/// How long a target may be unreachable by default, in milliseconds.
 const DEFAULT_PATIENCE: u64 = 86_400_000;
-/// A longer time between two samples does not count, in milliseconds: nobody was watching.
+/// The longest gap between two samples that counts towards an outage, in milliseconds. During a longer one the target
+/// was not being monitored.
 const LONGEST_GAP: u64 = 1_800_000;
 
-/// How a target is.
+/// The health of a target.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum HealthState {
-    /// It was not looked at since it was declared or changed.
+    /// It has not been sampled since it was declared or changed.
     #[default]
     Unknown,
-    /// It answered when it was last asked.
+    /// It responded when it was last sampled.
     Reachable,
-    /// It did not.
+    /// It did not respond when it was last sampled.
     Unreachable,
-    /// It has been out of reach for as long as it may be.
+    /// It has been unreachable for long enough to be reaped.
     ReapPending,
-    /// Its resources are given up.
+    /// Its resources have been abandoned.
     Reaped,
 }
 
@@ -48,14 +49,14 @@ impl HealthState {
     }
 }
 
-/// What is known of reaching a target.
+/// The health of a target, with the times of its last response and its current outage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TargetHealth {
-    /// How it is.
+    /// The current state.
     pub state: HealthState,
-    /// When it last answered.
+    /// When it last responded.
     pub last_seen_at: Option<Timestamp>,
-    /// Since when it does not.
+    /// When the current outage began.
     pub unreachable_since: Option<Timestamp>,
 }
 
@@ -71,12 +72,12 @@ struct Samples {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 struct Outage {
     since: Timestamp,
-    /// How much of it was watched, in milliseconds.
+    /// The monitored part of the outage, in milliseconds.
     accrued: u64,
 }
 
 impl Samples {
-    /// A single sample; `None` if it says nothing.
+    /// A single sample; `None` if reachability is unknown.
     fn one(generation: Generation, seen: Reachability, at: Timestamp) -> Option<Self> {
         let (last_seen_at, outage) = match seen {
             Reachability::Unknown => return None,
@@ -86,7 +87,8 @@ impl Samples {
         Some(Self { generation, last_at: at, last_seen_at, outage })
     }
 
-    /// These and one more. A gap counts for half the patience at most, so two unlucky calls never reap a target.
+    /// Folds in the next sample. A gap counts for at most half of `patience`, so two unlucky calls never reap a
+    /// target.
     fn and(self, next: Self, patience: Option<u64>) -> Self {
         if (next.generation, next.last_at) < (self.generation, self.last_at) {
             return self;
@@ -114,13 +116,14 @@ impl Samples {
         }
     }
 
-    /// A record of an unknown shape is as good as none.
+    /// Parses a record. One with an unknown format counts as missing.
     fn read(record: StoredObject) -> Option<Self> {
         serde_json::from_value(record.doc).ok()
     }
 }
 
-/// How long a target may be out of reach, in milliseconds; `None`: for ever, as for a setting that is not understood.
+/// How long a target may be unreachable before it is reaped, in milliseconds. `None` means forever, which is also the
+/// result for an unrecognised setting.
 fn patience(target: &Row) -> Option<u64> {
     let Some(reaping) = target.current.as_ref()?.sent.at(&Path::of(["reaping"])) else {
         return Some(DEFAULT_PATIENCE);
@@ -133,12 +136,12 @@ fn record_id(target: &RowId) -> String {
     format!("hlt_{target}")
 }
 
-/// The write by which all is forgotten of a target.
+/// The write that deletes a target's health record.
 pub(crate) fn forgotten(target: &RowId) -> ObjectWrite {
     ObjectWrite::Delete { id: record_id(target) }
 }
 
-/// Whether a target did not answer when it was last sampled.
+/// Whether a target was unreachable when it was last sampled.
 pub(crate) async fn has_outage(reader: &dyn Reader, target: &RowId) -> Result<bool, StoreError> {
     let samples = reader.object(&record_id(target)).await?.and_then(Samples::read);
     Ok(samples.is_some_and(|samples| samples.outage.is_some()))
@@ -162,7 +165,7 @@ impl HealthMonitor {
         }
     }
 
-    /// What is known of reaching a target.
+    /// The health of a target.
     pub(crate) async fn of_target(&self, target: &Row) -> Result<TargetHealth, ControlError> {
         let samples = self.reader.object(&record_id(&target.id)).await?.and_then(Samples::read);
         let samples = samples.filter(|it| it.generation == target.generation || target.is_reaped());
@@ -174,7 +177,7 @@ impl HealthMonitor {
         })
     }
 
-    /// Keeps what calls said of a target, as it was when they were made.
+    /// Records a sample. `target` must be the row as it was when the calls were made.
     pub(super) async fn sample(
         &self,
         project: &ProjectId,

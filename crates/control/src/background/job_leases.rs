@@ -1,7 +1,8 @@
 //! Decides which of the agents on one store runs each periodic job.
 //!
-//! One record has the holder of each job and when its lease ends, by the store's clock. The leases save work and are
-//! no lock: a job that runs twice for a moment writes by compare-and-set, or under the lease of a stack.
+//! One record stores the holder of each job and when its lease ends, by the store's clock. The leases avoid
+//! duplicate work but are not locks: a job that briefly runs twice writes by compare-and-set, or under the lease of
+//! a stack.
 
 use crate::ControlError;
 use crate::instance::Instance;
@@ -19,7 +20,7 @@ const ID: &str = "job_leases";
 struct LeaseTable(BTreeMap<String, (OwnerId, Timestamp)>);
 
 impl LeaseTable {
-    /// Renews or takes the wanted jobs that nobody else has, and gives up the owner's other jobs.
+    /// Renews or acquires the wanted jobs that no other owner holds, and releases the owner's other jobs.
     fn claim(&mut self, owner: &OwnerId, wanted: &BTreeSet<String>, now: Timestamp, until: Timestamp) {
         self.0.retain(|_, (holder, ends)| holder != owner && *ends > now);
         for job in wanted {
@@ -53,7 +54,7 @@ impl JobLeases {
     /// owner has for the next `ttl_millis`: none, if the instance key was rotated since this process started.
     ///
     /// # Errors
-    /// Faults of the store.
+    /// The store fails.
     pub fn claim<'a>(
         &'a self,
         owner: &'a OwnerId,
@@ -91,7 +92,7 @@ impl JobLeases {
         })
     }
 
-    /// Whether the store answers a read.
+    /// Whether a read of the store succeeds.
     pub fn reaches_store(&self) -> BoxFuture<'_, bool> {
         Box::pin(async move { self.reader.object(ID).await.is_ok() })
     }

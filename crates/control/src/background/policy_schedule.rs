@@ -4,24 +4,23 @@ use formwork_model::{Json, StackId, Timestamp};
 use formwork_rules::Backoff;
 use std::collections::BTreeMap;
 
-/// The pauses after a policy could not act.
+/// The retry delays after a policy fails.
 const BACKOFF: Backoff = Backoff::from_millis(5_000, 300_000);
 
-/// How often a stack is to be made as it was declared again, in milliseconds: the shortest that a policy says, and not
-/// below a second.
+/// The auto-reconcile interval of a stack, in milliseconds: the shortest of its policies, and at least one second.
 pub(super) fn interval(policies: &[&Json]) -> Option<u64> {
     let intervals = policies.iter().filter(|policy| policy["Type"] == "auto-reconcile");
     let seconds = intervals.filter_map(|policy| policy["IntervalSeconds"].as_u64()).min()?;
     Some(seconds.max(1).saturating_mul(1000))
 }
 
-/// What an agent remembers of policies between two looks at them. A new one begins with nothing, which makes it look
-/// sooner rather than later.
+/// An agent's in-memory schedule for stack policies. It starts empty, so after a restart policies run early rather
+/// than late.
 #[derive(Debug, Default)]
 pub struct PolicyTimers {
-    /// When a stack was made as declared, or found so.
+    /// When each stack was last reconciled or found to have no drift.
     reconciled: BTreeMap<StackId, Timestamp>,
-    /// What could not be done, until when it rests, and how often in a row.
+    /// For each stack whose policy failed: the end of its back-off, and the number of consecutive failures.
     resting: BTreeMap<StackId, (Timestamp, u32)>,
 }
 
@@ -30,7 +29,7 @@ impl PolicyTimers {
         self.resting.get(stack).is_some_and(|(until, _)| now < *until)
     }
 
-    /// Notes that a policy could not act: it waits, each time twice as long.
+    /// Records a failure. The back-off doubles each time.
     pub(super) fn failed(&mut self, stack: &StackId, now: Timestamp) {
         let (until, times) = self.resting.entry(stack.clone()).or_insert((now, 0));
         *until = now.plus(BACKOFF.delay_millis(*times));
@@ -45,13 +44,13 @@ impl PolicyTimers {
         self.reconciled.insert(stack.clone(), now);
     }
 
-    /// Whether a stack is due to be made as declared again, `last` being when somebody last changed it.
+    /// Whether a stack is due to be reconciled. `last` is the time of its last change.
     pub(super) fn is_due(&self, stack: &StackId, last: Timestamp, interval: u64, now: Timestamp) -> bool {
         let last = self.reconciled.get(stack).copied().unwrap_or(last).max(last);
         now >= last.plus(interval)
     }
 
-    /// Forgets stacks that there are no more.
+    /// Drops the entries of stacks that do not exist.
     pub(crate) fn keep(&mut self, is_there: impl Fn(&StackId) -> bool) {
         self.reconciled.retain(|stack, _| is_there(stack));
         self.resting.retain(|stack, _| is_there(stack));

@@ -23,17 +23,17 @@ use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The most targets of a project that are reaped at once.
+/// The maximum number of a project's targets reaped in one operation.
 const MOST: usize = 50;
-/// Of how many types an object is read to see whether a target is back.
+/// The maximum number of objects, one per type, read to test whether a target is reachable again.
 const PROBES: usize = 16;
 
 /// The result of reaping the targets of one project.
 #[derive(Debug)]
 pub struct ReapReport {
-    /// In which project.
+    /// The project.
     pub project: ProjectId,
-    /// With which targets.
+    /// The labels of the reaped targets.
     pub targets: Vec<String>,
     /// The operation that marks them.
     pub operation: OperationId,
@@ -71,7 +71,7 @@ impl Reaper {
         }
     }
 
-    /// Does what [`reap`](Self::reap) does in all projects. A fault of one is logged, and the others go on.
+    /// Runs [`reap`](Self::reap) on every project. A failure in one is logged and does not stop the others.
     ///
     /// # Errors
     /// The projects can't be listed.
@@ -90,11 +90,12 @@ impl Reaper {
         })
     }
 
-    /// Tries a project's unreachable targets once more, and reaps those that have been so for as long as they may be
-    /// and where no operation is at work. `None`: there are none.
+    /// Probes a project's unreachable targets once more, and reaps those that have exceeded their limit and have no
+    /// running operation. Returns `None` if there are none.
     ///
     /// # Errors
-    /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`; `OPERATION_IN_PROGRESS` or `PLAN_OUTDATED` if somebody changes targets.
+    /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`; `OPERATION_IN_PROGRESS` or `PLAN_OUTDATED` if targets are changed
+    /// concurrently.
     pub fn reap<'a>(
         &'a self,
         p: &'a Principal,
@@ -144,6 +145,7 @@ impl Reaper {
         }
         let rows = self.deployer.rows_at(project, target).await?;
         let readable = rows.iter().filter(|row| row.current.is_some() && self.deployer.can_be_read(row));
+        // Probe several types, so that one failing service does not count as an outage of the target.
         let by_type: BTreeMap<_, _> = readable.map(|row| (&row.type_name, row)).collect();
         let probes: Vec<Row> = by_type.into_values().take(PROBES).cloned().collect();
         let seen = self
@@ -163,7 +165,7 @@ impl Reaper {
     }
 }
 
-/// Targets as they are, and reaped.
+/// The desired state that marks these targets as reaped and leaves them otherwise unchanged.
 fn marked(project: &ProjectId, targets: Vec<ResourceDesired>) -> Desired {
     let marked = targets.into_iter().map(|mut target| {
         let mark = (Arc::from(REAPED), Expr::Plain(Json::Bool(true)));

@@ -26,16 +26,16 @@ use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// What a policy did, or tried to.
+/// An action that a policy started or failed to start.
 #[derive(Debug)]
 pub struct PolicyAction {
-    /// In which project.
+    /// The project.
     pub project: ProjectId,
-    /// On which stack.
+    /// The label of the stack.
     pub stack: String,
-    /// As whom: `policy:ttl`, `policy:auto-reconcile`.
+    /// The actor: `policy:ttl` or `policy:auto-reconcile`.
     pub actor: &'static str,
-    /// The operation that does it, or why there is none.
+    /// The started operation, or the error.
     pub outcome: Result<OperationId, ControlError>,
 }
 
@@ -70,11 +70,11 @@ impl StackPolicies {
         }
     }
 
-    /// Begins what policies ask for by now. What can't be done is tried again later, less and less often; a stack that
-    /// an operation holds is left for the next time.
+    /// Starts the operations of all policies that are due. Failures are retried with back-off; a stack that an
+    /// operation holds is skipped until the next call.
     ///
     /// # Errors
-    /// Faults of the store.
+    /// The store fails.
     pub fn act_on_policies<'a>(
         &'a self,
         timers: &'a mut PolicyTimers,
@@ -105,7 +105,7 @@ impl StackPolicies {
         })
     }
 
-    /// Ends now the stacks of a project whose time is up, whether an agent runs or not.
+    /// Destroys the expired stacks of a project immediately, whether or not an agent is running.
     ///
     /// # Errors
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`.
@@ -131,11 +131,11 @@ impl StackPolicies {
         })
     }
 
-    /// Makes a stack with an auto-reconcile policy as it was declared, now. `None`: it is so.
+    /// Reverts the drift of a stack with an auto-reconcile policy immediately. Returns `None` if there is none.
     ///
     /// # Errors
-    /// `FORBIDDEN`, also where the stack has no such policy; `RESOURCE_NOT_FOUND`, `OPERATION_IN_PROGRESS`, and
-    /// whatever stands in the way of the operation.
+    /// `FORBIDDEN`, also if the stack has no such policy; `RESOURCE_NOT_FOUND`, `OPERATION_IN_PROGRESS`, and any error
+    /// from starting the operation.
     pub fn reconcile<'a>(
         &'a self,
         p: &'a Principal,
@@ -156,12 +156,12 @@ impl StackPolicies {
                 );
                 return Err(ControlError::of(ErrorCode::NoReconcilePolicy, message));
             }
-            // It is what the policy would do, but done for whoever asks.
+            // The same work as the policy's, but with the caller as the actor.
             self.revert(p, &project, &stack).await
         })
     }
 
-    /// What the policies of one stack do now; `None` if that is nothing.
+    /// Runs the due policy of one stack. Returns its actor and outcome, or `None` if there was nothing to do.
     async fn act_on(
         &self,
         project: &ProjectId,
@@ -183,6 +183,7 @@ impl StackPolicies {
         };
         match &outcome {
             Ok(_) => timers.acted(&stack.id),
+            // A conflict with another operation is not a failure: retry without back-off.
             Err(error) if matches!(error.code, WireCode::OperationInProgress | WireCode::PlanOutdated) => {
                 return Ok(None);
             }
@@ -201,6 +202,7 @@ impl StackPolicies {
         interval: u64,
         now: Timestamp,
     ) -> Result<bool, ControlError> {
+        // Try the in-memory timer first, to avoid reading the store.
         if !timers.is_due(&stack.id, stack.created_at, interval, now) {
             return Ok(false);
         }
@@ -210,7 +212,7 @@ impl StackPolicies {
         Ok(timers.is_due(&stack.id, changed, interval, now))
     }
 
-    /// Ends a stack whose time is up.
+    /// Destroys an expired stack.
     async fn expire(
         &self,
         project: &ProjectId,
@@ -228,9 +230,9 @@ impl StackPolicies {
         Ok(self.formae.destroy(&system_principal(EXPIRER, project), &request).await?.operation)
     }
 
-    /// Makes a stack as it was declared last, if it isn't: what was changed out of band is changed back, what was
-    /// deleted is made anew. What was destroyed stays so, and what a patch added stays too. It changes no other stack:
-    /// where one would have to follow, somebody must say so.
+    /// Restores a stack to its last declaration: reverts out-of-band changes and recreates deleted objects. Destroyed
+    /// resources stay destroyed, and those that a patch added stay. It never changes another stack: a cascade needs a
+    /// user's approval.
     async fn revert(
         &self,
         p: &Principal,
@@ -266,11 +268,11 @@ impl Redeclarer {
         Self { planner: planner.clone(), deployer: deployer.clone() }
     }
 
-    /// Applies what was made from rows instead of from a forma, and changes nothing but what is named.
+    /// Applies a desired state built from rows instead of from a forma. Changes nothing outside `own`.
     ///
     /// # Errors
-    /// `OPERATION_IN_PROGRESS` also if one of the rows was changed since it was read: applying it would undo what
-    /// somebody has just declared, or bring back what was just destroyed.
+    /// `OPERATION_IN_PROGRESS`, also if one of the rows has changed since it was read: applying it would undo a recent
+    /// declaration or recreate a resource that was just destroyed.
     pub(super) async fn redeclare(
         &self,
         p: &Principal,
@@ -291,7 +293,7 @@ impl Redeclarer {
             planned => planned,
         }?;
         let planning = self.planner.with_cascade(p, &mut input, planning, OnFailure::Continue).await?;
-        // What is reached is loaded anew, and these with it.
+        // The cascade reloads the rows, so check them again.
         demand_unchanged(made_from, &input.rows)?;
         demand_asked_for(&self.planner.cascaded(&planning.plan, own).await?, false)?;
         let prepared = self.deployer.prepare(planning, input.rows, input.observed).await?;
@@ -308,8 +310,8 @@ impl Redeclarer {
     }
 }
 
-/// Leaves out the resources that need a secret which nobody holds, so that they do not keep the others from being
-/// restored. Answers whether there are any.
+/// Removes the resources that need an unavailable secret, so that they do not keep the others from being restored.
+/// Returns whether there were any.
 fn leave_out_lost(desired: &mut Desired, error: &ControlError) -> bool {
     let lost: Vec<&Diagnostic> =
         error.diagnostics.iter().filter(|it| it.code == DiagnosticCode::SecretUnavailable).collect();
@@ -322,7 +324,7 @@ fn leave_out_lost(desired: &mut Desired, error: &ControlError) -> bool {
     !lost.is_empty()
 }
 
-/// Refuses unless rows are still of the revisions that they were read in.
+/// Fails if any row of `before` has been deleted or has another revision in `now`.
 fn demand_unchanged(before: &[Row], now: &[Row]) -> Result<(), ControlError> {
     let now: BTreeSet<_> = now.iter().map(|row| (&row.id, row.revision)).collect();
     let Some(moved) = before.iter().find(|row| !now.contains(&(&row.id, row.revision))) else {
@@ -332,7 +334,7 @@ fn demand_unchanged(before: &[Row], now: &[Row]) -> Result<(), ControlError> {
     Err(ControlError::new(WireCode::OperationInProgress, message))
 }
 
-/// The stack as its rows have it. A patch, which takes nothing away.
+/// The desired state of a stack, rebuilt from its rows. It is a patch, so it deletes nothing.
 fn as_declared(project: &ProjectId, stack: &StackRecord, resources: Vec<ResourceDesired>) -> Desired {
     let stack = StackDesired {
         id: stack.id.clone(),

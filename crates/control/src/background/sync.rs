@@ -25,71 +25,71 @@ use futures_util::stream::{self, StreamExt as _};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// How many stacks, and how many targets of a stack, are looked at side by side.
+/// How many stacks, and how many targets per stack, are read concurrently.
 const STACKS: usize = 4;
 const TARGETS: usize = 4;
-/// How many objects are looked at before what was seen is written.
+/// How many objects are read before the observations are stored.
 const CHUNK: usize = 128;
-/// How many objects of a target are tried first: if none answers, the others are not asked.
+/// How many objects of a target are read first. If all of these fail, the rest are not read.
 const PROBE: usize = 4;
-/// The most objects of a round of an agent.
+/// The maximum number of objects in one scheduled round.
 const ROUND: usize = 2_000;
-/// The most drifted objects that an answer lists.
+/// The maximum number of drifted objects that a report lists.
 const LISTED: usize = 1_000;
-/// Who looks when nobody asks.
+/// The actor of scheduled syncs.
 const LOOKER: &str = "agent:sync";
 
-/// What to look at.
+/// A request to sync.
 #[derive(Clone, Debug, Default)]
 pub struct Synchronize {
-    /// In which project.
+    /// The project.
     pub project_id: Option<ProjectId>,
     /// A query that selects the resources. By default, all of them.
     pub query: Option<String>,
 }
 
-/// What was seen.
+/// The result of a sync.
 #[derive(Clone, Debug, Default)]
 pub struct Synchronized {
-    /// Objects that answered, those that are gone included.
+    /// Objects that were read, including those found deleted.
     pub checked: usize,
-    /// Those that are as they were left.
+    /// Checked objects without drift.
     pub as_left: usize,
-    /// Those that were changed.
+    /// Checked objects that were changed out of band.
     pub changed: usize,
-    /// Those that are gone.
+    /// Checked objects that were deleted out of band.
     pub gone: usize,
-    /// Objects that could not be seen.
+    /// Objects whose read failed.
     pub failed: usize,
-    /// Objects that were not to be looked at now.
+    /// Objects that were skipped: their stack is busy, or their type does not support reads.
     pub skipped: usize,
-    /// What differs, with the stack's name; not more than can be read.
+    /// The drifted resources, each with the name of its stack. The list has a maximum length.
     pub drifted: Vec<(String, ResourceDrift)>,
-    /// How much more differs.
+    /// The number of drifted resources beyond that maximum.
     pub not_listed: usize,
-    /// Why objects were not seen, one line for each reason and place.
+    /// The reasons why objects were not read, one entry per scope.
     pub unseen: Vec<SkippedObjects>,
-    /// Which objects answered and which did not.
+    /// The rows that were tried, each with whether its read succeeded.
     looked: Vec<(RowId, bool)>,
-    /// What that says of the project's targets.
+    /// The reachability of the project's targets, according to those reads.
     reached: BTreeSet<(TargetName, Reachability)>,
 }
 
 /// Objects that a sync did not read, all for the same reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SkippedObjects {
-    /// What they have in common: a stack, a namespace, a type, a target.
+    /// The stack, namespace, type or target that they share.
     pub place: SkipScope,
     /// How many.
     pub resources: usize,
-    /// Why not; the first of them if there are several.
+    /// The reason; the first one if there are several.
     pub reason: String,
 }
 
-/// What skipped objects have in common.
+/// The scope that a group of skipped objects shares.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SkipScope {
-    /// A stack that an operation changes.
+    /// A stack that an operation is changing.
     Stack(String),
     /// A namespace that no plugin serves.
     Namespace(String),
@@ -153,7 +153,7 @@ struct SyncContext<'a> {
     project: &'a ProjectId,
     targets: Vec<Row>,
     reaped: ReapedTargets,
-    /// Where nothing answered, and why.
+    /// The groups in which no read succeeded, with the reason.
     silent: Mutex<BTreeMap<GroupKey, String>>,
 }
 
@@ -164,7 +164,7 @@ type GroupKey = (StackId, TargetName, String);
 /// A stack's objects of one namespace at one target.
 struct Group<'a> {
     stack: &'a StackRef,
-    /// The targets that the stack can name: a formation's own, or the project's.
+    /// The targets that the stack can use: a formation's own, or the project's.
     targets: &'a [Row],
     site: GroupKey,
 }
@@ -218,11 +218,11 @@ impl Syncer {
         }
     }
 
-    /// Looks at a project's objects, each once, and keeps what is seen. What operations change just now, and what can't
-    /// be read, is passed over and said.
+    /// Reads each of a project's objects once and stores the observations. Objects that an operation is changing, or
+    /// that cannot be read, are skipped and reported.
     ///
     /// # Errors
-    /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for a query that can't be understood.
+    /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an invalid query.
     pub fn synchronize<'a>(
         &'a self,
         p: &'a Principal,
@@ -238,10 +238,10 @@ impl Syncer {
         })
     }
 
-    /// Looks at what is due by now, of all projects. `None`: nothing was.
+    /// Syncs the objects of all projects that are due. Returns `None` if none was due.
     ///
     /// # Errors
-    /// Faults of the store.
+    /// The store fails.
     pub fn synchronize_due<'a>(
         &'a self,
         timers: &'a mut SyncTimers,
@@ -272,7 +272,7 @@ impl Syncer {
             let mut round = Synchronized::default();
             let mut unseen = due.clone();
             for (p, project, stacks) in &all {
-                // What is wrong with one project is no reason not to look at the others.
+                // A failure in one project must not stop the others.
                 match self.look_at_all(p, project, stacks, |_, row| due.contains(&row.id)).await {
                     Ok(seen) => round.add(seen),
                     Err(error) => unlooked(project, &error),
@@ -283,6 +283,7 @@ impl Syncer {
                 unseen.remove(row);
                 if *answered { timers.answered(row, now) } else { timers.failed(row, now) }
             }
+            // Skipped rows back off too, or they would be due again in every round.
             for row in &unseen {
                 timers.failed(row, now);
             }
@@ -290,7 +291,7 @@ impl Syncer {
         })
     }
 
-    /// What of a project can be looked at.
+    /// The stacks of a project, and their objects that can be synced.
     async fn objects_of(
         &self,
         p: &Principal,
@@ -399,7 +400,7 @@ impl Syncer {
         Ok(report)
     }
 
-    /// Looks at a group: by lists as far as that goes, then by reads, some at a time.
+    /// Syncs a group: by list calls where possible, then by reads in chunks.
     async fn look_at_group(
         &self,
         scene: &SyncContext<'_>,
@@ -424,6 +425,7 @@ impl Syncer {
             }
             let (chunk, others) = rest.split_at(size.min(rest.len()));
             let seen = self.look_at_chunk(scene, &group, chunk).await?;
+            // No read has succeeded, so skip the rest of this connection's objects, in all stacks.
             if seen.failed >= PROBE.max(chunk.len())
                 && report.checked == 0
                 && let Some(first) = seen.unseen.first()
@@ -456,7 +458,7 @@ impl Syncer {
         self.keep_seen(group, rows, observed).await
     }
 
-    /// Keeps what was seen of the objects that nothing changed meanwhile.
+    /// Stores the observations, except for objects that an operation changed meanwhile.
     async fn keep_seen(
         &self,
         group: &Group<'_>,
@@ -480,7 +482,7 @@ impl Syncer {
                 continue;
             }
             let drift = self.deployer.row_drift(row, &seen);
-            // Our own changes are no drift.
+            // Formwork's own changes are not drift.
             if is_held || (drift.is_some() && self.was_changed(row).await?) {
                 report.pass_over(stack, 1);
                 continue;
@@ -521,7 +523,7 @@ impl WatchedStacks {
         Self { stacks: stacks.clone(), reader: services.reader.clone() }
     }
 
-    /// The stacks of a project, of formae and of formations, that the principal may look at.
+    /// The forma stacks and formations of a project that the principal may plan.
     pub(crate) async fn looked_at(
         &self,
         p: &Principal,
@@ -583,14 +585,14 @@ impl Synchronized {
     }
 }
 
-/// Orders rows so that one service of a provider being down does not look like its target being so.
+/// Moves one row of each type to the front, so that one failing service does not look like an unreachable target.
 fn one_of_each_type_first(rows: &mut [Row]) {
     let first: BTreeMap<_, _> =
         rows.iter().rev().map(|row| (row.type_name.clone(), row.id.clone())).collect();
     rows.sort_by_key(|row| first.get(&row.type_name) != Some(&row.id));
 }
 
-/// The part of a type's name that says whose it is.
+/// The first segment of a type's name.
 fn namespace(type_name: &str) -> String {
     type_name.split("::").next().unwrap_or(type_name).to_owned()
 }

@@ -4,23 +4,23 @@ use formwork_model::{RowId, Timestamp, TypeName};
 use formwork_rules::{Backoff, Wildcards};
 use std::collections::BTreeMap;
 
-/// The pauses after an object could not be read.
+/// The retry delays after a read of an object fails.
 const BACKOFF: Backoff = Backoff::from_millis(10_000, 3_600_000);
-/// Between two looks at what there is, in milliseconds.
+/// The limits on the time between two searches for due objects, in milliseconds.
 const SHORTEST_WAIT: u64 = 5_000;
 const LONGEST_WAIT: u64 = 60_000;
 
-/// How often objects are looked at, in milliseconds; `None`: never.
+/// The sync intervals, in milliseconds; `None` means never.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cadence {
-    /// Those of every other type.
+    /// The interval for types that match no pattern.
     pub others: Option<u64>,
-    /// Those of some types, the first that fits: a type, or what types begin with and `*`.
+    /// The intervals by pattern: a type name, or a prefix followed by `*`. The first match applies.
     pub by_type: Vec<(String, Option<u64>)>,
 }
 
 impl Cadence {
-    /// Whether anything is ever looked at.
+    /// Whether any type is synced at all.
     pub fn is_on(&self) -> bool {
         self.others.is_some() || self.by_type.iter().any(|(_, interval)| interval.is_some())
     }
@@ -37,37 +37,37 @@ impl Cadence {
 pub(crate) struct Candidate {
     pub(crate) row: RowId,
     pub(crate) type_name: TypeName,
-    /// When it was seen last, as the ledger has it.
+    /// When it was last read, according to the state.
     pub(crate) seen: Option<Timestamp>,
 }
 
 /// The rows that are due for a sync.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct DueRows {
-    /// The objects, the one that was not seen for the longest time first.
+    /// The rows, least recently read first.
     pub(crate) rows: Vec<RowId>,
-    /// When to ask again.
+    /// When to check for due rows again.
     pub(crate) next: Timestamp,
 }
 
-/// What an agent remembers of objects between two looks at them. A new one begins with what the ledger says.
+/// An agent's in-memory sync schedule. It starts empty, and then relies on the read times in the state.
 #[derive(Debug, Default)]
 pub struct SyncTimers {
-    /// What was looked at, or first known, and of which the ledger does not say so.
+    /// When each object was last read or first encountered, for cases that the state does not record.
     looked_at: BTreeMap<RowId, Timestamp>,
-    /// What could not be seen, until when it rests, and how often in a row.
+    /// For each object whose read failed: the end of its back-off, and the number of consecutive failures.
     resting: BTreeMap<RowId, (Timestamp, u32)>,
-    /// When anything is due.
+    /// When to check for due rows again.
     next: Option<Timestamp>,
 }
 
 impl SyncTimers {
-    /// Whether it is time to ask what is due.
+    /// Whether it is time to check for due rows.
     pub(super) fn may_be_due(&self, now: Timestamp) -> bool {
         self.next.is_none_or(|next| next <= now)
     }
 
-    /// What is due by now, at most so much. Forgets what is no candidate any more.
+    /// The rows that are due, up to `most`. Also prunes the entries of rows that are not candidates.
     pub(super) fn due(
         &mut self,
         candidates: &[Candidate],
@@ -80,13 +80,13 @@ impl SyncTimers {
         for candidate in candidates {
             let Some(interval) = cadence.of(&candidate.type_name) else { continue };
             if candidate.seen.is_none() {
-                // Whoever made it has just been told what it is like.
+                // The write that created it returned its state, so count that as a read.
                 self.looked_at.entry(candidate.row.clone()).or_insert(now);
             }
             let (at, seen) = self.when(candidate, interval);
             if at <= now {
                 due.push((seen, &candidate.row));
-                // It is looked at now, and again after its interval.
+                // It is read in this round, and is due again after its interval, less the jitter.
                 next = next.min(now.plus(interval - interval / 10));
             } else {
                 next = next.min(at);
@@ -103,24 +103,24 @@ impl SyncTimers {
         DueRows { rows, next }
     }
 
-    /// When an object is due, and when it was seen last.
+    /// When an object is due, and when it was last read.
     fn when(&self, candidate: &Candidate, interval: u64) -> (Timestamp, Option<Timestamp>) {
         let seen = candidate.seen.max(self.looked_at.get(&candidate.row).copied());
         let early = interval / 10;
-        // Always sooner, never later: nothing is seen less often than was asked for.
+        // The jitter only shortens the interval, so no object is read less often than configured.
         let sooner = if early == 0 { 0 } else { spread(&candidate.row) % early };
         let regular = seen.map_or(Timestamp(i64::MIN), |seen| seen.plus(interval - sooner));
         let rests = self.resting.get(&candidate.row).map(|(until, _)| *until);
         (rests.map_or(regular, |until| until.max(regular)), seen)
     }
 
-    /// Notes that an object was looked at.
+    /// Records a successful read.
     pub(super) fn answered(&mut self, row: &RowId, now: Timestamp) {
         self.resting.remove(row);
         self.looked_at.insert(row.clone(), now);
     }
 
-    /// Notes that an object could not be seen: it rests, each time twice as long.
+    /// Records a failed read. The back-off doubles each time.
     pub(super) fn failed(&mut self, row: &RowId, now: Timestamp) {
         let (until, times) = self.resting.entry(row.clone()).or_insert((now, 0));
         *until = now.plus(BACKOFF.delay_millis(*times));
@@ -137,7 +137,7 @@ impl SyncTimers {
     }
 }
 
-/// A number that is the same for a row each time, and different for most: FNV-1a.
+/// A stable hash of a row's id (FNV-1a), used as jitter.
 fn spread(row: &RowId) -> u64 {
     let mix = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
     row.as_str().bytes().fold(0xcbf2_9ce4_8422_2325, mix)

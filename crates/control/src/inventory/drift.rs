@@ -16,15 +16,15 @@ use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// How many operations back it is looked for when and from where an object was last applied.
+/// How many recent operations are searched for the time and source location of a resource's last apply.
 const HISTORY: usize = 32;
 
-/// What differs in a project.
+/// The drift of a project.
 #[derive(Clone, Debug, Default)]
 pub struct ProjectDrift {
     /// Its stacks and formations, by name.
     pub stacks: Vec<StackDrift>,
-    /// The names of those that were not looked at, since an operation changes them.
+    /// The names of those that were skipped because an operation is changing them.
     pub busy: Vec<String>,
 }
 
@@ -66,7 +66,7 @@ impl StackDrift {
     }
 }
 
-/// Reports the drift that syncs have recorded.
+/// Reads objects from their providers and reports their drift.
 pub struct DriftReports {
     projects: Arc<ProjectRecords>,
     formation_records: Arc<FormationRecords>,
@@ -99,7 +99,7 @@ impl DriftReports {
     /// plan, which shows the same data.
     ///
     /// # Errors
-    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and `OPERATION_IN_PROGRESS` where something changes what is looked at.
+    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and `OPERATION_IN_PROGRESS` if an operation is changing the stack.
     pub fn stack<'a>(
         &'a self,
         p: &'a Principal,
@@ -121,8 +121,7 @@ impl DriftReports {
     /// permission to plan, which shows the same data.
     ///
     /// # Errors
-    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and `OPERATION_IN_PROGRESS` where a deploy changes what
-    /// is looked at.
+    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and `OPERATION_IN_PROGRESS` if a deploy is changing the formation.
     pub fn formation<'a>(
         &'a self,
         p: &'a Principal,
@@ -137,7 +136,7 @@ impl DriftReports {
         })
     }
 
-    /// Looks at all stacks and formations of a project that the principal may plan.
+    /// Reports the drift of all stacks and formations of a project that the principal may plan.
     ///
     /// # Errors
     /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`.
@@ -150,7 +149,7 @@ impl DriftReports {
             let project = access::project_of(p, project)?;
             let mut stacks = self.watched.looked_at(p, &project, &Query::default()).await?;
             if stacks.is_empty() {
-                // Somebody who may see nothing is not told that all is well.
+                // An empty report would tell a caller who may see nothing that there is no drift.
                 access::demand(p, &Formae::planning_formae(&project))?;
                 self.projects.demand_project(&project).await?;
             }
@@ -167,7 +166,7 @@ impl DriftReports {
         })
     }
 
-    /// Looks at the objects of a stack or a formation, for somebody who may.
+    /// Reads the objects of a stack or a formation and reports their drift. Checks no permissions.
     async fn drift_of(
         &self,
         p: &Principal,
@@ -185,7 +184,7 @@ impl DriftReports {
             all.extend(self.reader.rows(&target_stack(project)).await?);
         }
         let observed = self.deployer.observe(p, project, &rows, &all).await?;
-        // Our own changes are no drift. What was only observed meanwhile raises no revision.
+        // Formwork's own changes are not drift. A concurrent sync does not raise revisions, so it passes.
         if !self.idle_rows(id).await?.iter().map(revision).eq(revisions) {
             let message = format!("'{name}' was changed during the drift check. Try again.");
             return Err(ControlError::new(WireCode::OperationInProgress, message));
@@ -224,7 +223,7 @@ impl DriftReports {
                 let key = (step.type_name.clone(), step.label.to_string());
                 let Some(resource) = open.get_mut(&key) else { continue };
                 resource.changed_after = resource.changed_after.max(Some(operation.started_at));
-                // What a policy applied has no source.
+                // A step that a policy applied has no source location, so keep searching.
                 if step.place.is_some() {
                     resource.place.clone_from(&step.place);
                     open.remove(&key);

@@ -12,7 +12,8 @@ impl Inventory {
     /// formation.
     ///
     /// # Errors
-    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`; `VALIDATION_FAILED` for an address that does not mean exactly one resource.
+    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`; `VALIDATION_FAILED` for an address that does not match exactly one
+    /// resource.
     pub fn formation_state<'a>(
         &'a self,
         p: &'a Principal,

@@ -16,12 +16,12 @@ use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// What waits for what, in the order in which it is made where nothing of it is there yet.
+/// The dependencies between a forma's targets and resources, in the order of a first apply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FormaGraph {
     /// The targets and resources.
     pub nodes: Vec<FormaNode>,
-    /// What waits for what.
+    /// The dependencies.
     pub edges: Vec<FormaEdge>,
 }
 
@@ -36,32 +36,32 @@ pub struct FormaNode {
     pub label: String,
 }
 
-/// That one waits for another, by their places among the nodes.
+/// A dependency between two nodes, given by their indices.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FormaEdge {
-    /// What waits.
+    /// The dependent node.
     pub from: usize,
-    /// For what.
+    /// The node that it depends on.
     pub to: usize,
-    /// How.
+    /// The kind of dependency.
     pub kind: FormaEdgeKind,
 }
 
 /// The kind of a dependency between two resources.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FormaEdgeKind {
-    /// It refers to it.
+    /// The dependent refers to the other resource.
     Dependency,
-    /// It is reached through it.
+    /// The dependent is reached through the other resource.
     AttachesTo,
-    /// It uses it while it runs, or what is part of that.
+    /// The dependent uses the other resource, or its parent, at run time.
     RuntimeDependency,
-    /// It lives there.
+    /// The dependent is deployed to this target.
     Target,
 }
 
 impl FormaEdgeKind {
-    /// As it is written.
+    /// Its name on the wire.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Dependency => "dependency",
@@ -104,7 +104,8 @@ impl FormaGraphs {
         }
     }
 
-    /// What waits for what in a forma. What it refers to and does not declare must be there.
+    /// Builds the dependency graph of a forma. Anything that the forma refers to but does not declare must
+    /// exist.
     ///
     /// # Errors
     /// `FORBIDDEN`, `VALIDATION_FAILED`.
@@ -136,7 +137,7 @@ impl FormaGraphs {
         })
     }
 
-    /// The rows of what is referred to and not declared.
+    /// The rows of the stacks and targets that the forma may refer to but does not declare.
     async fn rows_around(&self, desired: &Desired) -> Result<Vec<Row>, ControlError> {
         let targets = target_stack(&desired.project);
         let mut rows = Vec::new();
@@ -152,7 +153,7 @@ impl FormaGraphs {
     }
 }
 
-/// The graph of a plan that makes everything.
+/// The graph of a plan that creates everything.
 fn graph(plan: &Plan) -> FormaGraph {
     let made: Vec<&Step> = plan.steps.iter().filter(|step| step.action == Action::Create).collect();
     let place: BTreeMap<StepId, usize> = made.iter().enumerate().map(|(at, step)| (step.id, at)).collect();
@@ -165,7 +166,7 @@ fn graph(plan: &Plan) -> FormaGraph {
             *known = kind.max(*known);
         }
         for to in step.after_steps.iter().filter_map(|id| place.get(id)) {
-            // What it waits for and does not name: where it lives, or a part of what it uses while it runs.
+            // An ordering without a reference: the step's target, or a child of a runtime dependency.
             let is_target = made[*to].type_name.as_str() == TARGET_TYPE;
             let kind = if is_target { FormaEdgeKind::Target } else { FormaEdgeKind::RuntimeDependency };
             edges.entry((from, *to)).or_insert(kind);
@@ -186,7 +187,7 @@ fn node(plan: &Plan, step: &Step) -> FormaNode {
     }
 }
 
-/// What a step refers to of what is made, each with what the type says of the place where it does.
+/// The created resources that a step refers to, each with the edge kind of the referring property.
 fn references(plan: &Plan, step: &Step, of_row: &BTreeMap<&RowRef, usize>) -> Vec<(usize, FormaEdgeKind)> {
     let mut found = Vec::new();
     let Some(inputs) = &step.inputs else { return found };
@@ -239,7 +240,7 @@ mod tests {
         BoundRef { row: RowRef::New(row), reference: Ref { to, path, json: None, visibility }.into() }
     }
 
-    /// The properties of the type `App`, each with what it says of order.
+    /// The type `App`, with one property for each edge kind.
     fn app() -> PinnedType {
         let property = |name: &'static str, kind| {
             let mut property = PropertySchema::new(Kind::String, "");

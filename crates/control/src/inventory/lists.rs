@@ -14,10 +14,10 @@ use futures_util::future::BoxFuture;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// What an inventory is of.
+/// The project and filter of an inventory list.
 #[derive(Clone, Debug, Default)]
 pub struct InventoryQuery {
-    /// In which project.
+    /// The project.
     pub project_id: Option<ProjectId>,
     /// A query that selects the items. By default, all of them.
     pub query: Option<String>,
@@ -26,9 +26,9 @@ pub struct InventoryQuery {
 /// A resource, secrets masked.
 #[derive(Clone, Debug)]
 pub struct InventoryResource {
-    /// Its row, or the record of its discovery.
+    /// The id of its row, or of its discovery record.
     pub id: String,
-    /// Its stack; `$unmanaged` for what was discovered.
+    /// Its stack; `$unmanaged` for a discovered resource.
     pub stack: String,
     /// Its label.
     pub label: String,
@@ -42,7 +42,7 @@ pub struct InventoryResource {
     pub group: Option<String>,
     /// Whether a forma declares it.
     pub managed: bool,
-    /// What was last applied, or discovered.
+    /// Its properties, as last applied or discovered.
     pub properties: Json,
 }
 
@@ -84,13 +84,13 @@ pub struct InventoryStack {
     pub id: String,
     /// Its label.
     pub label: String,
-    /// What it is for.
+    /// Its description.
     pub description: Option<String>,
     /// Its policies.
     pub policies: Vec<Json>,
     /// How many resources it has.
     pub resources: usize,
-    /// When it was made.
+    /// When it was created.
     pub created_at: Timestamp,
 }
 
@@ -99,13 +99,13 @@ pub struct InventoryStack {
 pub struct InventoryTarget {
     /// Its label.
     pub label: String,
-    /// The namespace of the types that live there.
+    /// The namespace of the types that are deployed to it.
     pub namespace: String,
     /// Its configuration.
     pub config: Json,
     /// Whether resources are discovered there.
     pub discoverable: bool,
-    /// When its resources are given up if it can't be reached; `None`: nothing is said.
+    /// Its setting for reaping when it is unreachable; `None` for the default.
     pub reaping: Option<Json>,
     /// Whether it can be reached.
     pub health: TargetHealth,
@@ -118,7 +118,7 @@ pub struct InventoryPolicy {
     pub label: Option<String>,
     /// Its type; `None` for one that stacks only refer to.
     pub type_name: Option<String>,
-    /// What it says.
+    /// Its settings.
     pub config: Json,
     /// The stacks that have it, by label.
     pub stacks: Vec<String>,
@@ -157,7 +157,7 @@ impl Searchable for InventoryPolicy {
     }
 }
 
-/// How a stack refers to a policy that it shares.
+/// The prefix of a reference to a shared policy.
 const SHARED: &str = "policy://";
 
 /// The label of a stack's policy: its own, or that of the one that it refers to.
@@ -170,7 +170,7 @@ impl Inventory {
     /// The stacks of a project that the principal may see, by label.
     ///
     /// # Errors
-    /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for a query that can't be understood.
+    /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an invalid query.
     pub fn stacks<'a>(
         &'a self,
         p: &'a Principal,
@@ -187,6 +187,7 @@ impl Inventory {
                 }
                 let rows = self.reader.rows(&record.id).await?;
                 let resources = rows.iter().filter(|row| row.is_live() && !reaped.hides(row)).count();
+                // Hide a stack whose only resources are on reaped targets.
                 if resources == 0 && rows.iter().any(|row| reaped.hides(row)) {
                     continue;
                 }
@@ -203,11 +204,11 @@ impl Inventory {
         })
     }
 
-    /// The resources of a project's stacks that the principal may see, by stack, label and type; then, for who may
-    /// list all stacks, what was discovered. Nothing at a reaped target is among them.
+    /// The resources of a project's stacks that the principal may see, sorted by stack, label and type. Unmanaged
+    /// resources follow if the principal may list all stacks. Resources on reaped targets are omitted.
     ///
     /// # Errors
-    /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for a query that can't be understood.
+    /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an invalid query.
     pub fn resources<'a>(
         &'a self,
         p: &'a Principal,
@@ -255,7 +256,7 @@ impl Inventory {
         })
     }
 
-    /// What was discovered, passes a query, and is still nobody's.
+    /// The discovered objects that match a query and are still unmanaged.
     pub(super) async fn unmanaged(
         &self,
         project: &ProjectId,
@@ -274,10 +275,10 @@ impl Inventory {
         Ok(unmanaged)
     }
 
-    /// The targets of a project, by label. Who may list its stacks may see them.
+    /// The targets of a project, sorted by label. Requires permission to list all its stacks.
     ///
     /// # Errors
-    /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for a query that can't be understood.
+    /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an invalid query.
     pub fn targets<'a>(
         &'a self,
         p: &'a Principal,
@@ -307,11 +308,11 @@ impl Inventory {
         })
     }
 
-    /// The policies of a project's stacks that the principal may see: first those that stacks share, by label, then
-    /// those of their own, by stack.
+    /// The policies of a project's stacks that the principal may see: first the shared ones, sorted by label, then
+    /// the inline ones, sorted by stack.
     ///
     /// # Errors
-    /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for a query that can't be understood.
+    /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an invalid query.
     pub fn policies<'a>(
         &'a self,
         p: &'a Principal,
@@ -320,9 +321,9 @@ impl Inventory {
         Box::pin(async move {
             let project = access::project_of(p, asked.project_id.as_ref())?;
             let query = Query::maybe(asked.query.as_deref(), &POLICIES)?;
-            // A policy that is asked for by one stack is shown with all that have it.
+            // Do not filter the stacks: a policy selected by one stack is shown with all the stacks that use it.
             let stacks = self.stacks.visible_stacks(p, &project, &Query::default(), "stack").await?;
-            // One that no stack has is shown to who may list them all.
+            // A policy that no visible stack uses is shown only to callers who may list all stacks.
             let mut named = self.stacks.named_policies(&project).await?;
             if !access::may(p, &stack_request("stacks:ListStacks", &project, "*")) {
                 let has = |label: &str| {
@@ -339,7 +340,7 @@ impl Inventory {
     }
 }
 
-/// The policies that stacks have, and those that they can refer to.
+/// The shared policies, used or not, followed by the stacks' inline policies.
 fn policies_of(stacks: &[StackRecord], named: BTreeMap<String, Json>) -> Vec<InventoryPolicy> {
     let policy = |(label, config): (String, Json)| {
         let type_name = config["Type"].as_str().map(str::to_owned);

@@ -8,23 +8,23 @@ use formwork_model::{ProjectId, TypeName};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 
-/// How much a project has.
+/// The counts for one project.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Stats {
     /// Stacks of formae that have resources.
     pub stacks: u64,
     /// Their resources, by type.
     pub managed: BTreeMap<TypeName, u64>,
-    /// What was discovered, by type.
+    /// Unmanaged resources, by type.
     pub unmanaged: BTreeMap<TypeName, u64>,
     /// Resources at reaped targets, which count nowhere else.
     pub reaped: u64,
-    /// Targets, by the name of their health.
+    /// Targets, by the name of their health state.
     pub targets: BTreeMap<&'static str, u64>,
 }
 
 impl Inventory {
-    /// Counts what a project has. Who may list all its stacks may know.
+    /// Counts a project's stacks, resources and targets. Requires permission to list all its stacks.
     ///
     /// # Errors
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`.

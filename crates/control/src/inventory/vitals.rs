@@ -19,8 +19,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A census reads every row. Its result is used for this many times as long as it took, so that frequent scrapes of a
-/// large ledger cost a fixed share of the time.
+/// A census reads every row. Its result is cached for this many times as long as it took, so that frequent scrapes of
+/// a large state cost a fixed share of the time.
 const CENSUS_REUSE: u32 = 50;
 const OLDEST_CENSUS: Duration = Duration::from_secs(300);
 
@@ -29,17 +29,17 @@ const OLDEST_CENSUS: Duration = Duration::from_secs(300);
 pub struct Vitals {
     /// Operations that run in this process.
     pub running: usize,
-    /// What each of their active steps waits for.
+    /// The reason why each of their active steps is waiting.
     pub waiting: Vec<WaitsFor>,
-    /// Unfinished operations in the ledger, of any process.
+    /// Unfinished operations in the store, of any process.
     pub unfinished: usize,
     /// Those that no process holds a current lease for.
     pub unattended: usize,
     /// The age of the oldest of the unfinished ones.
     pub oldest: Duration,
-    /// The resources in the ledger.
+    /// The counts of resources in the state.
     pub census: Census,
-    /// What this process's syncs found.
+    /// The results of this process's syncs.
     pub checks: DriftChecks,
 }
 
@@ -78,7 +78,7 @@ impl Monitoring {
     /// project, the default one.
     ///
     /// # Errors
-    /// `FORBIDDEN`; faults of the store.
+    /// `FORBIDDEN`; store failures.
     pub fn vitals<'a>(&'a self, p: &'a Principal) -> BoxFuture<'a, Result<Vitals, ControlError>> {
         Box::pin(async move {
             let project = &self.default_project;

@@ -12,7 +12,7 @@ use futures_util::future::BoxFuture;
 const FILE: &str = "file";
 
 impl Resources {
-    /// Makes a file with its bytes. Its project is the body's `project_id`, or the credential's.
+    /// Creates a file with its content. Its project is the body's `project_id`, or the credential's.
     ///
     /// # Errors
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`, `VALIDATION_FAILED`, `NAME_CONFLICT`.
@@ -34,7 +34,7 @@ impl Resources {
         })
     }
 
-    /// Whether files may be uploaded to a project.
+    /// The access request for uploading files to a project.
     pub(crate) fn uploading(project: &ProjectId) -> AccessRequest<'_> {
         AccessRequest::new("files:UploadFile", project, Srn::any(project, FILE))
     }
@@ -42,7 +42,7 @@ impl Resources {
     /// The bytes of a file.
     ///
     /// # Errors
-    /// `RESOURCE_NOT_FOUND`, also where the principal may not see them.
+    /// `RESOURCE_NOT_FOUND`, also if the principal may not see them.
     pub fn download_file<'a>(
         &'a self,
         p: &'a Principal,
@@ -61,7 +61,7 @@ impl Resources {
         })
     }
 
-    /// Sets prices of a project: all of them, or none.
+    /// Sets prices of a project atomically.
     ///
     /// # Errors
     /// `FORBIDDEN`, `VALIDATION_FAILED`; `NAME_CONFLICT` for a change of one that is in effect.
@@ -80,7 +80,7 @@ impl Resources {
         })
     }
 
-    /// Whether the prices of a project may be set.
+    /// The access request for setting the prices of a project.
     pub(crate) fn pricing(project: &ProjectId) -> AccessRequest<'_> {
         AccessRequest::new("projects:ManageProjectPrices", project, Srn::any(project, "*"))
     }

@@ -8,12 +8,12 @@ use formwork_iam::Srn;
 use formwork_model::{Json, ProjectId};
 use formwork_platform::Platform;
 
-/// What a check of a graph does not need.
+/// The required properties that may be omitted when only the graph is validated.
 const OPTIONAL: [&str; 1] = ["name"];
 
 impl Resources {
-    /// What is wrong with the properties that an orchestration could have, in the body's `project_id` or
-    /// the credential's. Nothing is looked up and nothing stored.
+    /// Validates the properties of an orchestration. The project is the body's `project_id`, or the
+    /// credential's. Nothing is looked up or stored.
     ///
     /// # Errors
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`, `VALIDATION_FAILED`.
@@ -24,7 +24,7 @@ impl Resources {
         Ok(Validation { valid: !found.has_errors(), found })
     }
 
-    /// Whether the caller may check orchestrations in a project.
+    /// Requires permission to validate orchestrations in a project.
     pub(crate) fn demand_validating(p: &Principal, project: Option<&ProjectId>) -> Result<(), ControlError> {
         let project = access::project_of(p, project)?;
         let srn = Srn::any(&project, "orchestration");

@@ -15,11 +15,11 @@ pub struct Owner {
 }
 
 impl Resources {
-    /// Who owns an object: what a deploy made, adopted, or still has to clean up. What was given up
-    /// (retained, released) is nobody's.
+    /// The resource that owns an object: one whose deploy created it, imported it, or has yet to delete it. A
+    /// retained or released object has no owner.
     ///
     /// # Errors
-    /// Faults of the store.
+    /// The store fails.
     pub fn owner_of<'a>(
         &'a self,
         type_name: &'a TypeName,

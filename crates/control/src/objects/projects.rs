@@ -16,7 +16,7 @@ use formwork_store_core::{
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
-/// The name of the project that requests mean which name none.
+/// The name of the project used by requests that name none.
 const DEFAULT: &str = "default";
 
 /// Creates, lists, updates and deletes projects.
@@ -49,7 +49,7 @@ impl Projects {
         }
     }
 
-    /// Makes a project. Admins only.
+    /// Creates a project. Admins only.
     ///
     /// # Errors
     /// `NAME_CONFLICT`, `FORBIDDEN`, `VALIDATION_FAILED`.
@@ -64,7 +64,7 @@ impl Projects {
             check_name(name)?;
             let object = named(name);
             let record = permit.record(&object.id, serde_json::json!({ "name": name }));
-            // The project's own audit begins with how it came to be.
+            // Record the creation as the first entry of the new project's own audit log.
             let record = AuditRecord { project: Some(object.id.as_str().into()), ..record };
             insert_project(&*self.store, object, Some(record)).await
         })
@@ -73,7 +73,7 @@ impl Projects {
     /// The projects that the principal may list and could get one by one, oldest first.
     ///
     /// # Errors
-    /// Faults of the store.
+    /// The store fails.
     pub fn list<'a>(
         &'a self,
         p: &'a Principal,
@@ -107,7 +107,7 @@ impl Projects {
     /// One project.
     ///
     /// # Errors
-    /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
+    /// `RESOURCE_NOT_FOUND`, also if the principal may not see it.
     pub fn get<'a>(
         &'a self,
         p: &'a Principal,
@@ -120,11 +120,11 @@ impl Projects {
         })
     }
 
-    /// Changes a project's name and settings: those that the body does not name stay.
+    /// Changes a project's name and settings. Those that the body omits are unchanged.
     ///
     /// # Errors
-    /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`, `VALIDATION_FAILED`, `NAME_CONFLICT`, and what the settings
-    /// refuse with.
+    /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`, `VALIDATION_FAILED`, `NAME_CONFLICT`, and errors from invalid
+    /// settings.
     pub fn update<'a>(
         &'a self,
         p: &'a Principal,
@@ -155,16 +155,16 @@ impl Projects {
         })
     }
 
-    /// Whether a project may be changed.
+    /// The access request for updating a project.
     pub(crate) fn updating(id: &ProjectId) -> AccessRequest<'_> {
         looking("projects:UpdateProject", id)
     }
 
-    /// Purges the content of generations and traces that are older than their project keeps it. Answers
-    /// of how many.
+    /// Purges the content of generations and traces that are older than their project's retention period.
+    /// Returns how many were purged.
     ///
     /// # Errors
-    /// Faults of the store.
+    /// The store fails.
     pub fn purge_expired_content(&self) -> BoxFuture<'_, Result<usize, ControlError>> {
         Box::pin(async move { Ok(self.platform.purge_expired_content(self.clock.now()).await?) })
     }
@@ -194,8 +194,8 @@ impl Projects {
             let types: Vec<String> = self.catalog.names().iter().map(ToString::to_string).collect();
             let record = permit.record(id.as_str(), serde_json::json!({ "name": name }));
             let job = Box::new(move |tx: &mut dyn DomainTx| {
-                // What is made in a project checks that it is there, in its own transaction; so nothing
-                // can come in between.
+                // Every create checks in its own transaction that the project exists, so none can slip in
+                // between this check and the delete.
                 for type_name in types.iter().map(String::as_str).chain(["formation", crate::forma::STACK]) {
                     demand_none(tx, &project, type_name)?;
                 }
@@ -208,23 +208,23 @@ impl Projects {
         })
     }
 
-    /// The project that a request is for, by the name that it gives.
+    /// Resolves the project of a request.
     ///
     /// # Errors
-    /// It names none and there is no default one, or the credential is confined to another.
+    /// The request names none and there is no default, or the credential is confined to another project.
     pub fn named(&self, p: &Principal, named: Option<&ProjectId>) -> Result<ProjectId, ControlError> {
         access::project_of(p, named)
     }
 }
 
-/// The project `default`, made if there is none.
+/// The project `default`, created if it does not exist.
 pub(crate) async fn default_project(store: &dyn Store) -> Result<Project, ControlError> {
     let key = UniqueKey { key: "name".to_owned(), value: DEFAULT.to_owned() };
     if let Some(found) = store.reader().find_object(None, TYPE, &key).await? {
         return Project::of(found);
     }
     match insert_project(store, named(DEFAULT), None).await {
-        // Another process made it at the same time.
+        // Another process created it concurrently.
         Err(error) if error.code == WireCode::NameConflict => store
             .reader()
             .find_object(None, TYPE, &key)
@@ -249,7 +249,7 @@ async fn insert_project(
     made.map_or_else(|| Err(ControlError::not_found("Project", &id)), Project::of)
 }
 
-/// Refuses to delete a project that has something of a type.
+/// Fails if a project has any object of a type.
 fn demand_none(tx: &mut dyn DomainTx, project: &ProjectId, type_name: &str) -> Result<(), DomainError> {
     let query = ListQuery {
         type_name: type_name.to_owned(),
@@ -273,7 +273,7 @@ fn looking<'a>(action: &'a str, id: &'a ProjectId) -> AccessRequest<'a> {
     AccessRequest::new(action, id, Srn::new(id, TYPE, id.as_str()))
 }
 
-/// A project to be made.
+/// The record of a new project.
 fn named(name: &str) -> NewObject {
     NewObject {
         id: ids::mint("proj"),

@@ -19,13 +19,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// For how long a change is decided again because somebody else was quicker.
+/// How long a write is retried after version conflicts.
 const PATIENCE: Duration = Duration::from_secs(8);
 /// The upper limits of the random pauses between those attempts.
 const BACKOFF: Backoff = Backoff::from_millis(1, 100);
 
 impl Resources {
-    /// Makes a resource. Its project is the body's `project_id`, else its owner's, else the credential's.
+    /// Creates a resource. Its project is the body's `project_id`, else its owner's, else the credential's.
     ///
     /// # Errors
     /// Those of the type, `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`.
@@ -54,7 +54,7 @@ impl Resources {
             let platform = self.platform.accompanied(Arc::new(decided));
             let made = platform.rest_create(&caller(p), type_name, project.as_ref(), body, None).await?;
             if made.existed {
-                // Making one does not show what is there already to whoever may not read it.
+                // A create must not reveal an existing object to a caller who may not read it.
                 let id = made.shown["id"].as_str().unwrap_or_default();
                 let object = self.resource(p, type_name, id).await?;
                 access::demand(p, &access.getting(p, &object))?;
@@ -79,7 +79,7 @@ impl Resources {
         Ok(access::may(p, &question).then(|| project.clone()))
     }
 
-    /// The project that a new resource is to be in; `None` for a type that is in none.
+    /// The project of a new resource; `None` for a global type.
     pub(crate) async fn home(
         &self,
         p: &Principal,
@@ -94,8 +94,8 @@ impl Resources {
         self.authoriser.project_to_write(p, named, &action).await.map(Some)
     }
 
-    /// The project of the resource whose collection a route serves; with an `id`, only if that is
-    /// one of its items. What may be done there is decided by the item.
+    /// The project of the parent resource of a nested route. If `id` is given, it must be a child of that
+    /// parent. Permissions are checked on the child, not here.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`.
@@ -114,16 +114,16 @@ impl Resources {
             if shown_properties(&item)[parent.property].as_str() == Some(parent_id) {
                 return Ok(found.project);
             }
-            // In the words for one that is nowhere, which this one must not be told from.
+            // The same error as for a missing resource, so that the two cannot be distinguished.
             Err(self.resource_missing(&route.type_name.into(), id).await)
         })
     }
 
-    /// Demands that a principal may read the resource whose collection showed it nothing: an empty list
-    /// would say that the resource is there.
+    /// Requires permission to read the parent of a nested list that came back empty: an empty list would
+    /// reveal that the parent exists.
     ///
     /// # Errors
-    /// What is said of a resource that is not there.
+    /// The error for a missing resource.
     pub fn demand_parent_seen<'a>(
         &'a self,
         p: &'a Principal,
@@ -140,10 +140,10 @@ impl Resources {
         })
     }
 
-    /// Carries out one of a route's actions on a resource.
+    /// Runs one of a route's actions on a resource.
     ///
     /// # Errors
-    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and what the type refuses with.
+    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and the type's own errors.
     pub fn act_on<'a>(
         &'a self,
         p: &'a Principal,
@@ -200,7 +200,7 @@ impl Resources {
     /// one by one.
     ///
     /// # Errors
-    /// `RESOURCE_NOT_FOUND`, also where the principal may not see the resource itself.
+    /// `RESOURCE_NOT_FOUND`, also if the principal may not see the resource itself.
     pub fn list_related<'a>(
         &'a self,
         p: &'a Principal,
@@ -229,7 +229,7 @@ impl Resources {
     /// One resource.
     ///
     /// # Errors
-    /// `RESOURCE_NOT_FOUND`, also where the principal may not see it; `FORBIDDEN` for a type that is
+    /// `RESOURCE_NOT_FOUND`, also if the principal may not see it; `FORBIDDEN` for a type that is
     /// for admins only.
     pub fn get<'a>(
         &'a self,
@@ -276,7 +276,7 @@ impl Resources {
             if !Platform::is_global(type_name) {
                 self.authoriser.audit_list(p, projects.as_deref(), &access.list(), access.srn_type()).await?;
             }
-            // Who may read whatever is there need not be asked for each.
+            // Skip the check of each object if the caller may read all of them.
             let reads_all = |projects: &Vec<ProjectId>| {
                 projects.iter().all(|project| access::may(p, &access.getting_any(project)))
             };
@@ -337,10 +337,10 @@ impl Resources {
         self.audited(changed.await, accompanied.record).await
     }
 
-    /// Deletes a resource; `force` takes along what the type documents.
+    /// Deletes a resource. With `force`, the delete cascades as the type documents.
     ///
     /// # Errors
-    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and what the type refuses with.
+    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and the type's own errors.
     pub fn delete<'a>(
         &'a self,
         p: &'a Principal,
@@ -378,7 +378,7 @@ impl Resources {
         self.audited(deleted, accompanied.record).await
     }
 
-    /// The object of a type within the credential's reach.
+    /// The object with this type and id, if the credential can access its project.
     pub(crate) async fn resource(
         &self,
         p: &Principal,
@@ -395,16 +395,17 @@ impl Resources {
         }
     }
 
-    /// What the platform says of an id that is not there: the same for one that may not be seen.
+    /// The platform's error for a missing id. It is also used for objects that the caller may not see.
     pub(crate) async fn resource_missing(&self, type_name: &TypeName, id: &str) -> ControlError {
+        // Searching no project makes the platform return its own not-found error.
         match self.platform.rest_get(type_name, Some(&[]), id).await {
             Err(error) => error.into(),
             Ok(_) => ControlError::not_found("Resource", id),
         }
     }
 
-    /// The platform for one call whose transaction writes down that something may be made, and checks
-    /// that its project is still there.
+    /// The platform for one create. Its transaction audits the permit and checks that the project still
+    /// exists.
     pub(crate) fn input(&self, permit: Permit, subject: &str, detail: Json, project: &ProjectId) -> Platform {
         let record = permit.record(subject, detail);
         self.platform.accompanied(Arc::new(WriteCheck {
@@ -414,8 +415,8 @@ impl Resources {
         }))
     }
 
-    /// The platform for one call whose transaction writes the decision on an object down, and holds
-    /// it against the object as it is then.
+    /// The platform for one write to an object. Its transaction audits the permit and checks it again against
+    /// the current object.
     fn deciding(
         &self,
         permit: Permit,
@@ -433,7 +434,7 @@ impl Resources {
         AuditedPlatform { platform: self.platform.accompanied(Arc::new(decided)), record }
     }
 
-    /// What came of a call. A decision that turned in its transaction is in the audit as a refusal.
+    /// Converts the result of a call. If the check in the transaction denied the write, audits the denial.
     async fn audited<T>(
         &self,
         outcome: Result<T, PlatformError>,
@@ -461,8 +462,8 @@ struct AuditedPlatform {
     record: AuditRecord,
 }
 
-/// How often something was decided. What was decided holds for the object as it was then: if somebody
-/// else was quicker, it is decided again, after a pause that differs from theirs.
+/// The retry state of a write. An access decision holds for one version of the object, so after a concurrent
+/// change the write is authorised and tried again, following a random pause.
 struct Attempts {
     began: Instant,
     count: u32,
@@ -473,7 +474,7 @@ impl Attempts {
         Self { began: Instant::now(), count: 0 }
     }
 
-    /// Whether to try again; if so, the time to do it has come.
+    /// Returns whether to retry. If so, it first waits for the back-off.
     async fn again(&mut self, error: &ControlError) -> bool {
         if error.code != WireCode::VersionConflict || self.began.elapsed() >= PATIENCE {
             return false;
@@ -485,7 +486,7 @@ impl Attempts {
         true
     }
 
-    /// What the caller is told. No caller named a version, so none is told of one.
+    /// The final error. The caller specified no version, so a version conflict is reported as contention.
     fn outcome(error: ControlError, id: &str) -> ControlError {
         if error.code != WireCode::VersionConflict {
             return error;
@@ -506,7 +507,7 @@ fn split_project(body: Json) -> Result<(Option<ProjectId>, Json), ControlError> 
     Ok((named, Json::Object(members)))
 }
 
-/// Takes the project that a body names out of its members.
+/// Removes `project_id` from the members of a body and returns it.
 ///
 /// # Errors
 /// `VALIDATION_FAILED` for anything but an id.
@@ -518,7 +519,7 @@ pub(crate) fn named_project(members: &mut JsonMap) -> Result<Option<ProjectId>, 
     }
 }
 
-/// Where a call may find the object that was decided about: where it was then.
+/// The projects in which a call may look for the object: only the one that it was authorised in.
 pub(crate) fn within(object: &StoredObject) -> Option<Vec<ProjectId>> {
     object.project.clone().map(|project| vec![project])
 }

@@ -1,4 +1,5 @@
-//! Sync, discovery and reaping in paused time: how long they take is what the provider's rate allows, on any machine.
+//! Sync, discovery and reaping in paused time: their duration depends only on the provider's rate limit, not on the
+//! machine.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -40,7 +41,7 @@ impl World {
         world
     }
 
-    /// What a query finds, as `label=id`.
+    /// The resources that match a query, as `label=id`.
     async fn listed(&self, query: &str) -> Vec<String> {
         let asked = InventoryQuery { project_id: None, query: Some(query.to_owned()) };
         let found = self.control.inventory().resources(&self.admin, &asked).await.unwrap();
@@ -66,7 +67,7 @@ impl World {
         .await;
     }
 
-    /// How the target is after the provider refused so for some hours, while an agent watched.
+    /// The target's health after the provider has failed with `code` for some hours while the reaper was running.
     async fn refusing(&self, code: OperationErrorCode, hours: u32) -> HealthState {
         self.cloud().refusal = Some(code);
         self.sync().await;

@@ -1,4 +1,4 @@
-//! What a plan shows beside its steps: plugins' reviews and changed settings.
+//! The parts of a plan other than its steps: plugins' reviews and changed settings.
 
 use crate::world::{Cloud, World, forma};
 use formwork_control::{ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, PlannedForma};

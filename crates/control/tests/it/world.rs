@@ -1,4 +1,4 @@
-//! The use cases over a provider in memory that has one type and no latency.
+//! The use cases over an in-memory provider that has one type and no latency.
 
 #![allow(dead_code, reason = "the tests and the bench each use their own part")]
 
@@ -63,7 +63,7 @@ impl Catalog for Types {
     }
 }
 
-/// A forma with the target `here` and things `{stack}0`, `{stack}1`, …, all but the first of which refer to that.
+/// A forma with the target `here` and the resources `{stack}0`, `{stack}1`, …. All the others refer to the first.
 pub(crate) fn forma(stack: &str, count: usize) -> Json {
     let first = json!({ "$res": true, "$label": format!("{stack}0"), "$type": THING, "$stack": stack, "$property": "name" });
     let thing = |at| {
@@ -148,7 +148,7 @@ impl World {
         self.provider.cloud()
     }
 
-    /// Makes or overwrites an object by hand.
+    /// Creates or overwrites an object out of band.
     pub(crate) fn put(&self, name: &str, value: &str) {
         self.cloud().objects.insert(name.into(), json!({ "name": name, "value": value }));
     }
@@ -179,7 +179,7 @@ impl World {
         Ok(())
     }
 
-    /// Waits for an operation, and answers with its actor.
+    /// Waits for an operation, asserts that it succeeded, and returns its actor.
     pub(crate) async fn succeeds(&self, operation: &OperationId) -> String {
         self.control.operations().wait(operation).await.expect("it ends");
         let record = self.control.operations().record(&self.admin, operation).await.expect("it is kept");

@@ -1,6 +1,7 @@
-//! The declarations of unmanaged objects whose provider can find them.
+//! Asks providers that support import for the declarations of unmanaged objects.
 //!
-//! What such a provider reads is no declaration: it has defaults, and properties that exclude each other.
+//! The result of such a provider's read is not a valid declaration: it includes defaults and mutually exclusive
+//! properties.
 
 use super::{Extractor, Material};
 use crate::deploy::import::stand_in;

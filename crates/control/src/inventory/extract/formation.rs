@@ -1,4 +1,4 @@
-//! A formation as a template that needs no parameters and plans to no change.
+//! Extracts a formation as a template that needs no parameter values and whose plan has no changes.
 
 use super::output::one_file;
 use super::template::{Names, secret_parameter};
@@ -13,11 +13,12 @@ use formwork_store_core::ListQuery;
 use serde_json::Map;
 use serde_json::json;
 
-/// The most formations of a project that are looked through.
+/// The maximum number of a project's formations that are searched.
 const MOST: usize = 100_000;
 
 impl Extractor {
-    /// Writes the one formation in which a query finds something, whole. Its name counts as that of a stack.
+    /// Extracts the whole of the one formation that a query matches. The query's `stack` is the formation's
+    /// name.
     pub(super) async fn extract_formation(
         &self,
         p: &Principal,
@@ -49,7 +50,7 @@ impl Extractor {
         Err(ControlError::validation(why_not))
     }
 
-    /// Up to two formations that the principal may read and in which a query finds something.
+    /// Up to two formations that the principal may read and that have a resource matching the query.
     async fn first_formations(
         &self,
         p: &Principal,
@@ -76,7 +77,8 @@ impl Extractor {
     }
 }
 
-/// A masked template whose parameters default to what they were given, and whose secrets keep their values.
+/// Rewrites a masked template so that its parameters default to their last values and its secrets stay
+/// unchanged.
 fn standalone(masked: &Json, declared: &Json, given: Option<&Json>) -> Option<(Json, Vec<Report>)> {
     let mut template = masked.as_object()?.clone();
     let mut parameters = template.get("parameters").and_then(Json::as_object).cloned().unwrap_or_default();
@@ -118,12 +120,12 @@ fn standalone(masked: &Json, declared: &Json, given: Option<&Json>) -> Option<(J
     Some((template.into(), reports))
 }
 
-/// Whether a value only names something, and so has no part of a secret in it.
+/// Whether a value is only a parameter or a reference, and so contains no part of a secret.
 fn is_name(value: &Json) -> bool {
     matches!(expression_kind(value), Some("param" | "ref" | "ref_attr"))
 }
 
-/// Lets a parameter have the value of the last deploy where none is given.
+/// Makes a parameter default to its value in the last deploy.
 fn settle(parameter: &mut Map<String, Json>, given: Option<&Json>) {
     if let Some(value) = given.filter(|_| parameter.get("no_echo") != Some(&Json::Bool(true))) {
         parameter.insert("default".to_owned(), value.clone());

@@ -1,4 +1,4 @@
-//! What exists, as a forma that declares it.
+//! Extracts existing resources as a forma that declares them.
 
 mod declared;
 mod formation;
@@ -37,26 +37,26 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// What is to be written.
+/// A request to extract resources.
 #[derive(Clone, Debug)]
 pub struct ExtractForma {
-    /// Of which project.
+    /// The project.
     pub project_id: Option<ProjectId>,
     /// A query that selects the resources. By default, all of them.
     pub query: Option<String>,
-    /// In how many files.
+    /// How to split the output into files.
     pub split: Split,
-    /// The stack of what nobody is in charge of.
+    /// The stack in which to declare unmanaged resources.
     pub new_stack: String,
-    /// As what.
+    /// The output format.
     pub format: ExtractFormat,
-    /// Where a forma in Pkl takes its schema packages from.
+    /// The location from which a Pkl forma imports its schema packages.
     pub location: SchemaLocation,
-    /// What stands for a secret in Pkl.
+    /// How secrets are represented in Pkl.
     pub secrets: SecretsAs,
 }
 
-/// What is written.
+/// The output format of an extract.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ExtractFormat {
     /// A forma in Pkl.
@@ -83,27 +83,27 @@ impl ExtractForma {
     }
 }
 
-/// A forma that was written, and what its modules import.
+/// An extracted forma, and the packages that its modules import.
 #[derive(Clone, Debug)]
 pub struct ExtractedForma {
     /// Files and reports.
     pub forma: Extracted,
-    /// The schema packages that it is written with, by the names that it imports them by.
+    /// The import names of its schema packages.
     pub packages: Vec<String>,
-    /// The URI of each of them, if they are taken from where they are published.
+    /// The URI of each package, if the published packages are used.
     pub published: BTreeMap<String, String>,
 }
 
-/// What a forma is written from.
+/// The stacks, targets, policies and resources that an extract is written from.
 #[derive(Default)]
 struct Material {
     stacks: Vec<FoundStack>,
     targets: Vec<FoundTarget>,
     policies: Vec<FoundPolicy>,
     resources: Vec<FoundResource>,
-    /// Of all targets of the resources, also those that the principal may not see.
+    /// The configurations of all the resources' targets, including those that the principal may not see.
     configs: Configs,
-    /// What was left out while it was gathered.
+    /// Reports of the items that were left out while the input was collected.
     reports: Vec<Report>,
 }
 
@@ -144,13 +144,13 @@ impl Extractor {
         }
     }
 
-    /// Writes what exists as a forma, of what the principal may see: resources as they were last applied, and what
-    /// discovery found and nobody declares as it was seen. Secrets are never in it. A query that finds none of these
-    /// may name a formation, which is written as a template.
+    /// Extracts the resources that the principal may see as a forma: managed ones as they were last applied, and
+    /// unmanaged ones as discovery read them. The output never contains secrets. A query that matches none of these
+    /// may match a formation, which is extracted as a template.
     ///
     /// # Errors
-    /// `RESOURCE_NOT_FOUND` if the query finds nothing; `VALIDATION_FAILED` for a query that can't be understood, for
-    /// targets of one namespace that speak different versions, and for schemas that can't be read.
+    /// `RESOURCE_NOT_FOUND` if the query matches nothing; `VALIDATION_FAILED` for an invalid query, for targets of
+    /// one namespace that use different API versions, and for schemas that can't be read.
     pub fn extract<'a>(
         &'a self,
         p: &'a Principal,
@@ -171,6 +171,7 @@ impl Extractor {
             }
             self.declare_found(p, &project, &mut material).await?;
             self.add_targets(&project, &mut material).await?;
+            // The caller may not see the targets, but `configs` still selects their API versions.
             if !sees_all {
                 material.targets.clear();
             }
@@ -208,7 +209,7 @@ impl Extractor {
         self.writer.clone().ok_or_else(missing)
     }
 
-    /// The resources of stacks that a query finds, and their stacks.
+    /// Adds the managed resources that match a query, and their stacks.
     async fn add_managed(
         &self,
         p: &Principal,
@@ -245,7 +246,7 @@ impl Extractor {
         Ok(())
     }
 
-    /// What was found and nobody declares.
+    /// Adds the unmanaged resources that match a query.
     async fn add_found(
         &self,
         project: &ProjectId,
@@ -273,7 +274,7 @@ impl Extractor {
         Ok(())
     }
 
-    /// The targets where what was found is.
+    /// Adds the targets of the collected resources.
     async fn add_targets(&self, project: &ProjectId, material: &mut Material) -> Result<(), ControlError> {
         let used: BTreeSet<TargetName> = material.resources.iter().map(|it| it.target.clone()).collect();
         for row in self.reader.rows(&target_stack(project)).await? {
@@ -294,7 +295,7 @@ impl Extractor {
         Ok(())
     }
 
-    /// The policies that the stacks share.
+    /// Adds the shared policies that the collected stacks refer to.
     async fn add_policies(&self, project: &ProjectId, material: &mut Material) -> Result<(), ControlError> {
         let references = material.stacks.iter().flat_map(|stack| stack.policies.iter().flatten());
         let names = references.filter_map(|policy| policy["$ref"].as_str()?.strip_prefix("policy://"));

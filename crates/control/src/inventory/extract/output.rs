@@ -1,4 +1,4 @@
-//! From what was gathered to files. Schemas are evaluated here, which blocks.
+//! Renders the collected resources as files. This evaluates schemas, which blocks.
 
 use super::{ExtractForma, ExtractFormat, ExtractedForma, Material, template};
 use crate::ControlError;
@@ -12,7 +12,7 @@ use formwork_model::{Catalog, Json, Path, ProjectId, TypeName, WireCode};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// How something is to be written, and with which types.
+/// The options, types and writer for rendering an extract.
 pub(super) struct Output {
     pub(super) request: ExtractForma,
     pub(super) project: ProjectId,
@@ -100,7 +100,7 @@ impl Output {
         }
     }
 
-    /// The types of what was found that are part of others.
+    /// The parent of each collected type that has one.
     fn parents_of(&self, material: &Material) -> Parents {
         let types: BTreeSet<&TypeName> = material.resources.iter().map(|it| &it.type_name).collect();
         let mut open: Vec<TypeName> = types.into_iter().cloned().collect();

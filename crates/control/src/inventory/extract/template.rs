@@ -1,4 +1,4 @@
-//! Resources as the template of a formation: what nobody is in charge of is imported, and secrets are parameters.
+//! Renders resources as a formation template. Unmanaged resources become imports, and secrets become parameters.
 
 use super::Material;
 use formwork_forma_model::extract::{
@@ -18,7 +18,7 @@ const LONGEST: usize = 200;
 /// The logical ids and parameter names of a template.
 pub(super) struct Names {
     taken: HashSet<String>,
-    /// The last number of each name that was taken already.
+    /// The last numeric suffix used for each base name.
     numbers: HashMap<String, u64>,
 }
 
@@ -27,7 +27,7 @@ impl Names {
         Self { taken: taken.collect(), numbers: HashMap::new() }
     }
 
-    /// A name like the label that nothing else has and that can stand in every expression.
+    /// Reserves a unique name that is based on the label and is valid in every expression.
     pub(super) fn free(&mut self, label: &str) -> String {
         let words = label.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-');
         let mut base = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("_");
@@ -45,7 +45,7 @@ impl Names {
     }
 }
 
-/// The declaration of a parameter that stands for a secret.
+/// The declaration of a parameter that supplies a secret.
 pub(super) fn secret_parameter() -> Json {
     json!({ "type": "string", "no_echo": true, "use_previous_value": true })
 }
@@ -65,6 +65,7 @@ pub(super) fn of(material: &Material, catalog: &dyn Catalog, reports: &mut Vec<R
     let mut names = Names::beside(targets.iter().map(|it| it.label.to_string()));
     let mut all: Vec<_> = targets.iter().map(|it| (it.label.to_string(), it)).collect();
     all.extend(resources.into_iter().map(|it| (names.free(it.label.as_str()), it)));
+    // A reference by a key that several resources share is ambiguous, so it resolves to none.
     let mut ids = HashMap::new();
     for (id, resource) in &all {
         ids.entry(key_of(resource))
@@ -111,17 +112,17 @@ type Value = Tree<Json>;
 
 struct Writer<'a> {
     catalog: &'a dyn Catalog,
-    /// The resources with their logical ids. A key that several resources have names none.
+    /// The resources with their logical ids; `None` for a key that several resources share.
     ids: HashMap<Key<'a>, Option<(&'a str, &'a FoundResource)>>,
     names: Names,
     parameters: Map<String, Json>,
     reports: &'a mut Vec<Report>,
 }
 
-/// A resource while it is written.
+/// A resource that is being rendered.
 struct Declaration<'a> {
     resource: &'a FoundResource,
-    /// What it referred to where it now has a literal.
+    /// The logical ids of resources whose references had to be replaced by literals or parameters.
     depends_on: BTreeSet<String>,
 }
 
@@ -134,6 +135,7 @@ impl Writer<'_> {
             members.into_iter().flatten().map(|(name, value)| (name.to_string(), spelled(value))).collect();
         let rules = self.catalog.get(&resource.type_name);
         for (name, property) in rules.iter().flat_map(|rules| &rules.schema().properties) {
+            // A required property that cannot be read back must be supplied as a parameter.
             let is_unread = property.hint.write_only || property.hint.opaque;
             if is_unread && is_required(property) && !properties.contains_key(&**name) {
                 properties.insert(name.to_string(), self.parameter(resource, &Path::of([name])));
@@ -187,7 +189,7 @@ impl Writer<'_> {
         Some(Value::Plain(gave.clone()))
     }
 
-    /// What is referred to, with its logical id, if it is in the template.
+    /// The resource that a reference points to, with its logical id, if it is in the template.
     fn find<'s>(
         &'s self,
         reference: &'s Ref,
@@ -202,7 +204,7 @@ impl Writer<'_> {
         self.find(reference, from).map(|(id, _)| id.to_owned())
     }
 
-    /// A reference as a `ref_attr`, or as a `ref` where it gave the provider's id; `None` if it can be neither.
+    /// A reference as a `ref_attr`, or as a `ref` if it resolved to the provider's id; `None` if neither fits.
     fn reference(&self, reference: &Ref, gave: Option<&Json>, from: &FoundResource) -> Option<Json> {
         let (id, to) = self.find(reference, from).filter(|_| reference.json.is_none())?;
         if let RefPath::Property(path) = &reference.path
@@ -215,7 +217,7 @@ impl Writer<'_> {
         (gave?.as_str()? == to.native_id.as_ref()?.as_str()).then(|| json!({ "ref": id }))
     }
 
-    /// Declares a parameter for a secret, and answers the expression that uses it.
+    /// Declares a parameter for a secret, and returns the expression that uses it.
     fn parameter(&mut self, resource: &FoundResource, at: &Path) -> Json {
         let name = self.names.free(&format!("{}_{at}", resource.label));
         self.parameters.insert(name.clone(), secret_parameter());
@@ -225,7 +227,7 @@ impl Writer<'_> {
     }
 }
 
-/// A value as a template spells it.
+/// Converts a value to template syntax, escaping data that looks like an expression.
 fn spelled(value: Value) -> Json {
     match value {
         Value::Plain(data) => literal(data),

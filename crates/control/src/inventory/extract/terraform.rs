@@ -22,7 +22,7 @@ use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The most objects of one request.
+/// The maximum number of objects in one request.
 const MOST_OBJECTS: usize = 50_000;
 /// The most problems that one error lists.
 const MOST_LISTED: usize = 10;
@@ -226,6 +226,7 @@ fn material(
     let ExtractTerraform { stack, targets, objects, outputs, .. } = request;
     let stack: Arc<str> = stack.into();
     let mut material = Material { targets, ..Material::default() };
+    // Deleted objects are dropped, which shifts the positions that dependencies refer to.
     let mut count = 0..;
     let positions: Vec<Option<usize>> =
         imported.iter().map(|it| it.as_ref().and_then(|_| count.next())).collect();

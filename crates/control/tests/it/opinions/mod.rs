@@ -1,4 +1,4 @@
-//! Types whose provider has a say: opinions, private bytes, data sources, dry runs and receipts.
+//! Types whose provider takes part in planning: opinions, private bytes, data sources, dry runs and receipts.
 
 mod provider;
 
@@ -90,7 +90,7 @@ impl Scene {
         self.control.formae().apply(&self.admin, self.request(resources)).await.unwrap().operation
     }
 
-    /// Why an apply failed.
+    /// Applies the resources. Returns the failure message, if any.
     async fn apply(&self, resources: &Json) -> Option<String> {
         let operation = self.start(resources).await?;
         self.control.operations().wait(&operation).await.unwrap();
@@ -111,14 +111,14 @@ impl Scene {
         self.control.operations().wait(&operation).await.unwrap();
     }
 
-    /// The calls since the last look, sorted.
+    /// Drains the recorded calls and returns them sorted.
     fn calls(&self) -> Vec<String> {
         let mut calls = std::mem::take(&mut self.provider.cloud().calls);
         calls.sort();
         calls
     }
 
-    /// The calls since the last look that change something, in order.
+    /// Drains the recorded calls and returns the writes among them, in order.
     fn writes(&self) -> Vec<String> {
         let calls = std::mem::take(&mut self.provider.cloud().calls).into_iter();
         calls

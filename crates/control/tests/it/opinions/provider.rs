@@ -19,7 +19,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 pub(super) const THING: &str = "TF::Test::Thing";
 /// A type with dry runs.
 pub(super) const TRIED: &str = "TF::Test::Tried";
-/// A data source, which answers with [`Cloud::region`] and a secret.
+/// A data source that returns [`Cloud::region`] and a secret.
 pub(super) const DATA: &str = "TF::DataSource::Place";
 const FIELDS: [&str; 4] = ["name", "value", "zone", "key"];
 
