@@ -75,10 +75,13 @@ mod tests {
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn no_more_is_read_at_once_than_there_are_processors() {
         let pool = Arc::new(BlockingPool(Semaphore::new(2)));
-        let (now, most) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
+        let now = Arc::new(AtomicUsize::new(0));
+        let most = Arc::new(AtomicUsize::new(0));
         let tasks: Vec<_> = (0..8)
             .map(|_| {
-                let (pool, now, most) = (pool.clone(), now.clone(), most.clone());
+                let pool = pool.clone();
+                let now = now.clone();
+                let most = most.clone();
                 tokio::spawn(async move {
                     let work = || {
                         most.fetch_max(now.fetch_add(1, Ordering::SeqCst) + 1, Ordering::SeqCst);

@@ -61,7 +61,8 @@ impl FormationNames {
         project: &ProjectId,
         is_named: &(dyn Fn(&str) -> bool + Sync),
     ) -> Result<Option<String>, ControlError> {
-        let (type_name, projects) = (FORMATION.to_owned(), vec![project.clone()]);
+        let type_name = FORMATION.to_owned();
+        let projects = vec![project.clone()];
         let live = ListQuery { type_name, projects, linked: Some(live_link()), limit: usize::MAX, offset: 0 };
         for object in self.reader.objects(&live).await?.items {
             let record = FormationRecord::from_object(object)?;

@@ -95,7 +95,7 @@ impl TypeRules for TargetRules {
             });
         }
         properties.for_each_leaf(&mut |at, leaf| {
-            if is_lost(leaf) {
+            if embeds_secret(leaf) {
                 context.report(at, |path| {
                     let message = "A secret in a target's configuration must be a whole value: a string \
                          with a secret embedded in it cannot be stored";
@@ -144,7 +144,7 @@ fn is_credential(name: &str) -> bool {
 
 /// Whether a string has a secret embedded in it. The state can encrypt only whole values, so this one would
 /// be lost and the target could not be reached again.
-fn is_lost(leaf: &ExprLeaf) -> bool {
+fn embeds_secret(leaf: &ExprLeaf) -> bool {
     let opaque = |reference: &Ref| reference.visibility == Visibility::Opaque;
     match leaf {
         ExprLeaf::Template(parts) => parts.iter().any(|part| match part {

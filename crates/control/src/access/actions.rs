@@ -173,13 +173,13 @@ impl Access {
             _ => Json::Null,
         };
         let name = match (target, self.srn_parent) {
-            (Target::New(properties), Some(parent)) => Name::Is(text_at(properties, parent)),
+            (Target::New(properties), Some(parent)) => SrnId::Is(parent_id(properties, parent)),
             (Target::Planned(declared), Some(parent)) => declared.parent(parent),
-            (Target::New(_) | Target::Planned(_), None) => Name::Is(ANY),
-            (Target::Stored(_), Some(parent)) => Name::Is(text_at(&shown, parent)),
-            (Target::Stored(object), None) => Name::Is(&object.id),
-            (Target::Named(_), Some(_)) => Name::Unknown,
-            (Target::Named(id), None) => Name::Is(id),
+            (Target::New(_) | Target::Planned(_), None) => SrnId::Is(ANY),
+            (Target::Stored(_), Some(parent)) => SrnId::Is(parent_id(&shown, parent)),
+            (Target::Stored(object), None) => SrnId::Is(&object.id),
+            (Target::Named(_), Some(_)) => SrnId::Unknown,
+            (Target::Named(id), None) => SrnId::Is(id),
         };
         let context = match target {
             _ if !asks_for_tags => Context::new(),
@@ -189,10 +189,10 @@ impl Access {
             Target::Named(_) => Context::new(),
         };
         let srn = match (name, project) {
-            (Name::Is(id), Some(project)) => Srn::new(project, self.srn_type, id),
-            (Name::Is(id), None) => Srn::global(self.srn_type, id),
-            (Name::Unknown, Some(project)) => Srn::unknown(project, self.srn_type),
-            (Name::Unknown, None) => Srn::any_global(self.srn_type),
+            (SrnId::Is(id), Some(project)) => Srn::new(project, self.srn_type, id),
+            (SrnId::Is(id), None) => Srn::global(self.srn_type, id),
+            (SrnId::Unknown, Some(project)) => Srn::unknown(project, self.srn_type),
+            (SrnId::Unknown, None) => Srn::any_global(self.srn_type),
         };
         AccessRequest { action: action.into(), srn, project, context, admin_only: self.admin_only() }
     }
@@ -202,13 +202,13 @@ impl Access {
 const ANY: &str = "*";
 
 /// The id part of an SRN.
-enum Name<'a> {
+enum SrnId<'a> {
     Is(&'a str),
     Unknown,
 }
 
 /// The parent's id, read from the property `parent`; `*` if it is not set.
-fn text_at<'a>(properties: &'a Json, parent: &str) -> &'a str {
+fn parent_id<'a>(properties: &'a Json, parent: &str) -> &'a str {
     properties.get(parent).and_then(Json::as_str).unwrap_or(ANY)
 }
 
@@ -230,17 +230,17 @@ impl<'a> PlannedProperties<'a> {
     }
 
     /// The id of the resource's parent. It is `*` if the same plan creates the parent, which no policy can name yet.
-    fn parent(self, property: &str) -> Name<'a> {
+    fn parent(self, property: &str) -> SrnId<'a> {
         let value = match self.properties {
-            Tree::Plain(properties) => return Name::Is(text_at(properties, property)),
+            Tree::Plain(properties) => return SrnId::Is(parent_id(properties, property)),
             Tree::Object(members) => members.get(property),
-            Tree::Leaf(_) | Tree::Array(_) => return Name::Unknown,
+            Tree::Leaf(_) | Tree::Array(_) => return SrnId::Unknown,
         };
         match value {
-            None => Name::Is(ANY),
-            Some(Tree::Plain(value)) => Name::Is(value.as_str().unwrap_or(ANY)),
-            Some(Tree::Leaf(PlannedLeaf::Unknown { from, .. })) if self.makes(from) => Name::Is(ANY),
-            Some(_) => Name::Unknown,
+            None => SrnId::Is(ANY),
+            Some(Tree::Plain(value)) => SrnId::Is(value.as_str().unwrap_or(ANY)),
+            Some(Tree::Leaf(PlannedLeaf::Unknown { from, .. })) if self.makes(from) => SrnId::Is(ANY),
+            Some(_) => SrnId::Unknown,
         }
     }
 

@@ -13,7 +13,7 @@ use std::sync::Arc;
 const ACTION: &str = "audit:ListAuditEntries";
 const SRN_TYPE: &str = "audit";
 /// The most entries that can be paged through when the logs of several projects are merged.
-const FARTHEST: usize = 1_000;
+const MAX_MERGED_ENTRIES: usize = 1_000;
 
 /// A decision on a write.
 #[derive(Clone, Debug, PartialEq)]
@@ -71,23 +71,23 @@ impl AuditLog {
                 None => self.reader.audit_log(None, limit, offset).await?,
                 Some([]) => Page { items: Vec::new(), total: 0 },
                 Some([one]) => self.reader.audit_log(Some(one), limit, offset).await?,
-                Some(several) => self.audit_of(several, limit, offset).await?,
+                Some(several) => self.merged_log(several, limit, offset).await?,
             };
             Ok(Page { items: page.items.into_iter().map(AuditEntry::from).collect(), total: page.total })
         })
     }
 
     /// A page of the merged logs of several projects.
-    async fn audit_of(
+    async fn merged_log(
         &self,
         projects: &[ProjectId],
         limit: usize,
         offset: usize,
     ) -> Result<Page<AuditRecord>, ControlError> {
         let end = offset.saturating_add(limit);
-        if end > FARTHEST {
+        if end > MAX_MERGED_ENTRIES {
             return Err(ControlError::validation(format!(
-                "To page beyond the newest {FARTHEST} entries, pass `project_id`"
+                "To page beyond the newest {MAX_MERGED_ENTRIES} entries, pass `project_id`"
             )));
         }
         let mut found = Page { items: Vec::new(), total: 0 };

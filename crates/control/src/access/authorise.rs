@@ -57,7 +57,7 @@ impl Permit {
     /// The audit record, completed with the subject and the details of the write.
     pub(crate) fn record(self, subject: &str, detail: Json) -> AuditRecord {
         let mut record = self.0;
-        record.subject = cut(subject);
+        record.subject = truncated(subject);
         if let (Json::Object(members), Json::Object(more)) = (&mut record.detail, detail) {
             members.extend(more);
         }
@@ -105,11 +105,11 @@ impl Permits {
 }
 
 /// The most characters of a caller-supplied string that an audit record stores. Every id is shorter.
-const LONGEST: usize = 128;
+const MAX_AUDITED_CHARS: usize = 128;
 
 /// Truncates a string for an audit record.
-fn cut(text: &str) -> String {
-    text.chars().take(LONGEST).collect()
+fn truncated(text: &str) -> String {
+    text.chars().take(MAX_AUDITED_CHARS).collect()
 }
 
 /// The error for a denied request.
@@ -143,7 +143,7 @@ impl Authoriser {
                 allowed: false,
                 detail: serde_json::json!({
                     "by": "the project that the credential is confined to",
-                    "requested_project": named.map(|named| cut(named.as_str())),
+                    "requested_project": named.map(|named| truncated(named.as_str())),
                 }),
             };
             self.store.audit(record).await?;
@@ -175,11 +175,11 @@ impl Authoriser {
         AuditRecord {
             at: self.clock.now(),
             actor: p.actor.to_string(),
-            project: question.project.map(|project| cut(project.as_str()).into()),
+            project: question.project.map(|project| truncated(project.as_str()).into()),
             action: question.action.to_string(),
-            subject: cut(subject),
+            subject: truncated(subject),
             allowed: decision.allowed,
-            detail: serde_json::json!({ "srn": cut(&question.srn.to_string()), "by": decision.by.to_string() }),
+            detail: serde_json::json!({ "srn": truncated(&question.srn.to_string()), "by": decision.by.to_string() }),
         }
     }
 

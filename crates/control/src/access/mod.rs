@@ -1,4 +1,4 @@
-//! What a caller may do: permission checks, the audit log, and the use cases for users and tokens.
+//! Access control: permission checks, the audit log, and the use cases for users and tokens.
 
 pub(crate) mod actions;
 pub(crate) mod actors;

@@ -15,9 +15,9 @@ use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
 /// The maximum length of a username, in characters.
-const LONGEST_USERNAME: usize = 64;
+const MAX_USERNAME_CHARS: usize = 64;
 /// The maximum number of policies per user. Every request evaluates all of them.
-const MOST_POLICIES: usize = 100;
+const MAX_POLICIES: usize = 100;
 
 /// Manages users, their policies and their logins.
 pub struct Users {
@@ -179,8 +179,8 @@ impl Users {
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
             let permit = self.authoriser.permit(p, &Self::attaching(id), id).await?;
-            if policy_ids.len() > MOST_POLICIES {
-                let message = format!("`policy_ids` must have at most {MOST_POLICIES} items");
+            if policy_ids.len() > MAX_POLICIES {
+                let message = format!("`policy_ids` must have at most {MAX_POLICIES} items");
                 return Err(ControlError::validation(message));
             }
             let user = self.user(id).await?;
@@ -222,7 +222,7 @@ impl Users {
     }
 
     async fn new_user(&self, new: NewUser) -> Result<NewObject, ControlError> {
-        check_text("username", &new.username, LONGEST_USERNAME)?;
+        check_text("username", &new.username, MAX_USERNAME_CHARS)?;
         Ok(self.authenticator.new_user(ids::mint("user"), new).await?)
     }
 

@@ -49,7 +49,7 @@ impl Companion for WriteCheck {
     }
 
     fn along(&self, objects: &[StoredObject]) -> Result<(), DomainError> {
-        self.about.as_ref().map_or(Ok(()), |about| about.demand_along(objects))
+        self.about.as_ref().map_or(Ok(()), |about| about.demand_cascade(objects))
     }
 
     fn after(&self, tx: &mut dyn DomainTx, answer: &Json) -> Result<(), DomainError> {
@@ -65,7 +65,7 @@ impl Companion for WriteCheck {
 impl CheckedObject {
     /// Requires permission to delete all these objects. The error counts them by type and action, because the
     /// caller may not be allowed to know their ids.
-    fn demand_along(&self, objects: &[StoredObject]) -> Result<(), DomainError> {
+    fn demand_cascade(&self, objects: &[StoredObject]) -> Result<(), DomainError> {
         let mut missing: BTreeMap<(String, String), usize> = BTreeMap::new();
         for object in objects {
             let Some(question) = deleting(&self.catalog, &self.principal, object) else { continue };

@@ -26,7 +26,7 @@ use std::sync::Arc;
 const DISCOVERER: &str = "agent:discovery";
 
 /// The delay before the first scan of a new or changed target, in milliseconds.
-const FIRST_LOOK: u64 = 10_000;
+const FIRST_SCAN_DELAY: u64 = 10_000;
 
 /// The time of the next scan of each target, by row and generation.
 #[derive(Debug, Default)]
@@ -136,13 +136,16 @@ impl Discovery {
         interval: u64,
     ) -> BoxFuture<'a, Result<Option<DiscoveryReport>, ControlError>> {
         Box::pin(async move {
-            let (mut all, mut next) = (None, BTreeMap::new());
+            let mut all = None;
+            let mut next = BTreeMap::new();
             for project in self.projects.ids().await? {
                 let mut targets = self.reader.rows(&target_stack(&project)).await?;
                 targets.retain(|row| row.current.is_some() && is_discoverable(row) && !row.is_reaped());
                 for target in targets {
-                    let (key, now) = ((target.id.clone(), target.generation), self.clock.now());
-                    let mut due = timers.0.get(&key).copied().unwrap_or(now.plus(FIRST_LOOK.min(interval)));
+                    let key = (target.id.clone(), target.generation);
+                    let now = self.clock.now();
+                    let mut due =
+                        timers.0.get(&key).copied().unwrap_or(now.plus(FIRST_SCAN_DELAY.min(interval)));
                     if due <= now {
                         let p = system_principal(DISCOVERER, &project);
                         if let Err(error) =
@@ -168,7 +171,7 @@ impl Discovery {
         target: &Row,
         all: &mut DiscoveryReport,
     ) -> Result<(), ControlError> {
-        let discoveries = self.providers.discover(self.search_at(p, project, target).await?).await;
+        let discoveries = self.providers.discover(self.discover_request(p, project, target).await?).await;
         // If the target changed during the scan, the results may describe another location.
         let now = self.reader.row(&target.id).await?;
         if now.is_none_or(|now| now.generation != target.generation) {
@@ -180,7 +183,8 @@ impl Discovery {
             complete.remove(&left_out.type_name);
             all.left_out.push((target.label.to_string(), left_out));
         }
-        let (mut docs, mut scopes) = (Vec::new(), Scopes::new(&self.deployer, ScopeSource::Plugins));
+        let mut docs = Vec::new();
+        let mut scopes = Scopes::new(&self.deployer, ScopeSource::Plugins);
         for doc in discoveries.found.into_iter().map(|found| UnmanagedDoc::of(target, found)) {
             if complete.contains(&doc.type_name) && doc.is_unmanaged(project, &mut scopes).await? {
                 docs.push(doc);
@@ -189,11 +193,11 @@ impl Discovery {
         // Listing unmanaged resources calls no plugin, so it needs the scopes used here on record.
         scopes.record().await?;
         all.found.extend(docs.iter().map(FoundResource::of));
-        self.keep_found(project, target, complete, &docs).await
+        self.store_found(project, target, complete, &docs).await
     }
 
     /// The discovery request for a target, with the objects and labels that are already known there.
-    async fn search_at(
+    async fn discover_request(
         &self,
         p: &Principal,
         project: &ProjectId,
@@ -224,7 +228,7 @@ impl Discovery {
     }
 
     /// Replaces the records of the completely listed types with `docs`. Writes only the differences.
-    async fn keep_found(
+    async fn store_found(
         &self,
         project: &ProjectId,
         target: &Row,

@@ -18,7 +18,7 @@ const HEALTH: &str = "forma_target_health";
 const DEFAULT_PATIENCE: u64 = 86_400_000;
 /// The longest gap between two samples that counts towards an outage, in milliseconds. During a longer one the target
 /// was not being monitored.
-const LONGEST_GAP: u64 = 1_800_000;
+const MAX_SAMPLE_GAP: u64 = 1_800_000;
 
 /// The health of a target.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -96,7 +96,7 @@ impl Samples {
         if next.generation != self.generation {
             return next;
         }
-        let gap = Some(next.last_at.since(self.last_at)).filter(|gap| *gap <= LONGEST_GAP).unwrap_or(0);
+        let gap = Some(next.last_at.since(self.last_at)).filter(|gap| *gap <= MAX_SAMPLE_GAP).unwrap_or(0);
         let gap = patience.map_or(gap, |patience| gap.min(patience.div_ceil(2)));
         let longer = |outage: Outage| Outage { accrued: outage.accrued.saturating_add(gap), ..outage };
         Self {
@@ -108,7 +108,7 @@ impl Samples {
 
     fn state(self, patience: Option<u64>, now: Timestamp) -> HealthState {
         let Some(outage) = self.outage else { return HealthState::Reachable };
-        let is_watched = now.since(self.last_at) <= LONGEST_GAP;
+        let is_watched = now.since(self.last_at) <= MAX_SAMPLE_GAP;
         if is_watched && patience.is_some_and(|patience| outage.accrued >= patience) {
             HealthState::ReapPending
         } else {
@@ -188,7 +188,9 @@ impl HealthMonitor {
         if seen == Reachability::Reachable {
             self.deployer.record_missing_scope(project, target).await?;
         }
-        let (id, project, patience) = (record_id(&target.id), project.clone(), patience(target));
+        let id = record_id(&target.id);
+        let project = project.clone();
+        let patience = patience(target);
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             let before = tx.get(&id)?.and_then(Samples::read);
             let after = before.map_or(sample, |before| before.and(sample, patience));
@@ -215,7 +217,8 @@ mod tests {
 
     /// The state after samples of (generation, minute, outcome), with a patience of twenty minutes.
     fn state(samples: &[(u64, i64, Reachability)], minute: i64) -> HealthState {
-        let (patience, at) = (Some(1_200_000), |minute| Timestamp(minute * 60_000));
+        let patience = Some(1_200_000);
+        let at = |minute| Timestamp(minute * 60_000);
         let samples =
             samples.iter().filter_map(|(of, minute, seen)| Samples::one(Generation(*of), *seen, at(*minute)));
         samples.reduce(|all, next| all.and(next, patience)).expect("a sample").state(patience, at(minute))

@@ -65,11 +65,15 @@ impl JobLeases {
             let wanted = if self.instance.probe_store().await? { wanted } else { BTreeSet::new() };
             let claimant = owner.clone();
             let job = Box::new(move |tx: &mut dyn DomainTx| {
-                let (now, found) = (tx.now()?, tx.get(ID)?.map(|record| record.doc));
+                let now = tx.now()?;
+                let found = tx.get(ID)?.map(|record| record.doc);
                 let mut leases = found.as_ref().map(LeaseTable::read).unwrap_or_default();
                 leases.claim(&claimant, &wanted, now, now.plus(ttl_millis));
                 let answer = serde_json::json!(leases);
-                let (id, doc, keys, links) = (ID.to_owned(), answer.clone(), Vec::new(), Vec::new());
+                let id = ID.to_owned();
+                let doc = answer.clone();
+                let keys = Vec::new();
+                let links = Vec::new();
                 match found {
                     Some(found) if found == answer => {}
                     Some(_) => {
@@ -106,7 +110,8 @@ mod tests {
     fn a_job_has_one_holder_until_its_lease_ends_or_is_released() {
         let mut leases = LeaseTable::default();
         let mut claim = |owner: &str, wanted: &[&str], now: i64| {
-            let (owner, wanted) = (OwnerId::from(owner), wanted.iter().map(|&job| job.to_owned()).collect());
+            let owner = OwnerId::from(owner);
+            let wanted = wanted.iter().map(|&job| job.to_owned()).collect();
             leases.claim(&owner, &wanted, Timestamp(now), Timestamp(now + 15));
             leases = LeaseTable::read(&serde_json::json!(leases));
             leases.held_by(&owner).into_iter().collect::<Vec<_>>().join(" ")

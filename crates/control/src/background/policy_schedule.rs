@@ -21,23 +21,23 @@ pub struct PolicyTimers {
     /// When each stack was last reconciled or found to have no drift.
     reconciled: BTreeMap<StackId, Timestamp>,
     /// For each stack whose policy failed: the end of its back-off, and the number of consecutive failures.
-    resting: BTreeMap<StackId, (Timestamp, u32)>,
+    backoffs: BTreeMap<StackId, (Timestamp, u32)>,
 }
 
 impl PolicyTimers {
-    pub(super) fn rests(&self, stack: &StackId, now: Timestamp) -> bool {
-        self.resting.get(stack).is_some_and(|(until, _)| now < *until)
+    pub(super) fn is_backing_off(&self, stack: &StackId, now: Timestamp) -> bool {
+        self.backoffs.get(stack).is_some_and(|(until, _)| now < *until)
     }
 
     /// Records a failure. The back-off doubles each time.
     pub(super) fn failed(&mut self, stack: &StackId, now: Timestamp) {
-        let (until, times) = self.resting.entry(stack.clone()).or_insert((now, 0));
+        let (until, times) = self.backoffs.entry(stack.clone()).or_insert((now, 0));
         *until = now.plus(BACKOFF.delay_millis(*times));
         *times += 1;
     }
 
     pub(super) fn acted(&mut self, stack: &StackId) {
-        self.resting.remove(stack);
+        self.backoffs.remove(stack);
     }
 
     pub(crate) fn reconciled(&mut self, stack: &StackId, now: Timestamp) {
@@ -53,7 +53,7 @@ impl PolicyTimers {
     /// Drops the entries of stacks that do not exist.
     pub(crate) fn keep(&mut self, is_there: impl Fn(&StackId) -> bool) {
         self.reconciled.retain(|stack, _| is_there(stack));
-        self.resting.retain(|stack, _| is_there(stack));
+        self.backoffs.retain(|stack, _| is_there(stack));
     }
 }
 
@@ -105,7 +105,8 @@ mod tests {
 
     #[test]
     fn another_interval_counts_at_once_and_from_the_last_change() {
-        let (stack, mut timers) = (StackId::from("stk_a"), PolicyTimers::default());
+        let stack = StackId::from("stk_a");
+        let mut timers = PolicyTimers::default();
         assert!(!timers.is_due(&stack, CREATED, 60_000, CREATED.plus(59_999)));
         assert!(timers.is_due(&stack, CREATED, 60_000, CREATED.plus(60_000)));
         timers.reconciled(&stack, CREATED.plus(60_000));
@@ -119,18 +120,19 @@ mod tests {
 
     #[test]
     fn what_fails_rests_longer_each_time() {
-        let (stack, mut timers) = (StackId::from("stk_a"), PolicyTimers::default());
+        let stack = StackId::from("stk_a");
+        let mut timers = PolicyTimers::default();
         let mut now = CREATED;
         for pause in [5_000, 10_000, 20_000, 40_000, 80_000, 160_000, 300_000, 300_000] {
             timers.failed(&stack, now);
-            assert!(timers.rests(&stack, now.plus(pause - 1)));
+            assert!(timers.is_backing_off(&stack, now.plus(pause - 1)));
             now = now.plus(pause);
-            assert!(!timers.rests(&stack, now));
+            assert!(!timers.is_backing_off(&stack, now));
         }
         timers.acted(&stack);
         timers.failed(&stack, now);
-        assert!(!timers.rests(&stack, now.plus(5_000)));
+        assert!(!timers.is_backing_off(&stack, now.plus(5_000)));
         timers.keep(|_| false);
-        assert!(!timers.rests(&stack, now));
+        assert!(!timers.is_backing_off(&stack, now));
     }
 }

@@ -24,9 +24,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The maximum number of a project's targets reaped in one operation.
-const MOST: usize = 50;
+const MAX_TARGETS: usize = 50;
 /// The maximum number of objects, one per type, read to test whether a target is reachable again.
-const PROBES: usize = 16;
+const MAX_PROBES: usize = 16;
 
 /// The result of reaping the targets of one project.
 #[derive(Debug)]
@@ -107,7 +107,7 @@ impl Reaper {
             let targets = self.reader.rows(&target_stack(&project)).await?;
             let mut due = Vec::new();
             for target in targets.iter().filter(|row| row.current.is_some()) {
-                if due.len() < MOST && self.is_to_be_reaped(p, &project, target).await? {
+                if due.len() < MAX_TARGETS && self.is_to_be_reaped(p, &project, target).await? {
                     due.push(target.clone());
                 }
             }
@@ -147,7 +147,7 @@ impl Reaper {
         let readable = rows.iter().filter(|row| row.current.is_some() && self.deployer.can_be_read(row));
         // Probe several types, so that one failing service does not count as an outage of the target.
         let by_type: BTreeMap<_, _> = readable.map(|row| (&row.type_name, row)).collect();
-        let probes: Vec<Row> = by_type.into_values().take(PROBES).cloned().collect();
+        let probes: Vec<Row> = by_type.into_values().take(MAX_PROBES).cloned().collect();
         let seen = self
             .deployer
             .observe_with(p, project, probes, std::slice::from_ref(target), Share::Spare)

@@ -95,7 +95,8 @@ impl StackPolicies {
                     let Some(named) = &named else { continue };
                     let policies = effective(&stack.doc.policies, named);
                     if let Some((actor, outcome)) = self.act_on(&project, &stack, &policies, timers).await? {
-                        let (project, stack) = (project.clone(), stack.doc.label);
+                        let project = project.clone();
+                        let stack = stack.doc.label;
                         actions.push(PolicyAction { project, stack, actor, outcome });
                     }
                 }
@@ -123,7 +124,8 @@ impl StackPolicies {
                 let end = end(&effective(&stack.doc.policies, &named), stack.created_at);
                 let Some(end) = end.filter(|end| end.at <= self.clock.now()) else { continue };
                 if let Some(outcome) = self.expire(&project, &stack, end.cascade).await.transpose() {
-                    let (project, stack) = (project.clone(), stack.doc.label);
+                    let project = project.clone();
+                    let stack = stack.doc.label;
                     actions.push(PolicyAction { project, stack, actor: EXPIRER, outcome });
                 }
             }
@@ -170,7 +172,7 @@ impl StackPolicies {
         timers: &mut PolicyTimers,
     ) -> Result<Option<(&'static str, Result<OperationId, ControlError>)>, ControlError> {
         let now = self.clock.now();
-        if timers.rests(&stack.id, now) {
+        if timers.is_backing_off(&stack.id, now) {
             return Ok(None);
         }
         let end = end(policies, stack.created_at).filter(|end| end.at <= now);
@@ -304,7 +306,8 @@ impl Redeclarer {
             .planner
             .with_changes(p, project, &prepared, Vec::new(), self.deployer.changes(&prepared))
             .await?;
-        let (kind, records) = (OperationKind::Update, Vec::new());
+        let kind = OperationKind::Update;
+        let records = Vec::new();
         let work = StartForma { project, kind, prepared, planned, records, permitted };
         Ok(start_forma(&self.deployer, p, work, &Decisions::new()).await?.operation)
     }

@@ -35,9 +35,9 @@ const PROBE: usize = 4;
 /// The maximum number of objects in one scheduled round.
 const ROUND: usize = 2_000;
 /// The maximum number of drifted objects that a report lists.
-const LISTED: usize = 1_000;
+const MAX_LISTED: usize = 1_000;
 /// The actor of scheduled syncs.
-const LOOKER: &str = "agent:sync";
+const SYNC_ACTOR: &str = "agent:sync";
 
 /// A request to sync.
 #[derive(Clone, Debug, Default)]
@@ -117,7 +117,7 @@ impl Synchronized {
         self.gone += other.gone;
         self.failed += other.failed;
         self.skipped += other.skipped;
-        let room = LISTED.saturating_sub(self.drifted.len());
+        let room = MAX_LISTED.saturating_sub(self.drifted.len());
         self.not_listed += other.not_listed + other.drifted.len().saturating_sub(room);
         self.drifted.extend(other.drifted.into_iter().take(room));
         for SkippedObjects { place, resources, reason } in other.unseen {
@@ -137,7 +137,7 @@ impl Synchronized {
     }
 }
 
-fn unlooked(project: &ProjectId, error: &ControlError) {
+fn log_failure(project: &ProjectId, error: &ControlError) {
     tracing::warn!(%project, error = error as &dyn std::error::Error, "cannot sync a project's objects");
 }
 
@@ -154,7 +154,7 @@ struct SyncContext<'a> {
     targets: Vec<Row>,
     reaped: ReapedTargets,
     /// The groups in which no read succeeded, with the reason.
-    silent: Mutex<BTreeMap<GroupKey, String>>,
+    outages: Mutex<BTreeMap<GroupKey, String>>,
 }
 
 /// Identifies objects that are read through one connection: the stack of their target, its name, and their
@@ -233,7 +233,7 @@ impl Syncer {
             access::demand(p, &stack_request(PLAN, &project, "*"))?;
             let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
             let stacks = self.watched.looked_at(p, &project, &query).await?;
-            self.look_at_all(p, &project, &stacks, |stack, row| query.passes(&SearchableRow { stack, row }))
+            self.sync_stacks(p, &project, &stacks, |stack, row| query.passes(&SearchableRow { stack, row }))
                 .await
         })
     }
@@ -252,15 +252,16 @@ impl Syncer {
             if !cadence.is_on() || !timers.may_be_due(now) {
                 return Ok(None);
             }
-            let (mut all, mut candidates) = (Vec::new(), Vec::new());
+            let mut all = Vec::new();
+            let mut candidates = Vec::new();
             for project in self.projects.ids().await? {
-                let p = system_principal(LOOKER, &project);
+                let p = system_principal(SYNC_ACTOR, &project);
                 match self.objects_of(&p, &project).await {
                     Ok((stacks, found)) => {
                         candidates.extend(found);
                         all.push((p, project, stacks));
                     }
-                    Err(error) => unlooked(&project, &error),
+                    Err(error) => log_failure(&project, &error),
                 }
             }
             let due: BTreeSet<RowId> =
@@ -273,9 +274,9 @@ impl Syncer {
             let mut unseen = due.clone();
             for (p, project, stacks) in &all {
                 // A failure in one project must not stop the others.
-                match self.look_at_all(p, project, stacks, |_, row| due.contains(&row.id)).await {
+                match self.sync_stacks(p, project, stacks, |_, row| due.contains(&row.id)).await {
                     Ok(seen) => round.add(seen),
-                    Err(error) => unlooked(project, &error),
+                    Err(error) => log_failure(project, &error),
                 }
             }
             let now = self.clock.now();
@@ -320,7 +321,7 @@ impl Syncer {
         })
     }
 
-    async fn look_at_all(
+    async fn sync_stacks(
         &self,
         p: &Principal,
         project: &ProjectId,
@@ -328,15 +329,15 @@ impl Syncer {
         is_wanted: impl Fn(&str, &Row) -> bool + Sync,
     ) -> Result<Synchronized, ControlError> {
         let targets = self.reader.rows(&target_stack(project)).await?;
-        let scene = SyncContext {
+        let sync = SyncContext {
             p,
             project,
             reaped: ReapedTargets::among(&targets),
             targets,
-            silent: Mutex::default(),
+            outages: Mutex::default(),
         };
         let looks: Vec<_> =
-            stacks.iter().map(|stack| self.look_at_stack(&scene, stack, &is_wanted).boxed()).collect();
+            stacks.iter().map(|stack| self.sync_stack(&sync, stack, &is_wanted).boxed()).collect();
         let mut looks = stream::iter(looks).buffer_unordered(STACKS);
         let mut all = Synchronized::default();
         while let Some(one) = looks.next().await {
@@ -344,7 +345,7 @@ impl Syncer {
         }
         let Synchronized { as_left: unchanged, changed, gone, failed, .. } = all;
         self.tally.add_checks(DriftChecks { unchanged, changed, gone, failed });
-        for target in &scene.targets {
+        for target in &sync.targets {
             let of_target = all.reached.iter().filter(|(name, _)| name.as_str() == target.label.as_str());
             let seen = of_target.map(|(_, seen)| *seen).max().unwrap_or_default();
             self.health.sample(project, target, seen).await?;
@@ -352,9 +353,9 @@ impl Syncer {
         Ok(all.sorted())
     }
 
-    async fn look_at_stack(
+    async fn sync_stack(
         &self,
-        scene: &SyncContext<'_>,
+        sync: &SyncContext<'_>,
         stack: &StackRef,
         is_wanted: &(impl Fn(&str, &Row) -> bool + Sync),
     ) -> Result<Synchronized, ControlError> {
@@ -365,9 +366,9 @@ impl Syncer {
             .await?
             .into_iter()
             .partition(|row| row.type_name.as_str() == TARGET_TYPE);
-        rows.retain(|row| !scene.reaped.hides(row) && is_wanted(&stack.name, row));
+        rows.retain(|row| !sync.reaped.hides(row) && is_wanted(&stack.name, row));
         let (owner, targets) = if is_forma_stack(&stack.id) {
-            (target_stack(scene.project), &scene.targets)
+            (target_stack(sync.project), &sync.targets)
         } else {
             (stack.id.clone(), &own_targets)
         };
@@ -391,7 +392,7 @@ impl Syncer {
         }
         let looks: Vec<_> = groups
             .into_iter()
-            .map(|(site, rows)| self.look_at_group(scene, Group { stack, targets, site }, rows).boxed())
+            .map(|(site, rows)| self.sync_group(sync, Group { stack, targets, site }, rows).boxed())
             .collect();
         let mut looks = stream::iter(looks).buffer_unordered(TARGETS);
         while let Some(one) = looks.next().await {
@@ -401,37 +402,37 @@ impl Syncer {
     }
 
     /// Syncs a group: by list calls where possible, then by reads in chunks.
-    async fn look_at_group(
+    async fn sync_group(
         &self,
-        scene: &SyncContext<'_>,
+        sync: &SyncContext<'_>,
         group: Group<'_>,
         rows: Vec<Row>,
     ) -> Result<Synchronized, ControlError> {
-        let request = self.deployer.observing(scene.p, scene.project, rows, group.targets, Share::Spare);
+        let request = self.deployer.observing(sync.p, sync.project, rows, group.targets, Share::Spare);
         let is_worth_it =
-            scene.silence(&group.site).is_none() && self.reader.lease(&group.stack.id).await?.is_none();
+            sync.outage(&group.site).is_none() && self.reader.lease(&group.stack.id).await?.is_none();
         let confirmed = if is_worth_it { self.providers.confirm(&request).await } else { BTreeMap::new() };
         let (listed, mut rows): (Vec<Row>, Vec<Row>) =
             request.rows.into_iter().partition(|row| confirmed.contains_key(&row.id));
-        let mut report = self.keep_seen(&group, &listed, confirmed).await?;
+        let mut report = self.store_seen(&group, &listed, confirmed).await?;
         one_of_each_type_first(&mut rows);
         let (mut rest, mut size) = (&rows[..], PROBE);
         while !rest.is_empty() {
-            if let Some(why) = scene.silence(&group.site) {
+            if let Some(why) = sync.outage(&group.site) {
                 report.failed += rest.len();
                 report.looked.extend(rest.iter().map(|row| (row.id.clone(), false)));
                 report.unseen(group.place(), rest.len(), &why);
                 break;
             }
             let (chunk, others) = rest.split_at(size.min(rest.len()));
-            let seen = self.look_at_chunk(scene, &group, chunk).await?;
+            let seen = self.sync_chunk(sync, &group, chunk).await?;
             // No read has succeeded, so skip the rest of this connection's objects, in all stacks.
             if seen.failed >= PROBE.max(chunk.len())
                 && report.checked == 0
                 && let Some(first) = seen.unseen.first()
             {
-                let mut silent = scene.silent.lock().unwrap_or_else(PoisonError::into_inner);
-                silent.insert(group.site.clone(), first.reason.clone());
+                let mut outages = sync.outages.lock().unwrap_or_else(PoisonError::into_inner);
+                outages.insert(group.site.clone(), first.reason.clone());
             }
             report.add(seen);
             (rest, size) = (others, CHUNK);
@@ -440,26 +441,26 @@ impl Syncer {
     }
 
     /// Reads some objects, unless an operation holds their stack.
-    async fn look_at_chunk(
+    async fn sync_chunk(
         &self,
-        scene: &SyncContext<'_>,
+        sync: &SyncContext<'_>,
         group: &Group<'_>,
         rows: &[Row],
     ) -> Result<Synchronized, ControlError> {
         if self.reader.lease(&group.stack.id).await?.is_some() {
             let mut report = Synchronized::default();
-            report.pass_over(group.stack, rows.len());
+            report.skip_busy(group.stack, rows.len());
             return Ok(report);
         }
         let observed = self
             .deployer
-            .observe_with(scene.p, scene.project, rows.to_vec(), group.targets, Share::Spare)
+            .observe_with(sync.p, sync.project, rows.to_vec(), group.targets, Share::Spare)
             .await?;
-        self.keep_seen(group, rows, observed).await
+        self.store_seen(group, rows, observed).await
     }
 
     /// Stores the observations, except for objects that an operation changed meanwhile.
-    async fn keep_seen(
+    async fn store_seen(
         &self,
         group: &Group<'_>,
         rows: &[Row],
@@ -484,7 +485,7 @@ impl Syncer {
             let drift = self.deployer.row_drift(row, &seen);
             // Formwork's own changes are not drift.
             if is_held || (drift.is_some() && self.was_changed(row).await?) {
-                report.pass_over(stack, 1);
+                report.skip_busy(stack, 1);
                 continue;
             }
             let drifted = drift.is_some();
@@ -555,13 +556,13 @@ impl WatchedStacks {
 }
 
 impl SyncContext<'_> {
-    fn silence(&self, site: &GroupKey) -> Option<String> {
-        self.silent.lock().unwrap_or_else(PoisonError::into_inner).get(site).cloned()
+    fn outage(&self, site: &GroupKey) -> Option<String> {
+        self.outages.lock().unwrap_or_else(PoisonError::into_inner).get(site).cloned()
     }
 }
 
 impl Synchronized {
-    fn pass_over(&mut self, stack: &StackRef, resources: usize) {
+    fn skip_busy(&mut self, stack: &StackRef, resources: usize) {
         self.skipped += resources;
         self.unseen(SkipScope::Stack(stack.name.clone()), resources, "an operation is changing it");
     }
@@ -577,7 +578,7 @@ impl Synchronized {
             DriftFound::Gone => self.gone += 1,
             DriftFound::Changed(_) | DriftFound::Unreadable(_) => self.changed += 1,
         }
-        if self.drifted.len() < LISTED {
+        if self.drifted.len() < MAX_LISTED {
             self.drifted.push((stack.name.clone(), drift));
         } else {
             self.not_listed += 1;

@@ -56,7 +56,7 @@ pub struct SyncTimers {
     /// When each object was last read or first encountered, for cases that the state does not record.
     looked_at: BTreeMap<RowId, Timestamp>,
     /// For each object whose read failed: the end of its back-off, and the number of consecutive failures.
-    resting: BTreeMap<RowId, (Timestamp, u32)>,
+    backoffs: BTreeMap<RowId, (Timestamp, u32)>,
     /// When to check for due rows again.
     next: Option<Timestamp>,
 }
@@ -110,30 +110,30 @@ impl SyncTimers {
         // The jitter only shortens the interval, so no object is read less often than configured.
         let sooner = if early == 0 { 0 } else { spread(&candidate.row) % early };
         let regular = seen.map_or(Timestamp(i64::MIN), |seen| seen.plus(interval - sooner));
-        let rests = self.resting.get(&candidate.row).map(|(until, _)| *until);
-        (rests.map_or(regular, |until| until.max(regular)), seen)
+        let retry_at = self.backoffs.get(&candidate.row).map(|(until, _)| *until);
+        (retry_at.map_or(regular, |until| until.max(regular)), seen)
     }
 
     /// Records a successful read.
     pub(super) fn answered(&mut self, row: &RowId, now: Timestamp) {
-        self.resting.remove(row);
+        self.backoffs.remove(row);
         self.looked_at.insert(row.clone(), now);
     }
 
     /// Records a failed read. The back-off doubles each time.
     pub(super) fn failed(&mut self, row: &RowId, now: Timestamp) {
-        let (until, times) = self.resting.entry(row.clone()).or_insert((now, 0));
+        let (until, times) = self.backoffs.entry(row.clone()).or_insert((now, 0));
         *until = now.plus(BACKOFF.delay_millis(*times));
         *times = times.saturating_add(1);
     }
 
     fn keep_only(&mut self, candidates: &[Candidate]) {
-        if self.looked_at.len() + self.resting.len() <= candidates.len() {
+        if self.looked_at.len() + self.backoffs.len() <= candidates.len() {
             return;
         }
         let there: std::collections::BTreeSet<&RowId> = candidates.iter().map(|it| &it.row).collect();
         self.looked_at.retain(|row, _| there.contains(row));
-        self.resting.retain(|row, _| there.contains(row));
+        self.backoffs.retain(|row, _| there.contains(row));
     }
 }
 
@@ -228,7 +228,8 @@ mod tests {
 
     #[test]
     fn what_cannot_be_seen_rests_longer_each_time() {
-        let (all, mut timers) = ([candidate("r", "T", Some(300))], SyncTimers::default());
+        let all = [candidate("r", "T", Some(300))];
+        let mut timers = SyncTimers::default();
         let mut now = NOON;
         for pause in [10_000, 20_000, 40_000, 80_000] {
             timers.failed(&"r".into(), now);
@@ -246,11 +247,12 @@ mod tests {
 
     #[test]
     fn what_is_gone_is_looked_at_no_sooner_than_the_rest() {
-        let (all, mut timers) = ([candidate("r", "T", Some(300))], SyncTimers::default());
+        let all = [candidate("r", "T", Some(300))];
+        let mut timers = SyncTimers::default();
         timers.answered(&"r".into(), NOON);
         assert_eq!(timers.due(&all, &every(5), NOON.plus(4 * MINUTE), 10).rows, []);
         assert_eq!(rows(&timers.due(&all, &every(5), NOON.plus(5 * MINUTE), 10)), ["r"]);
         timers.due(&[], &every(5), NOON, 10);
-        assert_eq!((timers.looked_at.len(), timers.resting.len()), (0, 0));
+        assert_eq!((timers.looked_at.len(), timers.backoffs.len()), (0, 0));
     }
 }

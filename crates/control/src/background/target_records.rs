@@ -14,7 +14,8 @@ pub(crate) async fn target_records(
     reader: &dyn Reader,
     ending: &Ending<'_>,
 ) -> Result<Vec<ObjectWrite>, StoreError> {
-    let (mut writes, mut written) = (Vec::new(), BTreeSet::new());
+    let mut writes = Vec::new();
+    let mut written = BTreeSet::new();
     let has_succeeded = ending.status == OperationStatus::Succeeded;
     for step in ending.plan.steps.iter().filter(|step| is_forma_stack(&step.stack)) {
         match (&step.action, &step.row) {

@@ -130,7 +130,7 @@ impl FormaGraphs {
                     catalog: &*self.catalog,
                 },
             );
-            let rows = self.rows_around(&desired).await?;
+            let rows = self.referenced_rows(&desired).await?;
             let known = referred(&desired);
             let input = FormaPlanInput { rows, known, ..FormaPlanInput::new(desired) };
             Ok(graph(&self.planner.forma_plan(&input)?.plan))
@@ -138,7 +138,7 @@ impl FormaGraphs {
     }
 
     /// The rows of the stacks and targets that the forma may refer to but does not declare.
-    async fn rows_around(&self, desired: &Desired) -> Result<Vec<Row>, ControlError> {
+    async fn referenced_rows(&self, desired: &Desired) -> Result<Vec<Row>, ControlError> {
         let targets = target_stack(&desired.project);
         let mut rows = Vec::new();
         for id in referred(desired).values().filter(|id| **id != targets) {
@@ -236,7 +236,8 @@ mod tests {
 
     fn to(row: u32) -> BoundRef {
         let to = formwork_model::RefTarget::Resource { stack: None, type_name: None, label: "x".into() };
-        let (path, visibility) = (RefPath::NativeId, Visibility::default());
+        let path = RefPath::NativeId;
+        let visibility = Visibility::default();
         BoundRef { row: RowRef::New(row), reference: Ref { to, path, json: None, visibility }.into() }
     }
 

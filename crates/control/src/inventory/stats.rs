@@ -36,7 +36,8 @@ impl Inventory {
         Box::pin(async move {
             let project = access::project_of(p, project_id.as_ref())?;
             access::demand(p, &stack_request("stacks:ListStacks", &project, "*"))?;
-            let (mut stats, all) = (Stats::default(), Query::default());
+            let mut stats = Stats::default();
+            let all = Query::default();
             for target in self.targets(p, &InventoryQuery { project_id, query: None }).await? {
                 *stats.targets.entry(target.health.state.name()).or_default() += 1;
             }

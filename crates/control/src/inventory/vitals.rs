@@ -22,7 +22,7 @@ use tokio::time::Instant;
 /// A census reads every row. Its result is cached for this many times as long as it took, so that frequent scrapes of
 /// a large state cost a fixed share of the time.
 const CENSUS_REUSE: u32 = 50;
-const OLDEST_CENSUS: Duration = Duration::from_secs(300);
+const MAX_CENSUS_AGE: Duration = Duration::from_secs(300);
 
 /// The state of the instance at one moment. It names no project, stack or resource.
 #[derive(Clone, Debug, Default)]
@@ -88,7 +88,8 @@ impl Monitoring {
             )?;
             let census = self.census().await?;
             let open = self.reader.open_operations().await?;
-            let (running, now) = (self.runs.running(), self.clock.now());
+            let running = self.runs.running();
+            let now = self.clock.now();
             let ages = open.iter().filter_map(|it| Some(now.since(it.record.as_ref().ok()?.started_at)));
             let holders = open.iter().map(|operation| operation.holder.as_ref());
             Ok(Vitals {
@@ -114,8 +115,8 @@ impl Monitoring {
         }
         let mut census = Census::default();
         for project in self.projects.ids().await? {
-            let (p, reaped) =
-                (system_principal("agent:metrics", &project), self.stacks.reaped(&project).await?);
+            let p = system_principal("agent:metrics", &project);
+            let reaped = self.stacks.reaped(&project).await?;
             let counts = |row: &&Row| row.type_name.as_str() != TARGET_TYPE && !reaped.hides(row);
             for stack in self.watched.looked_at(&p, &project, &Query::default()).await? {
                 let rows = self.reader.rows(&stack.id).await?;
@@ -125,7 +126,7 @@ impl Monitoring {
                 }
             }
         }
-        *last = Some((census, Instant::now() + (began.elapsed() * CENSUS_REUSE).min(OLDEST_CENSUS)));
+        *last = Some((census, Instant::now() + (began.elapsed() * CENSUS_REUSE).min(MAX_CENSUS_AGE)));
         Ok(census)
     }
 }

@@ -93,7 +93,7 @@ impl Projects {
             let sees = |id: &ProjectId| {
                 ["projects:ListProjects", "projects:GetProject"]
                     .iter()
-                    .all(|action| access::may(p, &looking(action, id)))
+                    .all(|action| access::may(p, &project_request(action, id)))
             };
             let seen: Vec<_> = candidates.into_iter().filter(sees).collect();
             let mut items = Vec::new();
@@ -114,7 +114,7 @@ impl Projects {
         id: &'a ProjectId,
     ) -> BoxFuture<'a, Result<Project, ControlError>> {
         Box::pin(async move {
-            let question = looking("projects:GetProject", id);
+            let question = project_request("projects:GetProject", id);
             self.authoriser.audit_read(p, &question, id.as_str()).await?;
             if access::may(p, &question) { self.records.get(id).await } else { Err(missing(id)) }
         })
@@ -157,7 +157,7 @@ impl Projects {
 
     /// The access request for updating a project.
     pub(crate) fn updating(id: &ProjectId) -> AccessRequest<'_> {
-        looking("projects:UpdateProject", id)
+        project_request("projects:UpdateProject", id)
     }
 
     /// Purges the content of generations and traces that are older than their project's retention period.
@@ -181,7 +181,7 @@ impl Projects {
         Box::pin(async move {
             let permit = self
                 .authoriser
-                .permit(p, &looking("projects:DeleteProject", id).for_admins(), id.as_str())
+                .permit(p, &project_request("projects:DeleteProject", id).for_admins(), id.as_str())
                 .await?;
             let name = self.records.get(id).await?.name;
             if self.default_project == *id {
@@ -269,7 +269,7 @@ fn demand_none(tx: &mut dyn DomainTx, project: &ProjectId, type_name: &str) -> R
     })
 }
 
-fn looking<'a>(action: &'a str, id: &'a ProjectId) -> AccessRequest<'a> {
+fn project_request<'a>(action: &'a str, id: &'a ProjectId) -> AccessRequest<'a> {
     AccessRequest::new(action, id, Srn::new(id, TYPE, id.as_str()))
 }
 

@@ -20,7 +20,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How long a write is retried after version conflicts.
-const PATIENCE: Duration = Duration::from_secs(8);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(8);
 /// The upper limits of the random pauses between those attempts.
 const BACKOFF: Backoff = Backoff::from_millis(1, 100);
 
@@ -178,7 +178,8 @@ impl Resources {
         if action.reads && !access::may(p, &access.getting(p, &object)) {
             return Err(self.resource_missing(type_name, id).await);
         }
-        let (caller, within) = (caller(p), within(&object));
+        let caller = caller(p);
+        let within = within(&object);
         if action.method == ActionMethod::Get {
             self.authoriser.audit_read(p, &question, id).await?;
             if !access::may(p, &question) {
@@ -190,7 +191,7 @@ impl Resources {
                 .await?);
         }
         let permit = self.authoriser.permit(p, &question, id).await?;
-        let accompanied = self.deciding(permit, Json::Null, p, &object);
+        let accompanied = self.rechecking(permit, Json::Null, p, &object);
         let acted =
             accompanied.platform.rest_act(&caller, type_name, within.as_deref(), id, action, body).await;
         self.audited(acted, accompanied.record).await
@@ -330,8 +331,10 @@ impl Resources {
         let object = self.resource(p, type_name, id).await?;
         let question = access.writing(p, Verb::Update, object.project.as_ref(), Target::Stored(&object))?;
         let permit = self.authoriser.permit(p, &question, id).await?;
-        let accompanied = self.deciding(permit, Json::Null, p, &object);
-        let (caller, projects, seen) = (caller(p), within(&object), Some(object.version));
+        let accompanied = self.rechecking(permit, Json::Null, p, &object);
+        let caller = caller(p);
+        let projects = within(&object);
+        let seen = Some(object.version);
         let platform = accompanied.platform;
         let changed = platform.rest_update(&caller, type_name, projects.as_deref(), id, body, seen);
         self.audited(changed.await, accompanied.record).await
@@ -371,8 +374,9 @@ impl Resources {
         let object = self.resource(p, type_name, id).await?;
         let question = access.writing(p, Verb::Delete, object.project.as_ref(), Target::Stored(&object))?;
         let permit = self.authoriser.permit(p, &question, id).await?;
-        let accompanied = self.deciding(permit, serde_json::json!({ "force": force }), p, &object);
-        let (caller, within) = (caller(p), within(&object));
+        let accompanied = self.rechecking(permit, serde_json::json!({ "force": force }), p, &object);
+        let caller = caller(p);
+        let within = within(&object);
         let deleted =
             accompanied.platform.rest_delete(&caller, type_name, within.as_deref(), id, force).await;
         self.audited(deleted, accompanied.record).await
@@ -417,7 +421,7 @@ impl Resources {
 
     /// The platform for one write to an object. Its transaction audits the permit and checks it again against
     /// the current object.
-    fn deciding(
+    fn rechecking(
         &self,
         permit: Permit,
         detail: Json,
@@ -476,7 +480,7 @@ impl Attempts {
 
     /// Returns whether to retry. If so, it first waits for the back-off.
     async fn again(&mut self, error: &ControlError) -> bool {
-        if error.code != WireCode::VersionConflict || self.began.elapsed() >= PATIENCE {
+        if error.code != WireCode::VersionConflict || self.began.elapsed() >= RETRY_TIMEOUT {
             return false;
         }
         let longest = BACKOFF.delay_millis(self.count);

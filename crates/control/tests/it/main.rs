@@ -148,7 +148,8 @@ async fn what_is_found_keeps_its_label_and_takes_none_that_a_resource_has() {
 async fn a_new_target_is_looked_into_soon_and_what_was_found_goes_with_it() {
     let world = World::with(Cloud::default(), forma("a", 0)).await;
     world.put("x", "web");
-    let (mut timers, mut looks) = (DiscoveryTimers::default(), Vec::new());
+    let mut timers = DiscoveryTimers::default();
+    let mut looks = Vec::new();
     for minute in 0..25 {
         looks.extend(
             world.control.discovery().discover_due(&mut timers, 600_000).await.unwrap().map(|_| minute),

@@ -68,7 +68,7 @@ async fn a_plugin_warns_of_updates_and_deletes_and_is_not_asked_about_the_rest()
     );
 }
 
-/// INV-9.
+/// Secrecy (INV-9): a secret appears in plain text only in the call to its provider.
 #[tokio::test(start_paused = true)]
 async fn a_plugin_sees_a_secret_but_cannot_repeat_it() {
     let secret = json!({ "$value": "canary-value", "$visibility": "Opaque", "$strategy": "Update" });

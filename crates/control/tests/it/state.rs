@@ -15,7 +15,9 @@ fn from(project: &str, take_over: bool) -> Origin {
 }
 
 fn moving(source: &str, destination: &str) -> MoveResource {
-    let (source, destination, origin) = (source.to_owned(), destination.to_owned(), Origin::default());
+    let source = source.to_owned();
+    let destination = destination.to_owned();
+    let origin = Origin::default();
     MoveResource { project_id: None, source, destination, simulate: false, plan_hash: None, origin }
 }
 
@@ -204,7 +206,8 @@ async fn a_plan_file_is_outdated_once_another_project_has_taken_its_stack_over()
         let text = world.control.formae().seal_plan(&world.admin, &request).await.unwrap().1;
         ApplyPlanFile { project_id: None, text, simulate: false }
     };
-    let (of_one, without_id) = (file(from("one", false)).await, file(Origin::default()).await);
+    let of_one = file(from("one", false)).await;
+    let without_id = file(Origin::default()).await;
     world.applied_from(from("two", true), Mode::Reconcile, forma("a", 2)).await.unwrap();
     let error =
         world.control.formae().apply_plan_file(&world.admin, of_one, &Decisions::new()).await.unwrap_err();

@@ -3,7 +3,7 @@
 //! The result of such a provider's read is not a valid declaration: it includes defaults and mutually exclusive
 //! properties.
 
-use super::{Extractor, Material};
+use super::{ExtractInput, Extractor};
 use crate::deploy::import::stand_in;
 use crate::{ControlError, Principal};
 use formwork_engine::ImportQuestion;
@@ -19,10 +19,11 @@ impl Extractor {
         &self,
         p: &Principal,
         project: &ProjectId,
-        material: &mut Material,
+        material: &mut ExtractInput,
     ) -> Result<(), ControlError> {
         let imports = |name| self.catalog.get(name).is_some_and(|rules| rules.abilities().imports);
-        let (stack, id) = (target_stack(project), |position: usize| RowId::from(position.to_string()));
+        let stack = target_stack(project);
+        let id = |position: usize| RowId::from(position.to_string());
         let asked = material.resources.iter().enumerate().filter_map(|(position, it)| {
             let native_id = it.native_id.clone().filter(|_| it.stack.is_none() && imports(&it.type_name))?;
             let row =

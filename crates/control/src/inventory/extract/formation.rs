@@ -14,7 +14,7 @@ use serde_json::Map;
 use serde_json::json;
 
 /// The maximum number of a project's formations that are searched.
-const MOST: usize = 100_000;
+const MAX_FORMATIONS: usize = 100_000;
 
 impl Extractor {
     /// Extracts the whole of the one formation that a query matches. The query's `stack` is the formation's
@@ -57,8 +57,10 @@ impl Extractor {
         project: &ProjectId,
         query: &Query,
     ) -> Result<Vec<FormationRecord>, ControlError> {
-        let (type_name, projects) = (FORMATION.to_owned(), vec![project.clone()]);
-        let live = ListQuery { type_name, projects, linked: Some(live_link()), limit: MOST, offset: 0 };
+        let type_name = FORMATION.to_owned();
+        let projects = vec![project.clone()];
+        let live =
+            ListQuery { type_name, projects, linked: Some(live_link()), limit: MAX_FORMATIONS, offset: 0 };
         let mut found = Vec::new();
         for object in self.reader.objects(&live).await?.items {
             let record = FormationRecord::from_object(object)?;
@@ -83,7 +85,7 @@ fn standalone(masked: &Json, declared: &Json, given: Option<&Json>) -> Option<(J
     let mut template = masked.as_object()?.clone();
     let mut parameters = template.get("parameters").and_then(Json::as_object).cloned().unwrap_or_default();
     for (name, parameter) in &mut parameters {
-        settle(parameter.as_object_mut()?, given.and_then(|given| given.get(name)));
+        default_to_last(parameter.as_object_mut()?, given.and_then(|given| given.get(name)));
     }
     let resources = template.get_mut("resources")?.as_object_mut()?;
     let mut names = Names::beside(parameters.keys().chain(resources.keys()).cloned());
@@ -97,7 +99,7 @@ fn standalone(masked: &Json, declared: &Json, given: Option<&Json>) -> Option<(J
                 let parameter = expression["param"].as_str().and_then(|name| parameters.get_mut(name));
                 if let Some(Json::Object(parameter)) = parameter {
                     parameter.insert("no_echo".to_owned(), true.into());
-                    settle(parameter, None);
+                    default_to_last(parameter, None);
                 }
                 return expression.clone();
             }
@@ -126,7 +128,7 @@ fn is_name(value: &Json) -> bool {
 }
 
 /// Makes a parameter default to its value in the last deploy.
-fn settle(parameter: &mut Map<String, Json>, given: Option<&Json>) {
+fn default_to_last(parameter: &mut Map<String, Json>, given: Option<&Json>) {
     if let Some(value) = given.filter(|_| parameter.get("no_echo") != Some(&Json::Bool(true))) {
         parameter.insert("default".to_owned(), value.clone());
     } else {

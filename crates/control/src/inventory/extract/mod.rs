@@ -32,7 +32,7 @@ use formwork_model::{
 };
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
-use output::Output;
+use output::Renderer;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -96,7 +96,7 @@ pub struct ExtractedForma {
 
 /// The stacks, targets, policies and resources that an extract is written from.
 #[derive(Default)]
-struct Material {
+struct ExtractInput {
     stacks: Vec<FoundStack>,
     targets: Vec<FoundTarget>,
     policies: Vec<FoundPolicy>,
@@ -160,7 +160,7 @@ impl Extractor {
             let project = access::project_of(p, request.project_id.as_ref())?;
             let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
             request.demand_valid()?;
-            let mut material = Material::default();
+            let mut material = ExtractInput::default();
             self.add_managed(p, &project, &query, &mut material).await?;
             let sees_all = access::may(p, &stack_request("stacks:ListStacks", &project, "*"));
             if sees_all {
@@ -184,9 +184,9 @@ impl Extractor {
         &self,
         request: ExtractForma,
         project: ProjectId,
-        mut material: Material,
+        mut material: ExtractInput,
     ) -> Result<ExtractedForma, ControlError> {
-        let output = Output {
+        let output = Renderer {
             request,
             project,
             catalog: self.catalog.clone(),
@@ -215,7 +215,7 @@ impl Extractor {
         p: &Principal,
         project: &ProjectId,
         query: &Query,
-        material: &mut Material,
+        material: &mut ExtractInput,
     ) -> Result<(), ControlError> {
         let reaped = self.stacks.reaped(project).await?;
         for stack in self.stacks.visible_stacks(p, project, query, "stack").await? {
@@ -251,7 +251,7 @@ impl Extractor {
         &self,
         project: &ProjectId,
         query: &Query,
-        material: &mut Material,
+        material: &mut ExtractInput,
     ) -> Result<(), ControlError> {
         let mut scopes = Scopes::new(&self.deployer, ScopeSource::Records);
         for doc in self.stacks.found_docs(project).await? {
@@ -275,7 +275,11 @@ impl Extractor {
     }
 
     /// Adds the targets of the collected resources.
-    async fn add_targets(&self, project: &ProjectId, material: &mut Material) -> Result<(), ControlError> {
+    async fn add_targets(
+        &self,
+        project: &ProjectId,
+        material: &mut ExtractInput,
+    ) -> Result<(), ControlError> {
         let used: BTreeSet<TargetName> = material.resources.iter().map(|it| it.target.clone()).collect();
         for row in self.reader.rows(&target_stack(project)).await? {
             let label = TargetName::from(row.label.as_str());
@@ -296,7 +300,11 @@ impl Extractor {
     }
 
     /// Adds the shared policies that the collected stacks refer to.
-    async fn add_policies(&self, project: &ProjectId, material: &mut Material) -> Result<(), ControlError> {
+    async fn add_policies(
+        &self,
+        project: &ProjectId,
+        material: &mut ExtractInput,
+    ) -> Result<(), ControlError> {
         let references = material.stacks.iter().flat_map(|stack| stack.policies.iter().flatten());
         let names = references.filter_map(|policy| policy["$ref"].as_str()?.strip_prefix("policy://"));
         let names: BTreeSet<&str> = names.collect();

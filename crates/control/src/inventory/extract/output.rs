@@ -1,6 +1,6 @@
 //! Renders the collected resources as files. This evaluates schemas, which blocks.
 
-use super::{ExtractForma, ExtractFormat, ExtractedForma, Material, template};
+use super::{ExtractForma, ExtractFormat, ExtractInput, ExtractedForma, template};
 use crate::ControlError;
 use formwork_forma_model::Schemas;
 use formwork_forma_model::extract::{
@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The options, types and writer for rendering an extract.
-pub(super) struct Output {
+pub(super) struct Renderer {
     pub(super) request: ExtractForma,
     pub(super) project: ProjectId,
     pub(super) catalog: Arc<dyn Catalog>,
@@ -21,8 +21,8 @@ pub(super) struct Output {
     pub(super) writer: Arc<dyn ExtractWriter>,
 }
 
-impl Output {
-    pub(super) fn of(&self, mut material: Material) -> Result<ExtractedForma, ControlError> {
+impl Renderer {
+    pub(super) fn of(&self, mut material: ExtractInput) -> Result<ExtractedForma, ControlError> {
         let manifests = self.schemas.as_ref().map(|schemas| schemas.versions()).unwrap_or_default();
         let dispatch = Dispatch::of(&material.configs, &manifests, self.request.location)
             .map_err(|error| ControlError::validation(format!("{error}; {}", error.hint())))?;
@@ -57,7 +57,7 @@ impl Output {
         one_file(&*self.writer, self.request.format, &written, reports)
     }
 
-    fn pkl(&self, material: &Material, shapes: &[PackageShapes]) -> Result<ExtractedForma, ControlError> {
+    fn pkl(&self, material: &ExtractInput, shapes: &[PackageShapes]) -> Result<ExtractedForma, ControlError> {
         let packages = PackageShapes::plugin_names(shapes);
         let mut published = BTreeMap::new();
         if let (Some(schemas), SchemaLocation::Remote) = (&self.schemas, self.request.location) {
@@ -85,7 +85,11 @@ impl Output {
         }
     }
 
-    fn to_write<'a>(&'a self, material: &'a Material, packages: &'a [PackageShapes]) -> ExtractRequest<'a> {
+    fn to_write<'a>(
+        &'a self,
+        material: &'a ExtractInput,
+        packages: &'a [PackageShapes],
+    ) -> ExtractRequest<'a> {
         ExtractRequest {
             packages,
             formae: "@formae/",
@@ -101,7 +105,7 @@ impl Output {
     }
 
     /// The parent of each collected type that has one.
-    fn parents_of(&self, material: &Material) -> Parents {
+    fn parents_of(&self, material: &ExtractInput) -> Parents {
         let types: BTreeSet<&TypeName> = material.resources.iter().map(|it| &it.type_name).collect();
         let mut open: Vec<TypeName> = types.into_iter().cloned().collect();
         let mut parents = Parents::new();
@@ -121,7 +125,7 @@ impl Output {
     /// Reads the schema packages of the selected resources, each narrowed to the API version in use.
     fn read<T>(
         &self,
-        material: &Material,
+        material: &ExtractInput,
         dispatch: &Dispatch,
         read: impl Fn(&(dyn Schemas + 'static), &str, &Narrowing) -> Result<Vec<T>, String>,
     ) -> Result<Vec<T>, ControlError> {

@@ -1,6 +1,6 @@
 //! Renders resources as a formation template. Unmanaged resources become imports, and secrets become parameters.
 
-use super::Material;
+use super::ExtractInput;
 use formwork_forma_model::extract::{
     FoundResource, FoundTarget, Loss, Observed, ObservedLeaf, ObservedPart, Report, UNMANAGED,
 };
@@ -13,7 +13,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::convert::Infallible;
 
 /// The most characters of a label that are kept in a name, which leaves room for a number.
-const LONGEST: usize = 200;
+const MAX_LABEL_CHARS: usize = 200;
 
 /// The logical ids and parameter names of a template.
 pub(super) struct Names {
@@ -31,7 +31,7 @@ impl Names {
     pub(super) fn free(&mut self, label: &str) -> String {
         let words = label.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-');
         let mut base = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("_");
-        base.truncate(LONGEST);
+        base.truncate(MAX_LABEL_CHARS);
         if base.is_empty() {
             base.push_str("resource");
         }
@@ -51,7 +51,7 @@ pub(super) fn secret_parameter() -> Json {
 }
 
 /// The template of targets and resources.
-pub(super) fn of(material: &Material, catalog: &dyn Catalog, reports: &mut Vec<Report>) -> Json {
+pub(super) fn of(material: &ExtractInput, catalog: &dyn Catalog, reports: &mut Vec<Report>) -> Json {
     let (mut resources, homeless): (Vec<_>, Vec<_>) = material
         .resources
         .iter()
@@ -72,7 +72,7 @@ pub(super) fn of(material: &Material, catalog: &dyn Catalog, reports: &mut Vec<R
             .and_modify(|taken| *taken = None)
             .or_insert(Some((id.as_str(), *resource)));
     }
-    let mut writer = Writer { catalog, ids, names, parameters: Map::new(), reports };
+    let mut writer = TemplateWriter { catalog, ids, names, parameters: Map::new(), reports };
     let resources: Map<_, _> = all.iter().map(|(id, it)| (id.clone(), writer.resource(it))).collect();
     if writer.parameters.is_empty() {
         return json!({ "resources": resources });
@@ -110,7 +110,7 @@ fn as_resource(target: &FoundTarget) -> FoundResource {
 /// Data with the expressions of a template as its leaves.
 type Value = Tree<Json>;
 
-struct Writer<'a> {
+struct TemplateWriter<'a> {
     catalog: &'a dyn Catalog,
     /// The resources with their logical ids; `None` for a key that several resources share.
     ids: HashMap<Key<'a>, Option<(&'a str, &'a FoundResource)>>,
@@ -126,13 +126,16 @@ struct Declaration<'a> {
     depends_on: BTreeSet<String>,
 }
 
-impl Writer<'_> {
+impl TemplateWriter<'_> {
     fn resource(&mut self, resource: &FoundResource) -> Json {
         let mut declaration = Declaration { resource, depends_on: BTreeSet::new() };
         let members =
             self.value(&resource.properties, &Path::root(), &mut declaration).and_then(|it| it.members());
-        let mut properties: Map<_, _> =
-            members.into_iter().flatten().map(|(name, value)| (name.to_string(), spelled(value))).collect();
+        let mut properties: Map<_, _> = members
+            .into_iter()
+            .flatten()
+            .map(|(name, value)| (name.to_string(), to_template(value)))
+            .collect();
         let rules = self.catalog.get(&resource.type_name);
         for (name, property) in rules.iter().flat_map(|rules| &rules.schema().properties) {
             // A required property that cannot be read back must be supplied as a parameter.
@@ -228,13 +231,13 @@ impl Writer<'_> {
 }
 
 /// Converts a value to template syntax, escaping data that looks like an expression.
-fn spelled(value: Value) -> Json {
+fn to_template(value: Value) -> Json {
     match value {
         Value::Plain(data) => literal(data),
         Value::Leaf(expression) => expression,
-        Value::Array(items) => items.into_iter().map(spelled).collect(),
+        Value::Array(items) => items.into_iter().map(to_template).collect(),
         Value::Object(members) => {
-            members.into_iter().map(|(key, it)| (key.to_string(), spelled(it))).collect()
+            members.into_iter().map(|(key, it)| (key.to_string(), to_template(it))).collect()
         }
     }
 }
@@ -248,13 +251,13 @@ mod tests {
         let mut names = Names::beside(["here".to_owned()].into_iter());
         let made = ["here", "a.b", "a b", "a_b_2", "", "😀", "${x}"].map(|label| names.free(label));
         assert_eq!(made, ["here_2", "a_b", "a_b_2", "a_b_2_2", "resource", "resource_2", "x"]);
-        assert_eq!(names.free(&"x".repeat(1000)).len(), LONGEST);
+        assert_eq!(names.free(&"x".repeat(1000)).len(), MAX_LABEL_CHARS);
     }
 
     #[test]
     fn data_that_looks_like_an_expression_stays_data() {
         let value =
             Value::array(vec![Value::Plain(json!({ "ref": "x" })), Value::Leaf(json!({ "param": "y" }))]);
-        assert_eq!(spelled(value), json!([{ "literal": { "ref": "x" } }, { "param": "y" }]));
+        assert_eq!(to_template(value), json!([{ "literal": { "ref": "x" } }, { "param": "y" }]));
     }
 }

@@ -1,6 +1,6 @@
 //! The forma that declares the objects of a Terraform state. Providers only read and plan, and nothing is stored.
 
-use super::{ExtractForma, ExtractFormat, ExtractedForma, Extractor, Material};
+use super::{ExtractForma, ExtractFormat, ExtractInput, ExtractedForma, Extractor};
 use crate::access::stacks::{APPLY, stack_request};
 use crate::deploy::import::{stand_in, target_stand_in};
 use crate::deploy::scopes::{Location, ScopeSource, Scopes};
@@ -23,9 +23,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The maximum number of objects in one request.
-const MOST_OBJECTS: usize = 50_000;
+const MAX_OBJECTS: usize = 50_000;
 /// The most problems that one error lists.
-const MOST_LISTED: usize = 10;
+const MAX_LISTED: usize = 10;
 
 /// The objects of a Terraform state, and where to declare them.
 #[derive(Clone, Debug)]
@@ -99,9 +99,9 @@ impl Extractor {
         request: &ExtractTerraform,
     ) -> Result<(), ControlError> {
         let ExtractTerraform { stack, objects, .. } = request;
-        if !(1..=MOST_OBJECTS).contains(&objects.len()) {
+        if !(1..=MAX_OBJECTS).contains(&objects.len()) {
             return Err(ControlError::validation(format!(
-                "An import must have from 1 to {MOST_OBJECTS} resources"
+                "An import must have from 1 to {MAX_OBJECTS} resources"
             )));
         }
         let mut names = BTreeSet::new();
@@ -163,7 +163,8 @@ impl Extractor {
             (row, ImportQuestion { source, wants_declaration: true, secret_paths: Vec::new() })
         });
         let mut answers = self.deployer.import(p, project, asked.collect(), &targets).await?;
-        let (mut imported, mut problems) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+        let mut imported = Vec::new();
+        let mut problems = BTreeMap::<_, Vec<_>>::new();
         let mut has_any = BTreeMap::new();
         for (position, object) in request.objects.iter().enumerate() {
             let answer = answers.remove(&id(position)).unwrap_or(Ok(None));
@@ -195,7 +196,8 @@ impl Extractor {
         imported: &[Option<ImportedObject>],
     ) -> Result<(), ControlError> {
         let stack = stack_id(project, &request.stack);
-        let (mut scopes, mut problems) = (Scopes::new(&self.deployer, ScopeSource::Plugins), Vec::new());
+        let mut scopes = Scopes::new(&self.deployer, ScopeSource::Plugins);
+        let mut problems = Vec::new();
         for (object, found) in request.objects.iter().zip(imported) {
             let Some(found) = found else { continue };
             let location = Location { project, stack: &stack, target: &object.target };
@@ -212,9 +214,8 @@ fn demand_none(problems: &[String]) -> Result<(), ControlError> {
     if problems.is_empty() {
         return Ok(());
     }
-    let mut listed = problems[..problems.len().min(MOST_LISTED)].to_vec();
-    listed
-        .extend((problems.len() > MOST_LISTED).then(|| format!("and {} more", problems.len() - MOST_LISTED)));
+    let mut listed = problems[..problems.len().min(MAX_LISTED)].to_vec();
+    listed.extend((problems.len() > MAX_LISTED).then(|| format!("and {} more", problems.len() - MAX_LISTED)));
     Err(ControlError::validation(format!("Nothing was imported:\n  {}", listed.join("\n  "))))
 }
 
@@ -222,10 +223,10 @@ fn material(
     project: &ProjectId,
     request: ExtractTerraform,
     imported: Vec<Option<ImportedObject>>,
-) -> Material {
+) -> ExtractInput {
     let ExtractTerraform { stack, targets, objects, outputs, .. } = request;
     let stack: Arc<str> = stack.into();
-    let mut material = Material { targets, ..Material::default() };
+    let mut material = ExtractInput { targets, ..ExtractInput::default() };
     // Deleted objects are dropped, which shifts the positions that dependencies refer to.
     let mut count = 0..;
     let positions: Vec<Option<usize>> =

@@ -23,7 +23,7 @@ pub(super) const TRIED: &str = "TF::Test::Tried";
 pub(super) const DATA: &str = "TF::DataSource::Place";
 const FIELDS: [&str; 4] = ["name", "value", "zone", "key"];
 
-type Answer<T> = Result<WithPrivate<T>, PluginError>;
+type PrivateResult<T> = Result<WithPrivate<T>, PluginError>;
 
 #[derive(Default)]
 pub(super) struct Cloud {
@@ -143,8 +143,9 @@ impl ResourcePlugin for Provider {
         &self,
         context: &CallContext,
         request: CreateRequest,
-    ) -> Answer<ProgressResult> {
-        let (mut cloud, mut state) = (self.called("create", context), request.properties.into_exposed());
+    ) -> PrivateResult<ProgressResult> {
+        let mut cloud = self.called("create", context);
+        let mut state = request.properties.into_exposed();
         match state["value"].as_str() {
             Some("slow") => return Ok(waiting()),
             Some("lost") => {
@@ -159,7 +160,7 @@ impl ResourcePlugin for Provider {
         Ok(written(&mut cloud, Operation::Create, &state))
     }
 
-    async fn status_with_private(&self, _: &CallContext, _: StatusRequest) -> Answer<ProgressResult> {
+    async fn status_with_private(&self, _: &CallContext, _: StatusRequest) -> PrivateResult<ProgressResult> {
         Ok(waiting())
     }
 
@@ -168,7 +169,7 @@ impl ResourcePlugin for Provider {
         context: &CallContext,
         request: ReadRequest,
         private: Option<Private>,
-    ) -> Answer<ReadResult> {
+    ) -> PrivateResult<ReadResult> {
         let ReadRequest { resource_type, native_id, redact_sensitive, .. } = request;
         let cloud = self.called("read", context);
         if resource_type.as_str() == THING {
@@ -187,7 +188,7 @@ impl ResourcePlugin for Provider {
         context: &CallContext,
         request: UpdateRequest,
         private: Option<Private>,
-    ) -> Answer<ProgressResult> {
+    ) -> PrivateResult<ProgressResult> {
         let mut cloud = self.called("update", context);
         let mut state = match request.resource_type.as_str() {
             THING => state(&cloud, &request.native_id, private),
@@ -210,7 +211,7 @@ impl ResourcePlugin for Provider {
         context: &CallContext,
         request: DeleteRequest,
         private: Option<Private>,
-    ) -> Answer<ProgressResult> {
+    ) -> PrivateResult<ProgressResult> {
         let mut cloud = self.called("delete", context);
         if request.resource_type.as_str() == THING {
             state(&cloud, &request.native_id, private);
@@ -224,7 +225,8 @@ impl ResourcePlugin for Provider {
         context: &CallContext,
         request: PlanChangeRequest,
     ) -> Result<Opinion, PluginError> {
-        let (cloud, desired) = (self.called("plan", context), request.properties.expose());
+        let cloud = self.called("plan", context);
+        let desired = request.properties.expose();
         if request.resource_type.as_str() == TRIED {
             return Ok(dry_run(&request));
         }
@@ -235,7 +237,8 @@ impl ResourcePlugin for Provider {
         let Some(id) = &request.native_id else { return Ok(opinion) };
         let prior = state(&cloud, id, request.private.clone());
         for name in FIELDS {
-            let (path, before) = (Path::of([name]), prior.get(name).cloned());
+            let path = Path::of([name]);
+            let before = prior.get(name).cloned();
             let [was, is] = [&prior[name], &desired[name]].map(|it| it.to_string().to_lowercase());
             let change = match request.unknown_paths.contains(&path) {
                 true => PropertyChange::unknown(path.clone(), before),
