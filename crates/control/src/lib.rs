@@ -95,9 +95,6 @@ pub use operations::{
 };
 pub use tally::{Census, DriftChecks};
 
-#[doc(hidden)]
-pub use {DestroySelector as Doomed, DiscoveryScope as Whose, SkipScope as Place, SkippedObjects as Unseen};
-
 pub(crate) use catalog::TypeCatalog;
 pub use catalog::{InstalledPlugin, OutsideTypes, PluginTypes, ResourceTypes};
 
