@@ -96,7 +96,7 @@ mod tests {
     fn json_stays_the_same_value() {
         let value = serde_json::json!({"a\u{9b}": "\u{1b}[1m \u{202e} \u{e0041} é 日"});
         let text = json(value.to_string());
-        assert!(!text.chars().any(|letter| letter.is_control() || needs_escape(letter)), "{text:?}");
+        assert!(!text.chars().any(|letter| letter.is_control() || is_invisible(letter)), "{text:?}");
         assert_eq!(serde_json::from_str::<serde_json::Value>(&text).expect("JSON"), value);
     }
 }
