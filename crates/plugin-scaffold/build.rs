@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 /// The crates that a plugin depends on, directly or not, by their directories in `crates/`.
-const CRATES: [&str; 4] = ["model", "plugin", "plugin-conformance", "secret"];
+const CRATES: [&str; 6] = ["files", "model", "plugin", "plugin-conformance", "rules", "secret"];
 
 fn main() -> io::Result<()> {
     let mut files = Vec::new();

@@ -215,7 +215,7 @@ mod tests {
     fn a_doc_comment_must_name_its_subject() {
         let text =
             "//! What is here.\n/// Whatever.\n/// The inputs, and what they mean.\n    /// What it takes.\n";
-        assert_eq!(Vec::from_iter(unnamed_subjects(text).iter().map(|(line, _)| *line)), [1, 4]);
+        assert_eq!(unnamed_subjects(text).iter().map(|(line, _)| *line).collect::<Vec<_>>(), [1, 4]);
     }
 
     fn tree() -> Tree<'static> {

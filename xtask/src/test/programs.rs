@@ -127,6 +127,6 @@ mod tests {
         let built = test_artifacts(&message("path+file:///r/xtask#0.1.0", "bin", true, Some("/t/xtask-1")));
         let command = built[0].program(&["plan", "--exact"], 2).command;
         assert_eq!(command.get_current_dir(), Some("/r/crates/cli".as_ref()));
-        assert_eq!(Vec::from_iter(command.get_args()), ["plan", "--exact"]);
+        assert_eq!(command.get_args().collect::<Vec<_>>(), ["plan", "--exact"]);
     }
 }

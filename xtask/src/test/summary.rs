@@ -75,6 +75,6 @@ mod tests {
     #[test]
     fn each_reason_for_skipping_is_shown_once() {
         let output = "skipped: no Go\nskipped: no Go\ntest b ... ok\nskipped: no PostgreSQL\n";
-        assert_eq!(Vec::from_iter(skip_notices(output)), ["skipped: no Go", "skipped: no PostgreSQL"]);
+        assert_eq!(skip_notices(output).collect::<Vec<_>>(), ["skipped: no Go", "skipped: no PostgreSQL"]);
     }
 }

@@ -63,7 +63,7 @@ fn cargo_accepts_a_new_plugin_and_its_copy_of_the_sdk() {
     let ran = cargo.output().expect("it runs");
     assert!(ran.status.success(), "{}", String::from_utf8_lossy(&ran.stderr));
     let metadata: serde_json::Value = serde_json::from_slice(&ran.stdout).expect("JSON");
-    assert_eq!(metadata["packages"].as_array().map(Vec::len), Some(5), "the plugin and four crates");
+    assert_eq!(metadata["packages"].as_array().map(Vec::len), Some(7), "the plugin and six crates");
 }
 
 #[test]
