@@ -6,9 +6,11 @@
 mod backoff;
 mod duration;
 mod invisible;
+mod law;
 mod wildcard;
 
 pub use backoff::Backoff;
 pub use duration::parse_duration;
 pub use invisible::{is_invisible, is_joiner};
+pub use law::Law;
 pub use wildcard::{Wildcards, matches_parts};

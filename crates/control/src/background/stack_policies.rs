@@ -5,7 +5,7 @@ use crate::access::actors::{EXPIRER, RECONCILER, system_principal};
 use crate::access::authorise::Permits;
 use crate::access::stacks::{APPLY, DESTROY, stack_request};
 use crate::access::{Authoriser, ProjectRecords};
-use crate::deploy::Deployer;
+use crate::deploy::{Consent, Deployer};
 use crate::forma::cascade::{RequestScope, demand_asked_for};
 use crate::forma::expiry::end;
 use crate::forma::plan::FormaPlanInput;
@@ -298,7 +298,8 @@ impl Redeclarer {
         // The cascade reloads the rows, so check them again.
         demand_unchanged(made_from, &input.rows)?;
         demand_asked_for(&self.planner.cascaded(&planning.plan, own).await?, false)?;
-        let prepared = self.deployer.prepare(planning, input.rows, input.observed).await?;
+        let prepared =
+            self.deployer.prepare(planning, input.rows, input.observed, &Consent::default()).await?;
         let permitted =
             self.deployer.permit_plan(p, permits, "", project, &prepared, &Decisions::new()).await?;
         // Not reviewed: nobody reads the warnings, and one rejection must not keep the rest from being restored.

@@ -7,8 +7,7 @@
 //! | read the live state and the imports | `observe.rs`, `import.rs` |
 //! | plan, with the opinions of providers | `consult.rs` |
 //! | complete the planner's output, check the approved hash | `prepared.rs` |
-//! | find resources that would be lost with their container | `containment.rs` |
-//! | find targets that now lead somewhere else | `redirection.rs` |
+//! | check the finished plan against the safety laws | `safety/` |
 //! | list the changes, with drift and plugin reviews | `changes.rs`, `drift.rs`, `review.rs` |
 //! | authorise every step | `authorise.rs` |
 //! | start the operation | `start.rs` |
@@ -19,7 +18,6 @@
 mod authorise;
 mod changes;
 mod consult;
-mod containment;
 mod conventions;
 mod decisions;
 mod details;
@@ -31,9 +29,9 @@ pub(crate) mod import_calls;
 mod observe;
 mod prepared;
 mod provider_checks;
-pub(crate) mod redirection;
 pub(crate) mod relocation;
 mod review;
+mod safety;
 pub(crate) mod scopes;
 mod start;
 pub(crate) mod target_replacement;
@@ -46,7 +44,7 @@ pub(crate) use conventions::StackConventions;
 pub use decisions::{Decisions, check_decisions};
 pub use details::{ChangeDetails, PropertyChange};
 pub use drift::{DriftChange, DriftFound, ResourceDrift};
-pub(crate) use prepared::PreparedPlan;
+pub(crate) use safety::{Consent, FinishedPlan, PreparedPlan};
 pub(crate) use start::{StartOperation, outdated, retry_if_outdated};
 
 use crate::TypeCatalog;

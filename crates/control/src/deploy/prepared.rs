@@ -1,49 +1,30 @@
-//! A plan that is ready to start, and the check that it is the one that was approved.
+//! Completes the planner's output, and checks that a plan is the one that was approved.
 
-use super::Deployer;
+use super::{Consent, Deployer, FinishedPlan, PreparedPlan};
 use crate::ControlError;
 use formwork_model::{
-    Diagnostic, InputLeaf, InputPart, Json, Observation, Plan, PlanHash, Row, RowId, Secret, SecretSlots,
-    SlotId, Step, WireCode,
+    InputLeaf, InputPart, Json, Observation, Plan, PlanHash, Row, RowId, Secret, SecretSlots, SlotId, Step,
+    WireCode,
 };
 use formwork_planner::PlanOutput;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
-
-/// A plan with everything needed to start it: its hash, secrets, rows and observations.
-#[derive(Debug)]
-pub(crate) struct PreparedPlan {
-    pub(crate) plan: Arc<Plan>,
-    pub(crate) hash: PlanHash,
-    pub(crate) secrets: SecretSlots,
-    pub(crate) rows: Vec<Row>,
-    pub(crate) observed: BTreeMap<RowId, Observation>,
-    pub(crate) warnings: Vec<Diagnostic>,
-}
-
-impl PreparedPlan {
-    fn new(output: PlanOutput, rows: Vec<Row>, observed: BTreeMap<RowId, Observation>) -> Self {
-        let PlanOutput { plan, secrets, warnings } = output;
-        let (hash, warnings) = (plan.hash(), warnings.iter().cloned().collect());
-        Self { plan: plan.into(), hash, secrets, rows, observed, warnings }
-    }
-}
 
 impl Deployer {
-    /// Completes the output of the planner with the stored secrets that the plan sends again.
+    /// Completes the output of the planner with the stored secrets that the plan sends again, and checks it.
     ///
     /// # Errors
-    /// `SECRET_NOT_DECRYPTABLE`; `VALIDATION_FAILED` if it deletes the container of a protected or retained resource.
+    /// `SECRET_NOT_DECRYPTABLE`, and those of [`check`](Self::check).
     pub(crate) async fn prepare(
         &self,
-        mut output: PlanOutput,
+        output: PlanOutput,
         rows: Vec<Row>,
         observed: BTreeMap<RowId, Observation>,
+        consent: &Consent,
     ) -> Result<PreparedPlan, ControlError> {
-        self.add_row_secrets(&output.plan, &rows, &mut output.secrets).await?;
-        let mut prepared = PreparedPlan::new(output, rows, observed);
-        self.check_contents(&mut prepared).await?;
-        Ok(prepared)
+        let PlanOutput { plan, mut secrets, warnings } = output;
+        self.add_row_secrets(&plan, &rows, &mut secrets).await?;
+        let (hash, warnings) = (plan.hash(), warnings.iter().cloned().collect());
+        self.check(FinishedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings }, consent).await
     }
 
     /// Rejects a plan other than the approved one. If the approved plan was saved, the error names the first

@@ -7,7 +7,6 @@ use super::origin::Origin;
 use super::plan::{PreparedForma, stack_labels};
 use super::start::{StartForma, labels_of, start_forma};
 use crate::access::stacks::{APPLY, stack_request};
-use crate::deploy::redirection::OnRedirection;
 use crate::deploy::retry_if_outdated;
 use crate::{ControlError, Decisions, PlannedForma, Principal, access};
 use formwork_forma_model::Forma;
@@ -98,7 +97,7 @@ impl Formae {
         let permitted = self.deployer.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
         self.deployer.demand_hash(&prepared, request.plan_hash).await?;
         let planned = self.planner.shown(p, &project, &prepared, drift).await?;
-        if request.origin.on_redirection() == OnRedirection::Warn {
+        if request.origin.consent().take_over {
             self.deployer.accept_redirection(&prepared).await?;
         }
         let kind = OperationKind::Update;

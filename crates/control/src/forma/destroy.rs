@@ -7,7 +7,7 @@ use super::start::{StartForma, start_forma};
 use super::{FormaPlanner, FormaStacks, Formae};
 use crate::access::actors::EXPIRER;
 use crate::access::stacks::DESTROY;
-use crate::deploy::PreparedPlan;
+use crate::deploy::{Consent, PreparedPlan};
 use crate::query::{DESTROYABLE, Query, SearchableRow};
 use crate::{AppliedForma, ControlError, Decisions, Principal};
 use formwork_forma_model::{Forma, stack_id};
@@ -233,9 +233,8 @@ impl Formae {
                 }
                 DestroySelector::Found(_) | DestroySelector::Stack(_) => RecordChanges::default(),
             };
-            let mut prepared = self.planner.plan_destroy(&project, &all, &doomed).await?;
-            warnings
-                .extend(self.deployer.check_redirection(&prepared, request.origin.on_redirection()).await?);
+            let mut prepared =
+                self.planner.plan_destroy(&project, &all, &doomed, &request.origin.consent()).await?;
             prepared.warnings.extend(warnings);
             if !settings.is_empty() {
                 super::settings::attach(Arc::make_mut(&mut prepared.plan), settings);
@@ -306,6 +305,7 @@ impl FormaPlanner {
         project: &ProjectId,
         all: &[(String, Vec<Row>)],
         doomed: &BTreeSet<RowId>,
+        consent: &Consent,
     ) -> Result<PreparedPlan, ControlError> {
         let mut stacks = Vec::new();
         let mut rows = Vec::new();
@@ -346,7 +346,7 @@ impl FormaPlanner {
             incomplete: false,
         });
         let output = planning.map_err(|found| super::safeguards::unplannable(&found))?;
-        self.deployer.prepare(output, rows, BTreeMap::new()).await
+        self.deployer.prepare(output, rows, BTreeMap::new(), consent).await
     }
 }
 

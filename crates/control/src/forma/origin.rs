@@ -6,7 +6,7 @@ use super::FormaStacks;
 use super::cascade::CascadedChange;
 use super::plan::stack_labels;
 use super::stacks::{NamedStack, StackDoc};
-use crate::deploy::redirection::OnRedirection;
+use crate::deploy::Consent;
 use crate::{ApplyForma, ControlError};
 use formwork_forma_model::Forma;
 use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Mode, Path, Plan, WireCode};
@@ -53,9 +53,9 @@ impl Origin {
         self.project.as_deref()
     }
 
-    /// The response to a target that has been redirected to another location.
-    pub(super) fn on_redirection(&self) -> OnRedirection {
-        if self.take_over { OnRedirection::Warn } else { OnRedirection::Reject }
+    /// What the request allows the safety check to pass.
+    pub(super) fn consent(&self) -> Consent {
+        Consent { take_over: self.take_over }
     }
 
     /// Whether ownership restricts the request: its project has an id and `take_over` is not set.

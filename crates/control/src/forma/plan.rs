@@ -254,9 +254,8 @@ impl FormaPlanner {
         kept.extend(self.stacks.overdue_stacks(project, &request.forma, &stacks, &settings).await?);
         settings::attach(&mut planning.plan, settings);
         kept.extend(self.stacks.emptied_stacks(request, &stacks, &planning.plan).await?);
-        let mut prepared = self.deployer.prepare(planning, rows, observed).await?;
+        let mut prepared = self.deployer.prepare(planning, rows, observed, &request.origin.consent()).await?;
         kept.extend(self.managed_elsewhere(&prepared.plan).await?);
-        kept.extend(self.deployer.check_redirection(&prepared, request.origin.on_redirection()).await?);
         let drift = self.overwritten_drift(&prepared.plan, &prepared.rows, &prepared.observed);
         let cascaded = self.cascaded(&prepared.plan, &named).await?;
         let foreign = self.stacks.check_reached_stacks(request, &prepared.plan, &cascaded).await?;

@@ -12,7 +12,7 @@ use super::plan::PreparedForma;
 use super::stacks::NamedStack;
 use super::start::{StartForma, labels_of, start_forma};
 use crate::access::stacks::{APPLY, PLAN, stack_request};
-use crate::deploy::PreparedPlan;
+use crate::deploy::{Consent, FinishedPlan, PreparedPlan};
 use crate::{AppliedForma, ApplyForma, ControlError, Decisions, PlannedForma, Principal, access};
 use formwork_model::{
     ErrorCode, Json, Mode, Observation, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Row, RowId,
@@ -196,8 +196,9 @@ impl Formae {
             demand_rows_unchanged(&public.plan, &rest.used, &rows)?;
             let observed = rest.observed.into_iter().map(|seen| (seen.row().clone(), seen)).collect();
             let PublicPart { plan, plan_hash: hash, .. } = public;
-            let prepared =
-                PreparedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings: Vec::new() };
+            let finished =
+                FinishedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings: Vec::new() };
+            let prepared = self.deployer.check(finished, &Consent::default()).await?;
             let planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
             crate::check_decisions(&prepared.plan, decisions)?;
             let Some(permits) = permits else { return Ok(AppliedForma { operation: None, planned }) };

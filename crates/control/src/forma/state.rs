@@ -6,7 +6,6 @@ use super::origin::Origin;
 use super::stacks::NamedStack;
 use super::start::{StartForma, start_forma};
 use crate::access::stacks::{DESTROY, PLAN, stack_request};
-use crate::deploy::PreparedPlan;
 use crate::query::Query;
 use crate::{AppliedForma, ControlError, Decisions, Principal, access};
 use formwork_model::{
@@ -214,7 +213,8 @@ impl State {
                 )
             };
             let planned_from: Vec<(String, Vec<Row>)> = all.iter().map(to_plan).collect();
-            let mut prepared = self.planner.plan_destroy(&project, &planned_from, &going).await?;
+            let mut prepared =
+                self.planner.plan_destroy(&project, &planned_from, &going, &request.origin.consent()).await?;
             prepared.warnings.extend(warnings);
             for step in &mut Arc::make_mut(&mut prepared.plan).steps {
                 step.cause =
@@ -225,7 +225,7 @@ impl State {
             prepared
                 .rows
                 .extend(all.into_iter().flat_map(|(_, rows)| rows).filter(|row| going.contains(&row.id)));
-            let prepared = PreparedPlan { hash: prepared.plan.hash(), ..prepared };
+            prepared.hash = prepared.plan.hash();
 
             let decisions = Decisions::new();
             let permitted =

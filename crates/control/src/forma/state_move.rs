@@ -11,7 +11,7 @@ use super::start::{StartForma, labels_of, start_forma};
 use super::state::{Listed, address};
 use super::{State, outputs};
 use crate::access::stacks::{APPLY, stack_request};
-use crate::deploy::PreparedPlan;
+use crate::deploy::{FinishedPlan, PreparedPlan};
 use crate::query::Query;
 use crate::{AppliedForma, ControlError, Decisions, Principal, access};
 use formwork_forma_model::stack_id;
@@ -72,7 +72,7 @@ impl State {
             }
             let warnings = request.origin.check(Mode::Reconcile, &NamedStack::docs(&known)?, None)?;
             let (mut prepared, records) = self.planned_move(&project, source, to, &request.origin).await?;
-            prepared.warnings = warnings;
+            prepared.warnings.extend(warnings);
             // The outputs of other stacks may refer to the resource.
             for label in labels_of(&prepared.plan).difference(&labels) {
                 access::demand(p, &stack_request(APPLY, &project, label))?;
@@ -123,7 +123,7 @@ impl State {
         settings::attach(&mut plan, settings);
         let hash = plan.hash();
         let secrets = SecretSlots::new();
-        let prepared = PreparedPlan {
+        let finished = FinishedPlan {
             plan: plan.into(),
             hash,
             secrets,
@@ -131,7 +131,7 @@ impl State {
             observed: BTreeMap::new(),
             warnings: Vec::new(),
         };
-        Ok((prepared, writes))
+        Ok((self.deployer.check(finished, &origin.consent()).await?, writes))
     }
 
     /// Creates the new stack if it does not exist, and points outputs at the new address. A stack that loses its last

@@ -4,7 +4,7 @@ use super::Formations;
 use super::deploy::Deploy;
 use super::plan::PlannedFormation;
 use super::record::{FormationDoc, FormationRecord, FormationStatus, PendingDeploy};
-use crate::deploy::{Decisions, PreparedPlan, StartOperation};
+use crate::deploy::{Consent, Decisions, PreparedPlan, StartOperation};
 use crate::operations::name_failures;
 use crate::{ControlError, Principal, access, ids};
 use formwork_model::{
@@ -124,7 +124,7 @@ impl Formations {
             incomplete: false,
         });
         let output = planning.map_err(|found| unplannable_deletion(existing, &rows, &found))?;
-        self.deployer.prepare(output, rows, BTreeMap::new()).await
+        self.deployer.prepare(output, rows, BTreeMap::new(), &Consent::default()).await
     }
 
     async fn preflight(

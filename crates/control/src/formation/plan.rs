@@ -6,7 +6,7 @@ use super::saved::SavePlan;
 use super::{FormationRecords, Formations};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
-use crate::deploy::{Decisions, DeniedAction, PlanChange, PreparedPlan};
+use crate::deploy::{Consent, Decisions, DeniedAction, PlanChange, PreparedPlan};
 use crate::input::supplied;
 use crate::{ControlError, Parameters, Principal, TemplateInput, access};
 use formwork_formation::{Supplied, missing_parameters, resolved_parameters};
@@ -253,7 +253,7 @@ impl Formations {
         };
         let output = planning.map_err(|found| ControlError::invalid_template(&found))?;
         self.demand_portable_from(&checked.template, &desired, &output.plan, &rows)?;
-        let mut prepared = self.deployer.prepare(output, rows, observed).await?;
+        let mut prepared = self.deployer.prepare(output, rows, observed, &Consent::default()).await?;
         checked.warnings.extend(missing.into_iter().map(|error| {
             Diagnostic { severity: Severity::Warning, ..error }
                 .hint("give it a value: this plan leaves it out, and a deploy without it fails")

@@ -7,7 +7,7 @@ use super::record::{
     FormationDoc, FormationRecord, FormationStatus, PendingDeploy, open_template, seal_template,
 };
 use crate::access::authorise::Permit;
-use crate::deploy::{Decisions, PreparedPlan, StartOperation};
+use crate::deploy::{Consent, Decisions, FinishedPlan, StartOperation};
 use crate::input::check_name;
 use crate::{ControlError, Principal, access, ids};
 use formwork_model::{
@@ -138,7 +138,7 @@ impl Formations {
                 None => self.onto_new(&saved, request, name, &operation, &mut plan)?,
             };
             let Destination { stack, rows, record, kind } = onto;
-            let prepared = PreparedPlan {
+            let finished = FinishedPlan {
                 plan: plan.into(),
                 hash,
                 secrets,
@@ -146,6 +146,7 @@ impl Formations {
                 observed: BTreeMap::new(),
                 warnings: Vec::new(),
             };
+            let prepared = self.deployer.check(finished, &Consent::default()).await?;
             let decisions = Decisions::new();
             let permitted = self
                 .deployer

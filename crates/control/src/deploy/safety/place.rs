@@ -4,29 +4,22 @@
 //! Only types with dry runs are checked. Their plans contact the target anyway, and for other plugins a new scope behind
 //! the same address is routine: a restored PostgreSQL server has one.
 
-use super::scopes::{ScopeSource, Scopes, is_target_named};
-use super::{Deployer, PreparedPlan};
 use crate::ControlError;
+use crate::deploy::scopes::{ScopeSource, Scopes, is_target_named};
+use crate::deploy::{Consent, Deployer, PreparedPlan};
 use formwork_model::{Action, Catalog as _, Diagnostic, DiagnosticCode, ErrorCode, Path, Row, RowId, RowRef};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The response to a target that leads somewhere else.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum OnRedirection {
-    Reject,
-    Warn,
-}
 
 impl Deployer {
     /// Warnings for the redirected targets at which a plan changes existing objects.
     ///
     /// # Errors
-    /// The same findings, with [`OnRedirection::Reject`].
-    pub(crate) async fn check_redirection(
+    /// The same findings, without `--take-over`.
+    pub(super) async fn check_place(
         &self,
-        prepared: &PreparedPlan,
-        policy: OnRedirection,
-    ) -> Result<Vec<Diagnostic>, ControlError> {
+        prepared: &mut PreparedPlan,
+        consent: &Consent,
+    ) -> Result<(), ControlError> {
         let mut scopes = Scopes::new(self, ScopeSource::Plugins);
         let mut found = Vec::new();
         for target in self.targets_with_changes(prepared) {
@@ -39,18 +32,20 @@ impl Deployer {
                 target.label
             );
             let (code, path) = (DiagnosticCode::AmbiguousName, Path::root());
-            let diagnostic = match policy {
-                OnRedirection::Warn => Diagnostic::warning(code, path, message),
-                OnRedirection::Reject => Diagnostic::error(code, path, message).hint(
+            let diagnostic = if consent.take_over {
+                Diagnostic::warning(code, path, message)
+            } else {
+                Diagnostic::error(code, path, message).hint(
                     "switch back, as with `kubectl config use-context`, or pass `--take-over` if it replaces the old one",
-                ),
+                )
             };
             found.push(diagnostic.refined(ErrorCode::WrongCluster));
         }
-        if policy == OnRedirection::Reject && !found.is_empty() {
+        if !consent.take_over && !found.is_empty() {
             return Err(ControlError::validation("Nothing was changed.").with_diagnostics(found));
         }
-        Ok(found)
+        prepared.warnings.extend(found);
+        Ok(())
     }
 
     /// Records where those targets lead now, so that a user has to accept it only once.

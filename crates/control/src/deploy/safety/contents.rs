@@ -3,9 +3,9 @@
 //! Containment is determined by value, from a type's parent and its mappings. So this also finds resources of other
 //! stacks, those that name their parent without a reference, and those whose direct parent is unmanaged.
 
-use super::scopes::{Location, ScopeSource, Scopes};
-use super::{Deployer, PreparedPlan};
 use crate::ControlError;
+use crate::deploy::scopes::{Location, ScopeSource, Scopes};
+use crate::deploy::{Deployer, PreparedPlan};
 use formwork_model::{
     Action, Catalog, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, Json, Object,
     Observation, Parent, Path, Plan, Row, RowId, RowRef, Segment, Step, TypeName, is_target_stack, same,
@@ -37,7 +37,7 @@ impl Deployer {
     ///
     /// # Errors
     /// `VALIDATION_FAILED` if such a resource is protected or retained.
-    pub(crate) async fn check_contents(&self, prepared: &mut PreparedPlan) -> Result<(), ControlError> {
+    pub(super) async fn check_contents(&self, prepared: &mut PreparedPlan) -> Result<(), ControlError> {
         let plan = &*prepared.plan;
         let deleted = deleted_objects(plan, &prepared.rows);
         if deleted.is_empty() {

@@ -1,0 +1,68 @@
+//! The safety check: the laws of `docs/concepts/guarantees.md` that a finished plan must satisfy.
+//!
+//! Each law is a file. It first gathers its facts from the store and the plugins, and then judges the plan with a pure
+//! function. A preview and its run pass the same check, so they are refused for the same reasons.
+//!
+//! **Architecture invariant:** only [`Deployer::check`] creates a [`PreparedPlan`], and only a `PreparedPlan` can be
+//! started. No front end, saved plan, state edit or stack policy can therefore bypass a law.
+
+mod contents;
+mod place;
+
+use super::Deployer;
+use crate::ControlError;
+use formwork_model::{Diagnostic, Observation, Plan, PlanHash, Row, RowId, SecretSlots};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// What the user has explicitly allowed a request to do. The default allows nothing.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Consent {
+    /// `--take-over`: a target may lead to another place than before.
+    pub(crate) take_over: bool,
+}
+
+/// A plan whose steps are final, before the safety check.
+#[derive(Debug)]
+pub(crate) struct FinishedPlan {
+    pub(crate) plan: Arc<Plan>,
+    pub(crate) hash: PlanHash,
+    pub(crate) secrets: SecretSlots,
+    pub(crate) rows: Vec<Row>,
+    pub(crate) observed: BTreeMap<RowId, Observation>,
+    pub(crate) warnings: Vec<Diagnostic>,
+}
+
+/// A plan that has passed the safety check, with everything needed to start it.
+#[derive(Debug)]
+#[expect(clippy::manual_non_exhaustive, reason = "the attribute does not stop other modules of this crate")]
+pub(crate) struct PreparedPlan {
+    pub(crate) plan: Arc<Plan>,
+    pub(crate) hash: PlanHash,
+    pub(crate) secrets: SecretSlots,
+    pub(crate) rows: Vec<Row>,
+    pub(crate) observed: BTreeMap<RowId, Observation>,
+    pub(crate) warnings: Vec<Diagnostic>,
+    _checked: (),
+}
+
+impl Deployer {
+    /// Checks a plan against every law, and adds their warnings to it. Nothing is written.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED`, with a diagnostic for each violation of the first law that is broken.
+    pub(crate) async fn check(
+        &self,
+        finished: FinishedPlan,
+        consent: &Consent,
+    ) -> Result<PreparedPlan, ControlError> {
+        let FinishedPlan { plan, hash, secrets, rows, observed, warnings } = finished;
+        let mut prepared = PreparedPlan { plan, hash, secrets, rows, observed, warnings, _checked: () };
+        // The place comes first: at the wrong one, the facts of the other laws describe other objects.
+        self.check_place(&mut prepared, consent).await?;
+
+        self.check_contents(&mut prepared).await?;
+
+        Ok(prepared)
+    }
+}
