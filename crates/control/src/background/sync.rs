@@ -2,7 +2,9 @@
 //! next plan. It starts no operation and affects no plan.
 
 use super::HealthMonitor;
+use super::sync_report::{SkipScope, Synchronized};
 use super::sync_schedule::{Cadence, Candidate, SyncTimers};
+use super::watched_stacks::{StackRef, WatchedStacks};
 use crate::access::actors::system_principal;
 use crate::access::stacks::{PLAN, stack_request};
 use crate::access::{Authoriser, ProjectRecords};
@@ -10,15 +12,14 @@ use crate::deploy::Deployer;
 use crate::engine::ProviderReads;
 use crate::forma::FormaStacks;
 use crate::forma::reaped::ReapedTargets;
-use crate::formation::{FORMATION, FormationRecord, live_link};
 use crate::query::{Query, RESOURCES, SearchableRow};
 use crate::services::Services;
 use crate::tally::Tally;
-use crate::{ControlError, DriftChecks, DriftFound, Principal, ResourceDrift, access};
+use crate::{ControlError, DriftChecks, Principal, access};
 use formwork_engine::{Clock, Reachability, Registry, Share};
 use formwork_forma_model::is_forma_stack;
 use formwork_model::{Observation, ProjectId, Row, RowId, StackId, TARGET_TYPE, TargetName, target_stack};
-use formwork_store_core::{ListQuery, ObservationWrite, Reader, Store};
+use formwork_store_core::{ObservationWrite, Reader, Store};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt as _};
@@ -34,8 +35,6 @@ const CHUNK: usize = 128;
 const PROBE: usize = 4;
 /// The maximum number of objects in one scheduled round.
 const ROUND: usize = 2_000;
-/// The maximum number of drifted objects that a report lists.
-const MAX_LISTED: usize = 1_000;
 /// The actor of scheduled syncs.
 const SYNC_ACTOR: &str = "agent:sync";
 
@@ -48,103 +47,8 @@ pub struct Synchronize {
     pub query: Option<String>,
 }
 
-/// The result of a sync.
-#[derive(Clone, Debug, Default)]
-pub struct Synchronized {
-    /// Objects that were read, including those found deleted.
-    pub checked: usize,
-    /// Checked objects without drift.
-    pub as_left: usize,
-    /// Checked objects that were changed out of band.
-    pub changed: usize,
-    /// Checked objects that were deleted out of band.
-    pub gone: usize,
-    /// Objects whose read failed.
-    pub failed: usize,
-    /// Objects that were skipped: their stack is busy, or their type does not support reads.
-    pub skipped: usize,
-    /// The drifted resources, each with the name of its stack. The list has a maximum length.
-    pub drifted: Vec<(String, ResourceDrift)>,
-    /// The number of drifted resources beyond that maximum.
-    pub not_listed: usize,
-    /// The reasons why objects were not read, one entry per scope.
-    pub unseen: Vec<SkippedObjects>,
-    /// The rows that were tried, each with whether its read succeeded.
-    looked: Vec<(RowId, bool)>,
-    /// The reachability of the project's targets, according to those reads.
-    reached: BTreeSet<(TargetName, Reachability)>,
-}
-
-/// Objects that a sync did not read, all for the same reason.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SkippedObjects {
-    /// The stack, namespace, type or target that they share.
-    pub place: SkipScope,
-    /// How many.
-    pub resources: usize,
-    /// The reason; the first one if there are several.
-    pub reason: String,
-}
-
-/// The scope that a group of skipped objects shares.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum SkipScope {
-    /// A stack that an operation is changing.
-    Stack(String),
-    /// A namespace that no plugin serves.
-    Namespace(String),
-    /// A type that can't be read.
-    Type(String),
-    /// A target where the objects of a namespace can't be read.
-    Target(String, String),
-}
-
-impl Synchronized {
-    fn unseen(&mut self, place: SkipScope, resources: usize, reason: &str) {
-        if resources == 0 {
-            return;
-        }
-        match self.unseen.iter_mut().find(|known| known.place == place) {
-            Some(known) => known.resources += resources,
-            None => self.unseen.push(SkippedObjects { place, resources, reason: reason.to_owned() }),
-        }
-    }
-
-    fn add(&mut self, other: Self) {
-        self.checked += other.checked;
-        self.as_left += other.as_left;
-        self.changed += other.changed;
-        self.gone += other.gone;
-        self.failed += other.failed;
-        self.skipped += other.skipped;
-        let room = MAX_LISTED.saturating_sub(self.drifted.len());
-        self.not_listed += other.not_listed + other.drifted.len().saturating_sub(room);
-        self.drifted.extend(other.drifted.into_iter().take(room));
-        for SkippedObjects { place, resources, reason } in other.unseen {
-            self.unseen(place, resources, &reason);
-        }
-        self.looked.extend(other.looked);
-        self.reached.extend(other.reached);
-    }
-
-    fn sorted(mut self) -> Self {
-        let key = |(stack, drift): &(String, ResourceDrift)| {
-            (stack.clone(), drift.resource_type.clone(), drift.logical_id.clone())
-        };
-        self.drifted.sort_by_cached_key(key);
-        self.unseen.sort_by(|left, right| left.place.cmp(&right.place));
-        self
-    }
-}
-
 fn log_failure(project: &ProjectId, error: &ControlError) {
     tracing::warn!(%project, error = error as &dyn std::error::Error, "cannot sync a project's objects");
-}
-
-/// The id and name of a stack or formation whose objects are to be read.
-pub(crate) struct StackRef {
-    pub(crate) id: StackId,
-    pub(crate) name: String,
 }
 
 /// The values that all reads of one sync share.
@@ -513,76 +417,9 @@ impl Syncer {
     }
 }
 
-/// Lists the stacks of both front ends that syncs and drift reports cover.
-pub(crate) struct WatchedStacks {
-    stacks: Arc<FormaStacks>,
-    reader: Arc<dyn Reader>,
-}
-
-impl WatchedStacks {
-    pub(crate) fn new(services: &Services, stacks: &Arc<FormaStacks>) -> Self {
-        Self { stacks: stacks.clone(), reader: services.reader.clone() }
-    }
-
-    /// The forma stacks and formations of a project that the principal may plan.
-    pub(crate) async fn looked_at(
-        &self,
-        p: &Principal,
-        project: &ProjectId,
-        query: &Query,
-    ) -> Result<Vec<StackRef>, ControlError> {
-        let mut found = Vec::new();
-        for stack in self.stacks.stack_records(project, query, "stack").await? {
-            if access::may(p, &stack_request(PLAN, project, &stack.doc.label)) {
-                found.push(StackRef { id: stack.id, name: stack.doc.label });
-            }
-        }
-        let formations = ListQuery {
-            type_name: FORMATION.to_owned(),
-            projects: vec![project.clone()],
-            linked: Some(live_link()),
-            limit: usize::MAX,
-            offset: 0,
-        };
-        for object in self.reader.objects(&formations).await?.items {
-            let record = FormationRecord::from_object(object)?;
-            let is_asked_for = query.allows("stack", &record.doc.name);
-            if is_asked_for && access::may(p, &record.question("formations:PlanFormation")) {
-                found.push(StackRef { id: record.id, name: record.doc.name });
-            }
-        }
-        Ok(found)
-    }
-}
-
 impl SyncContext<'_> {
     fn outage(&self, site: &GroupKey) -> Option<String> {
         self.outages.lock().unwrap_or_else(PoisonError::into_inner).get(site).cloned()
-    }
-}
-
-impl Synchronized {
-    fn skip_busy(&mut self, stack: &StackRef, resources: usize) {
-        self.skipped += resources;
-        self.unseen(SkipScope::Stack(stack.name.clone()), resources, "an operation is changing it");
-    }
-
-    fn count(&mut self, stack: &StackRef, row: &Row, drift: Option<ResourceDrift>) {
-        self.checked += 1;
-        self.looked.push((row.id.clone(), true));
-        let Some(drift) = drift else {
-            self.as_left += 1;
-            return;
-        };
-        match drift.found {
-            DriftFound::Gone => self.gone += 1,
-            DriftFound::Changed(_) | DriftFound::Unreadable(_) => self.changed += 1,
-        }
-        if self.drifted.len() < MAX_LISTED {
-            self.drifted.push((stack.name.clone(), drift));
-        } else {
-            self.not_listed += 1;
-        }
     }
 }
 
