@@ -273,7 +273,9 @@ impl Connection for SqliteConnection {
     fn control(&mut self, control: Control) -> Stored<()> {
         let (statement, doing) = match (control, self.role) {
             (Control::Begin, Role::Writer) => ("BEGIN IMMEDIATE", "beginning a transaction"),
-            (Control::Begin, Role::Reader) => ("BEGIN", "beginning a transaction"),
+            (Control::Begin, Role::Reader) | (Control::BeginSnapshot, _) => {
+                ("BEGIN", "beginning a transaction")
+            }
             (Control::Commit, _) => ("COMMIT", "committing"),
             (Control::RollBack, _) => ("ROLLBACK", "rolling back"),
             (Control::Savepoint, _) => ("SAVEPOINT unit", "beginning a unit"),

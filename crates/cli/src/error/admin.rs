@@ -79,6 +79,9 @@ impl OperatorError {
                     "stop every server; the lease of one that has died expires by itself"
                 }
                 AdminError::UsedKey => "name a file that does not exist yet, and a new key is written to it",
+                AdminError::BlobsKept(_) => {
+                    "restore a backup from before the damage with `formwork admin restore`"
+                }
                 _ => return None,
             },
             Self::File { .. } => return None,

@@ -31,6 +31,9 @@ macro_rules! begin {
 const WRITE: &str =
     begin!("READ COMMITTED", "; SELECT pg_catalog.pg_advisory_xact_lock(x'666f726d776f726b'::bigint)");
 const READ: &str = begin!("REPEATABLE READ, READ ONLY", "");
+/// A backup waits for the program that reads its output.
+const SNAPSHOT: &str =
+    begin!("REPEATABLE READ, READ ONLY", "; SET LOCAL idle_in_transaction_session_timeout TO 0");
 
 /// For how long a failure to connect also answers the next jobs. Otherwise each job in the queue would wait for a
 /// time-out of its own.
@@ -58,8 +61,7 @@ impl PostgresConnection {
     }
 
     /// A session that was lost while it was idle shows only now. Nothing was done in it, so another one is tried.
-    fn begin(&mut self) -> Stored<()> {
-        let statement = if self.role == Role::Writer { WRITE } else { READ };
+    fn begin(&mut self, statement: &'static str) -> Stored<()> {
         let attempt =
             |this: &mut Self| this.with("beginning a transaction", |session| session.control(statement));
         match attempt(self) {
@@ -128,7 +130,8 @@ impl Connection for PostgresConnection {
             Control::Savepoint => run("SAVEPOINT unit", "beginning a unit"),
             Control::Release => run("RELEASE SAVEPOINT unit", "ending a unit"),
             Control::RollBackTo => run("ROLLBACK TO SAVEPOINT unit", "rolling back a unit"),
-            Control::Begin => self.begin(),
+            Control::Begin => self.begin(if self.role == Role::Writer { WRITE } else { READ }),
+            Control::BeginSnapshot => self.begin(SNAPSHOT),
         }?;
         self.spoiled = false;
         Ok(())

@@ -36,7 +36,7 @@ pub(super) enum Sharing<'a> {
 
 /// What a packed record is made of.
 #[derive(Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
+#[serde(default, deny_unknown_fields)]
 struct Header {
     /// The blobs of its large strings.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]

@@ -27,6 +27,8 @@ const WAITING: usize = 1024;
 pub(crate) enum Control {
     /// Begins the transaction: of a writer, so that no other writer can have one at the same time.
     Begin,
+    /// Begins a transaction that only reads, takes no lock, and may be idle for any time.
+    BeginSnapshot,
     /// Makes everything durable.
     Commit,
     /// Gives everything up.

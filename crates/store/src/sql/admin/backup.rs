@@ -31,7 +31,7 @@ impl Ledger {
     /// # Errors
     /// There is no ledger, it cannot be read, or the output cannot be written.
     pub fn backup(&mut self, out: impl Write) -> Result<BackupSummary, AdminError> {
-        self.transaction(|tables, format| {
+        self.snapshot(|tables, format| {
             if format == 0 {
                 return Err(AdminError::NoLedger);
             }
@@ -133,5 +133,24 @@ impl SqlTables<'_> {
             unfinished.push(id);
         }
         Ok(unfinished)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::admin::Access;
+    use crate::testing::TestPostgres;
+
+    #[test]
+    fn only_a_snapshot_of_postgresql_may_be_idle_without_a_limit() {
+        let Some(server) = TestPostgres::shared() else { return };
+        let mut ledger = Ledger::postgres(&server.fresh_database(), Access::Read).unwrap();
+        let limit = |tables: &mut SqlTables<'_>, _| {
+            let sql = "SELECT current_setting('idle_in_transaction_session_timeout')";
+            Ok(tables.all(sql, &[], |row| Ok(row.text(0)?.to_owned()))?)
+        };
+        assert_eq!(ledger.snapshot(limit).unwrap(), ["0"]);
+        assert_eq!(ledger.transaction(limit).unwrap(), ["30s"]);
     }
 }

@@ -8,6 +8,7 @@ mod file;
 mod layout;
 mod prune;
 mod rotate;
+mod sweep;
 
 pub use backup::Restored;
 pub use file::{BackupHeader, BackupSummary, read_header, verify};
@@ -21,7 +22,7 @@ use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, RecordTa
 use std::fmt;
 use std::io;
 
-/// Why an operator's command failed. Unless the store itself failed in a commit, nothing was changed.
+/// Why an operator's command failed. Nothing was changed, unless the store failed in a commit or pruning had begun.
 #[derive(Debug, thiserror::Error)]
 pub enum AdminError {
     /// The store failed.
@@ -60,6 +61,9 @@ pub enum AdminError {
     /// The new key is the ledger's, or was once.
     #[error("the ledger has used the new key before")]
     UsedKey,
+    /// Pruning cannot tell which blobs a damaged record refers to.
+    #[error("the history was pruned, but its large values were kept: a record of the table `{0}` is damaged")]
+    BlobsKept(&'static str),
 }
 
 /// Whether a [`Ledger`] is opened to be changed.
@@ -126,7 +130,23 @@ impl Ledger {
         &mut self,
         job: impl FnOnce(&mut SqlTables<'_>, u32) -> Result<T, AdminError>,
     ) -> Result<T, AdminError> {
-        self.connection.control(Control::Begin)?;
+        self.run(Control::Begin, job)
+    }
+
+    /// Like [`transaction`](Self::transaction), for a job that only reads. It holds up no writer, and may pause.
+    fn snapshot<T>(
+        &mut self,
+        job: impl FnOnce(&mut SqlTables<'_>, u32) -> Result<T, AdminError>,
+    ) -> Result<T, AdminError> {
+        self.run(Control::BeginSnapshot, job)
+    }
+
+    fn run<T>(
+        &mut self,
+        begin: Control,
+        job: impl FnOnce(&mut SqlTables<'_>, u32) -> Result<T, AdminError>,
+    ) -> Result<T, AdminError> {
+        self.connection.control(begin)?;
         let mut tables = SqlTables::new(&mut *self.connection);
         let format = match tables.count(self.has_meta, &[]) {
             Ok(0) => Ok(0),

@@ -1,14 +1,12 @@
 //! Deletes history: finished operations, saved plans and, on request, audit records. Rows and objects stay.
 
 use super::{AdminError, Ledger};
-use crate::sql::blobs::{PACKED, blobs_of};
 use crate::sql::schema::KNOWN_FORMAT;
 use crate::sql::{SqlTables, params};
 use formwork_model::Timestamp;
 use formwork_store_core::backend::{LeaseTables as _, Stored};
 use serde::Serialize;
 use serde_json::json;
-use std::collections::BTreeSet;
 use std::time::Instant;
 
 /// How many operations, and how many other records, one transaction deletes.
@@ -50,9 +48,9 @@ impl Ledger {
     /// operation is either whole or gone.
     ///
     /// # Errors
-    /// There is no ledger of the current format, or the store fails.
+    /// There is no ledger of the current format, a record is damaged, or the store fails.
     pub fn prune(&mut self, prune: Prune) -> Result<Pruned, AdminError> {
-        let (before, found) = self.transaction(|tables, format| match format {
+        let (before, found) = self.snapshot(|tables, format| match format {
             0 => Err(AdminError::NoLedger),
             KNOWN_FORMAT => {
                 let age = i64::try_from(prune.older_than_millis).unwrap_or(i64::MAX);
@@ -73,26 +71,34 @@ impl Ledger {
             0
         };
         let pruned = Pruned { operations, saved_plans, audit_records };
-        self.transaction(|tables, _| {
-            tables.sweep_blobs()?;
-            if pruned != Pruned::default() {
-                tables.audit_admin("Prune", json!({ "before": before, "deleted": pruned }))?;
-            }
-            Ok(pruned)
-        })
+        if pruned != Pruned::default() {
+            let detail = json!({ "before": before, "deleted": pruned });
+            self.taking_turns(|tables| tables.audit_admin("Prune", detail))?;
+        }
+        self.sweep_blobs()?;
+        Ok(pruned)
     }
 
-    /// Repeats a transaction until it deletes nothing, and leaves other writers half of the time.
+    /// Repeats a transaction until it deletes nothing.
     fn repeat(&mut self, batch: impl Fn(&mut SqlTables<'_>) -> Stored<usize>) -> Result<usize, AdminError> {
         let mut total = 0;
         loop {
-            let began = Instant::now();
-            match self.transaction(|tables, _| Ok(batch(tables)?))? {
+            match self.taking_turns(&batch)? {
                 0 => return Ok(total),
                 count => total += count,
             }
-            std::thread::sleep(began.elapsed());
         }
+    }
+
+    /// Runs one transaction of a series, and then leaves other writers as much time as it took.
+    pub(super) fn taking_turns<T>(
+        &mut self,
+        job: impl FnOnce(&mut SqlTables<'_>) -> Stored<T>,
+    ) -> Result<T, AdminError> {
+        let began = Instant::now();
+        let done = self.transaction(|tables, _| Ok(job(tables)?))?;
+        std::thread::sleep(began.elapsed());
+        Ok(done)
     }
 }
 
@@ -132,24 +138,5 @@ impl SqlTables<'_> {
             "DELETE FROM {table} WHERE {key} IN (SELECT {key} FROM {table} WHERE {time} < $1 LIMIT $2)"
         );
         Ok(usize::try_from(self.execute(&sql, params![before, RECORDS])?).unwrap_or(usize::MAX))
-    }
-
-    /// Deletes the blobs that no record refers to. Writers take turns, so none can gain a reference meanwhile.
-    fn sweep_blobs(&mut self) -> Stored<()> {
-        let mut unused = BTreeSet::from_iter(self.all("SELECT id FROM blobs", &[], |row| row.number(0))?);
-        if unused.is_empty() {
-            return Ok(());
-        }
-        for table in PACKED {
-            self.all(&format!("SELECT body FROM {table} WHERE substr(body, 1, 1) = '#'"), &[], |row| {
-                for blob in blobs_of(row.text(0)?).into_iter().flatten() {
-                    unused.remove(&blob);
-                }
-                Ok(())
-            })?;
-        }
-        unused
-            .into_iter()
-            .try_for_each(|id| self.execute("DELETE FROM blobs WHERE id = $1", params![id]).map(drop))
     }
 }
