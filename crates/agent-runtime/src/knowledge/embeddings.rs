@@ -1,10 +1,11 @@
 //! The server's embedding model. Ollama and OpenAI both serve it in OpenAI's format.
 
-use crate::egress::Outbound;
+use crate::egress::{Outbound, cleaned};
 use crate::route::{Call, Reply, Route};
 use crate::{Error, Result, Runtime};
 use formwork_http::{Method, Url, parse_url};
 use formwork_model::{Json, Secret};
+use formwork_secret::Redactor;
 use serde::Deserialize;
 use serde_json::json;
 use std::sync::Arc;
@@ -134,9 +135,11 @@ impl Embedder {
         let Some(said) = body["error"]["message"].as_str().or(body["error"].as_str()) else {
             return String::new();
         };
-        let said =
-            self.key.as_ref().map_or_else(|| said.to_owned(), |key| said.replace(key.expose(), "(secret)"));
-        format!(": {}", said.chars().take(300).collect::<String>())
+        let mut secrets = Redactor::new();
+        if let Some(key) = &self.key {
+            secrets.add(key);
+        }
+        format!(": {}", cleaned(&secrets, said).chars().take(300).collect::<String>())
     }
 }
 

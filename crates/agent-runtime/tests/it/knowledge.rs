@@ -101,6 +101,9 @@ async fn a_failing_embedding_model_is_an_error_without_its_key() {
         .await
         .refused(502, "AI_PROVIDER_ERROR");
     assert_eq!(error["message"], "The embedding model failed: HTTP 401: Bearer (secret)");
+    world.provider.serve("/v1/embeddings", |_| Reply::error(401, &KEY.replace('-', "%2D")));
+    let error = world.post("/embeddings", json!({ "input": "a" })).await.refused(502, "AI_PROVIDER_ERROR");
+    assert_eq!(error["message"], "The embedding model failed: HTTP 401: (secret)");
 }
 
 #[tokio::test]
