@@ -17,10 +17,10 @@ pub(crate) struct Dialect {
 }
 
 /// The statements that lead from each format to the next. One that was released never changes.
-const MIGRATIONS: [&[&str]; 5] = [FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5];
+const MIGRATIONS: [&[&str]; 6] = [FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6];
 
 /// The newest format this program knows.
-pub(crate) const KNOWN_FORMAT: u32 = 5;
+pub(crate) const KNOWN_FORMAT: u32 = 6;
 
 const META: &str = "CREATE TABLE IF NOT EXISTS meta (key {text} PRIMARY KEY, value {text} NOT NULL)";
 
@@ -88,6 +88,10 @@ const FORMAT_4: &[&str] = &[];
 /// Text that records share. Records from before stay as they are.
 const FORMAT_5: &[&str] =
     &["CREATE TABLE blobs (id {serial}, hash {text} NOT NULL UNIQUE, body {text} NOT NULL)"];
+
+/// The tables stay as they are. An older program would ignore what the safety laws keep in rows, plans and journals, and
+/// could then delete an object that a resource still has.
+const FORMAT_6: &[&str] = &[];
 
 /// The statements that make the empty tables of a format.
 pub(super) fn creation(format: u32, dialect: Dialect) -> impl Iterator<Item = String> {

@@ -228,6 +228,18 @@ fn a_ledger_of_format_3_is_backed_up_as_it_is_and_restored_whole() {
 }
 
 #[test]
+fn a_ledger_of_format_5_keeps_every_record_and_becomes_format_6() {
+    let place = Place::new();
+    drop(place.filled("store"));
+    let before = contents(&place.path("store"));
+    assert!(before["meta"].contains(&vec![Value::Text("format".into()), Value::Text("6".into())]));
+    let older = "UPDATE meta SET value = '5' WHERE key = 'format'";
+    rusqlite::Connection::open(place.path("store")).unwrap().execute(older, []).unwrap();
+    drop(place.open("store"));
+    assert_eq!(contents(&place.path("store")), before);
+}
+
+#[test]
 fn rotation_leaves_no_value_under_the_old_key() {
     let place = Place::new();
     drop(place.filled("first"));

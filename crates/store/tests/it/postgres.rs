@@ -74,14 +74,14 @@ async fn two_processes_can_make_the_schema_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_store_of_format_3_opens_whole_and_becomes_format_5() {
+async fn a_store_of_format_3_opens_whole_and_becomes_format_6() {
     let Some(address) = fresh_database().await else { return };
     let dump = migration::format_3("TEXT COLLATE \"C\"", "", "BIGINT PRIMARY KEY");
     tamper(&address, format!("CREATE SCHEMA formwork; SET search_path TO formwork; {dump}")).await;
     migration::assert_whole(&open(&address).await.unwrap()).await;
     tamper(
         &address,
-        "DO $$ BEGIN ASSERT (SELECT value FROM formwork.meta WHERE key = 'format') = '5'; END $$",
+        "DO $$ BEGIN ASSERT (SELECT value FROM formwork.meta WHERE key = 'format') = '6'; END $$",
     )
     .await;
 }
