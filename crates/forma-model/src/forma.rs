@@ -3,9 +3,9 @@
 //! This form lies between Pkl and [`Desired`](formwork_model::Desired). References use the labels that the author
 //! wrote, and nothing has been compared with the state yet.
 
-use crate::Safeguards;
 use crate::conceal::blank;
 use crate::extract::{ConfigSchema, FieldHint, Schema, TerraformInstance};
+use crate::{Safeguards, SourceInputs};
 use formwork_model::{
     Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Json, Label, NativeId, Path, Place, ReplaceOrder,
     SourceFile, SourceMap, Span, TargetName, TypeName,
@@ -41,6 +41,8 @@ pub struct Forma {
     pub outputs: IndexMap<Arc<str>, Expr>,
     /// The resources that the user singles out for this apply.
     pub selection: Selection,
+    /// The variables that it was evaluated with, if the client has recorded them.
+    pub inputs: Option<SourceInputs>,
     /// The source location of each declaration.
     pub source_map: Arc<SourceMap>,
 }
@@ -91,6 +93,7 @@ impl Forma {
     }
 
     /// An error for each stack, target, policy or resource that is declared again, with the path of its first declaration.
+    /// The alias of a stack counts as a declaration of that label.
     pub fn repetitions(&self) -> Vec<(Diagnostic, &Path)> {
         let stacks = self.stacks.iter().map(|it| (format!("stack `{}`", it.label), &it.path));
         let targets = self.targets.iter().map(|it| (format!("target `{}`", it.label), &it.path));
@@ -108,6 +111,22 @@ impl Forma {
                 found.push((error.refined(ErrorCode::DuplicateDeclaration), before));
             } else {
                 first.insert(what, path);
+            }
+        }
+        for named in &self.known_stacks {
+            first.entry(format!("stack `{}`", named.label)).or_insert(&named.path);
+        }
+        for stack in &self.stacks {
+            let Some(alias) = &stack.alias else { continue };
+            if let Some(before) = first.insert(format!("stack `{alias}`"), &stack.path) {
+                let message =
+                    format!("The alias `{alias}` is already the label or alias of a stack of this forma");
+                let error = Diagnostic::error(
+                    DiagnosticCode::ConflictingProperties,
+                    stack.path.key("Alias"),
+                    message,
+                );
+                found.push((error.refined(ErrorCode::AliasConflict), before));
             }
         }
         found
@@ -206,6 +225,8 @@ pub struct Output<'a> {
 pub struct Stack {
     /// Its name.
     pub label: Arc<str>,
+    /// The label that it had before.
+    pub alias: Option<Arc<str>>,
     /// Its description. `None` keeps the stored one.
     pub description: Option<String>,
     /// Its inline policies, and `{"$ref": "policy://…"}` for shared ones. `None` if it sets no policies.

@@ -15,6 +15,7 @@ mod desire;
 pub mod extract;
 mod forma;
 mod implied;
+mod inputs;
 pub mod platform;
 pub mod references;
 mod safeguards;
@@ -28,5 +29,6 @@ pub use forma::{
     Adoption, Description, Forma, Named, Output, Policy, Resource, Selection, Stack, Target, TypeSchema,
 };
 pub use implied::secret;
+pub use inputs::SourceInputs;
 pub use safeguards::Safeguards;
 pub use schemas::Schemas;

@@ -22,6 +22,7 @@ pub mod wire;
 pub use absorb::{Drafts, Editable, absorb};
 pub use formwork_forma_model::{
     Adoption, Annotations, Description, DesireRequest, Forma, Named, Policy, Resource, Safeguards, Schemas,
-    Selection, Stack, Target, TypeSchema, desired, is_forma_stack, platform, stack_id, versions,
+    Selection, SourceInputs, Stack, Target, TypeSchema, desired, is_forma_stack, platform, stack_id,
+    versions,
 };
 pub use lower::{FormaError, FormaRequest, Invalid, evaluate, properties};

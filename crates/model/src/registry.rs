@@ -109,6 +109,12 @@ macro_rules! with_error_codes {
             /// Too many of your requests are waiting for handlers.
             HandlersBusy("HANDLERS_BUSY", 429, 1, "HANDLERS_BUSY.md")
                 refines Wire(WireCode::RateLimited);
+            /// A stack that was applied from this file is no longer declared.
+            StackLeftBehind("stack-left-behind", 200, 0, "stack-left-behind.md")
+                refines Diagnostic(DiagnosticCode::LooksRenamed);
+            /// A destroy leaves resources that the forma does not declare.
+            ResourcesRemain("resources-remain", 200, 0, "resources-remain.md")
+                refines Diagnostic(DiagnosticCode::BlockedDeletion);
         }
     };
 }

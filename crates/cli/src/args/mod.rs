@@ -193,7 +193,7 @@ pub(crate) enum Static {
     Version,
     /// Create, update or delete resources to match the source
     Apply(FormaApply),
-    /// Delete the resources of a stack
+    /// Delete the resources that a forma declares, or a formation
     Destroy(FormaDestroy),
     /// Evaluate a forma and print the result
     Eval(FormaEval),

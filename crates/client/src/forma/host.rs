@@ -6,11 +6,12 @@ use crate::pkl::{Host, limits, working_directory};
 use crate::project::definition::nearest_project;
 use crate::settings::{Assignment, EvalOptions, ProjectOptions};
 use formwork_absorb::{Absorbed, Drifted};
-use formwork_forma::{Editable, Forma, FormaError, FormaRequest, Invalid, evaluate};
+use formwork_forma::{Editable, Forma, FormaError, FormaRequest, Invalid, SourceInputs, evaluate};
 use formwork_model::{Diagnostics, Json, ProjectId};
 use indexmap::IndexMap;
 use pkl_core::ModuleSource;
 use pkl_core::reader::file_path;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -68,7 +69,15 @@ impl FormaHost {
         self.host.keep_trees();
         let (mut forma, warnings) = evaluated?;
         forma.guard_credentials(formwork_platform::Platform::catalog);
+        forma.inputs = Some(SourceInputs::of(&forma, &self.variables()));
         Ok((forma, warnings))
+    }
+
+    /// The values that the forma has read, by `prop:NAME` and `env:NAME`, without those that name the command.
+    pub(super) fn variables(&self) -> BTreeMap<String, String> {
+        let mut values = self.host.read_values();
+        values.retain(|name, _| !name.starts_with("prop:$"));
+        values
     }
 
     /// Edits the forma's modules to match the drift. Later evaluations see the edits, though no file is written.

@@ -9,7 +9,7 @@ use crate::error::{LoadError, UsageError};
 use crate::session::plugins;
 use crate::settings::Assignment;
 use formwork_config::{DataDir, Environment};
-use formwork_forma::{Forma, Invalid, versions};
+use formwork_forma::{Forma, Invalid, SourceInputs, versions};
 use formwork_model::{Diagnostic, Diagnostics, ProjectId, SourceMap};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -49,7 +49,8 @@ pub fn load(context: &Context, input: &FormaInput<'_>) -> Result<Evaluated, Load
     if !input.var_files.is_empty() {
         return Err(UsageError::VarFileForJson { path: input.file.to_owned() }.into());
     }
-    let forma = json_file::read(input.file, input.properties)?;
+    let mut forma = json_file::read(input.file, input.properties)?;
+    forma.inputs = Some(SourceInputs::of(&forma, &forma.property_values()));
     Ok(Evaluated { drawn: Arc::new(forma.drawable()), forma })
 }
 

@@ -18,9 +18,10 @@ use formwork_forma::package::PackageReader;
 use formwork_forma::tfvars::TfvarsReader;
 use formwork_plugin_host::InstalledSchema;
 use pkl_core::host::Dependencies as _;
-use pkl_core::reader::FileReader;
+use pkl_core::reader::{EnvReader, FileReader, PropertyReader};
 use pkl_core::{Evaluator, Limits, ModuleSource};
 use pkl_project::{Declared, Lockfile, ModulePath, PROJECT_FILE, Packages, Project, ProjectDependencies};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -184,6 +185,7 @@ impl Host {
         let mut properties = settings.properties.clone();
         properties.extend(format.map(|format| ("pkl.outputFormat".to_owned(), format.to_owned())));
         let requested = RequestedProperties::default();
+        let variables = settings.environment.clone().unwrap_or_else(environment::texts);
         let drafts = Drafts::default();
         let resources = settings.allowed_resources.as_deref();
         let limits = match options.forma_limits {
@@ -196,8 +198,8 @@ impl Host {
             .resource_reader(files.clone())
             .module_reader(module_path.clone())
             .resource_reader(module_path)
-            .resource_reader(RecordingReader::new(properties, requested.clone()))
-            .environment(settings.environment.clone().unwrap_or_else(environment::texts))
+            .resource_reader(RecordingReader::new(PropertyReader::new(properties), requested.clone()))
+            .resource_reader(RecordingReader::new(EnvReader::new(variables), requested.clone()))
             .allowed_modules(allowed::modules(settings.allowed_modules.as_deref())?)
             .allowed_resources(allowed::resources(resources, settings.resource_readers.keys())?)
             .limits(limits.clone())
@@ -263,6 +265,11 @@ impl Host {
     /// Whether an evaluation has read this external property.
     pub(crate) fn asked_for(&self, name: &str) -> bool {
         self.requested.has(name)
+    }
+
+    /// The external properties and environment variables that evaluations have read, by `prop:NAME` and `env:NAME`.
+    pub(crate) fn read_values(&self) -> BTreeMap<String, String> {
+        self.requested.values()
     }
 
     /// Resolves `@name/path`, given without the `@`, to a URI.

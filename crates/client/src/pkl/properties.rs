@@ -1,37 +1,41 @@
-//! A reader of external properties that records which ones were requested.
+//! Readers of external properties and environment variables that record which ones were requested.
 
 use pkl_core::host::{Listed, ReadError, Resource, ResourceReader};
-use pkl_core::reader::{PropertyReader, percent_decode};
-use std::collections::BTreeSet;
+use pkl_core::reader::percent_decode;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The names of the properties that an evaluation requested. Clones share them.
-#[derive(Clone, Debug, Default)]
-pub(super) struct RequestedProperties(Arc<Mutex<BTreeSet<String>>>);
+/// The values that an evaluation requested, by `scheme:name`; `None` for one that is not set. Clones share them. It has
+/// no `Debug`, since the values may be secret.
+#[derive(Clone, Default)]
+pub(super) struct RequestedProperties(Arc<Mutex<BTreeMap<String, Option<String>>>>);
 
 impl RequestedProperties {
     /// Whether a property was requested.
     pub(super) fn has(&self, name: &str) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).contains(name)
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).contains_key(&format!("prop:{name}"))
+    }
+
+    /// The values that were requested and are set.
+    pub(super) fn values(&self) -> BTreeMap<String, String> {
+        let requested = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        requested.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?))).collect()
     }
 }
 
-/// A [`PropertyReader`] that records each requested name.
-pub(super) struct RecordingReader {
-    reader: PropertyReader,
+/// A reader of named values that records each request.
+pub(super) struct RecordingReader<R> {
+    reader: R,
     requested: RequestedProperties,
 }
 
-impl RecordingReader {
-    pub(super) fn new(
-        properties: impl IntoIterator<Item = (String, String)>,
-        requested: RequestedProperties,
-    ) -> Self {
-        Self { reader: PropertyReader::new(properties), requested }
+impl<R> RecordingReader<R> {
+    pub(super) fn new(reader: R, requested: RequestedProperties) -> Self {
+        Self { reader, requested }
     }
 }
 
-impl ResourceReader for RecordingReader {
+impl<R: ResourceReader> ResourceReader for RecordingReader<R> {
     fn scheme(&self) -> &str {
         self.reader.scheme()
     }
@@ -41,10 +45,12 @@ impl ResourceReader for RecordingReader {
     }
 
     fn read(&self, uri: &str) -> Result<Option<Resource>, ReadError> {
-        let name = uri.split_once(':').map_or(uri, |(_, name)| name);
-        let name = percent_decode(name);
-        self.requested.0.lock().unwrap_or_else(PoisonError::into_inner).insert(name);
-        self.reader.read(uri)
+        let name = percent_decode(uri.split_once(':').map_or(uri, |(_, name)| name));
+        let found = self.reader.read(uri)?;
+        let value = if let Some(Resource::Text(text)) = &found { Some(text.to_string()) } else { None };
+        let name = format!("{}:{name}", self.scheme());
+        self.requested.0.lock().unwrap_or_else(PoisonError::into_inner).insert(name, value);
+        Ok(found)
     }
 
     fn list(&self, uri: &str) -> Result<Vec<Listed>, ReadError> {

@@ -1,5 +1,6 @@
 //! Destroying the resources of a forma, a query or a stack.
 
+use super::left_behind::FormaRun;
 use super::origin::Origin;
 use super::plan::{each_ref, stack_labels};
 use super::stacks::{NamedStack, RecordChanges};
@@ -236,6 +237,12 @@ impl Formae {
             let mut prepared =
                 self.planner.plan_destroy(&project, &all, &doomed, &request.origin.consent()).await?;
             prepared.warnings.extend(warnings);
+            if let DestroySelector::Declared(forma) = &request.what {
+                let project_id = request.project_id.as_ref();
+                let run = FormaRun { forma, origin: &request.origin, project_id, destroys: true };
+                let left = self.stacks.left_by_destroy(p, run, &all, &prepared.plan).await?;
+                prepared.warnings.extend(left);
+            }
             if !settings.is_empty() {
                 super::settings::attach(Arc::make_mut(&mut prepared.plan), settings);
                 prepared.hash = prepared.plan.hash();

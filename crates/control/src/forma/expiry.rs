@@ -58,7 +58,7 @@ impl FormaStacks {
         let now = self.clock.now();
         let overdue = changes.into_iter().filter_map(|change| {
             let stack = stacks.iter().find(|stack| Some(&stack.label) == change.stack.as_ref())?;
-            let created_at = stack.record.as_ref().map_or(now, |record| record.created_at);
+            let created_at = stack.created_at().unwrap_or(now);
             let policies = effective(std::slice::from_ref(change.after.as_ref()?), &shared);
             end(&policies, created_at).filter(|end| end.at <= now)?;
             let message = format!(

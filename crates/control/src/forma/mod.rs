@@ -12,6 +12,7 @@ mod destroy;
 mod drift;
 pub(crate) mod expiry;
 pub(crate) mod from_rows;
+mod left_behind;
 mod moves;
 mod origin;
 pub(crate) mod outputs;
@@ -24,6 +25,7 @@ mod safeguards;
 mod secret_settings;
 mod selection;
 pub(crate) mod settings;
+mod stack_alias;
 pub(crate) mod stacks;
 pub(crate) mod start;
 pub(crate) mod state;
@@ -54,11 +56,12 @@ use std::sync::Arc;
 pub(crate) struct FormaStacks {
     reader: Arc<dyn Reader>,
     clock: Arc<dyn Clock>,
+    key: InstanceKey,
 }
 
 impl FormaStacks {
     pub(crate) fn new(services: &Services) -> Self {
-        Self { reader: services.reader.clone(), clock: services.clock.clone() }
+        Self { reader: services.reader.clone(), clock: services.clock.clone(), key: services.key.clone() }
     }
 }
 

@@ -154,9 +154,17 @@ impl Origin {
         }
     }
 
-    /// Whether this origin asks to change a stack's owner.
+    /// Whether this origin asks to change a stack's owner or file.
     pub(super) fn takes_over(&self, stack: &StackDoc) -> bool {
-        self.take_over && self.project != stack.source_project
+        let is_other_file = self.file.is_some() && self.file != stack.source_file;
+        self.take_over && (self.project != stack.source_project || is_other_file)
+    }
+
+    /// Whether a stack was last applied from this file. Without a project, the path is absolute and decides alone.
+    pub(super) fn has_applied(&self, stack: &StackDoc) -> bool {
+        self.file.is_some()
+            && self.file == stack.source_file
+            && (self.project.is_none() || self.project == stack.source_project)
     }
 
     /// Records this origin on a stack that it reconciles. A project without an id leaves the owner as it is, unless it

@@ -188,8 +188,11 @@ impl FormaPlanner {
         request: &ApplyForma,
     ) -> Result<PreparedForma, ControlError> {
         // Taken before `--only` narrows the forma, so that changes to its other stacks are not cascades.
-        let named = RequestScope::of(&request.forma, project);
+        let mut named = RequestScope::of(&request.forma, project);
         super::validate::demand_no_repetition(&request.forma)?;
+        let renames = self.stacks.renames(p, project, request).await?;
+        named.stacks.extend(renames.iter().map(|rename| rename.from.id.clone()));
+        let whole = request;
         let narrowed = selection::narrowed(&request.forma)?;
         let narrowed = narrowed.map(|forma| ApplyForma { forma: Arc::new(forma), ..request.clone() });
         let request = narrowed.as_ref().unwrap_or(request);
@@ -206,7 +209,7 @@ impl FormaPlanner {
         let imports = |name: &_| self.catalog.get(name).is_some_and(|rules| rules.abilities().imports);
         let instances = adoption::prepare(&request.forma, &mut desired, imports)?;
         kept.extend(self.stacks.check_outputs(p, project, &request.forma).await?);
-        let stacks = self.stacks.known_stacks(&desired, &request.forma).await?;
+        let mut stacks = self.stacks.known_stacks(&desired, &request.forma).await?;
         Self::demand_stacks(request, &stacks)?;
         kept.extend(request.origin.check(request.mode, &NamedStack::docs(&stacks)?, Some(&request.forma))?);
         let targets = self.reader.rows(&target_stack(project)).await?;
@@ -221,6 +224,7 @@ impl FormaPlanner {
         }
         let mut input = FormaPlanInput::new(desired);
         self.allow_moves(p, request, &stacks, &mut input).await?;
+        self.stacks.add_renames(&renames, &mut stacks, &mut input).await?;
         input.consultation.opinions.restricted = !input.relocations.may_connect;
         self.load(p, &mut input).await?;
         let replacements = still_replaced(replacements, &input.desired);
@@ -249,11 +253,13 @@ impl FormaPlanner {
         }
         self.demand_accepted(p, &input.desired, &planning.plan).await?;
         let FormaPlanInput { rows, observed, .. } = input;
-        let RecordChanges { writes: records, settings } =
-            self.stacks.records_for(project, request, &stacks, &planning.plan).await?;
+        let mut changes = self.stacks.records_for(project, request, &stacks, &planning.plan).await?;
+        self.stacks.follow_renames(p, &renames, (&stacks, &planning.plan), &mut changes).await?;
+        let RecordChanges { writes: records, settings } = changes;
         kept.extend(self.stacks.overdue_stacks(project, &request.forma, &stacks, &settings).await?);
         settings::attach(&mut planning.plan, settings);
         kept.extend(self.stacks.emptied_stacks(request, &stacks, &planning.plan).await?);
+        kept.extend(self.stacks.left_by_apply(p, whole, &planning.plan).await?);
         let mut prepared = self.deployer.prepare(planning, rows, observed, &request.origin.consent()).await?;
         kept.extend(self.managed_elsewhere(&prepared.plan).await?);
         let drift = self.overwritten_drift(&prepared.plan, &prepared.rows, &prepared.observed);
@@ -327,7 +333,10 @@ impl FormaPlanner {
         let desired = &input.desired;
         let moved: BTreeSet<&RowId> = input.relocations.moves.iter().map(|it| &it.row).collect();
         let declares: BTreeSet<&StackId> = (desired.stacks.iter())
-            .filter(|stack| stack.resources.iter().any(|it| it.handling.follows.is_none()))
+            .filter(|stack| {
+                stack.mode == Mode::Reconcile
+                    || stack.resources.iter().any(|it| it.handling.follows.is_none())
+            })
             .map(|stack| &stack.id)
             .collect();
         let reaped =

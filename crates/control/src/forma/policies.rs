@@ -43,7 +43,7 @@ impl FormaStacks {
         let forma = &request.forma;
         let mut shared = self.named_policies(project).await?;
         shared.extend(forma.policies.iter().map(|policy| (policy.label.to_string(), policy.config.clone())));
-        let mut records = Self::record_writes(project, request, plan, stacks, &shared)?;
+        let mut records = self.record_writes(project, request, plan, stacks, &shared)?;
         let RecordChanges { writes, settings } = self.policy_writes(project, forma).await?;
         records.writes.extend(writes);
         records.settings.extend(settings);

@@ -68,6 +68,7 @@ pub(super) fn narrowed(forma: &Forma) -> Result<Option<Forma>, ControlError> {
         known_stacks: forma.known_stacks.clone(),
         known_targets: forma.known_targets.clone(),
         selection: forma.selection.clone(),
+        inputs: forma.inputs.clone(),
         source_map: std::sync::Arc::clone(&forma.source_map),
         ..Forma::default()
     }))

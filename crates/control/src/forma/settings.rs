@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 /// A setting that a plan adds, changes or removes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SettingChange {
-    /// `description`, `project`, `policy`, `safeguard` or `output`.
+    /// `label`, `description`, `project`, `policy`, `safeguard` or `output`.
     pub kind: String,
     /// Its stack; `None` for a shared policy.
     pub stack: Option<String>,
@@ -68,6 +68,9 @@ impl SettingChange {
             let (kind, name, stack) = (kind.to_owned(), name.to_owned(), Some(after.label.clone()));
             changes.push(Self { kind, stack, name, before: old, after: new, effect: None, place });
         };
+        if before.label != after.label && !before.label.is_empty() {
+            value("label", "", [before, after].map(|doc| Some(doc.label.as_str().into())), place("Alias"));
+        }
         if before.description != after.description {
             let texts = [before, after].map(|doc| doc.description.clone().map(Json::from));
             value("description", "", texts, place("Description"));

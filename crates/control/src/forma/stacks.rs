@@ -8,8 +8,8 @@ use crate::{ApplyForma, ControlError, Principal, access};
 use formwork_engine::Ending;
 use formwork_forma_model::{Forma, Safeguards, Stack, stack_id};
 use formwork_model::{
-    Action, Desired, Diagnostic, DiagnosticCode, ErrorCode, Json, Mode, Plan, ProjectId, Row, RowRef,
-    StackId, Timestamp, is_target_stack,
+    Action, Desired, Digest, Json, Mode, Plan, ProjectId, Row, RowRef, StackId, Timestamp, digest_of,
+    is_target_stack,
 };
 use formwork_store_core::{
     Link, ListQuery, NewObject, ObjectChange, ObjectWrite, Reader, StoreError, StoredObject, UniqueKey,
@@ -40,11 +40,24 @@ pub(crate) struct StackDoc {
     /// The forma of the last reconcile that changed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) source_file: Option<String>,
+    /// The keyed digest of the variables of that reconcile.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) source_inputs: Option<Digest>,
+    /// The stack that it was before its last rename.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) renamed_from: Option<FormerStack>,
     /// The safeguards inherited by resources that other formae add to the stack.
     #[serde(default, skip_serializing_if = "Safeguards::is_unset")]
     pub(crate) safeguards: Safeguards,
     #[serde(default, skip_serializing_if = "super::outputs::OutputDeclarations::is_empty")]
     pub(crate) outputs: super::outputs::OutputDeclarations,
+}
+
+/// A stack that was renamed. The time distinguishes it from a later stack with the same label.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct FormerStack {
+    pub(super) label: String,
+    pub(super) created_at: Timestamp,
 }
 
 impl StackDoc {
@@ -63,6 +76,8 @@ impl StackDoc {
             },
             source_project: before.source_project,
             source_file: before.source_file,
+            source_inputs: before.source_inputs,
+            renamed_from: before.renamed_from,
             safeguards: match mode {
                 Mode::Reconcile => stack.safeguards,
                 Mode::Patch => stack.safeguards.or(before.safeguards),
@@ -100,9 +115,19 @@ pub(crate) struct NamedStack {
     pub(crate) label: String,
     pub(crate) id: StackId,
     pub(crate) record: Option<StoredObject>,
+    /// For a stack that a rename creates, the record that it starts from.
+    pub(super) inherited: Option<StackDoc>,
 }
 
 impl NamedStack {
+    /// The time from which its TTL counts; `None` for a new stack.
+    pub(super) fn created_at(&self) -> Option<Timestamp> {
+        match &self.record {
+            Some(record) => Some(StackRecord::read(record).ok()?.created_at),
+            None => Some(self.inherited.as_ref()?.renamed_from.as_ref()?.created_at),
+        }
+    }
+
     /// The records of those of these stacks that exist.
     pub(crate) fn docs(stacks: &[Self]) -> Result<Vec<StackDoc>, ControlError> {
         stacks.iter().filter_map(|stack| stack.record.as_ref()).map(StackDoc::read).collect()
@@ -146,9 +171,11 @@ pub(crate) struct StackRecord {
 }
 
 impl StackRecord {
-    fn read(object: &StoredObject) -> Result<Self, ControlError> {
-        let id = StackId::from(object.id.as_str());
-        Ok(Self { id, doc: StackDoc::read(object)?, created_at: object.created_at })
+    pub(super) fn read(object: &StoredObject) -> Result<Self, ControlError> {
+        let doc = StackDoc::read(object)?;
+        // A rename must not extend a TTL.
+        let created_at = doc.renamed_from.as_ref().map_or(object.created_at, |former| former.created_at);
+        Ok(Self { id: StackId::from(object.id.as_str()), doc, created_at })
     }
 }
 
@@ -216,7 +243,7 @@ impl FormaStacks {
     ) -> Result<NamedStack, ControlError> {
         let id = stack_id(project, label);
         let record = self.reader.object(id.as_str()).await?;
-        Ok(NamedStack { label: label.to_owned(), id, record })
+        Ok(NamedStack { label: label.to_owned(), id, record, inherited: None })
     }
 
     pub(super) async fn stacks_labelled(
@@ -231,45 +258,12 @@ impl FormaStacks {
         Ok(known)
     }
 
-    /// A warning for each stack that a forma declares without resources and that keeps some.
-    pub(super) async fn emptied_stacks(
-        &self,
-        request: &ApplyForma,
-        known: &[NamedStack],
-        plan: &Plan,
-    ) -> Result<Vec<Diagnostic>, ControlError> {
-        let forma = &request.forma;
-        let mut warnings = Vec::new();
-        for stack in forma.stacks.iter().filter(|_| request.mode == Mode::Reconcile) {
-            let is_empty = forma.resources.iter().all(|resource| resource.stack != stack.label);
-            let Some(known) = known.iter().find(|it| is_empty && it.label == *stack.label) else { continue };
-            let planned: BTreeSet<&RowRef> = plan.steps.iter().map(|step| &step.row).collect();
-            let stays = |row: &&Row| row.is_live() && !planned.contains(&RowRef::Existing(row.id.clone()));
-            let count = self.reader.rows(&known.id).await?.iter().filter(stays).count();
-            if count == 0 {
-                continue;
-            }
-            let label = &stack.label;
-            let plural = if count == 1 { "" } else { "s" };
-            let message = format!(
-                "The stack `{label}` is declared without resources, so it is left as it is and keeps its {count} resource{plural}"
-            );
-            let is_word =
-                label.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter));
-            let query = if is_word { format!("stack:{label}") } else { format!("'stack:{label:?}'") };
-            let warning = Diagnostic::warning(DiagnosticCode::BlockedDeletion, stack.path.clone(), message)
-                .refined(ErrorCode::EmptyStack);
-            let hint = format!("to delete the stack's resources, run `formwork destroy --query {query}`");
-            warnings.push(warning.at(forma.source_map.place(&stack.path)).hint(hint));
-        }
-        Ok(warnings)
-    }
-
     /// The writes that update stack records to match a forma. `shared` holds the named policies.
     ///
     /// # Errors
     /// A record that can't be read.
     pub(super) fn record_writes(
+        &self,
         project: &ProjectId,
         request: &ApplyForma,
         plan: &Plan,
@@ -279,9 +273,9 @@ impl FormaStacks {
         let RecordChanges { mut writes, mut settings } = RecordChanges::default();
         let forma = &*request.forma;
         let mode = request.mode;
-        for stack @ NamedStack { label, id, record } in known {
+        for stack @ NamedStack { label, id, record, inherited } in known {
             let declared = forma.stacks.iter().find(|stack| *stack.label == **label);
-            let before = record.as_ref().map(StackDoc::read).transpose()?;
+            let before = record.as_ref().map(StackDoc::read).transpose()?.or_else(|| inherited.clone());
             let mut after = StackDoc::declared(label, declared, mode, before.as_ref());
             after.outputs.extend(super::outputs::declared(forma, label));
             let before = before.unwrap_or_default();
@@ -294,15 +288,23 @@ impl FormaStacks {
                     || !SettingChange::of_stack(&before, &after, shared, place).is_empty());
             if records_origin {
                 request.origin.record(&mut after);
+                after.source_inputs = self.inputs_digest(forma);
             }
             let changes = SettingChange::of_stack(&before, &after, shared, place);
-            if record.is_some() && changes.is_empty() && before.source_file == after.source_file {
+            let is_same_origin =
+                before.source_file == after.source_file && before.source_inputs == after.source_inputs;
+            if record.is_some() && changes.is_empty() && is_same_origin {
                 continue;
             }
             settings.extend(changes);
             writes.push(stack.write(project, &after));
         }
         Ok(RecordChanges { writes, settings })
+    }
+
+    /// The digest of a forma's variables, as the record of a stack keeps it.
+    pub(super) fn inputs_digest(&self, forma: &Forma) -> Option<Digest> {
+        forma.inputs.as_ref().map(|inputs| digest_of(&self.key, &Json::from(inputs.digest.as_str())))
     }
 
     pub(crate) async fn visible_stacks(
@@ -373,6 +375,7 @@ mod tests {
     fn stack(description: Option<&str>, policies: Option<Vec<Json>>) -> Stack {
         Stack {
             label: "s".into(),
+            alias: None,
             description: description.map(str::to_owned),
             policies,
             safeguards: Safeguards::default(),

@@ -68,6 +68,7 @@ struct Document {
     outputs: IndexMap<Arc<str>, Json>,
     #[serde(default)]
     selection: Selection,
+    source_inputs: Option<crate::SourceInputs>,
 }
 
 #[derive(Deserialize)]
@@ -83,6 +84,7 @@ struct Said {
 #[serde(rename_all = "PascalCase")]
 struct Declared {
     label: Arc<str>,
+    alias: Option<Arc<str>>,
     description: Option<String>,
     policies: Option<Vec<Json>>,
     protect: Option<bool>,
@@ -169,6 +171,7 @@ fn from_document(document: Document, project: &ProjectId) -> Result<Forma, WireE
     Ok(Forma {
         outputs: reader.outputs(document.outputs, &Path::root())?,
         selection: document.selection,
+        inputs: document.source_inputs,
         description: document.description.map(|said| Description { text: said.text, confirm: said.confirm }),
         properties: document.properties.unwrap_or_default(),
         stacks: stacks.map(|(index, stack)| reader.stack(index, stack)).collect::<Result<_, _>>()?,
@@ -192,6 +195,7 @@ impl Reader<'_> {
         let path = Path::of(["Stacks"]).index(index);
         Ok(Stack {
             label: stack.label,
+            alias: stack.alias,
             description: stack.description,
             policies: stack.policies,
             safeguards: Safeguards { protect: stack.protect, retain: stack.retain },

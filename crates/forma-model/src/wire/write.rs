@@ -39,6 +39,7 @@ fn written(forma: &Forma, secrets: Secrets) -> Json {
     let stacks = forma.stacks.iter().map(|stack| {
         present([
             ("Label", json!(stack.label)),
+            ("Alias", json!(stack.alias)),
             ("Description", json!(stack.description)),
             ("Policies", json!(stack.policies)),
             ("Protect", json!(stack.safeguards.protect)),
@@ -68,6 +69,7 @@ fn written(forma: &Forma, secrets: Secrets) -> Json {
         ("KnownStacks", json!(known(&forma.known_stacks))),
         ("KnownTargets", json!(known(&forma.known_targets))),
         ("Outputs", outputs(&forma.outputs, secrets)),
+        ("SourceInputs", json!(forma.inputs.as_ref().filter(|_| secrets == Secrets::Clear))),
         ("Selection", json!((forma.selection != crate::Selection::default()).then_some(&forma.selection))),
     ])
 }

@@ -10,6 +10,7 @@ pub(super) fn declared(forma: &Forma) -> Json {
     let mut document = crate::wire::write(forma);
     // A schema disappears with the last resource of its type, so schemas are not compared.
     document["Schemas"].take();
+    document["SourceInputs"].take();
     document
 }
 

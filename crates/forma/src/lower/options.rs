@@ -29,7 +29,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// A property that a project's older copy of the `formae` package may lack.
-    fn optional(&mut self, object: Handle, name: &str) -> Result<View, Stop> {
+    pub(super) fn optional(&mut self, object: Handle, name: &str) -> Result<View, Stop> {
         Ok(match self.session.find_property(object, name)? {
             Some(value) => self.session.view(value)?,
             None => View::Null,
@@ -67,7 +67,7 @@ impl Walk<'_, '_, '_> {
             let Some(outputs) = self.outputs_block(stack, stack)? else { continue };
             forma.stacks[index].outputs = outputs.value.members().unwrap_or_default().into_iter().collect();
             let own = &mut self.nodes.stacks[index];
-            let others = ["Description", "Policies"].into_iter();
+            let others = super::stacks::MEMBERS.into_iter().map(|(key, _)| key);
             let others = others.filter_map(|key| Some((key, own.child(&Segment::Key(key.into()))?.clone())));
             own.children = children(others.chain([("Outputs", outputs.node)]));
         }

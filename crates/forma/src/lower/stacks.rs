@@ -6,6 +6,10 @@ use crate::{Policy, Stack};
 use formwork_model::{DiagnosticCode, Path, SourceNode, Span};
 use pkl_core::{Handle, View};
 
+/// The members of a stack that have source locations: their keys, and their names in Pkl.
+pub(super) const MEMBERS: [(&str, &str); 4] =
+    [("Label", "label"), ("Alias", "alias"), ("Description", "description"), ("Policies", "policies")];
+
 impl Walk<'_, '_, '_> {
     pub(super) fn stack(&mut self, value: Handle, span: Span, index: usize) -> Result<Stack, Stop> {
         let label = self.session.property(value, "label")?;
@@ -19,6 +23,10 @@ impl Walk<'_, '_, '_> {
         };
         let stack = Stack {
             label: text(self.session, label)?,
+            alias: match self.optional(value, "alias")? {
+                View::String(alias) => Some(alias),
+                _ => None,
+            },
             description: match self.session.view(description)? {
                 View::String(text) => Some(text.as_ref().to_owned()),
                 _ => None,
@@ -28,8 +36,7 @@ impl Walk<'_, '_, '_> {
             outputs: indexmap::IndexMap::new(),
             path: Path::of(["Stacks"]).index(index),
         };
-        let members = [("Description", "description"), ("Policies", "policies")];
-        let members = members.into_iter().filter_map(|(key, name)| Some((key, self.own_node(value, name)?)));
+        let members = MEMBERS.into_iter().filter_map(|(key, name)| Some((key, self.own_node(value, name)?)));
         let children = children(members);
         self.nodes.stacks.push(SourceNode { span, key: None, children });
         self.stack_values.push(value);

@@ -134,6 +134,7 @@ fn places(request: &ExtractRequest<'_>, resources: &[Resource<'_>], adopted: &Ad
         safeguards: found.map(|it| it.safeguards).unwrap_or_default(),
         outputs: found.iter().flat_map(|it| it.outputs.clone()).collect(),
         label: Arc::clone(label),
+        alias: None,
         description: found.and_then(|it| it.description.clone()),
         policies: found.and_then(|it| it.policies.clone()),
         path: Path::root(),

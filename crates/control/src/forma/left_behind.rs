@@ -1,0 +1,229 @@
+//! Warnings about resources that a request leaves in the state although its forma does not declare them.
+
+use super::FormaStacks;
+use super::origin::Origin;
+use super::plan::stack_labels;
+use super::stacks::NamedStack;
+use crate::access::stacks::stack_request;
+use crate::query::Query;
+use crate::{ApplyForma, ControlError, Principal, access};
+use formwork_forma_model::{Forma, Stack};
+use formwork_model::{
+    Diagnostic, DiagnosticCode, ErrorCode, Mode, Path, Plan, ProjectId, Row, RowId, RowRef,
+};
+use std::collections::BTreeSet;
+
+/// The most resources that a warning names.
+const MAX_NAMED: usize = 20;
+
+/// An apply or a destroy of a whole forma.
+#[derive(Clone, Copy)]
+pub(super) struct FormaRun<'a> {
+    pub(super) forma: &'a Forma,
+    pub(super) origin: &'a Origin,
+    /// The project that the request names. A suggested command must name it too.
+    pub(super) project_id: Option<&'a ProjectId>,
+    pub(super) destroys: bool,
+}
+
+impl FormaStacks {
+    /// A warning for each stack that a forma declares without resources and that keeps some.
+    pub(super) async fn emptied_stacks(
+        &self,
+        request: &ApplyForma,
+        known: &[NamedStack],
+        plan: &Plan,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let forma = &request.forma;
+        let mut warnings = Vec::new();
+        for stack in forma.stacks.iter().filter(|_| request.mode == Mode::Reconcile) {
+            let is_empty = forma.resources.iter().all(|resource| resource.stack != stack.label);
+            let Some(known) = known.iter().find(|it| is_empty && it.label == *stack.label) else { continue };
+            let count = untouched(&self.reader.rows(&known.id).await?, plan).len();
+            if count == 0 {
+                continue;
+            }
+            let label = &stack.label;
+            let message = format!(
+                "The stack `{label}` is declared without resources, so it is left as it is and keeps its {}",
+                resources(count)
+            );
+            let warning = Diagnostic::warning(DiagnosticCode::BlockedDeletion, stack.path.clone(), message)
+                .refined(ErrorCode::EmptyStack);
+            let command = destroy_command(label, request.project_id.as_ref());
+            let hint = format!("to delete the stack's resources, run `{command}`");
+            warnings.push(warning.at(forma.source_map.place(&stack.path)).hint(hint));
+        }
+        Ok(warnings)
+    }
+
+    /// [`undeclared_stacks`](Self::undeclared_stacks) for an apply. A patch is not meant to declare everything.
+    pub(super) async fn left_by_apply(
+        &self,
+        p: &Principal,
+        request: &ApplyForma,
+        plan: &Plan,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        if request.mode == Mode::Patch {
+            return Ok(Vec::new());
+        }
+        let project_id = request.project_id.as_ref();
+        let run = FormaRun { forma: &request.forma, origin: &request.origin, project_id, destroys: false };
+        self.undeclared_stacks(p, run, plan).await
+    }
+
+    /// A warning for each stack that a destroy names and does not empty, and for those that its file no longer names.
+    /// `all` holds the rows of each stack.
+    pub(super) async fn left_by_destroy(
+        &self,
+        p: &Principal,
+        run: FormaRun<'_>,
+        all: &[(String, Vec<Row>)],
+        plan: &Plan,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let named = stack_labels(run.forma);
+        let mut warnings = Vec::new();
+        for (label, rows) in all.iter().filter(|(label, _)| named.contains(label)) {
+            let staying = untouched(rows, plan);
+            if staying.is_empty() {
+                continue;
+            }
+            let message = format!(
+                "The stack `{label}` keeps {} that this forma does not declare: {}",
+                resources(staying.len()),
+                names(&staying)
+            );
+            let declared = run.forma.stacks.iter().find(|it| *it.label == **label);
+            let command = destroy_command(label, run.project_id);
+            warnings.push(
+                warning(DiagnosticCode::BlockedDeletion, run.forma, declared, message)
+                    .refined(ErrorCode::ResourcesRemain)
+                    .hint(format!("to delete the whole stack, run `{command}`")),
+            );
+        }
+        warnings.extend(self.undeclared_stacks(p, run, plan).await?);
+        Ok(warnings)
+    }
+
+    /// A warning for each stack that was last applied from the request's file, and that the file no longer declares.
+    ///
+    /// One file often serves several environments. A stack therefore counts only if it was applied with the same
+    /// variables, or if the forma has a new stack and the variables do not explain the difference between the labels.
+    async fn undeclared_stacks(
+        &self,
+        p: &Principal,
+        run: FormaRun<'_>,
+        plan: &Plan,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let forma = run.forma;
+        let Some(inputs) = &forma.inputs else { return Ok(Vec::new()) };
+        let records = self.stack_records(&plan.project, &Query::default(), "stack").await?;
+        let is_new = |stack: &&Stack| {
+            records.iter().all(|it| it.doc.label != *stack.label)
+                && forma.resources.iter().any(|it| it.stack == stack.label)
+        };
+        let new: Vec<&Stack> = forma.stacks.iter().filter(is_new).collect();
+        let mut named = stack_labels(forma);
+        named.extend(forma.known_stacks.iter().map(|it| it.label.to_string()));
+        let digest = self.inputs_digest(forma);
+        let mut warnings = Vec::new();
+        for record in records.iter().filter(|it| run.origin.has_applied(&it.doc)) {
+            let label = record.doc.label.as_str();
+            let similar = new.iter().copied().find(|it| {
+                it.alias.as_deref().map_or_else(|| inputs.could_rename(&it.label, label), |it| it == label)
+            });
+            if named.contains(label)
+                || (similar.is_none() && record.doc.source_inputs != digest)
+                || !access::may(p, &stack_request("stacks:ListStacks", &plan.project, label))
+            {
+                continue;
+            }
+            let rows = self.reader.rows(&record.id).await?;
+            let staying = untouched(&rows, plan);
+            if !staying.is_empty() {
+                let successor = similar.or_else(|| new.first().copied());
+                warnings.push(undeclared_stack(run, label, &staying, successor));
+            }
+        }
+        Ok(warnings)
+    }
+}
+
+/// `successor` is a new stack that may be the same one under another label.
+fn undeclared_stack(
+    run: FormaRun<'_>,
+    label: &str,
+    staying: &[&Row],
+    successor: Option<&Stack>,
+) -> Diagnostic {
+    let message = format!(
+        "The stack `{label}` was last applied from this file, which no longer declares it. It keeps its {}: {}",
+        resources(staying.len()),
+        names(staying)
+    );
+    let delete = format!("to delete it, run `{}`", destroy_command(label, run.project_id));
+    let hint = match successor {
+        _ if run.destroys => delete,
+        Some(new) => {
+            format!("if `{}` is its new label, add `alias = {label:?}` to that stack; {delete}", new.label)
+        }
+        None => format!("{delete}; if it has moved to another file, apply that file with `--take-over` once"),
+    };
+    warning(DiagnosticCode::LooksRenamed, run.forma, successor, message)
+        .refined(ErrorCode::StackLeftBehind)
+        .hint(hint)
+}
+
+/// A warning at the declaration of a stack, if there is one.
+fn warning(code: DiagnosticCode, forma: &Forma, stack: Option<&Stack>, message: String) -> Diagnostic {
+    let path = stack.map_or_else(|| Path::of(["Stacks"]), |it| it.path.clone());
+    Diagnostic::warning(code, path, message).at(stack.and_then(|it| forma.source_map.place(&it.path)))
+}
+
+/// The live rows that a plan has no step for.
+fn untouched<'r>(rows: &'r [Row], plan: &Plan) -> Vec<&'r Row> {
+    let planned = plan.steps.iter().filter_map(|step| match &step.row {
+        RowRef::Existing(id) => Some(id),
+        RowRef::New(_) => None,
+    });
+    let planned: BTreeSet<&RowId> = planned.collect();
+    rows.iter().filter(|row| row.is_live() && !planned.contains(&row.id)).collect()
+}
+
+fn resources(count: usize) -> String {
+    format!("{count} resource{}", if count == 1 { "" } else { "s" })
+}
+
+fn names(rows: &[&Row]) -> String {
+    let mut labels: Vec<&str> = rows.iter().map(|row| row.label.as_str()).collect();
+    labels.sort_unstable();
+    let more = if labels.len() > MAX_NAMED { ", …" } else { "" };
+    labels.truncate(MAX_NAMED);
+    format!("`{}`{more}", labels.join("`, `"))
+}
+
+/// The shell command that deletes all resources of exactly one stack.
+fn destroy_command(label: &str, project: Option<&ProjectId>) -> String {
+    let query = if label.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter)) {
+        format!("stack:{label}")
+    } else {
+        format!("'stack:\"{}\"'", label.replace('\\', r"\\").replace('"', "\\\"").replace('\'', r"'\''"))
+    };
+    let project = project.map(|id| format!(" --project-id {id}")).unwrap_or_default();
+    format!("formwork destroy --query {query}{project}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_suggested_command_names_one_stack_of_the_same_project() {
+        let project = ProjectId::from("proj_1");
+        assert_eq!(
+            destroy_command("a-1", Some(&project)),
+            "formwork destroy --query stack:a-1 --project-id proj_1"
+        );
+        assert_eq!(destroy_command("it's *", None), r#"formwork destroy --query 'stack:"it'\''s *"'"#);
+    }
+}

@@ -1,0 +1,169 @@
+//! Renaming a stack with its `alias`.
+//!
+//! The old stack joins the plan as a stack without resources, and each declared resource gets an alias for its row
+//! there. The planner then moves those rows and removes the others, as a reconcile under the old label would.
+
+use super::address::Address;
+use super::plan::FormaPlanInput;
+use super::settings::SettingChange;
+use super::stacks::{FormerStack, NamedStack, RecordChanges, StackDoc, StackRecord};
+use super::{FormaStacks, outputs};
+use crate::access::stacks::{PLAN, stack_request};
+use crate::query::Query;
+use crate::{ApplyForma, ControlError, Principal, access};
+use formwork_forma_model::{Forma, Stack};
+use formwork_model::{
+    Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Label, Matching, Mode, Ownership, Plan,
+    ProjectId, StackDesired, StackKey, TypeName,
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A rename that has not happened yet, or that an earlier apply did not finish.
+pub(super) struct StackRename {
+    pub(super) from: StackRecord,
+    to: String,
+}
+
+impl StackRename {
+    fn former(&self) -> FormerStack {
+        FormerStack { label: self.from.doc.label.clone(), created_at: self.from.created_at }
+    }
+}
+
+impl FormaStacks {
+    /// The renames that a forma asks for. An alias that names no stack has done its work.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`; `VALIDATION_FAILED` if both stacks exist, another project owns the old one, or the request covers
+    /// only part of the stack.
+    pub(super) async fn renames(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        request: &ApplyForma,
+    ) -> Result<Vec<StackRename>, ControlError> {
+        let forma = &*request.forma;
+        let mut renames = Vec::new();
+        for stack in &forma.stacks {
+            let has_resources = || forma.resources.iter().any(|it| it.stack == stack.label);
+            let Some(alias) = stack.alias.as_deref().filter(|_| has_resources()) else { continue };
+            let Some(old) = self.known_stack(project, alias).await?.record else { continue };
+            let rename = StackRename { from: StackRecord::read(&old)?, to: stack.label.to_string() };
+            let new = self.known_stack(project, &stack.label).await?.record;
+            match new.as_ref().map(StackDoc::read).transpose()?.map(|doc| doc.renamed_from) {
+                None => {}
+                Some(Some(former)) if former == rename.former() => {}
+                // The rename is finished, and another stack has taken the old label since.
+                Some(Some(former)) if former.label == alias => continue,
+                Some(_) => return Err(both_exist(forma, stack, alias)),
+            }
+            access::demand(p, &stack_request(PLAN, project, alias))?;
+            request.origin.check_reached(std::slice::from_ref(&rename.from.doc))?;
+            if request.mode == Mode::Patch || !forma.selection.only.is_empty() {
+                return Err(ControlError::validation(format!(
+                    "Cannot rename the stack `{alias}` to `{}` in a partial apply. Apply the whole forma with `--mode reconcile` first.",
+                    stack.label
+                )));
+            }
+            renames.push(rename);
+        }
+        Ok(renames)
+    }
+
+    /// Adds the old stacks to the input of a plan, and lets each new stack start from the record of its old one.
+    pub(super) async fn add_renames(
+        &self,
+        renames: &[StackRename],
+        stacks: &mut [NamedStack],
+        input: &mut FormaPlanInput,
+    ) -> Result<(), ControlError> {
+        for rename in renames {
+            let old = &rename.from;
+            for stack in stacks.iter_mut().filter(|it| it.label == rename.to && it.record.is_none()) {
+                stack.inherited = Some(StackDoc { renamed_from: Some(rename.former()), ..old.doc.clone() });
+            }
+            let rows = self.reader.rows(&old.id).await?;
+            let live: BTreeSet<(&TypeName, &Label)> =
+                rows.iter().filter(|row| row.is_live()).map(|row| (&row.type_name, &row.label)).collect();
+            let desired = &mut input.desired;
+            let Some(new) = desired.stacks.iter_mut().find(|it| *it.key.name == *rename.to) else { continue };
+            for resource in &mut new.resources {
+                let found = (std::iter::once(&resource.label).chain(&resource.alias))
+                    .find(|label| live.contains(&(&resource.type_name, *label)))
+                    .map(|label| format!("{}/{label}", old.doc.label));
+                if let Some(alias) = found {
+                    resource.alias = Some(alias.as_str().into());
+                }
+            }
+            let on_failure = new.on_failure;
+            let key = StackKey::new(desired.project.clone(), old.doc.label.as_str());
+            let emptied =
+                StackDesired::nothing(old.id.clone(), key, Ownership::Full, Matching::TypeLabelTarget);
+            desired.stacks.push(StackDesired { on_failure, ..emptied });
+            input.relocations.names_stacks = true;
+        }
+        Ok(())
+    }
+
+    /// Points the outputs of stacks outside the forma at the new addresses of the resources that a rename moves.
+    pub(super) async fn follow_renames(
+        &self,
+        p: &Principal,
+        renames: &[StackRename],
+        (named, plan): (&[NamedStack], &Plan),
+        changes: &mut RecordChanges,
+    ) -> Result<(), ControlError> {
+        if renames.is_empty() {
+            return Ok(());
+        }
+        let is_renamed = |label: &str| renames.iter().any(|it| it.from.doc.label == label);
+        let moves = plan.steps.iter().filter_map(|step| {
+            let Action::Rename { from } = &step.action else { return None };
+            let old = step.move_source()?.stack.filter(|label| is_renamed(label))?;
+            let new = &named.iter().find(|stack| stack.id == step.stack)?.label;
+            let type_name = step.type_name.as_str();
+            Some([
+                Address { stack: old, type_name, label: from.as_str() },
+                Address { stack: new, type_name, label: step.label.as_str() },
+            ])
+        });
+        let moves: Vec<[Address<'_>; 2]> = moves.collect();
+        for record in self.visible_stacks(p, &plan.project, &Query::default(), "stack").await? {
+            let label = record.doc.label.as_str();
+            if record.doc.outputs.is_empty() || is_renamed(label) || named.iter().any(|it| it.label == label)
+            {
+                continue;
+            }
+            let mut after = record.doc.clone();
+            for moved in &moves {
+                outputs::follow(&mut after.outputs, &plan.project, *moved);
+            }
+            if after != record.doc {
+                changes
+                    .writes
+                    .push(self.known_stack(&plan.project, label).await?.write(&plan.project, &after));
+                changes.settings.extend(SettingChange::of_stack(
+                    &record.doc,
+                    &after,
+                    &BTreeMap::new(),
+                    |_| None,
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The error for an alias that would merge two stacks, and so delete the resources that both have.
+fn both_exist(forma: &Forma, stack: &Stack, alias: &str) -> ControlError {
+    let path = stack.path.key("Alias");
+    let place = forma.source_map.place(&path);
+    let message = format!("Cannot rename the stack `{alias}` to `{}`: both exist", stack.label);
+    let hint = format!(
+        "remove the alias, or destroy the stack that you do not need; to move one resource, give it `alias = \"{alias}/LABEL\"`"
+    );
+    let error = Diagnostic::error(DiagnosticCode::ConflictingProperties, path, message);
+    let mut found = Diagnostics::default();
+    found.push(error.refined(ErrorCode::AliasConflict).at(place).hint(hint));
+    ControlError::invalid_template(&found)
+}
