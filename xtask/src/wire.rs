@@ -35,6 +35,8 @@ const SECRET: &[&str] = &[
     "DataResult",
     "AttachReceiptsRequest",
     "CancelRequest",
+    "ContentsRequest",
+    "DeleteReplacedRequest",
 ];
 
 /// The file's path in the workspace, and its text.

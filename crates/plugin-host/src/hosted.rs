@@ -4,6 +4,7 @@
 //! *unavailable* if nothing was sent; *lost* if the process died; *deadline* if it did not respond in time;
 //! *nonsense* if its response is invalid. The engine decides how to handle each.
 
+mod contents;
 mod optional;
 
 use crate::launch::{Client, chain};
@@ -18,11 +19,11 @@ use formwork_model::{
 };
 use formwork_plugin::wire::{Announcement, Description, LARGEST_MESSAGE, TRACEPARENT, pb};
 use formwork_plugin::{
-    CallContext, CallLimits, CancelRequest, CreateRequest, DataRequest, DataResult, DeleteBlocker,
-    DeleteRequest, ImportRequest, Imported, LabelConfig, ListRequest, ListResult, MatchFilter, Operation,
-    Opinion, PlanChangeRequest, PluginError, PluginType, Private, ProgressResult, PropertyProblem,
-    RateLimitConfig, ReadRequest, ReadResult, ResourcePlugin, Review, ReviewRequest, Scope, ScopeRequest,
-    StatusRequest, UpdateRequest, ValidateRequest, WithPrivate,
+    CallContext, CallLimits, CancelRequest, Contents, ContentsRequest, CreateRequest, DataRequest,
+    DataResult, DeleteBlocker, DeleteReplacedRequest, DeleteRequest, ImportRequest, Imported, LabelConfig,
+    ListRequest, ListResult, MatchFilter, Operation, Opinion, PlanChangeRequest, PluginError, PluginType,
+    Private, ProgressResult, PropertyProblem, RateLimitConfig, ReadRequest, ReadResult, ResourcePlugin,
+    Review, ReviewRequest, Scope, ScopeRequest, StatusRequest, UpdateRequest, ValidateRequest, WithPrivate,
 };
 use prost::Message;
 use std::sync::{Arc, LazyLock};
@@ -399,6 +400,22 @@ impl ResourcePlugin for Hosted {
         };
         let (answer, millis) = self.call(context, message, send).await.map_err(CallError::into_error)?;
         answer.into_outcome(&self.plugin_name(), millis)
+    }
+
+    async fn list_contents(
+        &self,
+        context: &CallContext,
+        request: ContentsRequest,
+    ) -> Result<Vec<Contents>, PluginError> {
+        self.ask_for_contents(context, request).await
+    }
+
+    async fn delete_replaced(
+        &self,
+        context: &CallContext,
+        request: DeleteReplacedRequest,
+    ) -> Result<ProgressResult, PluginError> {
+        self.send_delete_replaced(context, request).await
     }
 
     async fn status(

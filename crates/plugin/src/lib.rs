@@ -11,6 +11,7 @@
 
 mod call_limits;
 mod configuration;
+mod contents;
 mod context;
 mod data;
 mod error;
@@ -31,6 +32,7 @@ pub use call_limits::CallLimits;
 pub use configuration::{
     FilterCondition, LabelConfig, MatchFilter, PluginType, RateLimitConfig, RateLimitScope,
 };
+pub use contents::{Contents, ContentsRequest, DeleteReplacedRequest, Fate, ManagedObject};
 pub use context::CallContext;
 pub use data::{DataRequest, DataResult};
 pub use error::PluginError;
@@ -163,6 +165,35 @@ pub trait ResourcePlugin: Send + Sync + 'static {
     ) -> Result<Review, PluginError> {
         let _ = (context, request);
         Ok(Review::default())
+    }
+
+    /// Finds the objects that go with the deletes of a plan at one target, and must change nothing. The plan is rejected
+    /// if it would lose an object that remains. For a delete without an entry in the result, which is the default,
+    /// Formwork uses the parents that the schema declares.
+    ///
+    /// # Errors
+    /// [`PluginError`] if the plugin cannot find out which of the remaining objects would be lost. The plan is then
+    /// rejected. A failure to list unmanaged objects is one of [`Contents::warnings`] instead.
+    async fn list_contents(
+        &self,
+        context: &CallContext,
+        request: ContentsRequest,
+    ) -> Result<Vec<Contents>, PluginError> {
+        let _ = (context, request);
+        Ok(Vec::new())
+    }
+
+    /// [`delete`](Self::delete), for an object that the plan then creates again. The plugin may leave its contents for
+    /// the successor. Not called for a type that has [`Private`] bytes.
+    ///
+    /// # Errors
+    /// As for `delete`.
+    async fn delete_replaced(
+        &self,
+        context: &CallContext,
+        request: DeleteReplacedRequest,
+    ) -> Result<ProgressResult, PluginError> {
+        Ok(self.delete_with_private(context, request.delete, None).await?.result)
     }
 
     /// Asks how a call goes that answered [`OperationStatus::InProgress`]. A plugin whose calls are

@@ -5,12 +5,12 @@ use crate::{Recorder, Span};
 use async_trait::async_trait;
 use formwork_model::{ClientToken, Json, NativeId, Secret, TypeName};
 use formwork_plugin::{
-    CallContext, CallLimits, CancelRequest, CreateRequest, DataRequest, DataResult, DeleteBlocker,
-    DeleteRequest, ImportRequest, Imported, LabelConfig, ListRequest, ListResult, MatchFilter,
-    OperationErrorCode, OperationStatus, Opinion, PlanChangeRequest, PluginError, PluginType, Private,
-    ProgressResult, PropertyProblem, RateLimitConfig, ReadRequest, ReadResult, Receipts, ResourcePlugin,
-    Review, ReviewRequest, Scope, ScopeRequest, StatusRequest, TypeAbilities, UpdateRequest, ValidateRequest,
-    WithPrivate,
+    CallContext, CallLimits, CancelRequest, Contents, ContentsRequest, CreateRequest, DataRequest,
+    DataResult, DeleteBlocker, DeleteReplacedRequest, DeleteRequest, ImportRequest, Imported, LabelConfig,
+    ListRequest, ListResult, MatchFilter, OperationErrorCode, OperationStatus, Opinion, PlanChangeRequest,
+    PluginError, PluginType, Private, ProgressResult, PropertyProblem, RateLimitConfig, ReadRequest,
+    ReadResult, Receipts, ResourcePlugin, Review, ReviewRequest, Scope, ScopeRequest, StatusRequest,
+    TypeAbilities, UpdateRequest, ValidateRequest, WithPrivate,
 };
 use opentelemetry::KeyValue;
 use opentelemetry::trace::SpanKind;
@@ -216,6 +216,24 @@ impl ResourcePlugin for Monitored {
     ) -> Result<Review, PluginError> {
         let (call, context) = self.begin("review_change", context, Some(&request.resource_type));
         call.end(self.inner.review_change(&context, request).await, |_| None)
+    }
+
+    async fn list_contents(
+        &self,
+        context: &CallContext,
+        request: ContentsRequest,
+    ) -> Result<Vec<Contents>, PluginError> {
+        let (call, context) = self.begin("list_contents", context, None);
+        call.end(self.inner.list_contents(&context, request).await, |_| None)
+    }
+
+    async fn delete_replaced(
+        &self,
+        context: &CallContext,
+        request: DeleteReplacedRequest,
+    ) -> Result<ProgressResult, PluginError> {
+        let (call, context) = self.begin("delete", context, Some(&request.delete.resource_type));
+        call.end(self.inner.delete_replaced(&context, request).await, progress)
     }
 
     async fn status(

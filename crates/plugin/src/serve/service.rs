@@ -98,6 +98,22 @@ impl pb::plugin_server::Plugin for Service {
         Ok(Response::new(self.outcome(self.plugin.review_change(&context, request)).await.into()))
     }
 
+    async fn list_contents(
+        &self,
+        request: Request<pb::ContentsRequest>,
+    ) -> Result<Response<pb::ContentsResponse>, Status> {
+        let (context, request) = read(request)?;
+        Ok(Response::new(self.outcome(self.plugin.list_contents(&context, request)).await.into()))
+    }
+
+    async fn delete_replaced(
+        &self,
+        request: Request<pb::DeleteReplacedRequest>,
+    ) -> Result<Response<pb::ProgressResponse>, Status> {
+        let (context, request) = read(request)?;
+        Ok(Response::new(self.outcome(self.plugin.delete_replaced(&context, request)).await.into()))
+    }
+
     async fn status(
         &self,
         request: Request<pb::StatusRequest>,

@@ -8,6 +8,7 @@
 //! what it must is a [`WireError`], and nothing here panics or prints what it holds.
 
 mod announcement;
+mod contents;
 mod context;
 mod description;
 mod import;

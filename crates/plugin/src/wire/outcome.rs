@@ -265,3 +265,4 @@ response!(DataResponse, data_response, crate::DataResult);
 response!(ListResponse, list_response, ListResult);
 response!(DeleteBlockersResponse, delete_blockers_response, Vec<DeleteBlocker>);
 response!(ValidateResponse, validate_response, Vec<PropertyProblem>);
+response!(ContentsResponse, contents_response, Vec<crate::Contents>);

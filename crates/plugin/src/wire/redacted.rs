@@ -37,6 +37,8 @@ redacted! {
     DataResult
     AttachReceiptsRequest
     CancelRequest
+    ContentsRequest
+    DeleteReplacedRequest
 }
 
 /// The variants of an import's source may hold secrets too.

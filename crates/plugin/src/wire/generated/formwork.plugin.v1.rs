@@ -1174,6 +1174,108 @@ pub struct Acknowledgement {
     #[prost(string, optional, tag = "1")]
     pub error: ::core::option::Option<::prost::alloc::string::String>,
 }
+/// Asks which objects go with the deletes of a plan at one target.
+#[derive(Clone, PartialEq, ::prost::Message)]
+#[prost(skip_debug)]
+pub struct ContentsRequest {
+    /// The caller and purpose of the call.
+    #[prost(message, optional, tag = "1")]
+    pub context: ::core::option::Option<CallContext>,
+    /// Credentials and endpoint, as JSON.
+    #[prost(bytes = "vec", tag = "2")]
+    pub target_config: ::prost::alloc::vec::Vec<u8>,
+    /// The plugin's managed objects in the target's scope, from every stack of the project.
+    #[prost(message, repeated, tag = "3")]
+    pub objects: ::prost::alloc::vec::Vec<ManagedObject>,
+}
+/// An object that Formwork manages, or that the plan creates. An object that the plan updates appears twice: by its id
+/// alone as it is now, and with properties as it will be.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ManagedObject {
+    /// The object's type.
+    #[prost(string, tag = "1")]
+    pub resource_type: ::prost::alloc::string::String,
+    /// The object's id; unset if it does not exist yet.
+    #[prost(string, optional, tag = "2")]
+    pub native_id: ::core::option::Option<::prost::alloc::string::String>,
+    /// The effect of the plan.
+    #[prost(enumeration = "Fate", tag = "3")]
+    pub fate: i32,
+    /// The properties that were last sent, as JSON, if the object exists and has `desired_properties`.
+    #[prost(bytes = "vec", optional, tag = "4")]
+    pub prior_properties: ::core::option::Option<::prost::alloc::vec::Vec<u8>>,
+    /// The planned properties of an object that is created or updated, or of the successor of one that is deleted with
+    /// `DeleteReplaced`, as JSON. Secrets and unknown values are `null`. For an object that remains, so are strings over
+    /// 1,024 bytes and values more than four levels deep, here and in `prior_properties`.
+    #[prost(bytes = "vec", optional, tag = "5")]
+    pub desired_properties: ::core::option::Option<::prost::alloc::vec::Vec<u8>>,
+}
+/// The response to `ListContents`.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ContentsResponse {
+    /// The result or the failure.
+    #[prost(oneof = "contents_response::Outcome", tags = "1, 2")]
+    pub outcome: ::core::option::Option<contents_response::Outcome>,
+}
+/// Nested message and enum types in `ContentsResponse`.
+pub mod contents_response {
+    /// The result or the failure.
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Outcome {
+        /// The contents.
+        #[prost(message, tag = "1")]
+        Result(super::ContentsList),
+        /// The plugin could not find out. The plan is rejected if any object remains, and warns otherwise.
+        #[prost(message, tag = "2")]
+        Failure(super::CallFailure),
+    }
+}
+/// The contents of deleted objects. For an object without an entry, Formwork uses the schema's parents.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ContentsList {
+    /// At most one entry for each deleted object.
+    #[prost(message, repeated, tag = "1")]
+    pub contents: ::prost::alloc::vec::Vec<Contents>,
+}
+/// The objects that one delete would destroy or damage, or that would make it fail.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Contents {
+    /// The deleted object, as an index into `ContentsRequest.objects`.
+    #[prost(uint32, tag = "1")]
+    pub deleted: u32,
+    /// The objects among them that remain, as such indices. This list must be complete.
+    #[prost(uint32, repeated, tag = "2")]
+    pub managed: ::prost::alloc::vec::Vec<u32>,
+    /// The verb that relates the deleted object to those, such as "owns"; unset means "contains".
+    #[prost(string, optional, tag = "3")]
+    pub relation: ::core::option::Option<::prost::alloc::string::String>,
+    /// Up to 20 of the objects that are not in the request, each as its kind and name.
+    #[prost(string, repeated, tag = "4")]
+    pub unmanaged: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The number of further unmanaged objects.
+    #[prost(uint32, tag = "5")]
+    pub unnamed: u32,
+    /// Whether the unmanaged objects make the delete fail, instead of being deleted.
+    #[prost(bool, tag = "6")]
+    pub blocks: bool,
+    /// Messages for the plan, such as a kind that could not be listed.
+    #[prost(string, repeated, tag = "7")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// Deletes an object that the plan then creates again, with the same type and at the same target.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[prost(skip_debug)]
+pub struct DeleteReplacedRequest {
+    /// The delete.
+    #[prost(message, optional, tag = "1")]
+    pub delete: ::core::option::Option<DeleteRequest>,
+    /// The properties that were last sent, as JSON, without secrets.
+    #[prost(bytes = "vec", tag = "2")]
+    pub prior_properties: ::prost::alloc::vec::Vec<u8>,
+    /// The planned properties of the successor, as JSON. Secrets and unknown values are `null`.
+    #[prost(bytes = "vec", tag = "3")]
+    pub desired_properties: ::prost::alloc::vec::Vec<u8>,
+}
 /// Whether failed calls may be retried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -1573,6 +1675,43 @@ impl CallFailureKind {
             "CALL_FAILURE_KIND_DEADLINE" => Some(Self::Deadline),
             "CALL_FAILURE_KIND_NONSENSE" => Some(Self::Nonsense),
             "CALL_FAILURE_KIND_UNAVAILABLE" => Some(Self::Unavailable),
+            _ => None,
+        }
+    }
+}
+/// The effect of a plan on a managed object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum Fate {
+    /// Not set.
+    Unspecified = 0,
+    /// It is deleted through the request's target. The request asks for its contents.
+    Deleted = 1,
+    /// It is deleted through another target, or by a later operation.
+    DeletedElsewhere = 2,
+    /// It must exist after the plan.
+    Remains = 3,
+}
+impl Fate {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "FATE_UNSPECIFIED",
+            Self::Deleted => "FATE_DELETED",
+            Self::DeletedElsewhere => "FATE_DELETED_ELSEWHERE",
+            Self::Remains => "FATE_REMAINS",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "FATE_UNSPECIFIED" => Some(Self::Unspecified),
+            "FATE_DELETED" => Some(Self::Deleted),
+            "FATE_DELETED_ELSEWHERE" => Some(Self::DeletedElsewhere),
+            "FATE_REMAINS" => Some(Self::Remains),
             _ => None,
         }
     }
@@ -2167,6 +2306,58 @@ pub mod plugin_client {
                 .insert(GrpcMethod::new("formwork.plugin.v1.Plugin", "Cancel"));
             self.inner.unary(req, path, codec).await
         }
+        /// Asks, while planning, which objects go with the deletes at one target. It must change nothing. Optional: the status
+        /// `UNIMPLEMENTED` means that the schema's parents say it all.
+        pub async fn list_contents(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ContentsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ContentsResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/formwork.plugin.v1.Plugin/ListContents",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("formwork.plugin.v1.Plugin", "ListContents"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Deletes an object that the plan then creates again, so that its contents can be left for the successor. Not used for
+        /// a type that `plans` or `imports`. Optional: after the status `UNIMPLEMENTED`, Formwork calls `Delete`.
+        pub async fn delete_replaced(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DeleteReplacedRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ProgressResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/formwork.plugin.v1.Plugin/DeleteReplaced",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("formwork.plugin.v1.Plugin", "DeleteReplaced"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -2366,6 +2557,28 @@ pub mod plugin_server {
             request: tonic::Request<super::CancelRequest>,
         ) -> std::result::Result<
             tonic::Response<super::Acknowledgement>,
+            tonic::Status,
+        > {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
+        /// Asks, while planning, which objects go with the deletes at one target. It must change nothing. Optional: the status
+        /// `UNIMPLEMENTED` means that the schema's parents say it all.
+        async fn list_contents(
+            &self,
+            request: tonic::Request<super::ContentsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ContentsResponse>,
+            tonic::Status,
+        > {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
+        /// Deletes an object that the plan then creates again, so that its contents can be left for the successor. Not used for
+        /// a type that `plans` or `imports`. Optional: after the status `UNIMPLEMENTED`, Formwork calls `Delete`.
+        async fn delete_replaced(
+            &self,
+            request: tonic::Request<super::DeleteReplacedRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ProgressResponse>,
             tonic::Status,
         > {
             Err(tonic::Status::unimplemented("Not yet implemented"))
@@ -3350,6 +3563,94 @@ pub mod plugin_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = CancelSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/formwork.plugin.v1.Plugin/ListContents" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListContentsSvc<T: Plugin>(pub Arc<T>);
+                    impl<T: Plugin> tonic::server::UnaryService<super::ContentsRequest>
+                    for ListContentsSvc<T> {
+                        type Response = super::ContentsResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ContentsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Plugin>::list_contents(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListContentsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/formwork.plugin.v1.Plugin/DeleteReplaced" => {
+                    #[allow(non_camel_case_types)]
+                    struct DeleteReplacedSvc<T: Plugin>(pub Arc<T>);
+                    impl<
+                        T: Plugin,
+                    > tonic::server::UnaryService<super::DeleteReplacedRequest>
+                    for DeleteReplacedSvc<T> {
+                        type Response = super::ProgressResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DeleteReplacedRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Plugin>::delete_replaced(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DeleteReplacedSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
