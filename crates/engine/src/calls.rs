@@ -2,6 +2,7 @@
 //! converted to an answer for the operation.
 
 use crate::answer::{self, CallNotMade, RawResponse, deadline_failure};
+use crate::contents::Transition;
 use crate::patch_document::Patcher;
 use crate::private::{self, PendingPrivate};
 use crate::rate::Rates;
@@ -23,8 +24,9 @@ use formwork_model::{
     Secret, SecretSlots, SlotId, StepId, Stored, Timestamp, TypeName, WireCode,
 };
 use formwork_plugin::{
-    CallContext, CreateRequest, DeleteRequest, OperationErrorCode, PluginError, Private, ProgressResult,
-    ReadRequest, ReadResult, ResourcePlugin, StatusRequest, UpdateRequest, WithPrivate,
+    CallContext, CreateRequest, DeleteReplacedRequest, DeleteRequest, OperationErrorCode, PluginError,
+    Private, ProgressResult, ReadRequest, ReadResult, ResourcePlugin, StatusRequest, UpdateRequest,
+    WithPrivate,
 };
 use formwork_store_core::Store;
 use futures_util::FutureExt as _;
@@ -91,6 +93,8 @@ pub(crate) struct Prepared {
     private: Option<Private>,
     places: SecretPlaces,
     redactor: Arc<OperationRedactor>,
+    /// Set if the call deletes an object that is then created again.
+    pub(crate) replaced: Option<Transition>,
 }
 
 enum Request {
@@ -199,7 +203,16 @@ impl Calls {
             Request::Create(_) | Request::Status(_) => None,
         };
         let redactor = self.secrets.of_step(Some(call.id.step));
-        Ok(Prepared { plugin, context, request, row: Some(call.row), private, places, redactor })
+        Ok(Prepared {
+            plugin,
+            context,
+            request,
+            row: Some(call.row),
+            private,
+            places,
+            redactor,
+            replaced: None,
+        })
     }
 
     /// Returns the properties with their secrets in plaintext, and the paths of those secrets.
@@ -252,7 +265,7 @@ impl Calls {
         let request =
             Request::Status(StatusRequest { resource_type: type_name, request_id, native_id, target_config });
         let redactor = self.secrets.of_step(Some(call.step));
-        Ok(Prepared { plugin, context, request, row, private: None, places, redactor })
+        Ok(Prepared { plugin, context, request, row, private: None, places, redactor, replaced: None })
     }
 
     /// Makes a call and returns its answer. For a call in progress, also returns the provider's status message.
@@ -261,7 +274,7 @@ impl Calls {
         prepared: Prepared,
         read_back: Option<ReadBack>,
     ) -> (Answer, Option<String>) {
-        let Prepared { plugin, context, request, row, private, places, redactor } = prepared;
+        let Prepared { plugin, context, request, row, private, places, redactor, replaced } = prepared;
         if self.closed.load(Ordering::SeqCst) {
             let failure = Failure::new(WireCode::InternalError, "the operation was abandoned");
             return (CallNotMade::Unsent(failure).into(), None);
@@ -273,7 +286,7 @@ impl Calls {
         let creates = matches!(request, Request::Create(_));
         let known_id = request.native_id().cloned();
         let (type_name, target_config) = request.type_and_target();
-        let call = dispatch(&*plugin, &context, request, private);
+        let call = dispatch(&*plugin, &context, request, private, replaced);
         let (raw, private) = private::split(self.bounded(&*plugin, context.deadline, call).await);
         let mut note = None;
         if let RawResponse::Answer(Ok(result)) = &raw {
@@ -528,6 +541,7 @@ async fn dispatch(
     context: &CallContext,
     request: Request,
     private: Option<Private>,
+    replaced: Option<Transition>,
 ) -> Result<WithPrivate<ProgressResult>, PluginError> {
     match request {
         Request::Create(request) => plugin.create_with_private(context, request).await,
@@ -536,7 +550,15 @@ async fn dispatch(
         Request::Delete(request) if plugin.abilities(&request.resource_type).data_source => {
             Ok(ProgressResult::deleted(request.native_id).into())
         }
-        Request::Delete(request) => plugin.delete_with_private(context, request, private).await,
+        Request::Delete(request) => match replaced {
+            Some(Transition { prior, desired })
+                if !plugin.abilities(&request.resource_type).keeps_private() =>
+            {
+                let request = DeleteReplacedRequest::new(request, prior, desired);
+                plugin.delete_replaced(context, request).await.map(WithPrivate::from)
+            }
+            _ => plugin.delete_with_private(context, request, private).await,
+        },
         Request::Status(request) => plugin.status_with_private(context, request).await,
     }
 }

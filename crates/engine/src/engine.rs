@@ -214,6 +214,20 @@ impl Engine {
         Box::pin(async move { self.observer().scope(project, actor, target).await })
     }
 
+    /// Asks a plugin which objects go with the deleted ones among `objects`.
+    ///
+    /// # Errors
+    /// The plugin could not find out, or a secret in the target's configuration is not available.
+    pub fn contents<'a>(
+        &'a self,
+        caller: (&'a ProjectId, &'a ActorId),
+        plugin: &'a dyn formwork_plugin::ResourcePlugin,
+        target: &'a Endpoint,
+        objects: Vec<formwork_plugin::ManagedObject>,
+    ) -> BoxFuture<'a, Result<Vec<formwork_plugin::Contents>, Failure>> {
+        Box::pin(async move { self.observer().contents(caller, plugin, target, objects).await })
+    }
+
     /// Asks plugins about the steps that change their objects. Returns the reviews that have a warning or a rejection.
     pub fn review<'a>(
         &'a self,

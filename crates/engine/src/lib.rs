@@ -9,6 +9,7 @@
 
 mod answer;
 mod calls;
+mod contents;
 mod decisions;
 mod discover;
 mod discovery_filters;
@@ -45,6 +46,7 @@ mod targets;
 mod type_limits;
 mod work;
 
+pub use contents::Transition;
 pub use discover::{DiscoverRequest, Discovered, Discoveries, Reachability, Undiscovered};
 pub use engine::Engine;
 pub use formwork_engine_core::{Limits, Waiting, WaitsFor};

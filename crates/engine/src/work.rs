@@ -5,6 +5,7 @@
 
 use crate::answer::CallNotMade;
 use crate::calls::{Calls, OwningRow, Poll, places_of};
+use crate::contents::Transition;
 use crate::lookup::{OwnedIds, find};
 use crate::read_back::ReadBack;
 use crate::secrets::provider_held::SecretSources;
@@ -161,9 +162,13 @@ impl Work {
         let places = places_of(row);
         let id = call.id;
         let read_back = row.and_then(|row| ReadBack::of(row, &self.plan));
+        let replaced = self.plan.step(id.step).and_then(|step| Transition::of_replaced(&self.plan, step));
         self.spawn(TaskKind::Call(id), async move {
             let answer = match calls.prepare(call, &location, sources, fence, places).await {
-                Ok(prepared) => calls.make(prepared, read_back).await,
+                Ok(mut prepared) => {
+                    prepared.replaced = replaced;
+                    calls.make(prepared, read_back).await
+                }
                 Err(not_made) => (not_made.into(), None),
             };
             TaskOutput::Answered(id, answer)

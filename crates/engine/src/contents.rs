@@ -1,0 +1,98 @@
+//! Asks a plugin which objects go with the deletes of a plan, and tells it which deletes are part of a replacement.
+
+use crate::answer::{QueryError, RawResponse};
+use crate::calls::bounded;
+use crate::observe::Observer;
+use crate::rate::Share;
+use crate::scope::Endpoint;
+use crate::secrets::inject::without_secrets;
+use crate::targets::TargetLocation;
+use formwork_model::{
+    Action, ActorId, Failure, Json, Plan, Planned, ProjectId, Step, Stored, Tree, WireCode,
+};
+use formwork_plugin::{CallContext, Contents, ContentsRequest, Fate, ManagedObject, ResourcePlugin};
+use std::convert::Infallible;
+
+/// How long a plugin may take for all the deletes at one target, in milliseconds.
+const TIMEOUT_MILLIS: u64 = 60_000;
+/// The maximum number of unmanaged objects, and of warnings, kept for one delete.
+const MAX_TEXTS: usize = 20;
+/// The maximum number of characters in each.
+const MAX_TEXT: usize = 1_000;
+
+/// The properties before and after a step, as a plugin sees them.
+#[derive(Clone, Debug)]
+pub struct Transition {
+    /// The properties that were last sent, without secrets; `null` for a new object.
+    pub prior: Json,
+    /// The planned properties. Secrets and unknown values are `null`.
+    pub desired: Json,
+}
+
+impl Transition {
+    /// The transition from stored properties to planned ones.
+    pub fn new(prior: Option<&Stored>, desired: Option<&Planned>) -> Self {
+        let known = |planned: &Planned| {
+            let Ok(known) =
+                planned.try_map::<Infallible, Infallible>(&mut |_, _| Ok(Some(Tree::Plain(Json::Null))));
+            known.and_then(Tree::into_plain)
+        };
+        let prior = prior.map(without_secrets).unwrap_or_default();
+        Self { prior, desired: desired.and_then(known).unwrap_or_default() }
+    }
+
+    /// The transition of a delete that a replacement of the same type and target follows.
+    ///
+    /// Planning and applying both use this, so a plugin keeps exactly the contents that it promised to keep.
+    pub fn of_replaced(plan: &Plan, delete: &Step) -> Option<Self> {
+        if delete.action != (Action::Delete { replacing: true }) {
+            return None;
+        }
+        let mut later = plan.steps.iter().skip(delete.id.index());
+        let successor = later.find(|step| step.row == delete.row && step.action == Action::Replace)?;
+        (successor.type_name == delete.type_name && successor.target.name == delete.target.name)
+            .then(|| Self::new(delete.before.as_ref(), successor.after.as_ref()))
+    }
+}
+
+impl Observer {
+    pub(crate) async fn contents(
+        &self,
+        (project, actor): (&ProjectId, &ActorId),
+        plugin: &dyn ResourcePlugin,
+        target: &Endpoint,
+        objects: Vec<ManagedObject>,
+    ) -> Result<Vec<Contents>, Failure> {
+        let providers = self.providers(project, actor);
+        let config = TargetLocation::of_row(Some(&target.row)).config(&providers, &target.secrets).await?;
+        self.rates.of(plugin).acquire(Share::Whole).await;
+        let context =
+            CallContext::observing(project.clone(), actor.clone(), self.clock.now().plus(TIMEOUT_MILLIS));
+        let fates: Vec<Fate> = objects.iter().map(|object| object.fate).collect();
+        let call = plugin.list_contents(&context, ContentsRequest::new(config.for_plugin(plugin), objects));
+        let mut all = match bounded(plugin.namespace(), TIMEOUT_MILLIS, call).await {
+            RawResponse::Answer(Ok(all)) => all,
+            RawResponse::Answer(Err(error)) => {
+                return Err(QueryError::Failed(error).failure(&config.redactor));
+            }
+            RawResponse::Deadline => return Err(QueryError::Deadline.failure(&config.redactor)),
+        };
+        for contents in &mut all {
+            if fates.get(contents.deleted) != Some(&Fate::Deleted)
+                || contents.managed.iter().any(|index| *index >= fates.len())
+            {
+                let message = "the plugin's response is about an object that was not in the request";
+                return Err(Failure::new(WireCode::PluginUnavailable, message));
+            }
+            let cut = contents.unmanaged.len().saturating_sub(MAX_TEXTS);
+            contents.unnamed = contents.unnamed.saturating_add(cut);
+            contents.unmanaged.truncate(MAX_TEXTS);
+            contents.warnings.truncate(MAX_TEXTS);
+            let texts = contents.unmanaged.iter_mut().chain(&mut contents.warnings);
+            for text in texts.chain([&mut contents.relation]) {
+                *text = config.redactor.text(text).chars().take(MAX_TEXT).collect();
+            }
+        }
+        Ok(all)
+    }
+}
