@@ -8,6 +8,7 @@ use formwork_model::{
     Action, Attempt, Certainty, Condition, Entry, Failure, IntentKind, Lookup, NativeId, Object, OpenIntent,
     OperationErrorCode as Code, Outcome, Step, Stored, Timestamp, TypeCapabilities, WireCode,
 };
+use formwork_planner::can_rename;
 
 /// The failure code with which a poll reports that its call took effect, but the object did not become ready.
 pub const NOT_READY: &str = "NOT_READY";
@@ -313,11 +314,18 @@ impl Operation {
     }
 
     /// Whether a step's object replaces the row's current one. A create never does: it is planned, and
-    /// guarded, only if the row's object is gone.
+    /// guarded, only if the row's object is gone. Nor does an update that renames the object.
     pub(crate) fn replaces(&self, key: Key, native_id: &NativeId) -> bool {
         let before = self.row_of(key.step).and_then(|row| row.current.as_ref());
-        let replaces = self.step(key.step).is_some_and(|step| step.action != Action::Create);
+        let replaces =
+            self.step(key.step).is_some_and(|step| step.action != Action::Create && !self.may_rename(step));
         replaces && before.is_some_and(|before| before.native_id != *native_id)
+    }
+
+    /// Whether a step is an update that keeps its object even if it returns another native id.
+    pub(crate) fn may_rename(&self, step: &Step) -> bool {
+        step.action == Action::Update
+            && self.pinned(&step.type_name).is_some_and(|it| can_rename(&it.schema, &it.capabilities))
     }
 
     fn partial(&mut self, now: Timestamp, key: Key, native_id: NativeId, failure: Failure) {

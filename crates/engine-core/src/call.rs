@@ -262,7 +262,7 @@ fn call_kind(
 }
 
 /// How the object can be found if the outcome stays unknown.
-fn lookup(kind: IntentKind, capabilities: &TypeCapabilities, sent: &Stored) -> Lookup {
+pub(crate) fn lookup(kind: IntentKind, capabilities: &TypeCapabilities, sent: &Stored) -> Lookup {
     match (&capabilities.lookup, kind) {
         (LookupRule::Token, _) => Lookup::Token,
         (LookupRule::ByNativeId(path), IntentKind::Create) => match comparable_part(sent, path) {

@@ -8,7 +8,7 @@ use crate::{Act, ReadAnswer, ReadCall, backoff};
 use formwork_model::{
     Action, Certainty, Entry, Object, OpenIntent, Patch, PatchOp, Replacement, Step, Stored, Timestamp,
 };
-use formwork_planner::{Comparison, Verdict, diff};
+use formwork_planner::{Comparison, Verdict, diff, renames_object};
 use std::sync::Arc;
 
 impl Operation {
@@ -53,7 +53,10 @@ impl Operation {
                 .step(key.step)
                 .is_some_and(|step| step.action == Action::Update && !self.abilities(&step.type_name).plans);
         let capabilities = self.called_capabilities(key);
-        updates && capabilities.is_some_and(|found| found.read && found.replacement == Replacement::Declared)
+        let may_rename = self.step(key.step).is_some_and(|step| self.may_rename(step));
+        updates
+            && capabilities
+                .is_some_and(|found| found.read && (may_rename || found.replacement == Replacement::Declared))
     }
 
     /// Reads the object of an update that can no longer take effect. The sent properties are passed as the
@@ -83,6 +86,10 @@ impl Operation {
             ReadAnswer::Failed { .. } if doubts < self.limits.lookups => {
                 let at = now.plus(backoff::pause(&self.limits, self.seed, key, doubts));
                 self.schedule_resolution(now, key, at, self.last_failure(key));
+            }
+            // The object may have its new name.
+            ReadAnswer::Gone if self.step(key.step).is_some_and(|step| renames_object(&self.plan, step)) => {
+                self.find(now, key, State::Finding);
             }
             ReadAnswer::Gone | ReadAnswer::Failed { .. } => self.stay_uncertain(now, key),
         }

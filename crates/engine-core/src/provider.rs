@@ -106,7 +106,10 @@ impl Operation {
     /// Whether an object's only changes since the plan are to the values that its step would send.
     pub(crate) fn moved_as_declared(&self, step: &Step, prepared: &Prepared, seen: &Stored) -> bool {
         let object = self.row_for(&step.row).and_then(|row| row.current.as_ref());
-        let applies = step.has_inputs() && self.abilities(&step.type_name).plans;
+        // Renaming an object also changes the objects that refer to it.
+        let mut awaited = step.after_steps.iter().filter_map(|on| self.step(*on));
+        let follows_rename = awaited.any(|on| formwork_planner::renames_object(&self.plan, on));
+        let applies = step.has_inputs() && (follows_rename || self.abilities(&step.type_name).plans);
         object.zip(step.before.as_ref()).is_some_and(|(object, planned)| {
             applies && moved_only_as_declared(&object.sent, planned, seen, &prepared.sent)
         })

@@ -135,7 +135,7 @@ impl Operation {
         self.facts.track(key).is_none_or(|track| track.doubts <= self.limits.lookups)
     }
 
-    fn find(&mut self, now: Timestamp, key: Key, state: State) {
+    pub(crate) fn find(&mut self, now: Timestamp, key: Key, state: State) {
         let Some(intent) = self.intent(key) else { return };
         let timeout = self.called_capabilities(key).map_or(0, |capabilities| capabilities.timeout_millis);
         // A create on a row with an object is planned, and guarded, only if that object is gone.
@@ -146,9 +146,13 @@ impl Operation {
             row: self.row_of(key.step).map_or_else(|| "".into(), |row| row.id.clone()),
             type_name: intent.type_name.clone(),
             target: intent.target.clone(),
-            lookup: match &intent.native_id {
-                Some(named) => Lookup::ByNativeId(named.clone()),
-                None => intent.lookup.clone(),
+            lookup: match (&intent.native_id, self.called_capabilities(key)) {
+                // A renamed object is found as a new one would be.
+                (_, Some(capabilities)) if intent.kind == IntentKind::Update => {
+                    crate::call::lookup(IntentKind::Create, capabilities, &intent.sent)
+                }
+                (Some(named), _) => Lookup::ByNativeId(named.clone()),
+                (None, _) => intent.lookup.clone(),
             },
             list_parameters: self.list_parameters(intent),
             sent: intent.sent.clone(),

@@ -32,7 +32,7 @@ pub use opinion::{
     Lender, Opinion, Opinions, Piece, ProviderChange, Question, QuestionKey, QuestionTarget, QuestionValue,
     data_id, is_null_output,
 };
-pub use planning::{RowMove, adopted_certainty, plan_move, request_replacement};
+pub use planning::{RowMove, adopted_certainty, can_rename, plan_move, renames_object, request_replacement};
 #[doc(hidden)]
 pub use request::PlanOutput as Planning;
 pub use request::{Import, ImportKey, Imports, KnownStacks, PlanOutput, PlanRequest, Round, plan, plan_with};

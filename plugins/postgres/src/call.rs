@@ -175,18 +175,25 @@ impl Call {
         id: &Id,
         prior: &Json,
         change: &Change<'_>,
-    ) -> Result<Json, Failure> {
+    ) -> Result<(NativeId, Json), Failure> {
         self.write(kind.leaves_transaction(Some((prior, change.desired))), || async {
             let session = self.begin_write(kind, id.part(0)).await?;
             let changed = async {
                 kind.settle(&session, id).await?;
-                let Some(current) = shown(kind, &session, id, &[change.desired, prior]).await? else {
+                let Some(mut current) = shown(kind, &session, id, &[change.desired, prior]).await? else {
                     return Err(Failure::gone(&format!("`{}`", id.native())));
                 };
                 check_fixed(kind, &current, change.desired)?;
                 borrow_involved(&session, &[&current, change.desired]).await?;
+                let renamed = kind.rename(&session, id, change.desired).await.map_err(Failure::of_update)?;
+                let id = renamed.as_ref().unwrap_or(id);
+                if renamed.is_some() {
+                    // The old name may be in other properties too, such as a foreign key to the object itself.
+                    current =
+                        shown(kind, &session, id, &[change.desired, prior]).await?.ok_or_else(vanished)?;
+                }
                 kind.update(&session, id, &current, change).await.map_err(Failure::of_update)?;
-                shown(kind, &session, id, &[change.desired]).await?.ok_or_else(vanished)
+                Ok((id.native(), shown(kind, &session, id, &[change.desired]).await?.ok_or_else(vanished)?))
             };
             let changed = changed.await;
             conclude(session, changed).await

@@ -241,8 +241,10 @@ impl ResourcePlugin for PostgresPlugin {
             let kind = kind(request.resource_type.as_str())?;
             let id = Id::parse(&request.native_id, kind.parts())?;
             let change = Change::new(request.desired_properties.expose(), request.patch_document.expose());
-            let properties = call.update(kind, &id, &request.prior_properties, &change).await?;
-            Ok(ProgressResult::success(Operation::Update, request.native_id.clone(), properties))
+            let (after, properties) = call.update(kind, &id, &request.prior_properties, &change).await?;
+            // An id may have been imported in another spelling, which stays unless the object was renamed.
+            let native_id = if after == id.native() { request.native_id.clone() } else { after };
+            Ok(ProgressResult::success(Operation::Update, native_id, properties))
         });
         progress(Operation::Update, made.await)
     }

@@ -131,6 +131,7 @@ impl FormaPlanner {
             planned.push(row);
             let goes = match step.action {
                 Action::Replace => false,
+                Action::Update if formwork_planner::renames_object(plan, step) => false,
                 Action::Delete { replacing: false } => true,
                 _ => continue,
             };

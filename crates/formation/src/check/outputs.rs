@@ -4,7 +4,9 @@ use super::{Checker, Labels};
 use crate::expression::Form;
 use crate::item::Item;
 use crate::walk::Walk;
-use formwork_model::{Diagnostic, DiagnosticCode, Json, Path, Replacement, Segment, Span, TypeName};
+use formwork_model::{
+    Diagnostic, DiagnosticCode, ImmutableRule, Json, Path, Replacement, Segment, Span, TypeName,
+};
 
 impl Checker<'_> {
     pub(super) fn outputs(&mut self, section: Item<'_>, labels: &Labels) {
@@ -90,7 +92,8 @@ impl Checker<'_> {
         // A custom type does not declare its outputs: its handler's answers define them.
         let answers_decide = outputs.is_empty()
             && capabilities.credential_outputs.is_empty()
-            && capabilities.replacement == Replacement::Discovered;
+            && capabilities.replacement == Replacement::Discovered
+            && !matches!(capabilities.on_immutable, ImmutableRule::Refuse { .. });
         if answers_decide || outputs.iter().any(is) {
             return None;
         }

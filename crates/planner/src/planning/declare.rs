@@ -4,6 +4,7 @@ use super::case::Case;
 use super::cause::{about, declaration_place, link, unknown_refs};
 use super::consult::Values;
 use super::draft::{CleanupDraft, Draft, Identity, PlannedOutcome, blank};
+use super::in_place::{can_rename, renames};
 use super::inputs::Binder;
 use super::request_index::{Seen, is_tombstone};
 use super::resolve::{Resolver, SecretSource};
@@ -11,7 +12,7 @@ use crate::change::{Bag, Growth, Subject, Verdict, grow, grown, growth_base, jud
 use formwork_model::{
     Action, Cause, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard, ImmutableRule, Inputs, Json,
     Object, OnFailure, Ownership, Patch, PatchOp, Path, Ref, Replacement, Row, RowId, RowRef, Step, StepId,
-    Stored, TargetRev, Tree, Undo, as_text,
+    Stored, TargetRev, Tree, Undo,
 };
 use formwork_model::{Planned, TargetName};
 
@@ -235,7 +236,7 @@ impl<'a> Draft<'_, 'a> {
             return;
         }
         if let ImmutableRule::Refuse { message } = &case.capabilities.on_immutable {
-            self.warn_immutable(case, change.object, message, &patch);
+            self.report_immutable(case, change.object, message, &patch);
         }
         self.update_when(case, change, patch, Condition::Always);
     }
@@ -302,8 +303,15 @@ impl<'a> Draft<'_, 'a> {
         step.patch = settled_patch(case, patch);
         let object = change.object;
         change.fill(case, &mut step);
-        let discovered = case.capabilities.replacement == Replacement::Discovered;
-        let identity = if discovered || case.is_resolving() { Identity::MayChange } else { Identity::Stays };
+        let discovered = case.capabilities.replacement == Replacement::Discovered
+            && !can_rename(case.schema, case.capabilities);
+        let identity = if discovered || case.is_resolving() {
+            Identity::MayChange
+        } else if renames(&step, case.schema, case.capabilities) {
+            Identity::Renamed
+        } else {
+            Identity::Stays
+        };
         let step = self.push_with_outcome(case, step, identity, false);
         if discovered {
             self.cleanup_after(case, object, None, step);
@@ -372,23 +380,6 @@ impl<'a> Draft<'_, 'a> {
     fn surely_changes(&self, case: &Case<'_, '_>, reference: &Ref) -> bool {
         self.planned_outcome_of(case, reference)
             .is_some_and(|planned_outcome| planned_outcome.identity == Identity::Changes)
-    }
-
-    /// Warns of a change that the provider will reject. It is not an error of the plan: the deploy runs, and then
-    /// fails.
-    fn warn_immutable(&mut self, case: &Case<'_, '_>, object: &Object, message: &str, patch: &[PatchOp]) {
-        for operation in patch.iter().filter(|operation| operation.immutable) {
-            let current = operation.before.as_ref().map(Stored::masked);
-            let declared = operation.after.as_ref().map(Planned::masked);
-            let text = message
-                .replace("{field}", &operation.path.to_string())
-                .replace("{native_id}", object.native_id.as_str())
-                .replace("{current}", &in_words(current))
-                .replace("{declared}", &in_words(declared));
-            let path = case.resource().properties_path.join(&operation.path);
-            let place = self.world.request.desired.source_map.place(&path);
-            self.found.push(Diagnostic::warning(DiagnosticCode::ImmutableProperty, path, text).at(place));
-        }
     }
 
     /// Resolves a declaration into the properties to compare and the inputs to send.
@@ -546,11 +537,6 @@ fn grown_inputs(subject: &Subject<'_>, declared: &Bag<'_>, inputs: Inputs) -> In
         (name, grown.unwrap_or(value))
     });
     Tree::object(grown.collect())
-}
-
-/// Formats a value for a message.
-fn in_words(value: Option<Json>) -> String {
-    value.map_or_else(|| "nothing".to_owned(), |value| as_text(&value))
 }
 
 /// The paths of the kept secrets, which are stored only as digests.

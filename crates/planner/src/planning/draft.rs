@@ -31,6 +31,8 @@ pub(crate) struct PlannedOutcome {
 pub(crate) enum Identity {
     /// It stays: an update in place does not change it.
     Stays,
+    /// It changes, but the object stays: an update renames it.
+    Renamed,
     /// It may change: the replacement is conditional, or is discovered only during an update.
     MayChange,
     /// It changes.

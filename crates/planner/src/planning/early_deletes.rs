@@ -1,5 +1,6 @@
 //! Moves deletes earlier when an object is replaced delete-first. Objects that refer to it must be deleted before it,
-//! whether they are replaced too (in either order) or are no longer declared.
+//! whether they are replaced too (in either order) or are no longer declared. The same holds for an update that
+//! renames an object: those that have its old name in a create-only property can be deleted only before it.
 //!
 //! Deletes normally wait for all creates and updates. These cannot, because a provider does not delete an object that
 //! is in use. The ordering rules can conflict, so each wait has a [`Reason`]. If the waits form a cycle, one wait with
@@ -7,6 +8,7 @@
 
 use super::delete_order::topological_order;
 use super::edges::{Bond, bond};
+use super::in_place::renames;
 use super::request_index::RequestIndex;
 use crate::graph::Acyclic;
 use formwork_model::{
@@ -47,7 +49,7 @@ pub(crate) fn referrers_first(
     bases: &mut [BaseRow],
     found: &mut Diagnostics,
 ) -> Vec<Step> {
-    if !steps.iter().any(is_delete_first) {
+    if !steps.iter().any(|step| is_delete_first(step) || is_rename(world, step)) {
         return steps;
     }
     // Add the waits strongest first, so that a cycle loses its weakest one.
@@ -63,7 +65,7 @@ pub(crate) fn referrers_first(
     // Every delete that the first wave waits for joins that wave, and keeps only the waits that were
     // accepted.
     for at in in_first_wave(&steps, &graph) {
-        if is_removal(&steps[at]) {
+        if is_removal(&steps[at]) || is_rename(world, &steps[at]) {
             let after: BTreeSet<StepId> = graph.of(at).iter().map(|on| steps[*on].id).collect();
             (steps[at].wave, steps[at].after_steps) = (0, after.into_iter().collect());
         }
@@ -119,7 +121,8 @@ impl Waits<'_, '_> {
     /// row.
     fn of_references(&self) -> Vec<(Reason, Wait)> {
         let mut deletions: FxHashMap<&RowId, Vec<&Step>> = FxHashMap::default();
-        for step in self.steps.iter().filter(|step| deletes(step) && !is_leftover(step)) {
+        let ends_name = |step: &&Step| deletes(step) && !is_leftover(step) || is_rename(self.world, step);
+        for step in self.steps.iter().filter(ends_name) {
             if let RowRef::Existing(row) = &step.row {
                 deletions.entry(row).or_default().push(step);
             }
@@ -139,6 +142,12 @@ impl Waits<'_, '_> {
 
     /// The reason, if any, why the delete `named` waits for a step of a row that refers to it.
     fn referred(&self, named: &Step, referrer: &Step) -> Option<Reason> {
+        if named.action == Action::Update {
+            // A rename does not affect an object that can be updated to the new name.
+            return deletes(referrer)
+                .then(|| self.bond(referrer, named))
+                .filter(|bond| *bond != Reason::Named);
+        }
         if is_late(named) && is_late(referrer) {
             // The draft has already ordered these two, by the kinds of their references.
             return None;
@@ -215,8 +224,9 @@ fn blocked_deletion(whole: &Step, part: &Step) -> Option<Diagnostic> {
     if is_late(whole) || is_conditional_delete(part) {
         return None;
     }
+    let verb = if whole.action == Action::Update { "renamed" } else { "deleted" };
     let text = format!(
-        "`{}` is deleted while `{}`, which has to wait for a replacement, still depends on it; the \
+        "`{}` is {verb} while `{}`, which has to wait for a replacement, still depends on it; the \
          provider may reject the deletion",
         whole.label, part.label
     );
@@ -235,7 +245,14 @@ fn is_delete_first(step: &Step) -> bool {
     step.action == Action::Delete { replacing: true }
 }
 
-/// Whether a step is such a delete, and conditional.
+/// Whether a step is an update that renames its object.
+fn is_rename(world: &RequestIndex<'_>, step: &Step) -> bool {
+    step.action == Action::Update
+        && (world.kind_of(&step.type_name).and_then(|kind| world.kind(kind).rules.as_deref()))
+            .is_some_and(|rules| renames(step, rules.schema(), rules.capabilities()))
+}
+
+/// Whether a step is the delete of a delete-first replacement, and conditional.
 fn is_conditional_delete(step: &Step) -> bool {
     is_delete_first(step) && step.when != Condition::Always
 }

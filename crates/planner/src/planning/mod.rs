@@ -15,6 +15,7 @@ mod draft;
 mod early_deletes;
 mod edges;
 mod identity;
+mod in_place;
 mod inputs;
 mod links;
 mod make;
@@ -30,6 +31,7 @@ mod resolve;
 mod row_move;
 
 pub use adopt::adopted_certainty;
+pub use in_place::{can_rename, renames_object};
 pub(crate) use make::make;
 pub(crate) use matching::possible_moves;
 pub use requested::request_replacement;

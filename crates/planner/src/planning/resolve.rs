@@ -6,6 +6,7 @@ pub(crate) use foreseen::Sources;
 
 use super::consult::Values;
 use super::draft::{Identity, PlannedOutcome};
+use super::in_place::name_paths;
 use super::request_index::{Referent, RequestIndex};
 use crate::change::{Bag, Member, View, hint};
 use crate::opinion::{Opinion, Piece};
@@ -277,8 +278,14 @@ impl<'a> Resolver<'_, 'a> {
                         foreseen::Foreseen::Unchanged => planned_outcome.settled = true,
                         foreseen::Foreseen::Nothing => {}
                     }
-                    let fixed =
-                        planned_outcome.identity == Identity::Stays && self.is_fixed(node, &reference.path);
+                    let fixed = match planned_outcome.identity {
+                        Identity::Stays => self.is_fixed(node, &reference.path),
+                        Identity::Renamed => match self.new_name(node, &reference.path) {
+                            Some(name) => return select(name, reference.json.as_ref()),
+                            None => self.is_declared_fixed(node, &reference.path),
+                        },
+                        Identity::MayChange | Identity::Changes => false,
+                    };
                     (self.world.object_of(node), planned_outcome.identity, planned_outcome.settled || fixed)
                 }
                 None => return RefValue::Unknown,
@@ -315,9 +322,27 @@ impl<'a> Resolver<'_, 'a> {
         (digest_of(self.world.request.key, &given) == shown).then_some(given)
     }
 
-    /// Whether no update can change the referenced value, because it is create-only or is the object's id.
+    /// Whether the referenced value stays as long as the native id does: it is create-only, the id or a name.
     fn is_fixed(&self, node: u32, asked: &RefPath) -> bool {
-        self.is_declared_fixed(node, asked) || self.identifies(node, asked)
+        self.is_declared_fixed(node, asked)
+            || self.identifies(node, asked)
+            || self.name_path(node, asked).is_some()
+    }
+
+    /// The path of the referenced property, if changing it renames the object.
+    fn name_path(&self, node: u32, asked: &RefPath) -> Option<Path> {
+        let kind = self.world.kind(self.world.node(node).kind);
+        let is_asked = |path: &&Path| match asked {
+            RefPath::Property(asked) => asked == *path,
+            RefPath::Output(name) => matches!(path.segments(), [Segment::Key(key)] if key == name),
+            RefPath::NativeId => false,
+        };
+        name_paths(kind.schema()?, kind.capabilities()?).find(is_asked).cloned()
+    }
+
+    /// The declared name of an object that is renamed, if the reference asks for that and it is a literal.
+    fn new_name(&self, node: u32, asked: &RefPath) -> Option<Json> {
+        self.world.node(node).resource.properties.at(&self.name_path(node, asked)?)?.into_plain()
     }
 
     /// Whether the referenced value equals the object's native id.

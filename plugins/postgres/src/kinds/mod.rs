@@ -83,6 +83,11 @@ pub(crate) trait Kind: Send + Sync {
         Ok(())
     }
 
+    /// Gives an object its declared name, if its type can and the name has changed. Returns the new id.
+    async fn rename(&self, _session: &Session, _id: &Id, _desired: &Json) -> Result<Option<Id>, Failure> {
+        Ok(None)
+    }
+
     /// Brings an object from its current to its desired properties.
     async fn update(
         &self,
@@ -146,8 +151,7 @@ fn found_by(properties: &[&str]) -> TypeCapabilities {
 /// A type that holds what nobody else has: it is never replaced.
 fn precious(capabilities: TypeCapabilities, what: &str) -> TypeCapabilities {
     let message = format!(
-        "`{{field}}` of {what} can't change from `{{current}}` to `{{declared}}`: it would have to be made \
-         anew, without what is in it."
+        "`{{field}}` of {what} cannot change from `{{current}}` to `{{declared}}`: replacing it would lose its contents"
     );
     TypeCapabilities { on_immutable: ImmutableRule::Refuse { message: message.into() }, ..capabilities }
 }

@@ -131,3 +131,30 @@ async fn an_invalid_replacement_is_rejected_before_the_old_object_is_deleted() {
         assert!(matches!(&found.rejections[..], [one] if one.message.contains(words)), "{words}: {found:?}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_table_is_renamed_with_its_rows_unless_the_name_is_taken() {
+    let Some(fixture) = Fixture::new().await else { return };
+    let (id, made, declared) = table(&fixture).await;
+    let named = |name: &str| with(declared.clone(), json!({ "name": name }));
+    let asked = |name| {
+        request(&fixture, ChangeKind::Update, TABLE, &id)
+            .with_prior(made.clone())
+            .with_desired(Secret::new(named(name)))
+    };
+    let found = review(&fixture, asked("v")).await;
+    assert!(
+        matches!(&found.rejections[..], [one] if one.message.contains("`app.v` already exists")),
+        "{found:?}"
+    );
+    failure(&fixture.update(TABLE, &id, &made, &named("v")).await);
+
+    let name = "a \"b\"; c";
+    assert_eq!(review(&fixture, asked(name)).await, Review::default());
+    let result = fixture.update(TABLE, &id, &made, &named(name)).await;
+    let renamed = result.native_id.clone().unwrap();
+    assert_eq!(renamed.as_str(), format!("{}/app/a%20%22b%22%3B%20c", fixture.database));
+    let shown = succeeded(result);
+    assert_eq!(fixture.seen(TABLE, &renamed, Some(&shown)).await, shown);
+    assert_eq!(fixture.ask("SELECT count(*)::text FROM app.\"a \"\"b\"\"; c\"").await, "1");
+}

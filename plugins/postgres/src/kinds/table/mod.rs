@@ -16,7 +16,7 @@ use crate::session::Session;
 use crate::sql::{Name, qualified};
 use async_trait::async_trait;
 use declared::Properties;
-use formwork_model::{Json, TypeCapabilities};
+use formwork_model::{Json, Replacement, TypeCapabilities};
 use formwork_plugin::{Review, ReviewRequest};
 
 pub(crate) struct Table;
@@ -32,13 +32,17 @@ impl Kind for Table {
     }
 
     fn fixed(&self) -> &'static [&'static str] {
-        &["database", "schema", "name"]
+        &["database", "schema"]
     }
 
     fn capabilities(&self) -> TypeCapabilities {
-        // An index of a large table takes its time.
-        let capabilities =
-            TypeCapabilities { timeout_millis: 300_000, ..found_by(&["database", "schema", "name"]) };
+        let capabilities = TypeCapabilities {
+            // An index of a large table takes its time.
+            timeout_millis: 300_000,
+            // A rename returns another id.
+            replacement: Replacement::Discovered,
+            ..found_by(&["database", "schema", "name"])
+        };
         precious(capabilities, "a table")
     }
 
@@ -91,6 +95,16 @@ impl Kind for Table {
         declared: &Json,
     ) -> Result<(), Failure> {
         found::respell(session, found, declared).await
+    }
+
+    async fn rename(&self, session: &Session, id: &Id, desired: &Json) -> Result<Option<Id>, Failure> {
+        let Properties { schema, name, .. } = read(desired)?;
+        if name.as_str() == id.part(2) {
+            return Ok(None);
+        }
+        let old = Name::try_from(id.part(2).to_owned()).map_err(Failure::invalid)?;
+        session.run(&format!("ALTER TABLE {} RENAME TO {}", qualified(&schema, &old), name.quoted())).await?;
+        Ok(Some(Id::of([id.part(0), id.part(1), name.as_str()])))
     }
 
     async fn update(

@@ -22,11 +22,29 @@ pub(super) async fn update(call: &Call, id: &Id, request: &ReviewRequest) -> Res
     };
     let Some(session) = if_there(call.begin_read(id.part(0)).await)? else { return Ok(Review::default()) };
     let review = match found::oid_of(&session, id.part(1), id.part(2)).await? {
-        Some(oid) => judge(&session, (id, oid), &request.prior_properties, &desired).await?,
+        Some(oid) => match taken_name(&session, id, request).await? {
+            Some(message) => Review::default().reject(Path::of(["name"]), message),
+            None => judge(&session, (id, oid), &request.prior_properties, &desired).await?,
+        },
         None => Review::default(),
     };
     session.roll_back().await?;
     Ok(review)
+}
+
+/// Why a table cannot get its new name. A table is also a type, so it shares its names with relations and types.
+async fn taken_name(session: &Session, id: &Id, request: &ReviewRequest) -> Result<Option<String>, Failure> {
+    let name = request.desired_properties.as_ref().and_then(|desired| desired.expose()["name"].as_str());
+    let Some(name) = name.filter(|name| *name != id.part(2)) else { return Ok(None) };
+    // PostgreSQL moves an array type out of the way by itself.
+    let sql = "SELECT FROM pg_namespace AS n WHERE n.nspname = $1 \
+        AND (EXISTS (SELECT FROM pg_class WHERE relnamespace = n.oid AND relname = $2) \
+          OR EXISTS (SELECT FROM pg_type WHERE typnamespace = n.oid AND typname = $2 AND typelem = 0))";
+    let schema = id.part(1);
+    let is_taken = session.any(sql, &[&schema, &name]).await?;
+    Ok(is_taken.then(|| {
+        format!("`{schema}.{name}` already exists. Rename or drop that first, in an apply of its own")
+    }))
 }
 
 /// The desired properties that are fully known; `None` if the columns are not.
