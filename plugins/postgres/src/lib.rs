@@ -27,6 +27,7 @@ mod system;
 mod target;
 mod tls;
 mod type_names;
+mod validate;
 
 pub use package::{ABOUT, FILES, serve};
 pub use plugin::{NAMESPACE, PostgresPlugin};

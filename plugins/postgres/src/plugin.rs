@@ -10,13 +10,14 @@ use crate::properties::Change;
 use crate::review::review;
 use crate::session::Doubt;
 use crate::target::Target;
+use crate::validate::wrong_value;
 use async_trait::async_trait;
-use formwork_model::{Json, Secret, WireCode};
+use formwork_model::{Json, Secret, TypeCapabilities, WireCode};
 use formwork_plugin::{
     CallContext, CallLimits, CreateRequest, DeleteRequest, FilterCondition, LabelConfig, ListRequest,
     ListResult, MatchFilter, Operation, OperationErrorCode, PluginError, PluginType, ProgressResult,
-    RateLimitConfig, RateLimitScope, ReadRequest, ReadResult, ResourcePlugin, Review, ReviewRequest, Scope,
-    ScopeRequest, UpdateRequest,
+    PropertyProblem, RateLimitConfig, RateLimitScope, ReadRequest, ReadResult, ResourcePlugin, Review,
+    ReviewRequest, Scope, ScopeRequest, UpdateRequest, ValidateRequest,
 };
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -143,8 +144,10 @@ impl ResourcePlugin for PostgresPlugin {
     }
 
     fn types(&self) -> Vec<PluginType> {
-        let of =
-            |kind: &&dyn Kind| PluginType { name: kind.name().into(), capabilities: kind.capabilities() };
+        let of = |kind: &&dyn Kind| PluginType {
+            name: kind.name().into(),
+            capabilities: TypeCapabilities { validate: true, ..kind.capabilities() },
+        };
         KINDS.iter().map(of).collect()
     }
 
@@ -179,6 +182,12 @@ impl ResourcePlugin for PostgresPlugin {
         let found =
             self.within(context, &request.target_config, |call| async move { Ok(call.scope().await?) });
         found.await.map(Scope::new).map_err(Ended::into_error)
+    }
+
+    async fn validate(&self, request: ValidateRequest) -> Result<Vec<PropertyProblem>, PluginError> {
+        let kind =
+            kind(request.resource_type.as_str()).map_err(|failure| Ended::from(failure).into_error())?;
+        Ok(Vec::from_iter(wrong_value(kind, request.properties.expose())))
     }
 
     async fn review_change(
