@@ -94,6 +94,7 @@ fn adopted(ending: &Ending<'_>) -> impl Iterator<Item = ObjectWrite> {
 
 fn close(doc: &mut FormationDoc, id: &StackId, pending: PendingDeploy, ending: &Ending<'_>) {
     doc.error = ending.failure.cloned();
+    doc.former_ids.update(ending);
     match (pending.kind, ending.status) {
         (OperationKind::Delete, OperationStatus::Succeeded) => {
             doc.status = FormationStatus::Deleted;

@@ -154,7 +154,7 @@ impl<'a> Lowering<'a> {
         });
         ResourceDesired {
             label: label.clone(),
-            alias: None,
+            alias: item.value["alias"].as_str().map(Label::from),
             type_name: declaration.type_name.clone(),
             target: declaration.target.as_ref().map(|(target, _)| target.as_str().into()),
             properties,

@@ -114,6 +114,11 @@ fn resource(types: &[&str], rules: &[Json]) -> Json {
                 "default": DELETION_POLICIES[0],
             },
             "metadata": { "description": "Annotations, kept as they are." },
+            "alias": {
+                "description": "The logical id that it had before: the resource is renamed instead of created again.",
+                "type": "string",
+                "minLength": 1,
+            },
             "import": {
                 "description": "The id of an object that exists already: it is taken over instead of created.",
                 "anyOf": [

@@ -153,7 +153,7 @@ impl State {
             return Ok(());
         };
         Err(ControlError::validation(format!(
-            "`{name}` is a formation, whose state only its template changes. Use `deletion_policy: retain` and `import` there."
+            "`{name}` is a formation, whose state only its template changes. Use `alias` there to rename a resource, or `deletion_policy: retain` and `import` to move it."
         )))
     }
 

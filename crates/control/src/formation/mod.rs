@@ -3,6 +3,7 @@
 mod deploy;
 mod destroy;
 mod discover;
+mod former_ids;
 mod graph;
 mod history;
 mod masked;

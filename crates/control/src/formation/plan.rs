@@ -216,6 +216,9 @@ impl Formations {
             Some(_) => self.reader.rows(&stack).await?,
             None => Vec::new(),
         };
+        if let Some(record) = plan_input.existing {
+            record.doc.former_ids.add_aliases(&mut desired, &rows);
+        }
         self.mark_target_replacements(&mut desired, &rows);
         let mut consultation = consultation(plan_input);
         let (moves, observed) =

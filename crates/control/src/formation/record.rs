@@ -1,6 +1,7 @@
 //! The stored record of a formation. Its whole template is encrypted, since literal credentials may
 //! appear anywhere in it.
 
+use super::former_ids::FormerIds;
 use crate::ControlError;
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
@@ -70,6 +71,8 @@ pub(crate) struct FormationDoc {
     /// The revision of the last successful deploy.
     #[serde(default)]
     pub(crate) revision: u64,
+    #[serde(default, skip_serializing_if = "FormerIds::is_empty")]
+    pub(crate) former_ids: FormerIds,
     /// The running deploy, if any.
     #[serde(default)]
     pub(crate) pending: Option<PendingDeploy>,
@@ -149,6 +152,7 @@ impl FormationDoc {
             resolved_parameters: None,
             error: None,
             revision: 0,
+            former_ids: FormerIds::default(),
             pending: Some(pending),
         }
     }

@@ -15,6 +15,7 @@ use formwork_model::{
 use formwork_platform::page_where;
 use formwork_store_core::{ListQuery, Page, StoredObject, UniqueKey};
 use futures_util::future::BoxFuture;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A formation, safe to show.
@@ -53,6 +54,9 @@ pub struct FormationView {
 /// Filters the rows to show. A row that never had an object explains why a deploy failed or which steps it did
 /// not reach, and is irrelevant once a deploy has succeeded.
 fn rows_to_show(mut rows: Vec<Row>, status: FormationStatus) -> Vec<Row> {
+    // A resource may have been renamed to the logical id of a deleted one, and an id is shown only once.
+    let live: BTreeSet<_> = rows.iter().filter(|row| row.is_live()).map(|row| row.label.clone()).collect();
+    rows.retain(|row| row.is_live() || !live.contains(&row.label));
     if matches!(status, FormationStatus::Creating | FormationStatus::Updating | FormationStatus::Failed) {
         return rows;
     }

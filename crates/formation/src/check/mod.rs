@@ -1,5 +1,6 @@
 //! The static checks of a template. All errors are reported together, each with its path and source location.
 
+mod aliases;
 mod constraints;
 mod names;
 mod outputs;
@@ -100,6 +101,7 @@ impl Checker<'_> {
             return None;
         };
         let declared = self.resources(resources, labels);
+        self.aliases(resources, labels);
         if let Some(outputs) = outputs {
             self.outputs(outputs, labels);
         }

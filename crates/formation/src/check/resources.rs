@@ -14,8 +14,8 @@ use std::sync::Arc;
 
 /// The values of `deletion_policy`, which applies when an object is no longer declared.
 pub(crate) const DELETION_POLICIES: [&str; 3] = ["delete", "retain", "protect"];
-const RESOURCE_KEYS: [&str; 7] =
-    ["type", "target", "properties", "depends_on", "deletion_policy", "metadata", "import"];
+const RESOURCE_KEYS: [&str; 8] =
+    ["type", "target", "properties", "depends_on", "deletion_policy", "metadata", "import", "alias"];
 
 /// The longest id that can be imported, in bytes.
 pub(crate) const LONGEST_ID: usize = 1024;
@@ -57,7 +57,7 @@ impl Checker<'_> {
             self.error(item.span(), DiagnosticCode::WrongType, path, message);
             return None;
         }
-        let [type_name, target, properties, depends_on, deletion_policy, _, import] =
+        let [type_name, target, properties, depends_on, deletion_policy, _, import, _] =
             self.sections("resource", item, &path, &RESOURCE_KEYS);
         let info = self.resource_type(item, type_name, &path);
         let (refers_to, parametrised) = if let Some(properties) = properties {

@@ -96,3 +96,23 @@ fn a_type_with_one_place_only_takes_no_target() {
     assert_eq!(path, "resources.bot.target");
     assert_eq!(message, "agent does not accept a target");
 }
+
+#[test]
+fn an_alias_is_a_free_logical_id_and_a_target_has_none() {
+    let database = |label: &str, alias: &str| {
+        let rest = "type: 'SQL::Server::Database', target: main, properties: { name: app }";
+        format!("  {label}: {{ alias: {alias}, {rest} }}\n")
+    };
+    assert!(checked(&format!("{SQL}{}", database("app", "old"))).template.is_some());
+    for (resources, label, problem) in [
+        (database("app", "app"), "app", "is already the logical id"),
+        (database("app", "main"), "app", "is already the logical id"),
+        (database("app", "old") + &database("web", "old"), "web", "or alias of a resource"),
+        (database("app", "[old]"), "app", "must be a string"),
+        (OTHER.replace("{ type", "{ alias: old, type"), "other", "A target cannot have"),
+    ] {
+        let (path, message, _) = refused(&format!("{SQL}{resources}"));
+        assert_eq!(path, format!("resources.{label}.alias"));
+        assert!(message.contains(problem), "{message}");
+    }
+}
