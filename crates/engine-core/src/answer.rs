@@ -11,7 +11,7 @@ use formwork_model::{
 use formwork_planner::can_rename;
 
 /// The failure code with which a poll reports that its call took effect, but the object did not become ready.
-pub const NOT_READY: &str = "NOT_READY";
+pub const NOT_READY: &str = Failure::NOT_READY;
 
 impl Operation {
     /// Handles an answer according to its step's phase. An earlier attempt's answer counts only if it reports
@@ -177,11 +177,16 @@ impl Operation {
                     self.poll_later(now, key);
                 }
             }
+            Answer::Failure { code, failure, native_id: Some(named) }
+                if kind == IntentKind::Create && code != Code::AlreadyExists =>
+            {
+                self.partial_after_poll(now, key, named, (code, failure));
+            }
             Answer::Failure { code, failure, native_id: None }
                 if kind == IntentKind::Create && code != Code::AlreadyExists =>
             {
                 match self.intent(key).and_then(|intent| intent.native_id.clone()) {
-                    Some(named) => self.partial(now, key, named, failure),
+                    Some(named) => self.partial_after_poll(now, key, named, (code, failure)),
                     // The provider accepted the create, but cannot report its outcome.
                     None if matches!(
                         code,
@@ -247,8 +252,7 @@ impl Operation {
         let attempt = track.attempt;
         if now >= deadline {
             self.take_live(key);
-            let failure = Failure::new(WireCode::RequestTimeout, "The provider did not finish in time.");
-            self.doubt(now, key, failure, true);
+            self.doubt(now, key, crate::unready::unfinished(), true);
             return;
         }
         let Some(intent) = self.intent(key) else { return };
@@ -326,12 +330,6 @@ impl Operation {
     pub(crate) fn may_rename(&self, step: &Step) -> bool {
         step.action == Action::Update
             && self.pinned(&step.type_name).is_some_and(|it| can_rename(&it.schema, &it.capabilities))
-    }
-
-    fn partial(&mut self, now: Timestamp, key: Key, native_id: NativeId, failure: Failure) {
-        let Some(intent) = self.intent(key) else { return };
-        let object = object_of(intent, native_id, None, Certainty::Tainted);
-        self.settle(now, key, Outcome::Partial { object: Box::new(object), failure });
     }
 
     /// Handles a call that had no effect. An earlier attempt with an unknown outcome may still have had one.

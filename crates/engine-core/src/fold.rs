@@ -32,7 +32,13 @@ pub fn fold(row: &mut Row, entry: &JournalEntry, plan: &Plan, minted: &[RowId]) 
             let Some(planned) = plan.step(*step) else { return false };
             let pinned = plan.types.get(&planned.type_name);
             let unreadable = pinned.is_some_and(|pinned| !pinned.capabilities.read);
-            let settled = Settled { entry, step: planned, id: *step, kind: *kind, minted, unreadable };
+            // An update of a provider that plans is polled only because the call itself is slow.
+            let polls_wait = pinned.is_some_and(|pinned| !pinned.abilities().plans);
+            let was_waiting = row.intent.as_ref().is_some_and(|intent| {
+                polls_wait && intent.kind == IntentKind::Update && intent.request_id.is_some()
+            });
+            let settled =
+                Settled { entry, step: planned, id: *step, kind: *kind, minted, unreadable, was_waiting };
             settled.fold(row, outcome)
         }
         _ => false,
@@ -48,6 +54,8 @@ struct Settled<'a> {
     minted: &'a [RowId],
     /// Whether objects of the step's type can't be read.
     unreadable: bool,
+    /// Whether the provider had accepted an update, and was being polled for its end.
+    was_waiting: bool,
 }
 
 impl Settled<'_> {
@@ -93,7 +101,11 @@ impl Settled<'_> {
                 if mark_uncertain(row, acted_on.as_ref()) {
                     row.generation = row.generation.next();
                 }
-                self.failed(row, failure);
+                if self.was_waiting {
+                    self.failed(row, &failure.clone().waiting_again());
+                } else {
+                    self.failed(row, failure);
+                }
             }
             Outcome::Skipped { .. } => return false,
         }
@@ -156,14 +168,21 @@ impl Settled<'_> {
     /// Records a partly created object. If the row has a working object it keeps that, and the new one is
     /// deposed. The row has none if the step is a create, which is planned and guarded only when the old
     /// object is gone, or if the new object has the same caller-chosen id.
+    ///
+    /// A new object that may still become ready deposes the old one instead, which stays until it is ready.
     fn add_partial(&self, row: &mut Row, object: &Object) {
         let works =
             |current: &Object| self.step.action != Action::Create && current.native_id != object.native_id;
-        if row.current.as_ref().is_some_and(works) {
-            depose(row, object.clone());
-        } else {
-            row.deposed.retain(|deposed| deposed.native_id != object.native_id);
-            row.current = Some(object.clone());
+        let has_working = row.current.as_ref().is_some_and(works);
+        if has_working && object.certainty != Certainty::Uncertain {
+            return depose(row, object.clone());
+        }
+        row.deposed.retain(|deposed| deposed.native_id != object.native_id);
+        // The earlier failure was about another object.
+        row.failure = None;
+        if let Some(old) = row.current.replace(object.clone()).filter(|_| has_working) {
+            depose(row, old);
+            row.type_name = object.type_name.clone();
         }
     }
 
@@ -215,11 +234,15 @@ impl Settled<'_> {
 
     fn recorded(&self, row: &mut Row, object: Option<&Object>) {
         let had = row.current.is_some();
+        let stays_unready = row.is_unready() && !matches!(self.step.action, Action::Adopt { .. });
         if let Some(object) = object {
             row.current = Some(object.clone());
         }
         if self.declares_nothing() {
             return;
+        }
+        if stays_unready {
+            return self.declare(row);
         }
         if row.current.is_some() && !matches!(row.status, RowStatus::Created | RowStatus::Updated) {
             row.status = if had { RowStatus::Updated } else { RowStatus::Created };
@@ -230,13 +253,14 @@ impl Settled<'_> {
         self.declare(row);
     }
 
-    /// Marks the row as failed. A failed cleanup, undo or read does not affect the resource's status.
+    /// Marks the row as failed. A failed cleanup, undo or read does not affect the resource's status. An unready object
+    /// stays unready.
     fn failed(&self, row: &mut Row, failure: &Failure) {
         if self.is_undo() || matches!(self.step.action, Action::Cleanup { .. } | Action::Read) {
             return;
         }
         row.status = RowStatus::Failed;
-        row.failure = Some(failure.clone());
+        row.failure = Some(if row.is_unready() { failure.clone().waiting_again() } else { failure.clone() });
         if !row.is_live() {
             row.references.clear();
         }
@@ -270,10 +294,10 @@ impl Settled<'_> {
     }
 }
 
-/// Clears a failed row's failure if its object is certain and it has no open intent. Returns whether it did.
+/// Clears a failed row's failure if its object is certain and ready, and it has no open intent. Returns whether it did.
 fn clear_failure(row: &mut Row) -> bool {
     let known = row.current.as_ref().is_some_and(|object| object.certainty == Certainty::Certain);
-    let recovers = row.status == RowStatus::Failed && known && row.intent.is_none();
+    let recovers = row.status == RowStatus::Failed && known && row.intent.is_none() && !row.is_unready();
     if recovers {
         row.status = RowStatus::Updated;
         row.failure = None;

@@ -35,6 +35,7 @@ mod step;
 mod step_properties;
 mod stop;
 mod unknown_outcome;
+mod unready;
 mod unremoved;
 mod waiting;
 

@@ -9,7 +9,7 @@ use crate::step_properties::Prepared;
 use crate::{Act, SecretFill};
 use formwork_model::{
     Action, Certainty, ClientToken, Failure, InputLeaf, Inputs, Json, NativeId, Object, Outcome, Patch, Path,
-    RowId, Step, StepId, Stored, TargetRev, Timestamp, TypeAbilities, TypeName, sha256_hex,
+    Row, RowId, Step, StepId, Stored, TargetRev, Timestamp, TypeAbilities, TypeName, sha256_hex,
 };
 use formwork_planner::{data_id, is_null_output, moved_only_as_declared};
 use std::convert::Infallible;
@@ -182,12 +182,15 @@ impl Operation {
             return;
         };
         let Some(State::Asking(prepared)) = self.take_live(key) else { return };
+        let waits = step.action == Action::Update && self.row_for(&step.row).is_some_and(Row::is_unready);
         let outcome = match answer {
             AskAnswer::Data(values) => return self.keep_data(now, step, *prepared, values),
             AskAnswer::Failed(failure) => Outcome::Failed { failure },
-            AskAnswer::Opinion { changes, replaces: false } if changes.is_empty() => Outcome::Recorded {
-                object: self.row_for(&step.row).and_then(|row| recorded(step, row, &prepared)),
-            },
+            AskAnswer::Opinion { changes, replaces: false } if changes.is_empty() && !waits => {
+                Outcome::Recorded {
+                    object: self.row_for(&step.row).and_then(|row| recorded(step, row, &prepared)),
+                }
+            }
             AskAnswer::Opinion { changes, replaces } => match unapproved(step, &changes, replaces) {
                 Some(why) => Outcome::Failed { failure: drifted(step, &why) },
                 None => return self.request_permit(now, key, PendingCall::Send(*prepared)),

@@ -10,7 +10,7 @@ use formwork_model::{
     OperationKind, Outcome, Ownership, Patch, Plan, Row, Step, StepId, Stored, Timestamp, TypeCapabilities,
     WireCode, same,
 };
-use formwork_planner::{Comparison, Verdict, diff};
+use formwork_planner::{Comparison, Verdict, diff, until_ready};
 use std::sync::Arc;
 
 impl Operation {
@@ -364,14 +364,17 @@ impl Operation {
         let failed = |failure| Outcome::Failed { failure };
         let pinned = self.pinned(&step.type_name).ok_or_else(|| failed(not_pinned(step)))?;
         let stack = plan.stacks.iter().find(|stack| stack.id == step.stack);
+        let unready = row.is_unready().then(|| Object { certainty: Certainty::Uncertain, ..object.clone() });
         let verdict = diff(&Comparison {
             schema: &pinned.schema,
             capabilities: &pinned.capabilities,
             ownership: stack.map_or(Ownership::default(), |stack| stack.ownership),
             desired: &as_planned(&prepared),
-            object: Some(object),
+            object: unready.as_ref().or(Some(object)),
             observed: prepared.observed.as_ref(),
         });
+        let waits = unready.is_some() && step.action == Action::Update && step.when == Condition::Always;
+        let verdict = if waits { until_ready(verdict, object) } else { verdict };
         match (verdict, &step.action) {
             (Verdict::NoOp, Action::Create) | (Verdict::Record, _) => {
                 Err(Outcome::Recorded { object: recorded(step, row, &prepared) })

@@ -193,9 +193,7 @@ impl Operation {
             return self.on_checked(now, key, found, *failure);
         }
         match found {
-            Found::One { native_id, properties } => {
-                self.settle_present(now, key, native_id, Some(properties));
-            }
+            Found::One { native_id, properties } => self.settle_found(now, key, native_id, properties),
             Found::Nothing => self.found_nothing(now, key),
             Found::Unsure { detail } => {
                 let cause = self.last_failure(key).message;

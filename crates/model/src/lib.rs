@@ -23,6 +23,7 @@ mod name;
 mod operation;
 mod path;
 mod plan;
+mod readiness;
 mod reference;
 mod registry;
 mod row;

@@ -23,7 +23,7 @@ mod secrecy;
 
 pub use change::{
     Comparison, Verdict, declared_fingerprint, diff, drift, is_same, is_seen_as, moved_only_as_declared,
-    observed_as_declared, unabsorbed,
+    observed_as_declared, unabsorbed, until_ready,
 };
 pub use check::{PlanFault, check};
 pub use graph::{GraphEdge, GraphNode, Order, order};

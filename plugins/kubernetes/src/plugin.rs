@@ -234,7 +234,7 @@ impl ResourcePlugin for KubernetesPlugin {
             let session = self.open(context, &request.target_config).await?;
             self.waits.poll(&session, Type::named(&request.resource_type)?, &request.request_id).await
         };
-        progress(Operation::CheckStatus, polled.await)
+        progress(Operation::CheckStatus, polled.await).map(calls::unobserved)
     }
 
     async fn list(&self, context: &CallContext, request: ListRequest) -> Result<ListResult, PluginError> {

@@ -4,7 +4,6 @@ use super::FormaPlanner;
 use super::plan::PreparedForma;
 use crate::deploy::outdated;
 use crate::{ControlError, DriftChange, DriftFound, ResourceDrift};
-use formwork_engine_core::NOT_READY;
 use formwork_forma_model::{Forma, stack_id};
 use formwork_model::{
     Action, Catalog as _, Diagnostic, DiagnosticCode, Diagnostics, Json, Observation, Path, Plan, Row, RowId,
@@ -57,8 +56,7 @@ impl FormaPlanner {
     fn overwritten(&self, row: &Row, seen: &Observation, steps: &[&Step]) -> Option<ResourceDrift> {
         let mut drift = self.deployer.row_drift(row, seen)?;
         // The difference is our own update, whose rollout failed. The next one is probably the fix.
-        let is_unready = row.failure.as_ref().is_some_and(|failure| failure.code == NOT_READY);
-        if is_unready && matches!(drift.found, DriftFound::Changed(_)) {
+        if row.is_unready() && matches!(drift.found, DriftFound::Changed(_)) {
             return None;
         }
         // If the provider does the planning, a replacement that declares the live value keeps it, as an update does.

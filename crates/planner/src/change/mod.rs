@@ -11,12 +11,14 @@ mod drift;
 mod grow;
 pub(crate) mod provider;
 mod rule;
+mod unready;
 mod view;
 
 pub use absorb::unabsorbed;
 pub use compare_hinted::{is_same, is_seen_as};
 pub use declared::{declared_fingerprint, moved_only_as_declared, observed_as_declared};
 pub use drift::drift;
+pub use unready::until_ready;
 
 pub(crate) use bag::{Bag, Member};
 pub(crate) use grow::{Growth, Lifted, grow, lift};

@@ -2,7 +2,7 @@
 
 use super::request_index::{Node, Seen};
 use super::resolve::SecretSource;
-use crate::change::declared_fingerprint;
+use crate::change::{Verdict, declared_fingerprint, until_ready};
 use formwork_model::{
     Certainty, Guard, Object, ResourceDesired, Row, Schema, SecretKeeping, Stored, TypeCapabilities,
     fingerprint,
@@ -40,9 +40,26 @@ impl<'a> Case<'_, 'a> {
         self.row.is_some_and(|row| row.label != self.resource().label)
     }
 
-    /// The object's certainty. An open intent makes it uncertain.
+    /// Whether its object was not seen to become ready.
+    pub(crate) fn is_unready(&self) -> bool {
+        self.row.is_some_and(Row::is_unready)
+    }
+
+    /// The verdict that makes the plan wait for an unready object. A resource that the request does not declare is
+    /// left to the apply that does.
+    pub(crate) fn until_ready(&self, verdict: Verdict, object: &Object) -> Verdict {
+        match verdict {
+            _ if !self.is_unready() => verdict,
+            Verdict::NoOp | Verdict::Record if self.resource().handling.follows.is_some() => Verdict::NoOp,
+            _ => until_ready(verdict, object),
+        }
+    }
+
+    /// The object's certainty. An open intent makes it uncertain. So does a missed timeout, for which earlier versions
+    /// tainted a new object.
     pub(crate) fn certainty(&self) -> Certainty {
         match self.object().map_or(Certainty::Certain, |object| object.certainty) {
+            _ if self.is_unready() => Certainty::Uncertain,
             Certainty::Certain if self.is_resolving() => Certainty::Uncertain,
             certainty => certainty,
         }

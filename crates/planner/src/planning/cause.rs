@@ -42,7 +42,9 @@ impl Draft<'_, '_> {
     pub(crate) fn change_links(&self, case: &Case<'_, '_>, patch: &[PatchOp]) -> Vec<CauseLink> {
         let label = &case.resource().label;
         let mut links = Vec::with_capacity(patch.len());
-        if case.certainty() == Certainty::Uncertain {
+        if case.is_unready() {
+            links.push(link(format!("`{label}` was not ready when the last apply ended"), None));
+        } else if case.certainty() == Certainty::Uncertain {
             links.push(link(format!("the outcome of the last update of `{label}` is not known"), None));
         }
         let mut inherited = Vec::new();

@@ -138,7 +138,7 @@ impl<'a> Draft<'_, 'a> {
             (bag, plain) = owned(self.bag(case, Some(&object.sent), SecretSource::MustSend));
             verdict = judge(&subject, &bag);
         }
-        let verdict = self.consult(case, &subject, &bag, verdict);
+        let verdict = case.until_ready(self.consult(case, &subject, &bag, verdict), object);
         let amendments = if case.adopts { Vec::new() } else { self.amendments(case, row, object) };
         if verdict == Verdict::NoOp && amendments.is_empty() && !case.adopts {
             // A rename waits for the resource's dependencies, as this step would. A move does not.

@@ -7,7 +7,7 @@ mod write;
 
 pub(crate) use dry_run::{dry_run, has_new_namespace, review};
 pub(crate) use list::list;
-pub(crate) use wait::Waits;
+pub(crate) use wait::{Waits, unobserved};
 pub(crate) use write::{create, delete, update};
 
 use crate::connection::{Route, Session};

@@ -17,7 +17,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Tells the engine that the change was made, and that only the wait for it failed.
-const NOT_READY: &str = "NOT_READY";
+const NOT_READY: &str = formwork_model::Failure::NOT_READY;
 /// How long a controller's error may last before the wait fails, in seconds.
 const STALL_SECONDS: u64 = 30;
 /// How many declarations are remembered. Those of cancelled waits are never asked for.
@@ -58,6 +58,16 @@ impl Wait {
             failure_code: Some(NOT_READY.to_owned()),
             ..result
         }
+    }
+
+    /// A new object that can never become ready is replaced by the next apply. An older one may hold something of
+    /// value, so the user decides.
+    fn failed_for_good(&self, message: &str) -> ProgressResult {
+        if self.operation != Operation::Create {
+            return self.failed(format!("{message}; to run it again, apply with `--replace LABEL`"));
+        }
+        let failure_meta = Some(serde_json::json!({ formwork_model::Failure::WAIT_AGAIN: false }));
+        ProgressResult { failure_meta, ..self.failed(message.to_owned()) }
     }
 
     fn seconds(&self) -> u64 {
@@ -142,6 +152,11 @@ impl Waits {
                 let answer = properties(of, &live, first.as_ref().map(Secret::expose), Secrets::Omit);
                 return Ok(ProgressResult::success(wait.operation, wait.id, answer));
             }
+            Readiness::Failed(reason) if runs_once(&live) => {
+                self.answers().remove(request_id);
+                let pods = trouble_of_pods(session, &identity, &live).await.unwrap_or_default();
+                return Ok(wait.failed_for_good(&format!("{identity} failed: {reason}{pods}")));
+            }
             Readiness::Failed(reason) => Err(format!("failed: {reason}")),
             Readiness::Stalled(reason) if wait.seconds() > STALL_SECONDS => Err(format!("failed: {reason}")),
             Readiness::Waiting(note) | Readiness::Stalled(note) => {
@@ -161,6 +176,21 @@ impl Waits {
     fn answers(&self) -> MutexGuard<'_, BTreeMap<String, Secret<Json>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// The result of a poll that could not read its object, as with an expired token. The write itself has taken effect, so
+/// the object must not count as broken. The engine repeats a poll for the other codes.
+pub(crate) fn unobserved(mut result: ProgressResult) -> ProgressResult {
+    use OperationErrorCode::{NotFound, ServiceUnavailable, Throttling};
+    if result.error_code.is_some_and(|code| !matches!(code, NotFound | ServiceUnavailable | Throttling)) {
+        result.failure_code = Some(NOT_READY.to_owned());
+    }
+    result
+}
+
+/// Whether an object's failure is final.
+fn runs_once(live: &Json) -> bool {
+    matches!(text(&live["kind"]), "Job" | "Pod")
 }
 
 /// Names the declared fields that the answer lacks.
