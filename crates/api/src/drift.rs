@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 pub struct FormationDrift {
     /// The formation.
     pub formation_id: String,
-    /// Whether anything is known to differ.
+    /// Whether drift was found, or cannot be ruled out because an object could not be read.
     pub drifted: bool,
     /// The number of objects that were read.
     pub checked: u64,
@@ -26,7 +26,7 @@ pub struct StackDrift {
     /// Its id, if it is a formation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub formation_id: Option<String>,
-    /// Whether anything is known to differ.
+    /// Whether drift was found, or cannot be ruled out because an object could not be read.
     pub drifted: bool,
     /// The number of objects that were read.
     pub checked: u64,
@@ -37,13 +37,22 @@ pub struct StackDrift {
 /// The drift of a project.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ProjectDrift {
-    /// Whether anything is known to differ.
+    /// Whether drift was found, or cannot be ruled out because an object could not be read.
     pub drifted: bool,
     /// The stacks and formations that the caller may plan, by name.
     pub stacks: Vec<StackDrift>,
     /// The names of those that were skipped because an operation is changing them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub busy: Vec<String>,
+}
+
+/// The member that the reports of drift checks, syncs and discoveries have gained. It is sent in the same object.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Coverage {
+    /// Whether something that was to be checked was not read. Absent if everything was.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub incomplete: bool,
 }
 
 /// A request to look at objects.
@@ -60,7 +69,7 @@ pub struct Synchronize {
 /// The result of refreshing objects.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Synchronized {
-    /// Whether any drift since the last apply is known.
+    /// Whether drift was found, or cannot be ruled out because an object could not be read.
     pub drifted: bool,
     /// How many objects answered, those that are gone included.
     pub checked: u64,

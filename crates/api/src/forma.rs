@@ -286,7 +286,7 @@ pub struct ExtractReport {
     pub path: Option<String>,
     /// The result. With `would-replace`, `would-delete` or `invalid`, the forma is not safe to apply as it is.
     #[schema(
-        pattern = "^(left-out|gone|property-left-out|secret|renamed|untyped|differs|would-replace|would-delete|invalid)$"
+        pattern = "^(left-out|unreadable|gone|property-left-out|secret|renamed|untyped|differs|would-replace|would-delete|invalid)$"
     )]
     pub loss: String,
     /// The property of the forma, or the parameter of the template, as which a secret must be given.

@@ -38,7 +38,7 @@ pub use client::{
 };
 pub use command::{CancelCommands, CanceledCommands, CommandStatus, CommandStatuses, CommandUpdate};
 pub use drift::{
-    DriftChange, DriftStatus, FormationDrift, PolicyActed, ProjectDrift, ResourceDrift, StackDrift,
+    Coverage, DriftChange, DriftStatus, FormationDrift, PolicyActed, ProjectDrift, ResourceDrift, StackDrift,
     StackReconciled, StackResourceDrift, Synchronize, Synchronized, Unseen,
 };
 pub use error::{ErrorBody, ErrorDetail};

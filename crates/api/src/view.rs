@@ -91,7 +91,7 @@ pub struct FormaResult {
 #[derive(Clone, Debug, Deserialize)]
 #[non_exhaustive]
 pub struct DriftReport {
-    /// Whether any drift is known.
+    /// Whether drift was found, or cannot be ruled out.
     pub drifted: bool,
     /// Of a project: the report of each stack and formation.
     pub stacks: Option<Vec<DriftReport>>,
@@ -156,7 +156,7 @@ pub struct DriftedProperty {
 #[serde(default)]
 #[non_exhaustive]
 pub struct SyncReport {
-    /// Whether any drift is known.
+    /// Whether drift was found, or cannot be ruled out.
     pub drifted: bool,
     /// How many resources are unchanged.
     pub as_left: u64,

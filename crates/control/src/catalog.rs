@@ -87,6 +87,16 @@ impl TypeCatalog {
         self.platform.get(name).is_none() && self.outside(name).is_some()
     }
 
+    /// Whether no plugin has a type in a target's namespace.
+    pub(crate) fn lacks_plugin_for(&self, target: &Row) -> bool {
+        let namespace = target.current.as_ref().and_then(|object| object.sent.at(&Path::of(["namespace"])));
+        let Some(Stored::Plain(Json::String(namespace))) = namespace else { return false };
+        let is_its = |name: &TypeName| {
+            name.as_str().split("::").next().is_some_and(|it| it.eq_ignore_ascii_case(&namespace))
+        };
+        self.served_in(&namespace).is_none() && !self.names().iter().any(is_its)
+    }
+
     /// The types that discovery lists on a target.
     pub(crate) fn discovered_at(&self, target: &Row) -> Vec<TypeName> {
         let namespace = target.current.as_ref().and_then(|object| object.sent.at(&Path::of(["namespace"])));

@@ -251,6 +251,9 @@ fn schemas() -> Map<String, Json> {
     // Last, because adding a type adds the schemas that it refers to again.
     extend::<wire::PlanDetails>(&mut all, "PlanResult");
     extend::<wire::ChangeDetails>(&mut all, "PlanChange");
+    for report in ["ProjectDrift", "StackDrift", "FormationDrift", "Synchronized", "DiscoverAnswer"] {
+        extend::<wire::Coverage>(&mut all, report);
+    }
     if let Some(detail) = all.get_mut("Detail") {
         let description = "A code that is more precise than `code`; `formwork explain` describes each.";
         detail["properties"]["precise_code"] = json!({ "type": "string", "description": description });

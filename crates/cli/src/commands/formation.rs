@@ -52,6 +52,7 @@ pub(crate) async fn plan(session: &Session, arguments: &PlanFormation) -> Result
     error::print_details(&planned.warnings, Severity::Warning, source.as_ref());
     let options = plan::Options { source: source.as_ref(), all_properties: arguments.all_properties };
     let changed = plan::print(&planned, options);
+    super::unread::reject_blind_plan(&planned.warnings)?;
     Ok(if arguments.detailed_exitcode && changed { Exit::Changes } else { Exit::Done })
 }
 

@@ -33,6 +33,7 @@ mod resource;
 mod revisions;
 mod routed;
 mod template_values;
+mod unread;
 mod users;
 
 use crate::args::{Agent, Command, Commands, Invocation, Schema, Static, Status};

@@ -49,6 +49,7 @@ pub(crate) fn print_found(answer: DiscoverAnswer) -> io::Result<()> {
     let style = Styles::new();
     for one in &answer.left_out {
         let [kind, target, reason] = [&one.type_name, &one.target, &one.reason].map(|it| text::lines(it));
+        let kind = if kind == "*" { "anything" } else { &kind };
         super::say(format_args!(
             "{}: cannot list {kind} on the target `{target}`: {reason}",
             "warning".style(style.warning)

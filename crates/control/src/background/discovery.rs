@@ -14,8 +14,8 @@ use crate::services::Services;
 use crate::{ControlError, Principal, TypeCatalog, access};
 use formwork_engine::{Clock, DiscoverRequest, Undiscovered};
 use formwork_model::{
-    Generation, Json, NativeId, Path, ProjectId, Row, RowId, Stored, TargetName, Timestamp, TypeName,
-    target_stack,
+    Failure, Generation, Json, NativeId, Path, ProjectId, Row, RowId, Stored, TargetName, Timestamp,
+    TypeName, WireCode, target_stack,
 };
 use formwork_store_core::{DomainTx, NewObject, Reader, Store};
 use futures_util::future::BoxFuture;
@@ -52,8 +52,14 @@ pub struct FoundResource {
 pub struct DiscoveryReport {
     /// The unmanaged objects.
     pub found: Vec<FoundResource>,
-    /// The types that could not be listed, each with its target.
+    /// The types that could not be listed, each with its target. The type `*` stands for a whole target.
     pub left_out: Vec<(String, Undiscovered)>,
+}
+
+impl DiscoveryReport {
+    fn leave_out(&mut self, target: &Row, failure: Failure) {
+        self.left_out.push((target.label.to_string(), Undiscovered { type_name: "*".into(), failure }));
+    }
 }
 
 /// Finds unmanaged resources on targets and records them.
@@ -109,7 +115,6 @@ impl Discovery {
             ReapedTargets::among(&rows).demand_none_of(target.map(TargetName::from).as_ref())?;
             let wanted = |row: &&Row| {
                 row.current.is_some()
-                    && !row.is_reaped()
                     && target.map_or_else(|| is_discoverable(row), |name| name == row.label.as_str())
             };
             let targets: Vec<&Row> = rows.iter().filter(wanted).collect();
@@ -118,7 +123,13 @@ impl Discovery {
             }
             let mut all = DiscoveryReport::default();
             for target in targets {
-                self.discover_at(p, &project, target, &mut all).await?;
+                if target.is_reaped() {
+                    all.leave_out(target, Failure::new(WireCode::TargetReaped, ReapedTargets::REASON));
+                } else if self.catalog.lacks_plugin_for(target) {
+                    all.leave_out(target, Failure::new(WireCode::PluginUnavailable, "no plugin serves it"));
+                } else {
+                    self.discover_at(p, &project, target, &mut all).await?;
+                }
             }
             Ok(all)
         })
@@ -175,6 +186,8 @@ impl Discovery {
         // If the target changed during the scan, the results may describe another location.
         let now = self.reader.row(&target.id).await?;
         if now.is_none_or(|now| now.generation != target.generation) {
+            let message = "the target was changed during the scan: try again";
+            all.leave_out(target, Failure::new(WireCode::OperationInProgress, message));
             return Ok(());
         }
         self.health.sample(project, target, discoveries.reachability).await?;

@@ -298,8 +298,8 @@ impl Redeclarer {
         // The cascade reloads the rows, so check them again.
         demand_unchanged(made_from, &input.rows)?;
         demand_asked_for(&self.planner.cascaded(&planning.plan, own).await?, false)?;
-        let prepared =
-            self.deployer.prepare(planning, input.rows, input.observed, &Consent::default()).await?;
+        let consent = Consent { skip_unread: true, ..Consent::default() };
+        let prepared = self.deployer.prepare(planning, input.rows, input.observed, &consent).await?;
         let permitted =
             self.deployer.permit_plan(p, permits, "", project, &prepared, &Decisions::new()).await?;
         // Not reviewed: nobody reads the warnings, and one rejection must not keep the rest from being restored.

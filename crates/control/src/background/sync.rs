@@ -270,7 +270,7 @@ impl Syncer {
             .await?
             .into_iter()
             .partition(|row| row.type_name.as_str() == TARGET_TYPE);
-        rows.retain(|row| !sync.reaped.hides(row) && is_wanted(&stack.name, row));
+        rows.retain(|row| is_wanted(&stack.name, row));
         let (owner, targets) = if is_forma_stack(&stack.id) {
             (target_stack(sync.project), &sync.targets)
         } else {
@@ -281,7 +281,12 @@ impl Syncer {
             let Some(object) = row.current.as_ref().filter(|_| !self.deployer.is_data_source(&row)) else {
                 continue;
             };
-            if self.registry.plugin(&object.type_name).is_none() {
+            if sync.reaped.hides(&row) {
+                let place =
+                    SkipScope::Target(object.target.name.to_string(), namespace(object.type_name.as_str()));
+                report.failed += 1;
+                report.unseen(place, 1, ReapedTargets::REASON);
+            } else if self.registry.plugin(&object.type_name).is_none() {
                 let namespace = namespace(object.type_name.as_str());
                 report.failed += 1;
                 report.looked.push((row.id.clone(), false));

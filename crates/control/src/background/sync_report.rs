@@ -4,6 +4,7 @@ use super::watched_stacks::StackRef;
 use crate::{DriftFound, ResourceDrift};
 use formwork_engine::Reachability;
 use formwork_model::{Row, RowId, TargetName};
+use formwork_rules::Law;
 use std::collections::BTreeSet;
 
 /// The maximum number of drifted objects that a report lists.
@@ -20,7 +21,7 @@ pub struct Synchronized {
     pub changed: usize,
     /// Checked objects that were deleted out of band.
     pub gone: usize,
-    /// Objects whose read failed.
+    /// Objects whose read failed, whose plugin is missing, or whose target was reaped.
     pub failed: usize,
     /// Objects that were skipped: their stack is busy, or their type does not support reads.
     pub skipped: usize,
@@ -61,6 +62,16 @@ pub enum SkipScope {
 }
 
 impl Synchronized {
+    /// Whether a read failed.
+    pub fn has_failed_reads(&self) -> bool {
+        self.failed > 0 && Law::Unread.is_enforced()
+    }
+
+    /// Whether an object that can be read was not: its read failed, or its stack was busy.
+    pub fn is_incomplete(&self) -> bool {
+        self.has_failed_reads() || self.unseen.iter().any(|it| matches!(it.place, SkipScope::Stack(_)))
+    }
+
     pub(super) fn unseen(&mut self, place: SkipScope, resources: usize, reason: &str) {
         if resources == 0 {
             return;
@@ -103,6 +114,11 @@ impl Synchronized {
     }
 
     pub(super) fn count(&mut self, stack: &StackRef, row: &Row, drift: Option<ResourceDrift>) {
+        if let Some(ResourceDrift { found: DriftFound::Unreadable(reason), resource_type, .. }) = &drift {
+            self.failed += 1;
+            self.looked.push((row.id.clone(), false));
+            return self.unseen(SkipScope::Type(resource_type.to_string()), 1, reason);
+        }
         self.checked += 1;
         self.looked.push((row.id.clone(), true));
         let Some(drift) = drift else {

@@ -78,7 +78,7 @@ impl Deployer {
 
     /// [`observe_into`](Self::observe_into) for a plan that may reconfigure targets in place. Types whose providers
     /// take part in planning are read with the declared configuration, which also plans them, because the stored
-    /// credentials may have been revoked.
+    /// credentials may have been revoked. Other types fall back on it if a read with the stored one fails.
     ///
     /// # Errors
     /// `RATE_LIMITED`.
@@ -108,10 +108,12 @@ impl Deployer {
             else {
                 continue;
             };
-            let is_there = |row: &mut Row| {
-                row.current.is_some() && row.target().is_some_and(|it| it.as_str() == name) && has_a_say(row)
-            };
-            let rows: Vec<Row> = live.extract_if(.., is_there).collect();
+            let is_there =
+                |row: &mut Row| row.current.is_some() && row.target().is_some_and(|it| it.as_str() == name);
+            let (mut rows, others): (Vec<Row>, Vec<Row>) = live.extract_if(.., is_there).partition(has_a_say);
+            let as_stored = self.observe_into(p, project, (others.clone(), all), Share::Whole, fresh).await?;
+            rows.extend(others.into_iter().filter(|row| has_failed(as_stored.get(&row.id))));
+            seen.extend(as_stored);
             if !rows.is_empty() {
                 let request = self.observing(p, project, rows, &[], Share::Whole);
                 let reading = self.engine.observe_at(request, &endpoint, Some(Arc::clone(fresh)));
@@ -179,4 +181,8 @@ impl Deployer {
         }
         Ok(owners)
     }
+}
+
+fn has_failed(seen: Option<&Observation>) -> bool {
+    matches!(seen, Some(Observation::Failed { .. }))
 }

@@ -55,7 +55,7 @@ impl Origin {
 
     /// What the request allows the safety check to pass.
     pub(super) fn consent(&self) -> Consent {
-        Consent { take_over: self.take_over }
+        Consent { take_over: self.take_over, ..Consent::default() }
     }
 
     /// Whether ownership restricts the request: its project has an id and `take_over` is not set.

@@ -11,6 +11,10 @@ use std::collections::BTreeSet;
 pub(crate) struct ReapedTargets(BTreeSet<TargetName>);
 
 impl ReapedTargets {
+    /// The reason why nothing is read at a reaped target.
+    pub(crate) const REASON: &'static str =
+        "the target was reaped: apply a forma that declares it, or destroy its resources";
+
     /// The reaped targets among these rows.
     pub(crate) fn among<'r>(rows: impl IntoIterator<Item = &'r Row>) -> Self {
         Self(rows.into_iter().filter(|row| row.is_reaped()).map(|row| row.label.as_str().into()).collect())

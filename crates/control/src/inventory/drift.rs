@@ -4,13 +4,15 @@ use crate::access::ProjectRecords;
 use crate::access::stacks::{PLAN, stack_request};
 use crate::background::WatchedStacks;
 use crate::deploy::{Deployer, DriftFound};
+use crate::forma::reaped::ReapedTargets;
 use crate::forma::{FormaStacks, Formae};
 use crate::formation::FormationRecords;
 use crate::query::Query;
 use crate::services::Services;
 use crate::{ControlError, Principal, ResourceDrift, access};
 use formwork_forma_model::is_forma_stack;
-use formwork_model::{Action, OperationStatus, ProjectId, Row, StackId, WireCode, target_stack};
+use formwork_model::{Action, Observation, OperationStatus, ProjectId, Row, StackId, WireCode, target_stack};
+use formwork_rules::Law;
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
@@ -42,7 +44,12 @@ pub struct FormationDrift {
 impl FormationDrift {
     /// Whether anything is known to differ.
     pub fn has_drifted(&self) -> bool {
-        self.resources.iter().any(|resource| !matches!(resource.found, DriftFound::Unreadable(_)))
+        !self.resources.iter().all(is_unread)
+    }
+
+    /// Whether an object could not be read.
+    pub fn is_incomplete(&self) -> bool {
+        self.resources.iter().any(is_unread) && Law::Unread.is_enforced()
     }
 }
 
@@ -62,8 +69,17 @@ pub struct StackDrift {
 impl StackDrift {
     /// Whether anything is known to differ.
     pub fn has_drifted(&self) -> bool {
-        self.resources.iter().any(|resource| !matches!(resource.found, DriftFound::Unreadable(_)))
+        !self.resources.iter().all(is_unread)
     }
+
+    /// Whether an object could not be read.
+    pub fn is_incomplete(&self) -> bool {
+        self.resources.iter().any(is_unread) && Law::Unread.is_enforced()
+    }
+}
+
+fn is_unread(resource: &ResourceDrift) -> bool {
+    matches!(resource.found, DriftFound::Unreadable(_))
 }
 
 /// Reads objects from their providers and reports their drift.
@@ -178,12 +194,20 @@ impl DriftReports {
         let revision = |row: &Row| (row.id.clone(), row.revision);
         let revisions: Vec<_> = rows.iter().map(revision).collect();
         let reaped = self.stacks.reaped(project).await?;
-        rows.retain(|row| !reaped.hides(row));
+        let hidden: Vec<Row> = rows.extract_if(.., |row| reaped.hides(row)).collect();
         let mut all = rows.clone();
         if is_forma_stack(id) {
             all.extend(self.reader.rows(&target_stack(project)).await?);
         }
-        let observed = self.deployer.observe(p, project, &rows, &all).await?;
+        let mut observed = self.deployer.observe(p, project, &rows, &all).await?;
+        for row in hidden.into_iter().filter(|row| row.current.is_some() && self.deployer.can_be_read(row)) {
+            let message = ReapedTargets::REASON.to_owned();
+            observed.insert(
+                row.id.clone(),
+                Observation::Failed { row: row.id.clone(), message, unreachable: true },
+            );
+            rows.push(row);
+        }
         // Formwork's own changes are not drift. A concurrent sync does not raise revisions, so it passes.
         if !self.idle_rows(id).await?.iter().map(revision).eq(revisions) {
             let message = format!("'{name}' was changed during the drift check. Try again.");

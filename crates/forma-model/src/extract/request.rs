@@ -219,6 +219,8 @@ pub struct Report {
 pub enum Loss {
     /// It is not in the forma.
     LeftOut,
+    /// It is not in the forma, because its object could not be read.
+    Unreadable,
     /// The object no longer exists.
     Gone,
     /// The property is not in the forma.
@@ -247,6 +249,7 @@ impl Loss {
     pub fn name(&self) -> &'static str {
         match self {
             Self::LeftOut => "left-out",
+            Self::Unreadable => "unreadable",
             Self::Gone => "gone",
             Self::PropertyLeftOut => "property-left-out",
             Self::Secret { .. } => "secret",

@@ -12,7 +12,8 @@ use axum::http::{Method, StatusCode};
 use axum::routing::get;
 use formwork_api as wire;
 use formwork_control as control;
-use formwork_model::ProjectId;
+use formwork_model::{Json, ProjectId};
+use serde::Serialize;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
@@ -81,31 +82,45 @@ async fn show_stack(
 async fn show_project(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let drift = app.control.drift_reports().project(&principal, project.as_ref()).await?;
-    let view = wire::ProjectDrift {
-        drifted: drift.stacks.iter().any(control::StackDrift::has_drifted),
-        stacks: drift.stacks.into_iter().map(stack_view).collect(),
-        busy: drift.busy,
-    };
+    let is_unread = drift.stacks.iter().any(control::StackDrift::is_incomplete);
+    let is_incomplete = is_unread || !drift.busy.is_empty();
+    let drifted = is_unread || drift.stacks.iter().any(control::StackDrift::has_drifted);
+    let mut view =
+        covering(&wire::ProjectDrift { drifted, stacks: Vec::new(), busy: drift.busy }, is_incomplete);
+    view["stacks"] = drift.stacks.into_iter().map(stack_view).collect();
     json(StatusCode::OK, &view)
 }
 
-fn stack_view(drift: control::StackDrift) -> wire::StackDrift {
-    wire::StackDrift {
-        drifted: drift.has_drifted(),
+/// A report with its [`Coverage`](wire::Coverage).
+pub(super) fn covering(report: &impl Serialize, is_incomplete: bool) -> Json {
+    let mut coverage = wire::Coverage::default();
+    coverage.incomplete = is_incomplete;
+    let mut report = serde_json::json!(report);
+    crate::plan_views::merge(&mut report, &coverage);
+    report
+}
+
+fn stack_view(drift: control::StackDrift) -> Json {
+    let is_incomplete = drift.is_incomplete();
+    let view = wire::StackDrift {
+        drifted: is_incomplete || drift.has_drifted(),
         checked: drift.checked as u64,
         resources: drift.resources.into_iter().map(resource).collect(),
         stack: drift.stack,
         formation_id: drift.formation.map(|id| id.to_string()),
-    }
+    };
+    covering(&view, is_incomplete)
 }
 
-fn view(drift: control::FormationDrift) -> wire::FormationDrift {
-    wire::FormationDrift {
+fn view(drift: control::FormationDrift) -> Json {
+    let is_incomplete = drift.is_incomplete();
+    let view = wire::FormationDrift {
         formation_id: drift.formation.to_string(),
-        drifted: drift.has_drifted(),
+        drifted: is_incomplete || drift.has_drifted(),
         checked: drift.checked as u64,
         resources: drift.resources.into_iter().map(resource).collect(),
-    }
+    };
+    covering(&view, is_incomplete)
 }
 
 pub(super) fn resource(resource: control::ResourceDrift) -> wire::ResourceDrift {

@@ -249,7 +249,7 @@ async fn discover(State(app): State<App>, Caller(principal): Caller, request: Re
             })
             .collect(),
     };
-    json(StatusCode::OK, &answer)
+    json(StatusCode::OK, &super::drift::covering(&answer, !answer.left_out.is_empty()))
 }
 
 /// What a parameter chooses; the default if it is not given.

@@ -79,13 +79,14 @@ async fn synchronize(State(app): State<App>, Caller(principal): Caller, request:
     let wanted = control::Synchronize { project_id: body.project_id.map(ProjectId::from), query: body.query };
     // Whoever goes away has no need of it any more: nothing is half done.
     let seen = app.control.sync().synchronize(&principal, &wanted).await?;
-    json(StatusCode::OK, &view(seen))
+    let is_incomplete = seen.is_incomplete();
+    json(StatusCode::OK, &drift::covering(&view(seen), is_incomplete))
 }
 
 fn view(seen: control::Synchronized) -> wire::Synchronized {
     let of_stack = |(stack, found)| wire::StackResourceDrift { stack, drift: drift::resource(found) };
     wire::Synchronized {
-        drifted: seen.changed + seen.gone > 0,
+        drifted: seen.changed + seen.gone > 0 || seen.has_failed_reads(),
         checked: seen.checked as u64,
         as_left: seen.as_left as u64,
         changed: seen.changed as u64,

@@ -18,7 +18,9 @@ use std::{fs, io};
 
 pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -> Result<Exit, CommandError> {
     let mut planned = source.plan(session, arguments, None).await?;
-    error::print_details(&decode::<Plan>(&planned)?.warnings, Severity::Warning, source.template());
+    let warnings = decode::<Plan>(&planned)?.warnings;
+    error::print_details(&warnings, Severity::Warning, source.template());
+    crate::commands::unread::reject_blind_plan(&warnings)?;
     let found = drifted(&planned, arguments, source)?;
     let absorbed = source.absorb(&found)?;
     shown::print(&absorbed);

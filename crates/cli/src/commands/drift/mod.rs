@@ -4,6 +4,7 @@ mod absorb;
 mod source;
 
 use crate::args::Drift;
+use crate::commands::unread::Gaps;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
@@ -33,7 +34,10 @@ pub(crate) async fn run(session: &Session, arguments: &Drift) -> Result<Exit, Co
     print_if_piped(&found)?;
     let report: DriftReport = decode(&found)?;
     drift::print(&report, if arguments.diff { drift::Values::Diff } else { drift::Values::Short });
-    Ok(if arguments.detailed_exitcode && report.drifted { Exit::Changes } else { Exit::Done })
+    let gaps = Gaps::of_drift(&report);
+    gaps.report("drift check");
+    let found = if arguments.detailed_exitcode && report.drifted { Exit::Changes } else { Exit::Done };
+    Ok(gaps.exit().unwrap_or(found))
 }
 
 /// Prints the JSON document, unless stdout is a terminal, where it would bury the readable report.

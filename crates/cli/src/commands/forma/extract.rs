@@ -3,6 +3,7 @@
 use super::quoted_path;
 use crate::args::{ExtractAs, FormaExtract};
 use crate::commands::answer::{query_source, send_request};
+use crate::commands::unread::Gaps;
 use crate::commands::{pkl, project};
 use crate::context::context;
 use crate::error::CommandError;
@@ -41,7 +42,10 @@ pub(crate) async fn extract(session: &Session, arguments: &FormaExtract) -> Resu
         Some(target) => text::lines(&target.write(&written, arguments.yes).await?),
         None => written.files.iter().map(|file| file.text.as_str()).collect(),
     };
-    let exit = if written.reports.iter().any(is_unsafe) { Exit::Failed } else { Exit::Done };
+    let has_unsafe = written.reports.iter().any(is_unsafe);
+    let missing = written.reports.iter().filter(|report| report.loss == "unreadable").count();
+    let gaps = Gaps { unread: missing as u64, is_busy: false };
+    let exit = if has_unsafe { Exit::Failed } else { gaps.exit().unwrap_or(Exit::Done) };
     if let Some(format) = arguments.machine() {
         print(&answer, format)?;
         return Ok(exit);
@@ -50,7 +54,8 @@ pub(crate) async fn extract(session: &Session, arguments: &FormaExtract) -> Resu
     for report in &written.reports {
         say(format_args!("{}", text::lines(&format_report(report))));
     }
-    if exit == Exit::Failed {
+    gaps.report("extract");
+    if has_unsafe {
         say(format_args!("error: the extracted code is not safe to apply: fix the problems above first"));
     }
     Ok(exit)

@@ -2,6 +2,7 @@
 
 use crate::args::{FormaDiscover, FormaSync, Inventory};
 use crate::commands::answer::{print_decoded, print_output, query_source, send_request};
+use crate::commands::unread::Gaps;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
@@ -43,7 +44,9 @@ pub(crate) async fn discover(session: &Session, arguments: &FormaDiscover) -> Re
     let found = client.request(HttpMethod::Post, "/admin/discover", &[], Some(&body)).await?;
     let found = found.body.unwrap_or_default();
     print_decoded(&arguments.output, &found, shown::print_found)?;
-    Ok(Exit::Done)
+    let gaps = Gaps { unread: found["left_out"].as_array().map_or(0, Vec::len) as u64, is_busy: false };
+    gaps.report("discovery");
+    Ok(gaps.exit().unwrap_or(Exit::Done))
 }
 
 /// Refreshes the stored state from the live resources, and reports drift.
@@ -59,5 +62,8 @@ pub(crate) async fn sync(session: &Session, arguments: &FormaSync) -> Result<Exi
         seen::print(&report);
         Ok(())
     })?;
-    Ok(if arguments.detailed_exitcode && report.drifted { Exit::Changes } else { Exit::Done })
+    let gaps = Gaps::of_sync(&report);
+    gaps.report("sync");
+    let found = if arguments.detailed_exitcode && report.drifted { Exit::Changes } else { Exit::Done };
+    Ok(gaps.exit().unwrap_or(found))
 }

@@ -102,6 +102,9 @@ impl Work<'_> {
         let planned = self.result_of(&mut response)?;
         check_only_is_supported(&request, &planned)?;
         let changed = self.show(&request, &planned, &drawn)?;
+        if !request.force && (self.simulate || matches!(self.route, Route::Formation(_))) {
+            crate::commands::unread::reject_blind_plan(&planned.plan.warnings)?;
+        }
         if let Some(path) = self.plan_out {
             if let Some(members) = response.as_object_mut() {
                 members.shift_remove("plan_file");

@@ -8,6 +8,7 @@
 
 mod contents;
 mod place;
+mod unread;
 
 use super::Deployer;
 use crate::ControlError;
@@ -20,6 +21,8 @@ use std::sync::Arc;
 pub(crate) struct Consent {
     /// `--take-over`: a target may lead to another place than before.
     pub(crate) take_over: bool,
+    /// For stack policies: objects that cannot be read do not keep the others from being restored.
+    pub(crate) skip_unread: bool,
 }
 
 /// A plan whose steps are final, before the safety check.
@@ -60,6 +63,7 @@ impl Deployer {
         let mut prepared = PreparedPlan { plan, hash, secrets, rows, observed, warnings, _checked: () };
         // The place comes first: at the wrong one, the facts of the other laws describe other objects.
         self.check_place(&mut prepared, consent).await?;
+        unread::check_unread(&prepared, consent)?;
 
         self.check_contents(&mut prepared).await?;
 

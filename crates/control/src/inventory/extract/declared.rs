@@ -42,7 +42,7 @@ impl Extractor {
             match answers.remove(&id(position)) {
                 None => material.resources.push(resource),
                 Some(Ok(None)) => material.reports.push(report(Loss::Gone, "it no longer exists")),
-                Some(Err(failure)) => material.reports.push(report(Loss::LeftOut, &failure.message)),
+                Some(Err(failure)) => material.reports.push(report(Loss::Unreadable, &failure.message)),
                 Some(Ok(Some(found))) => {
                     material.reports.extend(found.answer.warnings.iter().map(|it| report(Loss::Differs, it)));
                     let (resources, objects) = by_target.entry(resource.target.clone()).or_default();

@@ -15,6 +15,7 @@ use crate::deploy::scopes::{ScopeSource, Scopes};
 use crate::forma::FormaStacks;
 use crate::forma::api_versions::of_row;
 use crate::forma::from_rows::{Rows, by_id};
+use crate::forma::reaped::ReapedTargets;
 use crate::forma::unmanaged::UnmanagedDoc;
 use crate::formation::FormationViews;
 use crate::query::{Query, RESOURCES, Searchable, SearchableRow, truth};
@@ -224,10 +225,18 @@ impl Extractor {
             let rows = self.reader.rows(&stack.id).await?;
             let mut known = by_id(&rows);
             for row in &rows {
-                if row.is_live() && !reaped.hides(row) && query.passes(&SearchableRow { stack: &label, row })
-                {
+                if row.is_live() && query.passes(&SearchableRow { stack: &label, row }) {
                     let properties = self.stacks.properties_of(project, row, &mut known).await?;
-                    material.resources.extend(managed(&label, row, properties));
+                    match managed(&label, row, properties) {
+                        Some(found) if reaped.hides(row) => {
+                            material.reports.push(found.report(
+                                String::new(),
+                                Loss::Unreadable,
+                                ReapedTargets::REASON,
+                            ));
+                        }
+                        found => material.resources.extend(found),
+                    }
                 }
             }
             if material.resources.len() > before {
