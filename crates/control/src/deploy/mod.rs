@@ -2,7 +2,7 @@
 //!
 //! | step | file |
 //! |---|---|
-//! | let providers validate the declarations | `provider_checks.rs` |
+//! | check the declarations against schemas and providers | `target_config.rs`, `provider_checks.rs` |
 //! | detect moves and replaced targets | `relocation.rs`, `target_replacement.rs` |
 //! | read the live state and the imports | `observe.rs`, `import.rs` |
 //! | plan, with the opinions of providers | `consult.rs` |
@@ -34,6 +34,7 @@ mod review;
 mod safety;
 pub(crate) mod scopes;
 mod start;
+pub(crate) mod target_config;
 pub(crate) mod target_replacement;
 
 pub use authorise::DeniedAction;

@@ -219,6 +219,7 @@ impl Formations {
         if let Some(record) = plan_input.existing {
             record.doc.former_ids.add_aliases(&mut desired, &rows);
         }
+        self.demand_configured(&desired, &rows)?;
         self.mark_target_replacements(&mut desired, &rows);
         let mut consultation = consultation(plan_input);
         let (moves, observed) =

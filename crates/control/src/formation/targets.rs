@@ -1,16 +1,63 @@
-//! Finds the targets that a template replaces, and checks that their resources can follow.
+//! A template's targets: checks their configuration, finds those that it replaces, and checks that their resources can
+//! follow.
 
-use super::Formations;
 use super::plan::{FormationPlanInput, ObservePolicy};
+use super::{Formations, Templates};
 use crate::deploy::relocation::Relocations;
+use crate::deploy::target_config::{TargetConfig, misconfigured};
 use crate::deploy::target_replacement::{cannot_move, changed_keys, is_target, last_key, leaving};
 use crate::{ControlError, access};
 use formwork_formation::Template;
-use formwork_model::{Catalog as _, Desired, Diagnostics, Expr, Json, Observation, Path, Plan, Row, RowId};
+use formwork_model::{
+    Catalog as _, Desired, Diagnostics, Expr, Json, Observation, Path, Plan, ResourceDesired, Row, RowId,
+};
 use formwork_planner::{KnownStacks, MoveFacts};
 use std::collections::BTreeMap;
 
+impl Templates {
+    /// The errors in the configurations of targets, by their plugins' schemas.
+    pub(super) fn misconfigured_targets<'d>(
+        &self,
+        desired: &Desired,
+        resources: impl Iterator<Item = &'d ResourceDesired>,
+    ) -> Diagnostics {
+        let mut found = Diagnostics::default();
+        for target in resources.filter(|it| is_target(it)) {
+            let namespace = target.properties.at(&Path::of(["namespace"]));
+            let (Some(Expr::Plain(Json::String(namespace))), Some(config)) =
+                (namespace, target.properties.at(&config_path()))
+            else {
+                continue;
+            };
+            let path = target.properties_path.join(&config_path());
+            let declared =
+                TargetConfig { label: target.label.as_str(), namespace: &namespace, config: &config, path };
+            found.extend(misconfigured(&declared, &self.catalog.configs(&namespace)));
+        }
+        found.locate(|diagnostic| desired.source_map.place(&diagnostic.path));
+        found
+    }
+}
+
 impl Formations {
+    /// Rejects a target whose configuration does not match its plugin's schema, unless the plugin has already created
+    /// objects with exactly that configuration: a plugin may accept more than its schema describes.
+    pub(super) fn demand_configured(&self, desired: &Desired, rows: &[Row]) -> Result<(), ControlError> {
+        let is_proven = |target: &ResourceDesired| {
+            let row = rows.iter().find(|row| row.label == target.label && row.type_name == target.type_name);
+            let before = row.and_then(|row| row.current.as_ref()?.sent.at(&config_path()));
+            let mut objects = rows.iter().filter_map(|row| row.current.as_ref());
+            (target.properties.at(&config_path()).zip(before))
+                .is_some_and(|(config, before)| changed_keys(&config, &before, &self.key).is_empty())
+                && objects.any(|object| object.target.name.as_str() == target.label.as_str())
+        };
+        let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
+        let found = self
+            .templates
+            .misconfigured_targets(desired, resources.filter(|it| is_target(it) && !is_proven(it)));
+        if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
+    }
+
     /// Marks the configuration keys whose change replaces each declared target: every changed key that the plugin does
     /// not declare as updatable.
     pub(super) fn mark_target_replacements(&self, desired: &mut Desired, rows: &[Row]) {

@@ -40,9 +40,9 @@ pub struct Validation {
     pub found: Diagnostics,
 }
 
-/// Whether handlers and plugins check the declarations too.
+/// Whether the handlers of custom types check the declarations too.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Providers {
+enum Handlers {
     Asked,
     NotAsked,
 }
@@ -61,7 +61,7 @@ impl Templates {
         request: &'a ValidateFormation,
     ) -> BoxFuture<'a, Result<Validation, ControlError>> {
         Box::pin(async move {
-            let validation = self.validate_with(p, request, Providers::Asked).await?;
+            let validation = self.validate_with(p, request, Handlers::Asked).await?;
             if validation.found.errors().any(|error| error.code == DiagnosticCode::ExposedCredential) {
                 return Err(ControlError::invalid_template(&validation.found));
             }
@@ -69,23 +69,23 @@ impl Templates {
         })
     }
 
-    /// Validates a template without calling any handler or plugin.
+    /// Validates a template without calling any handler. Plugins are asked, because they get no target for this.
     ///
     /// # Errors
-    /// An invalid template is not an error: the result reports it.
+    /// A plugin failed to validate. An invalid template is not an error: the result reports it.
     pub fn validate_offline<'a>(
         &'a self,
         p: &'a Principal,
         request: &'a ValidateFormation,
     ) -> BoxFuture<'a, Result<Validation, ControlError>> {
-        Box::pin(async move { self.validate_with(p, request, Providers::NotAsked).await })
+        Box::pin(async move { self.validate_with(p, request, Handlers::NotAsked).await })
     }
 
     async fn validate_with(
         &self,
         p: &Principal,
         request: &ValidateFormation,
-        providers: Providers,
+        handlers: Handlers,
     ) -> Result<Validation, ControlError> {
         let (template, mut found) = self.check_sent(&request.template).await;
         let supplied = supplied(request.parameters.as_ref(), false);
@@ -96,7 +96,7 @@ impl Templates {
         }
         let is_template = template.is_some();
         if let (false, Some(template)) = (found.has_errors(), template) {
-            self.check_lowered(p, template, &supplied, providers, &mut found).await?;
+            self.check_lowered(p, template, &supplied, handlers, &mut found).await?;
         }
         Ok(Validation { valid: is_template && !found.has_errors(), found })
     }
@@ -108,7 +108,7 @@ impl Templates {
         p: &Principal,
         template: Template,
         supplied: &Supplied,
-        providers: Providers,
+        handlers: Handlers,
         found: &mut Diagnostics,
     ) -> Result<(), ControlError> {
         let mut checked = CheckedTemplate { template, warnings: Vec::new() };
@@ -121,10 +121,12 @@ impl Templates {
             }
         };
         found.extend(inherited_model_warnings(&desired));
-        if providers == Providers::NotAsked {
-            return Ok(());
-        }
-        let takes_handlers = desired.stacks.iter().flat_map(|stack| &stack.resources).any(|resource| {
+        let resources = || desired.stacks.iter().flat_map(|stack| &stack.resources);
+        found.extend(self.misconfigured_targets(&desired, resources()).iter().cloned());
+        // Only the resources of plugins have a target.
+        let asked: Vec<_> =
+            resources().filter(|it| handlers == Handlers::Asked || it.target.is_some()).collect();
+        let takes_handlers = asked.iter().any(|resource| {
             let rules = self.catalog.get(&resource.type_name);
             self.catalog.is_outside(&resource.type_name)
                 && rules.is_some_and(|rules| rules.capabilities().validate)
@@ -133,7 +135,7 @@ impl Templates {
             found.push(Diagnostic::warning(DiagnosticCode::HandlerNotAsked, Path::root(), NOT_ASKED));
             return Ok(());
         }
-        found.extend(self.deployer.ask_handlers(p, &desired).await?.iter().cloned());
+        found.extend(self.deployer.ask_handlers_of(p, &desired, asked.into_iter()).await?.iter().cloned());
         Ok(())
     }
 

@@ -45,7 +45,7 @@ const NAME: Parameter = Parameter {
 const OFFLINE: Parameter = Parameter {
     name: "offline",
     kind: "boolean",
-    doc: "Do not ask handlers or plugins to check the resources.",
+    doc: "Do not ask the handlers of custom types to check the resources.",
 };
 const STRICT: Parameter =
     Parameter { name: "strict", kind: "boolean", doc: "Reject missing parameters, as a deploy does." };
