@@ -3,7 +3,11 @@
 use crate::durable_state::{CancelMode, End, Ending, Key};
 use crate::live::PendingCall;
 use crate::operation::Operation;
-use formwork_model::{Action, Failure, NativeId, Outcome, StepId, Timestamp, Undo, WireCode};
+use formwork_model::{
+    Action, Failure, InputLeaf, Inputs, NativeId, Outcome, Path, Segment, Step, StepId, Timestamp, Undo,
+    WireCode,
+};
+use formwork_rules::Law;
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -143,13 +147,18 @@ impl Operation {
         let keeps = |on: StepId| {
             !survives || self.plan.step(on).is_some_and(|on| planned.references.contains(&on.row))
         };
-        let kept: Vec<bool> = planned.after_steps.iter().map(|on| keeps(*on)).collect();
+        // A retained object holds its parents, whose deletion would take it along.
+        let holder_of = |on: &StepId| match holder {
+            Some(holder) => keeps(*on).then_some(holder),
+            None => self.is_retained_in(planned, *on).then_some(step),
+        };
+        let holders: Vec<Option<StepId>> = planned.after_steps.iter().map(holder_of).collect();
         let Rollback { waiting, held, counted, .. } = &mut self.undoing;
         let again = !counted.insert(step);
         let mut freed = Vec::new();
-        for (on, kept) in planned.after_steps.iter().zip(kept) {
+        for (on, holder) in planned.after_steps.iter().zip(holders) {
             if let Some(count) = waiting.get_mut(on) {
-                if let Some(holder) = holder.filter(|_| kept) {
+                if let Some(holder) = holder {
                     held.entry(*on).or_insert(holder);
                 }
                 if again {
@@ -162,6 +171,20 @@ impl Operation {
             }
         }
         freed
+    }
+
+    /// Whether a step created an object that the rollback retains, and refers to the row of `on` as its parent.
+    fn is_retained_in(&self, step: &Step, on: StepId) -> bool {
+        if step.undo != Undo::KeepRetained || self.made_by(step.id).is_none() || !Law::Contents.is_enforced()
+        {
+            return false;
+        }
+        let (Some(parent), Some(inputs)) = (self.plan.step(on), &step.inputs) else { return false };
+        let mut names = self.plan.types.get(&step.type_name).into_iter().flat_map(|it| &it.list_parameters);
+        names.any(|name| {
+            let path: Path = name.split('.').map(|key| Segment::Key(key.into())).collect();
+            matches!(inputs.at(&path), Some(Inputs::Leaf(InputLeaf::Ref(bound))) if bound.row == parent.row)
+        })
     }
 
     /// The step because of which this step's dependencies must stay: itself if its undo failed or its object
@@ -255,6 +278,10 @@ impl Operation {
             } else {
                 format!("kept, because `{label}` was updated and now refers to it.")
             };
+            return Some(Failure::new(WireCode::Unknown, message));
+        }
+        if let Some(retained) = self.step(holder).filter(|holder| holder.undo == Undo::KeepRetained) {
+            let message = format!("kept, because it contains `{}`, which is retained.", retained.label);
             return Some(Failure::new(WireCode::Unknown, message));
         }
         let failure = self.last_failure(Key { step: holder, undo: true });
