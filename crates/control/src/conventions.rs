@@ -1,7 +1,7 @@
 //! Tells the deploy pipeline how the stacks of formae and of formations differ, and formae which names are formations.
 
 use crate::deploy::StackConventions;
-use crate::forma::stacks::stack_ids;
+use crate::forma::stacks::{StackRecord, all_stacks, stack_ids};
 use crate::formation::{FORMATION, FormationRecord, live_link};
 use crate::services::Services;
 use crate::{ControlError, Principal, access};
@@ -9,6 +9,7 @@ use async_trait::async_trait;
 use formwork_forma_model::{is_forma_stack, stack_id};
 use formwork_model::{Action, Json, ProjectId, StackId, Step};
 use formwork_store_core::{ListQuery, Reader};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Stacks of formae share the targets of their project and can refer to each other. A formation stands alone.
@@ -26,6 +27,23 @@ impl StackConventions for FrontEndConventions {
         project: &ProjectId,
     ) -> Result<Vec<StackId>, ControlError> {
         stack_ids(reader, project).await
+    }
+
+    async fn stack_names(
+        &self,
+        reader: &dyn Reader,
+        project: &ProjectId,
+    ) -> Result<BTreeMap<StackId, String>, ControlError> {
+        let mut names = BTreeMap::new();
+        for object in all_stacks(reader, project).await? {
+            let record = StackRecord::read(&object)?;
+            names.insert(record.id, record.doc.label);
+        }
+        for object in reader.objects(&live_formations(project)).await?.items {
+            let record = FormationRecord::from_object(object)?;
+            names.insert(record.id, record.doc.name);
+        }
+        Ok(names)
     }
 
     fn stack_id(&self, project: &ProjectId, name: &str) -> StackId {
@@ -61,10 +79,7 @@ impl FormationNames {
         project: &ProjectId,
         is_named: &(dyn Fn(&str) -> bool + Sync),
     ) -> Result<Option<String>, ControlError> {
-        let type_name = FORMATION.to_owned();
-        let projects = vec![project.clone()];
-        let live = ListQuery { type_name, projects, linked: Some(live_link()), limit: usize::MAX, offset: 0 };
-        for object in self.reader.objects(&live).await?.items {
+        for object in self.reader.objects(&live_formations(project)).await?.items {
             let record = FormationRecord::from_object(object)?;
             if (is_named(&record.doc.name) || is_named(record.id.as_str()))
                 && access::may(p, &record.question("formations:GetFormation"))
@@ -74,4 +89,9 @@ impl FormationNames {
         }
         Ok(None)
     }
+}
+
+fn live_formations(project: &ProjectId) -> ListQuery {
+    let (type_name, projects) = (FORMATION.to_owned(), vec![project.clone()]);
+    ListQuery { type_name, projects, linked: Some(live_link()), limit: usize::MAX, offset: 0 }
 }

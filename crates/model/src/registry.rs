@@ -115,6 +115,15 @@ macro_rules! with_error_codes {
             /// A destroy leaves resources that the forma does not declare.
             ResourcesRemain("resources-remain", 200, 0, "resources-remain.md")
                 refines Diagnostic(DiagnosticCode::BlockedDeletion);
+            /// A delete would take along a resource that is still declared.
+            DeclaredContents("declared-contents", 400, 1, "declared-contents.md")
+                refines Diagnostic(DiagnosticCode::BlockedDeletion);
+            /// A deleted object contains unmanaged objects.
+            UnmanagedContents("unmanaged-contents", 200, 0, "unmanaged-contents.md")
+                refines Diagnostic(DiagnosticCode::BlockedDeletion);
+            /// The objects that a delete would take along are not known.
+            ContentsUnknown("contents-unknown", 400, 1, "contents-unknown.md")
+                refines Diagnostic(DiagnosticCode::BlockedDeletion);
         }
     };
 }

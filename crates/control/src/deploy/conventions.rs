@@ -4,6 +4,7 @@ use crate::ControlError;
 use async_trait::async_trait;
 use formwork_model::{Json, ProjectId, StackId, Step};
 use formwork_store_core::Reader;
+use std::collections::BTreeMap;
 
 /// Questions about any stack of a project, whichever front end created it.
 #[async_trait]
@@ -17,6 +18,13 @@ pub(crate) trait StackConventions: Sync {
         reader: &dyn Reader,
         project: &ProjectId,
     ) -> Result<Vec<StackId>, ControlError>;
+
+    /// The names of all stacks of a project, formations included.
+    async fn stack_names(
+        &self,
+        reader: &dyn Reader,
+        project: &ProjectId,
+    ) -> Result<BTreeMap<StackId, String>, ControlError>;
 
     /// The id of the stack that a reference from another stack names.
     fn stack_id(&self, project: &ProjectId, name: &str) -> StackId;

@@ -171,7 +171,7 @@ pub(crate) struct StackRecord {
 }
 
 impl StackRecord {
-    pub(super) fn read(object: &StoredObject) -> Result<Self, ControlError> {
+    pub(crate) fn read(object: &StoredObject) -> Result<Self, ControlError> {
         let doc = StackDoc::read(object)?;
         // A rename must not extend a TTL.
         let created_at = doc.renamed_from.as_ref().map_or(object.created_at, |former| former.created_at);
@@ -344,7 +344,10 @@ pub(crate) async fn emptied(
 
 /// The records of all stacks, in one query. With pages, a stack deleted in between would cause another to be
 /// skipped.
-async fn all_stacks(reader: &dyn Reader, project: &ProjectId) -> Result<Vec<StoredObject>, ControlError> {
+pub(crate) async fn all_stacks(
+    reader: &dyn Reader,
+    project: &ProjectId,
+) -> Result<Vec<StoredObject>, ControlError> {
     let query = ListQuery {
         type_name: STACK.to_owned(),
         projects: vec![project.clone()],

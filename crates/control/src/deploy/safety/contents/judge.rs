@@ -1,0 +1,172 @@
+//! Decides which contents a plan would lose, and words the findings. No I/O.
+
+use super::inventory::{Deletion, Resident, Tenure};
+use super::{SameScope, Site};
+use formwork_model::{
+    Action, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Path, Plan, StackId, Step,
+};
+use formwork_plugin::Contents;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The fact that a resident would go with a deletion. Both are indices into a [`Site`].
+pub(super) struct Inside {
+    pub(super) deletion: usize,
+    pub(super) resident: usize,
+    /// The verb between the two, such as "contains".
+    pub(super) relation: String,
+}
+
+/// A resource that a delete would take along although it must remain.
+pub(super) struct Loss<'a> {
+    pub(super) deletion: &'a Deletion<'a>,
+    pub(super) resident: &'a Resident<'a>,
+    pub(super) same_scope: SameScope,
+    relation: &'a str,
+}
+
+/// The losses at a site, one for each resource.
+pub(super) fn losses<'a>(plan: &Plan, site: &Site<'a>, inside: &'a [Inside]) -> Vec<Loss<'a>> {
+    let mut reported = BTreeSet::new();
+    let mut losses = Vec::new();
+    for Inside { deletion, resident, relation } in inside {
+        let (deletion, (resident, same_scope)) = (site.deletions[*deletion], site.residents[*resident]);
+        if is_lost(plan, resident.tenure, deletion.step)
+            && reported.insert((resident.stack, resident.type_name, resident.label, resident.target))
+        {
+            losses.push(Loss { deletion, resident, same_scope, relation });
+        }
+    }
+    losses
+}
+
+/// Whether an object is in its container, and has to be, when `delete` runs.
+fn is_lost(plan: &Plan, tenure: Tenure<'_>, delete: &Step) -> bool {
+    match tenure {
+        Tenure::Ends => false,
+        Tenure::Lasts => true,
+        Tenure::Until(update) => !runs_after(plan, delete, update),
+        Tenure::From(step) => {
+            // A new object that refers to a replaced container is created in its successor.
+            let is_in_successor = step.action != Action::Update && step.references.contains(&delete.row);
+            !is_in_successor && !runs_after(plan, step, delete)
+        }
+    }
+}
+
+/// Whether a step starts only after another one has ended, through its waits or the waves of a stack.
+fn runs_after(plan: &Plan, later: &Step, earlier: &Step) -> bool {
+    let mut seen = BTreeSet::new();
+    let mut open = vec![later];
+    while let Some(step) = open.pop() {
+        if step.after_steps.contains(&earlier.id) || step.stack == earlier.stack && step.wave > earlier.wave {
+            return true;
+        }
+        let awaited = step.after_steps.iter().filter(|id| **id > earlier.id && seen.insert(**id));
+        open.extend(awaited.filter_map(|id| plan.step(*id)));
+    }
+    false
+}
+
+impl Loss<'_> {
+    /// An error; only a warning if the two objects may be in different scopes, since nobody could then resolve it.
+    pub(super) fn diagnostic(&self, same_scope: SameScope, stacks: &BTreeMap<StackId, String>) -> Diagnostic {
+        let Self { deletion, resident, relation, .. } = *self;
+        let (step, outer, label) = (deletion.step, &deletion.step.label, resident.label);
+        let id = resident.native_id.map(|id| format!(" `{id}`")).unwrap_or_default();
+        let stack = stacks.get(resident.stack).filter(|_| *resident.stack != step.stack);
+        let stack = stack.map(|name| format!(" of the stack `{name}`")).unwrap_or_default();
+        let inner = format!("`{label}` ({}{id}){stack}", resident.type_name);
+        if same_scope != SameScope::Yes {
+            let message = format!(
+                "`{outer}` {relation} {inner} if the targets `{}` and `{}` lead to the same place, which their plugin \
+                 does not report",
+                deletion.object.target.name, resident.target
+            );
+            return warning(step, ErrorCode::ContentsUnknown, message);
+        }
+        let cannot =
+            |state: &str| format!("Cannot delete `{outer}`: it {relation} {inner}, which is {state}");
+        let safeguard = match resident.policy {
+            DeletionPolicy::Protect => "protected",
+            DeletionPolicy::Retain => "retained",
+            DeletionPolicy::Delete => {
+                return error(step, ErrorCode::DeclaredContents, cannot("still declared"))
+                    .hint(self.remedy());
+            }
+        };
+        Diagnostic::error(DiagnosticCode::ProtectedResource, path_of(step), cannot(safeguard))
+            .at(step.place.clone())
+            .hint(format!("retain `{outer}` too, or first apply `{label}` without that safeguard"))
+    }
+
+    fn remedy(&self) -> String {
+        let (outer, inner) = (&self.deletion.step.label, self.resident.label);
+        let is_replaced = self.deletion.step.action != (Action::Delete { replacing: false });
+        match self.resident.tenure {
+            Tenure::From(step) if is_replaced && step.action != Action::Update => format!(
+                "let `{inner}` refer to `{outer}`, so that it is created after the replacement, or add it in a later apply"
+            ),
+            _ if is_replaced => {
+                format!("replace it too, with `--replace {inner}`, or first move or remove `{inner}`")
+            }
+            _ => format!(
+                "keep `{outer}`, or first move or remove `{inner}`. To stop managing `{outer}` without deleting it, \
+                 retain it or run `formwork state rm {outer}`"
+            ),
+        }
+    }
+}
+
+/// The warnings for a plugin's answer: the unmanaged contents, and its own.
+pub(super) fn warnings(deletion: &Deletion<'_>, contents: &Contents) -> Vec<Diagnostic> {
+    let (step, label) = (deletion.step, &deletion.step.label);
+    let verb = if step.action == (Action::Delete { replacing: true }) { "Replacing" } else { "Deleting" };
+    let of_plugin =
+        |text: &String| warning(step, ErrorCode::PluginWarning, format!("{verb} `{label}` {text}"));
+    let mut found: Vec<Diagnostic> = contents.warnings.iter().map(of_plugin).collect();
+    if contents.unmanaged.is_empty() {
+        return found;
+    }
+    let count = contents.unmanaged.len().saturating_add(contents.unnamed);
+    let objects =
+        if count == 1 { "1 unmanaged object".to_owned() } else { format!("{count} unmanaged objects") };
+    let effect = if contents.blocks { "fails while it contains" } else { "also deletes" };
+    let more = if contents.unnamed == 0 { String::new() } else { format!(", and {} more", contents.unnamed) };
+    let message = format!("{verb} `{label}` {effect} {objects}: {}{more}", contents.unmanaged.join(", "));
+    found.push(warning(step, ErrorCode::UnmanagedContents, message));
+    found
+}
+
+/// The diagnostic for deletes whose contents could not be determined: an error if any resource could be among them.
+pub(super) fn unknown(deletions: &[&Deletion<'_>], reason: &str, is_at_stake: bool) -> Diagnostic {
+    let step = deletions[0].step;
+    let more =
+        if deletions.len() == 1 { String::new() } else { format!(" and {} more", deletions.len() - 1) };
+    let message = format!("Cannot find out what deleting `{}`{more} would take along: {reason}", step.label);
+    if !is_at_stake {
+        return warning(step, ErrorCode::ContentsUnknown, message);
+    }
+    error(step, ErrorCode::ContentsUnknown, message).hint(format!(
+        "fix that and try again. If this plan repairs the target, first apply it with `--exclude {}`",
+        step.label
+    ))
+}
+
+fn path_of(step: &Step) -> Path {
+    Path::of(["resources"]).key(step.label.as_str())
+}
+
+fn error(step: &Step, code: ErrorCode, message: String) -> Diagnostic {
+    Diagnostic::error(DiagnosticCode::BlockedDeletion, path_of(step), message)
+        .refined(code)
+        .at(step.place.clone())
+}
+
+fn warning(step: &Step, code: ErrorCode, message: String) -> Diagnostic {
+    let released = if code == ErrorCode::PluginWarning {
+        DiagnosticCode::InvalidValue
+    } else {
+        DiagnosticCode::BlockedDeletion
+    };
+    Diagnostic::warning(released, path_of(step), message).refined(code).at(step.place.clone())
+}
