@@ -9,6 +9,7 @@ mod commands;
 mod context;
 mod error;
 mod exit;
+mod hint;
 mod interrupt;
 mod log;
 mod parameters;

@@ -2,9 +2,10 @@
 
 use super::answer::{exit_code, print_decoded, print_output, query_source, send_request};
 use super::deploy::follow;
-use crate::args::{self, Cancel, CommandList, CommandStatus, Commands, Consumer, Layout, RecentCommands};
+use crate::args::{Cancel, CommandList, CommandStatus, Commands, Consumer, Layout, RecentCommands};
 use crate::error::CommandError;
 use crate::exit::Exit;
+use crate::hint;
 use crate::session::Session;
 use crate::ui::{command as shown, say};
 use formwork_api::view::decode;
@@ -142,7 +143,7 @@ pub(crate) async fn cancel(session: &Session, arguments: &Cancel) -> Result<Exit
     }
     print_output(&arguments.output, &canceled, || {
         for id in ids().filter(|_| !arguments.watch) {
-            let program = args::program();
+            let program = hint::program();
             say(format_args!(
                 "{id} was asked to stop; to follow it, run `{program} command status {id} --watch`"
             ));

@@ -3,11 +3,12 @@
 use super::formation::path;
 use super::request::{Body, json_flag, parameter_bag, required_template, template};
 use crate::args::{
-    self, ApplyPlan, CreateFormation, Decisions, DeleteFormation, OperationId, ParameterArgs, TemplateArgs,
+    ApplyPlan, CreateFormation, Decisions, DeleteFormation, OperationId, ParameterArgs, TemplateArgs,
     UpdateFormation,
 };
 use crate::error::CommandError;
 use crate::exit::Exit;
+use crate::hint;
 use crate::session::Session;
 use crate::ui::progress::{Ending, Next, Progress};
 use crate::ui::text::{self, shell_word};
@@ -66,7 +67,9 @@ pub(crate) async fn apply_plan(session: &Session, arguments: &ApplyPlan) -> Resu
     let body = Body::default().with("name", arguments.name.as_deref()).build();
     let client = session.client().clone().with_timeout(None);
     let begun = client.request(HttpMethod::Post, &path, DO_NOT_WAIT, Some(&body)).await?;
-    follow_deploy(session, "apply-plan", begun.body.unwrap_or_default(), arguments.no_wait, "").await
+    // The plan's file and parameters are not known here.
+    let given = " --template-file … --parameter …";
+    follow_deploy(session, "apply-plan", begun.body.unwrap_or_default(), arguments.no_wait, given).await
 }
 
 /// Follows a deploy and prints the formation. If the deploy failed, the formation is still printed on stdout; the
@@ -83,7 +86,7 @@ async fn follow_deploy(
         return Ok(Exit::Done);
     }
     let OperationAccepted { formation_id: formation, operation_id: operation, .. } = decode(&begun)?;
-    let next = format!("{} update-formation --formation-id {formation}{given}", args::program());
+    let next = format!("{} update-formation --formation-id {formation}{given}", hint::program());
     if let Some(exit) = follow(session, &operation, Some(Next::Command(&next))).await? {
         return Ok(exit);
     }
@@ -127,11 +130,7 @@ fn retry_flags(template: &TemplateArgs, parameters: &ParameterArgs) -> String {
         None if template.template.is_none() => String::new(),
         _ => " --template-file …".to_owned(),
     };
-    if !parameters.parameter.is_empty() {
-        flags.push_str(" --parameter …");
-    } else if parameters.parameters.is_some() {
-        flags.push_str(" --parameters …");
-    }
+    flags.push_str(&hint::parameters(parameters));
     flags
 }
 
@@ -182,7 +181,7 @@ pub(crate) async fn delete(session: &Session, arguments: &DeleteFormation) -> Re
         return Ok(Exit::Done);
     }
     let OperationAccepted { operation_id: operation, .. } = decode(&begun)?;
-    let next = format!("{} delete-formation --formation-id {}", args::program(), arguments.formation.get());
+    let next = format!("{} delete-formation --formation-id {}", hint::program(), arguments.formation.get());
     if let Some(exit) = follow(session, &operation, Some(Next::Command(&next))).await? {
         return Ok(exit);
     }
@@ -247,7 +246,7 @@ pub(super) async fn follow(
                     progress.end(&if session.is_embedded() {
                         Ending::Interrupted { operation }
                     } else {
-                        Ending::Detached { operation, program: args::program() }
+                        Ending::Detached { operation, program: &hint::program() }
                     });
                     return Ok(Some(exit));
                 }
@@ -256,7 +255,7 @@ pub(super) async fn follow(
         };
         let item = item.inspect_err(|error| {
             if error.api().is_none_or(|refusal| refusal.status >= 500) {
-                let again = format!("{} watch-operation {operation}", args::program());
+                let again = format!("{} watch-operation {operation}", hint::program());
                 progress.note(&format!("lost contact with {operation}; to follow it, run `{again}`"));
             }
         })?;

@@ -2,6 +2,7 @@
 
 use crate::args::{Drift, Static};
 use crate::error::CommandError;
+use crate::hint;
 use crate::session::Session;
 use formwork_api::view::decode;
 use formwork_api::{FormaStack, HttpMethod, Page};
@@ -45,7 +46,7 @@ pub(super) async fn require(
     project: Option<&str>,
 ) -> Result<StoredFormation, CommandError> {
     find(session, name, project).await?.ok_or_else(|| {
-        let program = crate::args::program();
+        let program = hint::program();
         CommandError::Nothing(format!(
             "there is no formation `{name}`; `{program} list-formations` lists them"
         ))

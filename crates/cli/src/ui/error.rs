@@ -31,7 +31,11 @@ pub(crate) fn print(error: &CommandError) {
 
 fn print_hint(hint: Option<&str>) {
     if let Some(hint) = hint {
-        say(format_args!("{}: {}", "hint".style(Styles::new().active), text::lines(hint)));
+        say(format_args!(
+            "{}: {}",
+            "hint".style(Styles::new().active),
+            text::lines(&crate::hint::with_profile(hint))
+        ));
     }
 }
 
@@ -163,7 +167,7 @@ fn diagnostic(detail: &Detail, severity: Severity, source: Option<&SourceText>) 
         Severity::Warning => Diagnostic::warning(code, path, detail.message.clone()),
     };
     diagnostic.place = location(detail).and_then(|location| place(&location, source));
-    diagnostic.hint.clone_from(&detail.hint);
+    diagnostic.hint = detail.hint.as_deref().map(crate::hint::with_profile);
     diagnostic.notes.clone_from(&detail.notes);
     for RelatedPlace { message, place: location } in &detail.related {
         diagnostic = diagnostic.related(message.as_str(), place(location, source));

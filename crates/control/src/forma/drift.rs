@@ -115,9 +115,10 @@ pub(super) fn demand_no_drift(forma: &Forma, prepared: &PreparedForma) -> Result
             let path = path.map_or_else(|| at.clone(), |path| at.key("Properties").join(path));
             let place = forma.source_map.place(&path);
             let error = Diagnostic::error(DiagnosticCode::Drifted, path, message).at(place);
-            found.push(
-                error.hint("`drift --absorb` writes the change into the forma, `--force` overwrites it"),
-            );
+            let same = if forma.properties.is_empty() { "" } else { " with the same variables" };
+            found.push(error.hint(format!(
+                "`drift --absorb`{same} writes the change into the forma, `--force` overwrites it"
+            )));
         }
     }
     Err(ControlError::new(WireCode::Drifted, message).with_diagnostics(found.errors().cloned()))

@@ -23,6 +23,7 @@ use std::path::{Component, Path, PathBuf};
 pub(crate) async fn extract(session: &Session, arguments: &FormaExtract) -> Result<Exit, CommandError> {
     let destination = |path| Destination::of(path, arguments.output_schema, arguments.split.is_some());
     let target = arguments.target.as_deref().map(destination).transpose()?;
+    let target = target.map(|it| Destination { project_id: arguments.project_id.as_ref(), ..it });
     let parameters = [
         ("project_id", arguments.project_id.clone()),
         ("query", arguments.query.clone()),
@@ -77,6 +78,8 @@ pub(crate) struct Destination<'a> {
     /// The main file, if the user named one.
     file: Option<&'a Path>,
     format: ExtractAs,
+    /// The project that the resources are from, if the command names one.
+    project_id: Option<&'a String>,
 }
 
 impl<'a> Destination<'a> {
@@ -96,7 +99,7 @@ impl<'a> Destination<'a> {
 
     fn of(path: &'a Path, format: ExtractAs, is_split: bool) -> Result<Self, CommandError> {
         if path.is_dir() || !ExtractAs::value_variants().iter().any(|any| has_extension(path, *any)) {
-            return Ok(Self { directory: path, file: None, format });
+            return Ok(Self { directory: path, file: None, format, project_id: None });
         }
         if !has_extension(path, format) {
             let path = path.display();
@@ -109,7 +112,12 @@ impl<'a> Destination<'a> {
             return Err(CommandError::Argument("`--split` needs a directory, not a file".to_owned()));
         }
         let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
-        Ok(Self { directory: directory.unwrap_or(Path::new(".")), file: Some(path), format })
+        Ok(Self {
+            directory: directory.unwrap_or(Path::new(".")),
+            file: Some(path),
+            format,
+            project_id: None,
+        })
     }
 
     /// Writes the files, and returns the message for the user.
@@ -170,13 +178,16 @@ impl<'a> Destination<'a> {
 
     /// The command line that plans the extracted code.
     fn next(&self, main: &Path, written: &ExtractedForma) -> Option<String> {
+        let (program, project) = (crate::hint::program(), super::in_project(self.project_id));
         let (command, flag) = match self.format {
-            ExtractAs::Pkl => {
-                (format!("formwork apply {} --mode reconcile --simulate", quoted_path(main)), " -p ")
-            }
-            ExtractAs::Formation => {
-                (format!("formwork plan-formation --template-file {}", quoted_path(main)), " --parameter ")
-            }
+            ExtractAs::Pkl => (
+                format!("{program} apply {} --mode reconcile --simulate{project}", quoted_path(main)),
+                " -p ",
+            ),
+            ExtractAs::Formation => (
+                format!("{program} plan-formation --template-file {}{project}", quoted_path(main)),
+                " --parameter ",
+            ),
             ExtractAs::Json | ExtractAs::Yaml => return None,
         };
         let asked: BTreeSet<&str> =

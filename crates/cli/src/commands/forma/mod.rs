@@ -28,11 +28,12 @@ pub(super) use work::{answers_yes, is_attended};
 use super::answer::{query_source, request_error, send_request};
 use super::language::{self, Language};
 use crate::args::{
-    self, Assignment, Consumer, FormaApply, FormaDestroy, FormaEval, Graph, GraphFormat, Machine, VarFiles,
+    Assignment, Consumer, FormaApply, FormaDestroy, FormaEval, Graph, GraphFormat, Machine, VarFiles,
 };
 use crate::context::context;
 use crate::error::CommandError;
 use crate::exit::Exit;
+use crate::hint;
 use crate::session::Session;
 use crate::ui::machine::print;
 use crate::ui::text::shell_word;
@@ -146,7 +147,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
         take_over: arguments.take_over,
         confirm: forma.description.as_ref(),
         again: retry_command(given, || {
-            let mut again = format!("{} apply {} --mode {mode}", args::program(), quoted_path(file));
+            let mut again = format!("{} apply {} --mode {mode}", hint::program(), quoted_path(file));
             let flags = [
                 (arguments.force, " --force"),
                 (arguments.take_over, " --take-over"),
@@ -187,7 +188,7 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
         take_over: arguments.take_over,
         confirm: None,
         // A partly applied plan is outdated, so suggest saving a new one.
-        again: Some(format!("{} apply FILE --mode … --plan-out {}", args::program(), quoted_path(file))),
+        again: Some(format!("{} apply FILE --mode … --plan-out {}", hint::program(), quoted_path(file))),
     };
     work.run(session, request, Arc::default()).await
 }
@@ -208,7 +209,7 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         on_dependents: arguments.on_dependents(),
         ..request(FormaCommandKind::Destroy, arguments.project_id.as_deref())
     };
-    let program = args::program();
+    let program = hint::program();
     let cascades = arguments.on_dependents() == OnDependents::Cascade;
     let cascading = if cascades { " --on-dependents cascade" } else { "" };
     let taking_over = if arguments.take_over { " --take-over" } else { "" };

@@ -12,6 +12,7 @@ use crate::commands::request::{Body, required_template};
 use crate::commands::template_values;
 use crate::error::{CommandError, SourceText};
 use crate::exit::Exit;
+use crate::hint;
 use crate::session::Session;
 use crate::ui::plan;
 use crate::ui::text::shell_word;
@@ -50,6 +51,8 @@ pub(super) struct Deploy {
     pub(super) template: SourceText,
     pub(super) parameters: Option<Map<String, Value>>,
     pub(super) existing: Option<StoredFormation>,
+    /// The flags that gave the parameters, without their values.
+    variables: String,
     project_id: Option<String>,
     on_failure: Option<OnFailure>,
 }
@@ -78,6 +81,7 @@ pub(super) async fn apply(
         template,
         parameters,
         existing,
+        variables: hint::variables(given.0, given.1) + &hint::parameters(&arguments.template.parameters),
         project_id: arguments.project_id.clone(),
         on_failure: arguments.chosen_on_failure(),
     };
@@ -96,10 +100,11 @@ pub(super) async fn apply_saved(
     saved: SavedPlan,
 ) -> Result<Exit, CommandError> {
     let again = format!(
-        "{} apply {} --name {}{}",
-        args::program(),
+        "{} apply {} --name {}{}{}",
+        hint::program(),
         shell_word(&saved.file),
         shell_word(&saved.name),
+        crate::ui::text::lines(&saved.variables),
         in_project(saved.project_id.as_ref())
     );
     if !arguments.decisions.adopt.is_empty() || !arguments.decisions.discard.is_empty() {
@@ -237,6 +242,7 @@ impl FormationChange {
                         name: self.name.clone(),
                         file: deploy.template.name.clone(),
                         project_id: deploy.project_id.clone(),
+                        variables: deploy.variables.clone(),
                         force: self.force,
                         answer: answer.clone(),
                     };
@@ -299,11 +305,16 @@ impl FormationChange {
             return Ok(());
         }
         let labels: Vec<&str> = planned.drift.iter().map(|it| it.logical_id.as_str()).collect();
+        let flags = match &self.action {
+            Action::Deploy(it) => it.variables.clone() + &in_project(it.project_id.as_ref()),
+            Action::ApplySaved(it) => it.variables.clone() + &in_project(it.project_id.as_ref()),
+            Action::Delete(_) => String::new(),
+        };
         let message = format!(
             "Changed outside Formwork since the last apply: `{}`. Copy the changes into the template with `{} drift \
-             --name {} --file FILE --absorb`, or overwrite them with `--force`.",
+             --name {} --file FILE --absorb{flags}`, or overwrite them with `--force`.",
             labels.join("`, `"),
-            args::program(),
+            hint::program(),
             shell_word(&self.name)
         );
         let body = ErrorDetail { code: "DRIFTED".to_owned(), message, meta: None };

@@ -22,6 +22,9 @@ pub(super) struct SavedPlan {
     /// The template's file.
     pub(super) file: String,
     pub(super) project_id: Option<String>,
+    /// The flags that gave the parameters, without their values.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(super) variables: String,
     pub(super) force: bool,
     pub(super) answer: Value,
 }
@@ -177,8 +180,14 @@ mod tests {
     #[test]
     fn a_plan_file_is_read_back_unless_it_was_changed() {
         let answer = json!({ "plan": { "plan_hash": "abc", "changes": [{ "ratio": 0.1 }] } });
-        let saved =
-            SavedPlan { name: "site".into(), file: "a.yaml".into(), project_id: None, force: false, answer };
+        let saved = SavedPlan {
+            name: "site".into(),
+            file: "a.yaml".into(),
+            project_id: None,
+            variables: String::new(),
+            force: false,
+            answer,
+        };
         let text = saved.to_text();
         let parse = |text: &str| SavedPlan::parse(text, Path::new("the.plan"));
         assert_eq!(parse(&text.replace('\n', "\r\n")).expect("it is whole"), Some(saved));

@@ -3,11 +3,12 @@
 use super::parked::Parked;
 use super::plan_file;
 use super::template::FormationChange;
-use crate::args::{self, Consumer, FormaDecisions, FormaOutput, Layout};
+use crate::args::{Consumer, FormaDecisions, FormaOutput, Layout};
 use crate::commands::answer::{exit_code, response_body, send_request};
 use crate::commands::deploy::{follow, unknown_outcomes};
 use crate::error::CommandError;
 use crate::exit::Exit;
+use crate::hint;
 use crate::session::Session;
 use crate::ui::machine::print;
 use crate::ui::progress::Next;
@@ -110,11 +111,11 @@ impl Work<'_> {
                 members.shift_remove("plan_file");
             }
             plan_file::write(path, planned.plan_file.as_deref().unwrap_or_default())?;
-            let file = crate::ui::text::lines(&path.display().to_string());
+            let file = crate::ui::text::lines(&crate::ui::text::shell_word(&path.display().to_string()));
             say(format_args!(
                 "{0}: saved the plan to {file}; to apply it, run `{1} apply --plan {file}`",
                 self.verb,
-                args::program()
+                hint::program()
             ));
         }
         if self.simulate {

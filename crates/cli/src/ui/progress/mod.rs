@@ -305,7 +305,8 @@ impl Progress {
         } else if let Some(next) = next {
             let cause = if canceled { "" } else { "fix the cause, then " };
             let next = match next {
-                Next::Command(command) | Next::Replan(command) => format!("`{command}`"),
+                Next::Command(command) => format!("`{command}`"),
+                Next::Replan(command) => format!("`{command}` with the same variables and project as before"),
                 Next::Same => "run the same command again".to_owned(),
             };
             self.say(&Line::plain(format!("  next: {cause}{next}")));

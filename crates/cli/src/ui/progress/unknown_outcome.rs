@@ -17,7 +17,9 @@ pub(super) fn advice(names: &[String], next: Next<'_>) -> Vec<String> {
     };
     let command = |flags: String| match next {
         Next::Command(command) => format!("`{command} {flags}`"),
-        Next::Replan(command) => format!("`{command}`, then apply that plan with `{flags}`"),
+        Next::Replan(command) => {
+            format!("`{command}` with the same variables and project, then apply that plan with `{flags}`")
+        }
         Next::Same => format!("run the same command with `{flags}`"),
     };
     let (exists, missing, mix) = match names {

@@ -18,6 +18,7 @@ use crate::commands::answer::send_request;
 use crate::commands::project;
 use crate::error::CommandError;
 use crate::exit::Exit;
+use crate::hint;
 use crate::session::Session;
 use crate::ui::{plan, say, text};
 use formwork_api::view::decode;
@@ -95,7 +96,7 @@ impl Import<'_> {
         if self.arguments.simulate || !matches!(adopted, Ok(Exit::Done)) {
             note(&format!(
                 "The import is not complete. To complete it, run `{} {VERB}` again.",
-                args::program()
+                hint::program()
             ));
             return adopted.map(|exit| if exit == Exit::Changes { Exit::Done } else { exit });
         }
@@ -244,7 +245,7 @@ impl Import<'_> {
         }
         lines.push(format!(
             "Terraform still has these objects in its state: do not apply or destroy them with it.\n\n  {} plan {}{}",
-            args::program(),
+            hint::program(),
             quoted_path(&self.main),
             in_project(self.arguments.project_id.as_ref())
         ));

@@ -1,0 +1,99 @@
+//! The parts of suggested commands. A suggestion must reach the same server and the same environment as the command
+//! that prints it, and must not show a value that was passed to that command, since any of them may be secret.
+
+use crate::args::{self, Assignment, ParameterArgs, VarFiles};
+use crate::context::context;
+use crate::ui::text::{lines, shell_word};
+use std::path::Path;
+
+/// Stands for a value that the user must fill in.
+const OMITTED: char = '…';
+
+/// The commands that never use a profile.
+const LOCAL: [&str; 8] = ["admin", "agent", "explain", "fmt", "help", "init", "pkl", "provider"];
+
+/// The start of a command: the program, and the profile if one was passed.
+pub(crate) fn program() -> String {
+    format!("{}{}", args::program(), profile_flag())
+}
+
+fn profile_flag() -> String {
+    context().profile.map(|name| format!(" --profile {}", shell_word(&name))).unwrap_or_default()
+}
+
+/// Adds the profile to the commands in a hint that was written without knowing it, such as a server's.
+pub(crate) fn with_profile(hint: &str) -> String {
+    with_flag(hint, &profile_flag())
+}
+
+fn with_flag(hint: &str, flag: &str) -> String {
+    let extended = |code: &str| {
+        let (program, rest) = code.split_once(' ')?;
+        let command = rest.split(' ').next()?;
+        let needs_it =
+            ["formwork", "soat"].contains(&program) && !command.starts_with('-') && !LOCAL.contains(&command);
+        needs_it.then(|| format!("{program}{flag} {rest}"))
+    };
+    let parts: Vec<String> =
+        hint.split('`').map(|it| extended(it).unwrap_or_else(|| it.to_owned())).collect();
+    parts.join("`")
+}
+
+/// The flags that repeat `--var-file` and `-p`, each after a space.
+pub(crate) fn variables(files: &VarFiles, properties: &[Assignment]) -> String {
+    let files = files.paths.iter().map(|path| file_flag("--var-file", path));
+    // Without `=`, a word may be a secret that was meant as a value.
+    let properties = properties.iter().map(|it| match it.value {
+        Some(_) => format!(" -p {}={OMITTED}", shell_word(&it.name)),
+        None => format!(" -p {OMITTED}"),
+    });
+    files.chain(properties).collect()
+}
+
+/// The flags that repeat a template's parameters, each after a space.
+pub(crate) fn parameters(given: &ParameterArgs) -> String {
+    let file = given.env_file.as_deref().map(|path| file_flag("--env-file", path)).unwrap_or_default();
+    match (given.parameter.is_empty(), &given.parameters) {
+        (false, _) => format!("{file} --parameter {OMITTED}"),
+        (true, Some(_)) => format!("{file} --parameters {OMITTED}"),
+        (true, None) => file,
+    }
+}
+
+fn file_flag(flag: &str, path: &Path) -> String {
+    format!(" {flag} {}", lines(&shell_word(&path.display().to_string())))
+}
+
+/// The advice to run a command, which says so if it lacks values.
+pub(crate) fn run(command: &str) -> String {
+    let values = if command.contains(OMITTED) { " with the same variables" } else { "" };
+    format!("run `{}`{values}", lines(command))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_command_that_uses_the_server_gets_the_profile_once() {
+        let hint = "run `formwork destroy --query stack:a` or `formwork init`, not `--force`";
+        let once = with_flag(hint, " --profile prod");
+        assert_eq!(
+            once,
+            "run `formwork --profile prod destroy --query stack:a` or `formwork init`, not `--force`"
+        );
+        assert_eq!(with_flag(&once, " --profile prod"), once);
+    }
+
+    #[test]
+    fn files_are_repeated_and_values_are_not() {
+        let files = VarFiles { paths: vec!["my prod.yaml".into()] };
+        let given = [Assignment { name: "token".to_owned(), value: Some("canary".to_owned()) }];
+        assert_eq!(
+            run(&format!("formwork apply{}", variables(&files, &given))),
+            "run `formwork apply --var-file 'my prod.yaml' -p token=…` with the same variables"
+        );
+        let parameters_from = ParameterArgs { env_file: Some("prod.env".into()), ..ParameterArgs::default() };
+        assert_eq!(parameters(&parameters_from), " --env-file prod.env");
+    }
+}
