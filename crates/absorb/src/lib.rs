@@ -18,4 +18,4 @@ mod search;
 pub use change::{Change, Drifted, Step, difference, has_mask, steps};
 pub use edit::{Edit, List, Separator, indentation, line_end};
 pub use obstacle::Obstacle;
-pub use search::{Absorbed, EditedFile, Outcome, Refusal, Source, absorb};
+pub use search::{Absorbed, EditedFile, Guard, Outcome, Refusal, Source, absorb};

@@ -9,6 +9,9 @@ pub enum Obstacle {
     /// The code serves something else as well, which is named.
     #[error("its code is shared: editing it would also change `{0}`")]
     Shared(String),
+    /// The code may also declare other stacks or formations, which are named.
+    #[error("its code is shared: editing it may also change `{}`", .0.join("`, `"))]
+    OtherStacks(Vec<String>),
     /// It is a YAML alias, or comes by a merge key.
     #[error("it is an alias of a value that is defined elsewhere")]
     Alias,

@@ -76,11 +76,14 @@ pub struct Refusal {
     pub fragment: Option<String>,
 }
 
-/// Edits a source so that it says what was changed out of band, as far as that is safe.
-pub fn absorb<'d>(source: &impl Source, drifted: &'d [Drifted]) -> Absorbed<'d> {
+/// The caller's check of edited files, for effects that the source cannot see, such as those on other stacks.
+pub type Guard<'a> = &'a dyn Fn(&[SourceFile]) -> Result<(), Obstacle>;
+
+/// Edits a source so that it says what was changed out of band, as far as that is safe and `guard` allows it.
+pub fn absorb<'d>(source: &impl Source, drifted: &'d [Drifted], guard: Guard<'_>) -> Absorbed<'d> {
     let changes: Vec<Change<'d>> = drifted.iter().flat_map(Drifted::changes).collect();
     let (candidates, obstacles) = candidates(source, &changes);
-    let mut search = Search { source, changes: &changes, accepted: Vec::new(), obstacles, trials: 0 };
+    let mut search = Search { source, guard, changes: &changes, accepted: Vec::new(), obstacles, trials: 0 };
     search.run(candidates.iter().collect());
     let outcome = |(index, &change): (usize, &Change<'d>)| {
         let refusal = search.obstacles.get(&index).map(|obstacle| Refusal {
@@ -133,6 +136,7 @@ fn by_file<'c>(candidates: &[&'c Candidate]) -> BTreeMap<usize, Vec<&'c Edit>> {
 
 struct Search<'c, S> {
     source: &'c S,
+    guard: Guard<'c>,
     changes: &'c [Change<'c>],
     /// These were verified together.
     accepted: Vec<&'c Candidate>,
@@ -183,6 +187,7 @@ impl<'c, S: Source> Search<'c, S> {
         let files = files.ok_or(Obstacle::Contested)?;
         let changes: Vec<_> = all.iter().flat_map(|it| &it.changes).map(|at| self.changes[*at]).collect();
         self.trials += 1;
-        self.source.verify(&files, &changes)
+        self.source.verify(&files, &changes)?;
+        (self.guard)(&files)
     }
 }

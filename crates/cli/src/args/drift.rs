@@ -38,6 +38,9 @@ pub(crate) struct Drift {
     /// Do not ask for confirmation
     #[arg(long, short, requires = "absorb")]
     pub(crate) yes: bool,
+    /// Also write the edits that change other stacks or formations with the same source
+    #[arg(long, requires = "absorb")]
+    pub(crate) include_shared: bool,
     /// Set a property of the forma (repeatable)
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
     pub(crate) property: Vec<Assignment>,

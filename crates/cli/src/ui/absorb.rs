@@ -29,6 +29,32 @@ pub(crate) fn print(absorbed: &Absorbed<'_>) {
     super::write(format_args!("{text}"));
 }
 
+/// Prints the other stacks that are `applied` from the edited files, of which the edits may have `changed` some.
+pub(crate) fn print_sharing(absorbed: &Absorbed<'_>, applied: &[String], changed: &[String]) {
+    let list = |labels: &[String]| clean(&labels.join("`, `"));
+    let unchanged: Vec<String> = applied.iter().filter(|it| !changed.contains(it)).cloned().collect();
+    if !unchanged.is_empty() {
+        let labels = list(&unchanged);
+        super::say(format_args!(
+            "\nAlso applied from the edited files, but not changed by the edits: `{labels}`"
+        ));
+    }
+    if !changed.is_empty() {
+        let heading = "warning".style(Styles::new().warning);
+        super::say(format_args!(
+            "\n{heading}: these edits may also change `{}`, which the same source declares",
+            list(changed)
+        ));
+    }
+    let mut refusals = absorbed.outcomes.iter().filter_map(|it| it.refusal.as_ref());
+    if refusals.any(|it| matches!(it.obstacle, Obstacle::OtherStacks(_))) {
+        super::say(format_args!(
+            "\nTo keep a change in one environment, make its value a variable. To write it for all of them, pass \
+             `--include-shared`."
+        ));
+    }
+}
+
 fn outcome(outcome: &Outcome<'_>, style: Styles) -> String {
     let Outcome { change, place, refusal } = outcome;
     let symbol = match (refusal, change.property) {
@@ -59,8 +85,9 @@ fn advice(Outcome { change, .. }: &Outcome<'_>, refusal: &Refusal) -> &'static s
     }
 }
 
-/// The report as machine output. `drifted` is whether drift remains that the source does not reflect.
-pub(crate) fn document(absorbed: &Absorbed<'_>, drifted: bool) -> Value {
+/// The report as machine output. `drifted` is whether drift remains that the source does not reflect, and
+/// `also_changed` the other stacks that the edits may change.
+pub(crate) fn document(absorbed: &Absorbed<'_>, drifted: bool, also_changed: &[String]) -> Value {
     let change = |Outcome { change, place, refusal }: &Outcome<'_>| {
         json!({
             "stack": change.resource.stack,
@@ -74,5 +101,10 @@ pub(crate) fn document(absorbed: &Absorbed<'_>, drifted: bool) -> Value {
         })
     };
     let files: Vec<_> = absorbed.files.iter().map(|file| &file.name).collect();
-    json!({ "drifted": drifted, "files": files, "changes": absorbed.outcomes.iter().map(change).collect::<Value>() })
+    let changes: Value = absorbed.outcomes.iter().map(change).collect();
+    let mut document = json!({ "drifted": drifted, "files": files, "changes": changes });
+    if !also_changed.is_empty() {
+        document["also_changed"] = json!(also_changed);
+    }
+    document
 }

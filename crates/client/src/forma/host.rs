@@ -5,12 +5,12 @@ use crate::error::{EvalError, LoadError, UsageError};
 use crate::pkl::{Host, limits, working_directory};
 use crate::project::definition::nearest_project;
 use crate::settings::{Assignment, EvalOptions, ProjectOptions};
-use formwork_absorb::{Absorbed, Drifted};
+use formwork_absorb::{Absorbed, Drifted, Guard};
 use formwork_forma::{Editable, Forma, FormaError, FormaRequest, Invalid, SourceInputs, evaluate};
 use formwork_model::{Diagnostics, Json, ProjectId};
 use indexmap::IndexMap;
 use pkl_core::ModuleSource;
-use pkl_core::reader::file_path;
+use pkl_core::reader::{file_path, file_uri};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -84,14 +84,35 @@ impl FormaHost {
     ///
     /// # Errors
     /// It can't be evaluated again.
-    pub fn absorb<'d>(&self, forma: &Forma, drifted: &'d [Drifted]) -> Result<Absorbed<'d>, LoadError> {
+    pub fn absorb<'d>(
+        &self,
+        forma: &Forma,
+        drifted: &'d [Drifted],
+        guard: Guard<'_>,
+    ) -> Result<Absorbed<'d>, LoadError> {
         let base = Self::base();
         let project = ProjectId::from("");
         let request =
             FormaRequest { module: &self.module, base: base.as_deref(), project: &project, drawn: None };
         let Host { evaluator, drafts, .. } = &self.host;
-        formwork_forma::absorb(Editable { forma, request, evaluator, drafts }, drifted)
+        formwork_forma::absorb(Editable { forma, request, evaluator, drafts }, drifted, guard)
             .map_err(|error| self.failure(error))
+    }
+
+    /// Evaluates the forma with these texts, each with its URI, in place of files. `None` if that fails.
+    pub(super) fn evaluate_drafts(&self, drafts: Vec<(String, Arc<str>)>) -> Option<Forma> {
+        self.host.drafts.set(drafts.into_iter());
+        self.evaluate(&ProjectId::from("")).ok().map(|(forma, _)| forma)
+    }
+
+    /// The URIs of a module of this project and of all that it imports, without evaluating any. `None` if one of them
+    /// cannot be read.
+    pub(super) fn imports_of(&self, file: &Path) -> Option<Vec<String>> {
+        let uri = Json::from(file_uri(file).ok()?);
+        let expression = format!(r#"import("pkl:analyze").importGraph(Set({uri})).resolvedImports.values"#);
+        let module = ModuleSource::Text { uri: "repl:text".to_owned(), text: String::new() };
+        let tree = self.watched(|| self.host.evaluator.evaluate_expression(&module, &expression)).ok()?;
+        pkl_core::from_tree(&tree).ok()
     }
 
     /// The values that can be given on the command line, by name.

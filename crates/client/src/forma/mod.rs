@@ -3,6 +3,7 @@
 mod host;
 mod json_file;
 mod load;
+mod neighbours;
 mod plan;
 mod properties;
 mod var_files;
@@ -10,6 +11,7 @@ mod var_files;
 pub use host::FormaHost;
 pub use json_file::{DECLARING, is_json};
 pub use load::{Evaluated, FormaInput, check_versions, evaluate, load, reevaluate};
+pub use neighbours::{AppliedStack, Neighbours};
 pub use plan::{plan, request};
 pub use properties::{Parameter, parameters};
 pub use var_files::Variables;

@@ -15,7 +15,7 @@ const MAX_BYTES: u64 = 64 << 10;
 const MAX_NAME: usize = 60;
 
 /// Where a command was run from.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Source {
     /// The id of the project, if it has one.
     pub project: Option<String>,

@@ -36,6 +36,8 @@ pub struct StackOutputs {
     pub unavailable: Vec<String>,
     /// The id of the project directory that owns the stack.
     pub source_project: Option<String>,
+    /// The forma of the last reconcile that changed the stack.
+    pub source_file: Option<String>,
 }
 
 /// The outputs that a forma declares for a stack and that may be stored.
@@ -253,6 +255,7 @@ impl State {
                     values: IndexMap::new(),
                     unavailable: Vec::new(),
                     source_project: record.doc.source_project,
+                    source_file: record.doc.source_file,
                 };
                 for (name, stored) in record.doc.outputs {
                     let mut value = None;

@@ -16,7 +16,8 @@ impl Drafts {
         Reader { drafts: self.clone(), files }
     }
 
-    pub(super) fn set(&self, texts: impl Iterator<Item = (String, Arc<str>)>) {
+    /// Replaces all drafts with these texts, each with its URI.
+    pub fn set(&self, texts: impl Iterator<Item = (String, Arc<str>)>) {
         let texts = texts.map(|(uri, text)| (percent_decode(&uri), text));
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = texts.collect();
     }

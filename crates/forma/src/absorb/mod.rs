@@ -11,7 +11,7 @@ use crate::extract::write::fragment::{Fragments, Imported, Slot};
 use crate::extract::{SchemaPackage, shapes_of};
 use crate::{Forma, FormaError, FormaRequest, Resource, evaluate};
 use edits::{Editor, Object};
-use formwork_absorb::{Absorbed, Change, Drifted, Edit, Obstacle, Source, has_mask};
+use formwork_absorb::{Absorbed, Change, Drifted, Edit, Guard, Obstacle, Source, has_mask};
 use formwork_forma_model::conceal::{blank, concealed};
 use formwork_model::{ExprLeaf, Json, Path, Place, Segment, SourceFile, SourceNode, Span, mask};
 use pkl_core::Evaluator;
@@ -40,7 +40,11 @@ pub struct Editable<'a> {
 ///
 /// # Errors
 /// The forma can't be evaluated a second time.
-pub fn absorb<'d>(editable: Editable<'_>, drifted: &'d [Drifted]) -> Result<Absorbed<'d>, FormaError> {
+pub fn absorb<'d>(
+    editable: Editable<'_>,
+    drifted: &'d [Drifted],
+    guard: Guard<'_>,
+) -> Result<Absorbed<'d>, FormaError> {
     let Editable { forma, request, evaluator, drafts } = editable;
     drafts.set(std::iter::empty());
     // A second evaluation reveals the values that differ every time, such as random ones, so that
@@ -54,7 +58,7 @@ pub fn absorb<'d>(editable: Editable<'_>, drifted: &'d [Drifted]) -> Result<Abso
         parsed: forma.source_map.files.iter().map(|_| OnceCell::new()).collect(),
         imported: forma.source_map.files.iter().map(|_| OnceCell::new()).collect(),
     };
-    let absorbed = formwork_absorb::absorb(&modules, drifted);
+    let absorbed = formwork_absorb::absorb(&modules, drifted, guard);
     drafts.set(
         absorbed.files.iter().filter_map(|it| Some((request.file_uri(&it.name)?, it.after.as_str().into()))),
     );

@@ -62,7 +62,7 @@ impl Project {
             FormaRequest { module, base: Some(directory.path()), project: &"p".into(), drawn: None };
         let (forma, _) = &evaluate(evaluator, &request).unwrap();
         let drifted: Vec<_> = changes.iter().map(|(label, it)| drifted(forma, label, it.clone())).collect();
-        let absorbed = absorb(Editable { forma, request, evaluator, drafts }, &drifted).unwrap();
+        let absorbed = absorb(Editable { forma, request, evaluator, drafts }, &drifted, &|_| Ok(())).unwrap();
         match absorbed.outcomes.into_iter().find_map(|outcome| outcome.refusal) {
             Some(refusal) => Err(refusal.obstacle),
             None => Ok(absorbed.files[0]

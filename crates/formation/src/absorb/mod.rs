@@ -5,7 +5,7 @@ mod write;
 
 use crate::expression::{Form, Token, expression_kind, tokens};
 use crate::{Document, Limits, parse};
-use formwork_absorb::{Absorbed, Change, Drifted, Edit, Obstacle, Source, Step, difference, steps};
+use formwork_absorb::{Absorbed, Change, Drifted, Edit, Guard, Obstacle, Source, Step, difference, steps};
 use formwork_model::{
     Children, Diagnostics, Json, Path, Place, Segment, SourceFile, SourceNode, amend, same,
 };
@@ -17,13 +17,18 @@ use write::Writer;
 ///
 /// # Errors
 /// The text is neither JSON nor YAML.
-pub fn absorb<'d>(name: &str, text: &str, drifted: &'d [Drifted]) -> Result<Absorbed<'d>, Diagnostics> {
+pub fn absorb<'d>(
+    name: &str,
+    text: &str,
+    drifted: &'d [Drifted],
+    guard: Guard<'_>,
+) -> Result<Absorbed<'d>, Diagnostics> {
     let document = parse(name, text.as_bytes(), &Limits::default())?;
     // Spans begin after a byte order mark.
     let unmarked = text.strip_prefix('\u{feff}').unwrap_or(text);
     let layout = Layout::of(unmarked, &document.source.root);
     let template = Template { writer: Writer::new(unmarked), layout, document };
-    let mut absorbed = formwork_absorb::absorb(&template, drifted);
+    let mut absorbed = formwork_absorb::absorb(&template, drifted, guard);
     for file in &mut absorbed.files {
         file.after.insert_str(0, &text[..text.len() - unmarked.len()]);
         text.clone_into(&mut file.before);

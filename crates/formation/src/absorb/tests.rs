@@ -17,7 +17,7 @@ fn drifted(text: &str, amendments: &[Json]) -> [Drifted; 1] {
 
 fn absorbed(text: &str, amendments: &[Json]) -> Result<String, Obstacle> {
     let drifted = drifted(text, amendments);
-    let mut absorbed = absorb("t", text, &drifted).unwrap();
+    let mut absorbed = absorb("t", text, &drifted, &|_| Ok(())).unwrap();
     absorbed
         .outcomes
         .remove(0)
@@ -135,7 +135,7 @@ fn a_secret_on_an_edited_line_is_kept_and_not_shown() {
     let text = "resources: { R: { properties: { p: 1, key: sk-é } }, O: { properties: { key: sk-2 } } }";
     let mut drifted = drifted(text, &[op("replace", "", 2)]);
     drifted[0].declared["key"] = mask();
-    let file = absorb("t", text, &drifted).unwrap().files.remove(0);
+    let file = absorb("t", text, &drifted, &|_| Ok(())).unwrap().files.remove(0);
     assert_eq!(file.after, text.replace("p: 1", "p: 2"));
     assert_eq!(file.shown[1], file.after.replace("sk-é", "*****").replace("sk-2", "****"));
 }

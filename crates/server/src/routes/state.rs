@@ -151,7 +151,7 @@ async fn outputs(State(app): State<App>, Caller(principal): Caller, query: Query
     let view = |found: control::StackOutputs| {
         let mut view = wire::StackOutputs::default();
         (view.stack, view.unavailable) = (found.stack, found.unavailable);
-        view.source_project = found.source_project;
+        (view.source_project, view.source_file) = (found.source_project, found.source_file);
         view.outputs = found.values.into_iter().collect();
         view
     };

@@ -198,7 +198,7 @@ impl Sequence<'_> {
         let drifted = drifted(&self.world.plan(&self.forma)?);
         let Stage { evaluator, drafts, .. } = self.stage;
         let editable = Editable { forma: &self.forma, request: self.request(), evaluator, drafts };
-        let absorbed = absorb(editable, &drifted).map_err(Violation::stuck)?;
+        let absorbed = absorb(editable, &drifted, &|_| Ok(())).map_err(Violation::stuck)?;
         let is_wrong = |obstacle: &Obstacle| *obstacle != Obstacle::Reference;
         if let Some(it) =
             absorbed.outcomes.iter().find(|it| it.refusal.as_ref().is_some_and(|it| is_wrong(&it.obstacle)))

@@ -1,5 +1,6 @@
 //! `drift --absorb`: plans, edits the source in memory, plans again, asks for confirmation and writes the edits.
 
+use super::sharing::Sharing;
 use super::source::Source;
 use crate::args::Drift;
 use crate::commands::forma::{answers_yes, is_attended};
@@ -7,11 +8,11 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{absorb as shown, error, plan, say};
-use formwork_absorb::{Drifted, EditedFile};
+use formwork_absorb::{Drifted, EditedFile, Obstacle};
 use formwork_api::view::{Plan, decode};
 use formwork_api::{PlanChange, PlanResult};
 use formwork_diagnostics::text;
-use formwork_model::Severity;
+use formwork_model::{Severity, SourceFile};
 use serde_json::Value;
 use std::path::PathBuf;
 use std::{fs, io};
@@ -22,8 +23,23 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
     error::print_details(&warnings, Severity::Warning, source.template());
     crate::commands::unread::reject_blind_plan(&warnings)?;
     let found = drifted(&planned, arguments, source)?;
-    let absorbed = source.absorb(&found)?;
+    let sharing = if found.is_empty() {
+        Sharing::Formations(Vec::new())
+    } else {
+        source.sharing(session, arguments).await?
+    };
+    // `--yes` accepts the edits of this stack. Those that reach others need an answer or a flag of their own.
+    let may_share = arguments.include_shared || (!arguments.yes && is_attended());
+    let guard = |edited: &[SourceFile]| {
+        let changed = if may_share { Vec::new() } else { sharing.changed_by(edited) };
+        if changed.is_empty() { Ok(()) } else { Err(Obstacle::OtherStacks(changed)) }
+    };
+    let absorbed = source.absorb(&found, &guard)?;
+    let edited: Vec<_> =
+        absorbed.files.iter().map(|it| SourceFile::new(it.name.clone(), it.after.as_str())).collect();
+    let changed = sharing.changed_by(&edited);
     shown::print(&absorbed);
+    shown::print_sharing(&absorbed, &sharing.applied_from(&edited), &changed);
     let is_edited = !absorbed.files.is_empty();
     if is_edited {
         // Plan the edited source first, so that edits which break it are never written.
@@ -39,17 +55,15 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
     let remains = !drifted(&planned, arguments, source)?.is_empty();
     match (is_edited, remains) {
         (true, false) => {
-            say(format_args!(
-                "\ndrift: written; to record the changes, run `{}`",
-                source.apply_command(arguments)
-            ));
+            let advice = source.apply_advice(session, arguments).await;
+            say(format_args!("\ndrift: written; to record the changes, {advice}"));
         }
         (true, true) => {
             say(format_args!("\ndrift: written in part; make the remaining edits by hand before you apply"));
         }
         (false, _) => {}
     }
-    super::print_if_piped(&shown::document(&absorbed, remains))?;
+    super::print_if_piped(&shown::document(&absorbed, remains, &changed))?;
     Ok(match (remains, is_edited && arguments.detailed_exitcode) {
         (true, _) => Exit::Drifted,
         (false, true) => Exit::Changes,

@@ -1,6 +1,7 @@
 //! `drift`: reports out-of-band changes, or writes them into the source.
 
 mod absorb;
+mod sharing;
 mod source;
 
 use crate::args::Drift;

@@ -1,15 +1,17 @@
 //! The source that drift is compared with: a forma, or a formation's template.
 
+use super::sharing::{self, Sharing};
 use crate::args::{self, Drift, TemplateArgs};
 use crate::commands::request::{Body, required_template, unreadable};
 use crate::commands::{forma, template_values};
 use crate::context::context;
 use crate::error::{CommandError, SourceText};
+use crate::hint;
 use crate::session::Session;
 use crate::ui::text::shell_word;
-use formwork_absorb::{Absorbed, Drifted};
-use formwork_api::HttpMethod;
-use formwork_client::forma::{Evaluated, FormaHost, FormaInput, evaluate, reevaluate};
+use formwork_absorb::{Absorbed, Drifted, Guard};
+use formwork_api::{Client, HttpMethod};
+use formwork_client::forma::{Evaluated, FormaHost, FormaInput, Neighbours, evaluate, reevaluate};
 use formwork_formation::{Document, Limits};
 use formwork_model::Place;
 use serde_json::Value;
@@ -76,11 +78,39 @@ impl Source {
         if let Language::Template(text, _) = &self.language { Some(text) } else { None }
     }
 
-    pub(super) fn absorb<'d>(&self, drifted: &'d [Drifted]) -> Result<Absorbed<'d>, CommandError> {
+    /// Finds the other stacks or formations that are applied from the source.
+    pub(super) async fn sharing(
+        &self,
+        session: &Session,
+        arguments: &Drift,
+    ) -> Result<Sharing, CommandError> {
+        Ok(match &self.language {
+            Language::Forma(host, evaluated) => {
+                let stacks = sharing::stacks(session, arguments).await?;
+                Sharing::Stacks(Neighbours::find(
+                    host,
+                    &evaluated.forma,
+                    &input(&self.file, arguments),
+                    stacks,
+                )?)
+            }
+            Language::Template(_, document) => {
+                let id = arguments.formation().unwrap_or_default();
+                Sharing::Formations(sharing::formations(session, id, &document.value).await?)
+            }
+        })
+    }
+
+    pub(super) fn absorb<'d>(
+        &self,
+        drifted: &'d [Drifted],
+        guard: Guard<'_>,
+    ) -> Result<Absorbed<'d>, CommandError> {
         match &self.language {
-            Language::Forma(host, evaluated) => Ok(host.absorb(&evaluated.forma, drifted)?),
+            Language::Forma(host, evaluated) => Ok(host.absorb(&evaluated.forma, drifted, guard)?),
             Language::Template(SourceText { name, text }, _) => {
-                formwork_formation::absorb(name, text, drifted).map_err(|_| unreadable(name, text.as_bytes()))
+                formwork_formation::absorb(name, text, drifted, guard)
+                    .map_err(|_| unreadable(name, text.as_bytes()))
             }
         }
     }
@@ -111,30 +141,49 @@ impl Source {
         }
     }
 
-    /// The command line that applies the source.
-    pub(super) fn apply_command(&self, arguments: &Drift) -> String {
-        let program = args::program();
+    /// The advice to apply the source as it was evaluated.
+    pub(super) async fn apply_advice(&self, session: &Session, arguments: &Drift) -> String {
+        let program = hint::program();
         let file = shell_word(&self.file.display().to_string());
-        match arguments.formation() {
-            Some(id) => format!("{program} update-formation {id} --template-file {file}"),
-            None => format!(
-                "{program} apply {file} --mode reconcile{}",
-                forma::in_project(arguments.project_id.as_ref())
-            ),
-        }
+        let forma_flags = hint::variables(&arguments.var_files, &arguments.property);
+        let template_flags = hint::parameters(&arguments.parameters);
+        let command = match arguments.formation() {
+            None => {
+                let project = forma::in_project(arguments.project_id.as_ref());
+                format!("{program} apply {file} --mode reconcile{forma_flags}{project}")
+            }
+            Some(id) if forma_flags.is_empty() => {
+                format!("{program} update-formation {id} --template-file {file}{template_flags}")
+            }
+            // Only `apply` takes those flags, and it needs the formation's name.
+            Some(id) => {
+                let path = format!("/formations/{}", Client::segment(id));
+                let answer = session.client().request(HttpMethod::Get, &path, &[], None).await;
+                let found = answer.ok().and_then(|answer| answer.body).unwrap_or_default();
+                let [name, project] = ["name", "project_id"]
+                    .map(|key| found[key].as_str().map_or_else(|| "…".to_owned(), shell_word));
+                format!(
+                    "{program} apply {file} --name {name}{forma_flags}{template_flags} --project-id {project}"
+                )
+            }
+        };
+        hint::run(&command)
+    }
+}
+
+fn input<'a>(file: &'a Path, arguments: &'a Drift) -> FormaInput<'a> {
+    FormaInput {
+        file,
+        var_files: &arguments.var_files.paths,
+        properties: &arguments.property,
+        command: "apply",
+        mode: "reconcile",
     }
 }
 
 impl Language {
     fn forma(file: &Path, arguments: &Drift) -> Result<Self, CommandError> {
-        let input = FormaInput {
-            file,
-            var_files: &arguments.var_files.paths,
-            properties: &arguments.property,
-            command: "apply",
-            mode: "reconcile",
-        };
-        let (host, evaluated) = evaluate(&context(), &input)?;
+        let (host, evaluated) = evaluate(&context(), &input(file, arguments))?;
         if let Some(stack) = arguments.stack()
             && evaluated.forma.resources.iter().all(|it| *it.stack != *stack)
         {

@@ -1,0 +1,143 @@
+//! The other stacks or formations that are applied from the source which `--absorb` edits.
+
+use crate::args::Drift;
+use crate::commands::formation_name::StoredFormation;
+use crate::error::CommandError;
+use crate::session::Session;
+use crate::ui::say;
+use formwork_api::view::decode;
+use formwork_api::{Client, FormationRevision, HttpMethod, Page, StackOutputs, StateEntry};
+use formwork_client::forma::{AppliedStack, Neighbours};
+use formwork_client::project::id::Source;
+use formwork_model::{SourceFile, mask, same};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+/// The most pages of formations that are read.
+const MAX_PAGES: usize = 100;
+/// The number of a formation's latest revisions that are compared with other formations.
+const REVISIONS: &str = "20";
+
+/// The other users of a source.
+pub(super) enum Sharing {
+    Stacks(Neighbours),
+    /// Formations by name. A template has no conditions, so every edit changes all of them.
+    Formations(Vec<String>),
+}
+
+impl Sharing {
+    /// Those that are applied from any of these files.
+    pub(super) fn applied_from(&self, edited: &[SourceFile]) -> Vec<String> {
+        match self {
+            Self::Stacks(neighbours) => neighbours.applied_from(edited),
+            Self::Formations(_) if edited.is_empty() => Vec::new(),
+            Self::Formations(names) => names.clone(),
+        }
+    }
+
+    /// Those that these edited files may change.
+    pub(super) fn changed_by(&self, edited: &[SourceFile]) -> Vec<String> {
+        match self {
+            Self::Stacks(neighbours) => neighbours.changed_by(edited),
+            Self::Formations(_) => self.applied_from(edited),
+        }
+    }
+}
+
+/// The stacks of the project that the caller may list.
+pub(super) async fn stacks(session: &Session, arguments: &Drift) -> Result<Vec<AppliedStack>, CommandError> {
+    let query: Vec<_> = arguments.project_id.iter().map(|id| ("project_id", id.as_str())).collect();
+    let stacks: Vec<StackOutputs> = get(session, "/outputs", &query).await?.unwrap_or_default();
+    let entries: Vec<StateEntry> = get(session, "/state", &query).await?.unwrap_or_default();
+    let applied = |stack: StackOutputs| {
+        let own = entries.iter().filter(|entry| entry.stack == stack.stack);
+        let resources = own.map(|entry| (entry.type_name.clone(), entry.label.clone())).collect();
+        let source = Source { project: stack.source_project, file: stack.source_file };
+        AppliedStack { label: stack.stack, source, resources }
+    };
+    Ok(stacks.into_iter().map(applied).collect())
+}
+
+/// The names of the other formations that are deployed from a template. The state does not know their files, so they
+/// are those whose template equals this one, or a recent revision of the formation `id`.
+pub(super) async fn formations(
+    session: &Session,
+    id: &str,
+    template: &Value,
+) -> Result<Vec<String>, CommandError> {
+    let mut others = Vec::new();
+    let limit = Page::<()>::MAX_LIMIT.to_string();
+    for _ in 0..MAX_PAGES {
+        let offset = others.len().to_string();
+        let query = [("limit", limit.as_str()), ("offset", offset.as_str())];
+        let Some(page) = get::<Page<StoredFormation>>(session, "/formations", &query).await? else { break };
+        let is_last = (page.data.len() as u64) < page.limit;
+        others.extend(page.data);
+        if is_last {
+            break;
+        }
+    }
+    others.retain(|other| other.id != id);
+    let mut versions = vec![template.clone()];
+    if others.iter().any(|other| !is_same_template(&other.template, template)) {
+        let path = format!("/formations/{}/revisions", Client::segment(id));
+        let page: Option<Page<FormationRevision>> = get(session, &path, &[("limit", REVISIONS)]).await?;
+        for listed in page.into_iter().flat_map(|page| page.data) {
+            let revision: Option<FormationRevision> =
+                get(session, &format!("{path}/{}", listed.revision), &[]).await?;
+            versions.extend(revision.and_then(|it| it.template));
+        }
+    }
+    others.retain(|other| versions.iter().any(|version| is_same_template(&other.template, version)));
+    Ok(others.into_iter().map(|other| other.name).collect())
+}
+
+/// Whether a stored template, whose credentials are masked, equals another.
+fn is_same_template(stored: &Value, other: &Value) -> bool {
+    match (stored, other) {
+        _ if *stored == mask() => true,
+        (Value::Object(members), Value::Object(others)) => {
+            members.len() == others.len()
+                && members
+                    .iter()
+                    .all(|(key, it)| others.get(key).is_some_and(|other| is_same_template(it, other)))
+        }
+        (Value::Array(items), Value::Array(others)) => {
+            items.len() == others.len()
+                && items.iter().zip(others).all(|(it, other)| is_same_template(it, other))
+        }
+        _ => same(stored, other),
+    }
+}
+
+/// Absorbing requires only the permission to plan, so a forbidden list is a warning and `None`.
+async fn get<T: DeserializeOwned>(
+    session: &Session,
+    path: &str,
+    query: &[(&str, &str)],
+) -> Result<Option<T>, CommandError> {
+    match session.client().request(HttpMethod::Get, path, query, None).await.map_err(CommandError::from) {
+        Ok(answer) => Ok(Some(decode(&answer.body.unwrap_or_default())?)),
+        Err(CommandError::Api { error, .. }) if error.status == 403 => {
+            say(format_args!(
+                "warning: cannot tell which other stacks use this source: you may not read `{path}`"
+            ));
+            Ok(None)
+        }
+        Err(error) => Err(error),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_masked_credential_equals_any_value() {
+        let template =
+            |name: &str, value: Value| json!({ "resources": { "S": { "name": name, "value": value } } });
+        assert!(is_same_template(&template("a", mask()), &template("a", "hush".into())));
+        assert!(!is_same_template(&template("a", mask()), &template("b", "hush".into())));
+    }
+}

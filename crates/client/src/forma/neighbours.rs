@@ -1,0 +1,251 @@
+//! The other stacks that an edit of a forma's modules may change.
+//!
+//! The state knows the file that each stack was applied from, but not the variables, which may be secret. A stack whose
+//! file imports an edited module therefore counts as changed, unless variables can be found with which that file
+//! declares all of the stack's resources, and declares them alike before and after the edit.
+
+use super::host::FormaHost;
+use super::load::FormaInput;
+use super::var_files::Variables;
+use crate::error::FileError;
+use crate::project::definition::nearest_project;
+use crate::project::id::Source;
+use crate::settings::Assignment;
+use formwork_absorb::difference;
+use formwork_forma::{Forma, wire};
+use formwork_model::{Json, SourceFile};
+use pkl_core::reader::file_path;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+/// The most evaluators that are created in the search for variables. Stacks beyond it count as changed.
+const MAX_ATTEMPTS: usize = 64;
+
+/// Values of properties, by name.
+type Values = BTreeMap<String, String>;
+
+/// A stack in the state.
+#[derive(Clone, Debug)]
+pub struct AppliedStack {
+    /// Its label.
+    pub label: String,
+    /// The project and the file that it was last applied from.
+    pub source: Source,
+    /// The type and label of each of its resources.
+    pub resources: BTreeSet<(String, String)>,
+}
+
+/// The stacks that share modules with a forma, and that it does not declare.
+#[derive(Default)]
+pub struct Neighbours(Vec<Neighbour>);
+
+struct Neighbour {
+    label: String,
+    /// The URIs of the shared modules, with their real paths. `None` if its imports are unknown.
+    modules: Option<Vec<(String, PathBuf)>>,
+    /// `None` if no variables were found that reproduce the stack.
+    replay: Option<Replay>,
+}
+
+/// An evaluator that declares a stack.
+struct Replay {
+    host: FormaHost,
+    /// The stack's declarations from two evaluations, which differ in their random values.
+    before: [Json; 2],
+}
+
+impl Neighbours {
+    /// Finds the neighbours of a forma among the stacks of the state. The call blocks.
+    ///
+    /// # Errors
+    /// The forma's file or the id of its project cannot be read.
+    pub fn find(
+        host: &FormaHost,
+        forma: &Forma,
+        input: &FormaInput<'_>,
+        stacks: Vec<AppliedStack>,
+    ) -> Result<Self, FileError> {
+        let project = Source::of_file(input.file)?.project;
+        let read = |source| FileError::Read { path: input.file.to_owned(), source };
+        let own_file = std::path::absolute(input.file).map_err(read)?;
+        let directory = own_file.parent().unwrap_or(&own_file).canonicalize().map_err(read)?;
+        let root = nearest_project(&directory).unwrap_or(directory);
+        let editable: BTreeSet<PathBuf> = forma.source_map.files.iter().filter_map(real_path).collect();
+        let mut search = Search { host, forma, input, attempts: 0 };
+        let mut imports = BTreeMap::new();
+        let mut found = Vec::new();
+        for stack in stacks {
+            let is_ours = stack.source.project.is_none() || stack.source.project == project;
+            if !is_ours || forma.resources.iter().any(|it| *it.stack == *stack.label) {
+                continue;
+            }
+            // The path comes from the server, so nothing outside the project is read.
+            let file = stack.source.file.as_ref().map(|file| root.join(file)).filter(|file| file.is_file());
+            let is_outside = |file: &PathBuf| {
+                !file.parent().and_then(|it| it.canonicalize().ok()).is_some_and(|it| it.starts_with(&root))
+            };
+            if file.as_ref().is_some_and(|file| is_outside(file) || super::is_json(file)) {
+                continue;
+            }
+            // The file is unknown after `state mv`, and missing after it was renamed. It may then be this one.
+            let path = file.as_ref().unwrap_or(&own_file);
+            let modules = imports
+                .entry(path.clone())
+                .or_insert_with(|| host.imports_of(path).map(|uris| shared_modules(uris, &editable)))
+                .clone();
+            if modules.as_ref().is_some_and(Vec::is_empty) {
+                continue;
+            }
+            let (is_declared, replay) = search.replay(path, &stack, file.is_some());
+            if file.is_some() || is_declared {
+                found.push(Neighbour { label: stack.label, modules, replay });
+            }
+        }
+        Ok(Self(found))
+    }
+
+    /// The stacks that are applied from any of these files.
+    pub fn applied_from(&self, edited: &[SourceFile]) -> Vec<String> {
+        self.0.iter().filter(|it| it.uses(edited)).map(|it| it.label.clone()).collect()
+    }
+
+    /// The stacks whose declarations may change if these files replace their originals.
+    pub fn changed_by(&self, edited: &[SourceFile]) -> Vec<String> {
+        let changed = self.0.iter().filter(|it| it.uses(edited) && it.is_unchanged(edited) != Some(true));
+        changed.map(|it| it.label.clone()).collect()
+    }
+}
+
+impl Neighbour {
+    fn uses(&self, edited: &[SourceFile]) -> bool {
+        edited.iter().filter_map(real_path).any(|path| {
+            self.modules.as_ref().is_none_or(|modules| modules.iter().any(|(_, real)| *real == path))
+        })
+    }
+
+    /// `None` if that cannot be determined, or the edited source is invalid for this stack.
+    fn is_unchanged(&self, edited: &[SourceFile]) -> Option<bool> {
+        let Replay { host, before } = self.replay.as_ref()?;
+        let drafts = self.modules.as_ref()?.iter().filter_map(|(uri, real)| {
+            let file = edited.iter().find(|file| real_path(file).as_ref() == Some(real))?;
+            Some((uri.clone(), file.text.clone()))
+        });
+        let after = declarations(&host.evaluate_drafts(drafts.collect())?, &self.label);
+        Some(difference(before.each_ref(), &after).is_none())
+    }
+}
+
+/// The search for the variables of other stacks. It starts from those of the running command.
+struct Search<'a> {
+    host: &'a FormaHost,
+    forma: &'a Forma,
+    input: &'a FormaInput<'a>,
+    attempts: usize,
+}
+
+impl Search<'_> {
+    /// Returns whether `file` can declare the stack at all, and an evaluator that declares all of its resources.
+    /// Unless the stack `is_from` that file, it is evaluated only if the label suggests another environment.
+    fn replay(&mut self, file: &Path, stack: &AppliedStack, is_from: bool) -> (bool, Option<Replay>) {
+        let given = self.given();
+        let mut candidates = self.guesses(&given, &stack.label);
+        if is_from {
+            candidates.extend([given, Values::new()]);
+            candidates.dedup();
+        }
+        let mut is_declared = false;
+        for values in candidates {
+            if self.attempts == MAX_ATTEMPTS {
+                return (true, None);
+            }
+            self.attempts += 1;
+            let given: Vec<_> =
+                values.into_iter().map(|(name, value)| Assignment { name, value: Some(value) }).collect();
+            let FormaInput { command, mode, .. } = *self.input;
+            let Ok(host) = FormaHost::new(self.host.context(), file, &given, command, mode) else { continue };
+            let Some(forma) = host.evaluate_drafts(Vec::new()) else { continue };
+            let own = forma.resources.iter().filter(|it| *it.stack == *stack.label);
+            let own: BTreeSet<_> = own.map(|it| (it.type_name.to_string(), it.label.to_string())).collect();
+            is_declared |= !own.is_empty();
+            if !own.is_empty()
+                && own.is_superset(&stack.resources)
+                && let Some(again) = host.evaluate_drafts(Vec::new())
+            {
+                let before = [&forma, &again].map(|it| declarations(it, &stack.label));
+                return (true, Some(Replay { host, before }));
+            }
+        }
+        (is_declared, None)
+    }
+
+    /// The properties that the running command has set.
+    fn given(&self) -> Values {
+        let variables = self.host.variables().into_iter();
+        variables.filter_map(|(name, value)| Some((name.strip_prefix("prop:")?.to_owned(), value))).collect()
+    }
+
+    /// The variables that turn one of the forma's stack labels into `label`: `env = "prod"` for `site-prod`, if
+    /// `env = "dev"` gives `site-dev`. A variable file `dev.yaml` then suggests `prod.yaml`.
+    fn guesses(&self, given: &Values, label: &str) -> Vec<Values> {
+        let mut current = self.forma.property_values();
+        current.extend(given.clone());
+        let names: Vec<String> = current.keys().cloned().collect();
+        let mut guesses = Vec::new();
+        for (name, old) in &current {
+            for new in self.forma.stacks.iter().filter_map(|own| substitute(&own.label, old, label)) {
+                let files =
+                    self.input.var_files.iter().map(|it| it.to_string_lossy().replace(old.as_str(), new));
+                let files: Vec<PathBuf> = files.map(PathBuf::from).collect();
+                let mut values = given.clone();
+                if files != self.input.var_files
+                    && let Ok(read) = Variables::read(self.host.context(), &files, names.clone())
+                {
+                    values.extend(read.values().map(|(name, value)| (name.to_owned(), value.to_owned())));
+                }
+                values.insert(name.clone(), new.to_owned());
+                guesses.push(values);
+            }
+        }
+        guesses
+    }
+}
+
+/// The text that `other` has where `label` has `value`, if the rest is equal.
+fn substitute<'a>(label: &str, value: &str, other: &'a str) -> Option<&'a str> {
+    let mut places = label.match_indices(value).filter(|_| !value.is_empty());
+    places.find_map(|(at, _)| other.strip_prefix(&label[..at])?.strip_suffix(&label[at + value.len()..]))
+}
+
+fn real_path(file: &SourceFile) -> Option<PathBuf> {
+    Path::new(&*file.name).canonicalize().ok()
+}
+
+fn shared_modules(uris: Vec<String>, editable: &BTreeSet<PathBuf>) -> Vec<(String, PathBuf)> {
+    let shared = |uri: String| {
+        let real = file_path(&uri)?.canonicalize().ok()?;
+        editable.contains(&real).then_some((uri, real))
+    };
+    uris.into_iter().filter_map(shared).collect()
+}
+
+/// The targets of a forma and the resources of one of its stacks, with their secrets.
+fn declarations(forma: &Forma, stack: &str) -> Json {
+    let mut document = wire::write(forma);
+    if let Some(resources) = document["Resources"].as_array_mut() {
+        resources.retain(|resource| resource["Stack"] == stack);
+    }
+    ["Targets", "Resources"].into_iter().map(|key| document[key].take()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::substitute;
+
+    #[test]
+    fn another_label_gives_the_other_value_of_a_variable() {
+        assert_eq!(substitute("site-dev", "dev", "site-prod"), Some("prod"));
+        assert_eq!(substitute("dev-devices", "dev", "prod-devices"), Some("prod"));
+        assert_eq!(substitute("site-dev", "dev", "shop-prod"), None);
+        assert_eq!(substitute("site", "", "site-prod"), None);
+    }
+}
