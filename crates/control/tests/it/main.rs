@@ -6,6 +6,7 @@
 mod architecture;
 mod opinions;
 mod plans;
+mod renames;
 mod state;
 mod world;
 

@@ -11,6 +11,7 @@ mod commands;
 mod containment;
 mod deployed;
 mod drift;
+mod environments;
 mod extract;
 mod formae;
 mod formae_scripts;

@@ -1,0 +1,157 @@
+//! Renaming a stack, and the warnings about stacks and resources that a forma leaves behind.
+
+use crate::world::{Cloud, World, forma};
+use formwork_control::{ApplyForma, DestroyForma, DestroySelector, InventoryQuery, Origin};
+use formwork_forma_model::{SourceInputs, wire};
+use formwork_model::{Diagnostic, ErrorCode, Json, Mode, OperationErrorCode};
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// The resources `a0`, `a1`, … in a stack with another label.
+fn in_stack(label: &str, alias: Option<&str>, count: usize) -> Json {
+    let text = forma("a", count).to_string().replace(r#""a""#, &format!("{label:?}"));
+    let mut document: Json = serde_json::from_str(&text).unwrap();
+    document["Stacks"][0]["Alias"] = json!(alias);
+    document
+}
+
+/// A request from `main.pkl`, evaluated with these variables.
+fn with_variables(world: &World, document: Json, variables: &[(&str, &str)]) -> ApplyForma {
+    let mut forma = wire::from_json(document, &world.project).unwrap();
+    let given: BTreeMap<_, _> = variables.iter().map(|(name, it)| ((*name).into(), (*it).into())).collect();
+    forma.inputs = Some(SourceInputs::of(&forma, &given));
+    let origin = Origin::new(Some("shop".to_owned()), Some("main.pkl".to_owned()), false).unwrap();
+    ApplyForma { origin, ..World::reconciling(forma) }
+}
+
+/// Applies a request, and returns the messages of its warnings about stacks that stay behind.
+async fn left_behind(world: &World, request: ApplyForma) -> Vec<String> {
+    let applied = world.control.formae().apply(&world.admin, request).await.unwrap();
+    if let Some(operation) = &applied.operation {
+        world.succeeds(operation).await;
+    }
+    messages(&applied.planned.warnings, ErrorCode::StackLeftBehind)
+}
+
+fn messages(warnings: &[Diagnostic], code: ErrorCode) -> Vec<String> {
+    warnings.iter().filter(|it| it.precise_code() == Some(code)).map(|it| it.message.clone()).collect()
+}
+
+async fn stacks(world: &World) -> Vec<String> {
+    let found = world.control.inventory().stacks(&world.admin, &InventoryQuery::default()).await.unwrap();
+    found.iter().map(|it| format!("{}:{}", it.label, it.resources)).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_alias_moves_a_stack_with_its_settings_and_does_not_extend_its_ttl() {
+    let ttl = json!([{ "Type": "ttl", "TTLSeconds": 60, "OnDependents": "abort" }]);
+    let mut old = in_stack("old", None, 3);
+    (old["Stacks"][0]["Policies"], old["Stacks"][0]["Description"]) = (ttl.clone(), json!("kept"));
+    let world = World::with(Cloud::default(), old).await;
+    let mut other = forma("b", 1);
+    other["Outputs"] = json!({ "name": {
+        "$res": true, "$label": "a0", "$type": "MEM::Test::Thing", "$stack": "old", "$property": "name",
+    } });
+    world.apply(other).await.unwrap();
+    tokio::time::advance(Duration::from_secs(61)).await;
+
+    let mut new = in_stack("new", Some("old"), 2);
+    new["Stacks"][0]["Policies"] = ttl;
+    let planned = world.control.formae().plan(&world.admin, &world.request(new.clone())).await.unwrap();
+    let mut actions: Vec<_> = planned.changes.iter().map(|it| (&*it.logical_id, it.action)).collect();
+    actions.sort_unstable();
+    assert_eq!(actions, [("a0", "update"), ("a1", "update"), ("a2", "delete")]);
+    assert_eq!(
+        planned.settings.iter().map(|it| &*it.kind).filter(|it| *it != "output").collect::<Vec<_>>(),
+        ["label"]
+    );
+    world.apply(new.clone()).await.unwrap();
+    assert_eq!(stacks(&world).await, ["b:1", "new:2"]);
+    assert_eq!(world.cloud().objects.len(), 3);
+    assert_eq!(world.control.state().outputs(&world.admin, None).await.unwrap()[0].values["name"], "a0");
+
+    // The alias has done its work, even if the old label is used again.
+    let mut reused = forma("old", 1);
+    reused["Stacks"][0]["Description"] = json!("another");
+    world.apply(reused).await.unwrap();
+    assert!(
+        !world.control.formae().plan(&world.admin, &world.request(new)).await.unwrap().changes_anything()
+    );
+    let expired = world.control.stack_policies().check_ttl(&world.admin, None).await.unwrap();
+    assert_eq!(expired.iter().map(|it| &*it.stack).collect::<Vec<_>>(), ["new"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rename_that_fails_halfway_is_finished_by_the_next_apply() {
+    let world = World::with(Cloud::default(), in_stack("old", None, 2)).await;
+    let new = in_stack("new", Some("old"), 1);
+    let (_, text) =
+        world.control.formae().seal_plan(&world.admin, &world.request(new.clone())).await.unwrap();
+    world.cloud().refusal = Some(OperationErrorCode::AccessDenied);
+    let file = formwork_control::ApplyPlanFile { project_id: None, text, simulate: false };
+    let decisions = formwork_control::Decisions::new();
+    let applied = world.control.formae().apply_plan_file(&world.admin, file, &decisions).await.unwrap();
+    world.control.operations().wait(&applied.operation.unwrap()).await.unwrap();
+    assert_eq!(stacks(&world).await, ["new:1", "old:1"]);
+    world.cloud().refusal = None;
+    world.apply(new).await.unwrap();
+    assert_eq!(stacks(&world).await, ["new:1"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_alias_merges_no_stacks_and_renames_no_part_of_one() {
+    let world = World::with(Cloud::default(), in_stack("old", None, 2)).await;
+    world.apply(forma("b", 1)).await.unwrap();
+    let mut merging = forma("b", 1);
+    merging["Stacks"][0]["Alias"] = json!("old");
+    for conflicting in [merging, in_stack("old", Some("old"), 2)] {
+        let error = world.apply(conflicting).await.unwrap_err();
+        assert_eq!(error.diagnostics[0].precise_code(), Some(ErrorCode::AliasConflict), "{error:?}");
+    }
+    let whole = in_stack("new", Some("old"), 2);
+    let mut only = whole.clone();
+    only["Selection"] = json!({ "Only": ["a0"] });
+    for partial in [world.request(only), ApplyForma { mode: Mode::Patch, ..world.request(whole) }] {
+        let error = world.control.formae().apply(&world.admin, partial).await.unwrap_err();
+        assert!(error.message.contains("partial apply"), "{error:?}");
+    }
+    assert_eq!(stacks(&world).await, ["b:1", "old:2"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stack_is_reported_as_left_behind_unless_it_is_another_environment() {
+    let world = World::with(Cloud::default(), forma("a", 0)).await;
+    let apply = async |label: &str, variables: &[(&str, &str)]| {
+        left_behind(&world, with_variables(&world, forma(label, 1), variables)).await
+    };
+    assert!(apply("site-dev-", &[("env", "dev"), ("version", "1")]).await.is_empty());
+    assert!(apply("site-prod-", &[("env", "prod"), ("version", "1")]).await.is_empty());
+    assert!(apply("live", &[("env", "eu")]).await.is_empty());
+    let warning = "The stack `site-dev-` was last applied from this file, which no longer declares it. It keeps its 1 \
+                   resource: `site-dev-0`";
+    // With other variables, a rename is recognised once. With the same ones, it is reported on every apply.
+    assert_eq!(apply("web-dev-", &[("env", "dev"), ("version", "2")]).await, [warning]);
+    assert!(apply("web-dev-", &[("env", "dev"), ("version", "2")]).await.is_empty());
+    assert_eq!(apply("web-dev-", &[("env", "dev"), ("version", "1")]).await, [warning]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_destroy_names_the_resources_and_the_renamed_stack_that_it_leaves() {
+    let world = World::with(Cloud::default(), forma("a", 0)).await;
+    left_behind(&world, with_variables(&world, in_stack("old", None, 3), &[])).await;
+    let warnings = async |document: Json| {
+        let ApplyForma { forma, origin, .. } = with_variables(&world, document, &[]);
+        let what = DestroySelector::Declared(forma);
+        let request =
+            DestroyForma { project_id: None, what, cascade: false, simulate: true, plan_hash: None, origin };
+        world.control.formae().destroy(&world.admin, &request).await.unwrap().planned.warnings
+    };
+    assert!(warnings(in_stack("old", None, 3)).await.is_empty());
+    assert_eq!(
+        messages(&warnings(in_stack("old", None, 2)).await, ErrorCode::ResourcesRemain),
+        ["The stack `old` keeps 1 resource that this forma does not declare: `a2`"]
+    );
+    let renamed = messages(&warnings(in_stack("new", Some("old"), 3)).await, ErrorCode::StackLeftBehind);
+    assert!(renamed[0].ends_with("It keeps its 3 resources: `a0`, `a1`, `a2`"), "{renamed:?}");
+}
