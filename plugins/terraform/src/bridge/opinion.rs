@@ -104,14 +104,11 @@ pub(super) async fn plan(
     declared: &Declared,
     guess: Option<&Type>,
 ) -> Result<Planned, Failure> {
-    let mut config = guess.map_or_else(|| declared.config.clone(), |guess| declared.config.guessing(guess));
+    let config = guess.map_or_else(|| declared.config.clone(), |guess| declared.config.guessing(guess));
     if !declared.was_validated(&prior.notes) {
         session.validate(&config).await?;
     }
-    if !prior.state.is_null() {
-        config = declared.ignored.apply(&session.kind.schema.block, &prior.state, &config);
-    }
-    session.plan(prior, config).await
+    session.plan_ignoring(prior, config, &declared.ignored).await
 }
 
 /// The older SDK names `id` with every replacement, although it is the effect and not the cause.

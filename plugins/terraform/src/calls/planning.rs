@@ -5,6 +5,7 @@ use crate::failure::Failure;
 use crate::object::Object;
 use crate::value::Value;
 use crate::value::changes::same;
+use crate::value::ignore::Ignored;
 use crate::value::paths::{declared_path, value_at};
 use crate::value::proposed::proposed;
 use crate::wire::Method;
@@ -56,6 +57,20 @@ impl Session {
 
     /// Plans a create if the prior state is null, and a delete if the configuration is.
     pub(crate) async fn plan(&mut self, prior: &Object, config: Value) -> Result<Planned, Failure> {
+        self.plan_ignoring(prior, config, &Ignored::default()).await
+    }
+
+    /// Like [`plan`](Self::plan), but an existing object keeps its values at the ignored paths.
+    pub(crate) async fn plan_ignoring(
+        &mut self,
+        prior: &Object,
+        mut config: Value,
+        ignored: &Ignored,
+    ) -> Result<Planned, Failure> {
+        let is_update = !prior.state.is_null() && !config.is_null();
+        if is_update {
+            config = ignored.apply(&self.kind.schema.block, &prior.state, &config);
+        }
         let proposed = proposed(&self.kind.schema.block, &prior.state, &config);
         let request = PlanRequest {
             type_name: self.kind.name.clone(),
@@ -68,11 +83,14 @@ impl Session {
         };
         let response: PlanResponse = self.call(Method::Plan, request).await?;
         self.answers().check(&response.diagnostics)?;
-        let state = self.receive(Method::Plan, response.planned.as_ref())?;
+        let mut state = self.receive(Method::Plan, response.planned.as_ref())?;
         // Applying a null plan deletes the object.
         if state.is_null() != config.is_null() || state == Value::Unknown {
             let error = self.process.invalid(Method::Plan, "the planned state does not fit the request");
             return Err(self.answers().broken(&error));
+        }
+        if is_update && response.legacy_type_system {
+            ignored.restore_in_plan(&self.kind.schema.block, &prior.state, &mut state);
         }
         // Providers also name values that stay the same.
         let forcing = response.requires_replace.iter().filter(|path| {

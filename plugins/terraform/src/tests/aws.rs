@@ -19,6 +19,7 @@ async fn aws_on_an_emulator() {
     );
     the_deepest_schema_loads(&rig).await;
     the_provider_decides_what_replaces(&rig).await;
+    an_ignored_digest_replaces_nothing(&rig).await;
     a_respelled_policy_is_no_change_and_listed_ids_match(&rig).await;
     what_a_failed_create_leaves_is_tainted(&rig).await;
     copies_of_a_secret_stay_hidden(&mut rig).await;
@@ -28,6 +29,16 @@ async fn aws_on_an_emulator() {
 async fn the_deepest_schema_loads(rig: &Rig) {
     let opinion = rig.ask("TF::Wafv2::WebAclRule", None, &json!({}), &[]).await.expect("an opinion");
     assert!(opinion.problems.iter().any(|problem| problem.message == "is required"));
+}
+
+/// The provider stores a digest of `user_data`, and would digest that again.
+async fn an_ignored_digest_replaces_nothing(rig: &Rig) {
+    let declared = |user_data: &str, ignored: Json| json!({"name": "web", "image_id": "ami-12c6146b", "instance_type": "t3.micro", "user_data": user_data, "lifecycle": ignored});
+    let row = rig.create("TF::Launch::Configuration", &declared("one", json!([]))).await;
+    for ignored in ["user_data", "all"] {
+        assert_eq!(paths(&rig.plan(&row, &declared("two", json!([ignored]))).await), "", "{ignored}");
+    }
+    assert_eq!(rig.plan(&row, &declared("two", json!([]))).await.replace_paths, [Path::of(["user_data"])]);
 }
 
 async fn the_provider_decides_what_replaces(rig: &Rig) {

@@ -40,6 +40,17 @@ impl Ignored {
         }
         config
     }
+
+    /// Puts the prior values at the ignored paths of a planned state. The older SDK may plan another value than it was
+    /// given, such as the digest of a digest.
+    pub(crate) fn restore_in_plan(&self, block: &Block, prior: &Value, planned: &mut Value) {
+        if self.all {
+            return planned.clone_from(prior);
+        }
+        for path in &self.paths {
+            restore(planned, prior, path, Some(block));
+        }
+    }
 }
 
 fn parse(text: &str) -> Option<Vec<Segment>> {
