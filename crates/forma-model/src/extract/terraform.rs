@@ -1,6 +1,6 @@
 //! The facts about an instance in a Terraform state that its provider does not report.
 
-use formwork_model::{Json, Path, ReplaceOrder, Secret, Segment};
+use formwork_model::{DeletionPolicy, Json, Path, ReplaceOrder, Secret, Segment};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -27,6 +27,11 @@ impl TerraformInstance {
     /// The order of a replacement, if it is not the default.
     pub fn replace_order(&self) -> Option<ReplaceOrder> {
         (self.expose()["create_before_destroy"] == true).then_some(ReplaceOrder::CreateFirst)
+    }
+
+    /// Whether the object outlives its resource, as with OpenTofu's `destroy = false`.
+    pub fn deletion_policy(&self) -> DeletionPolicy {
+        if self.expose()["skip_destroy"] == true { DeletionPolicy::Retain } else { DeletionPolicy::Delete }
     }
 
     /// The places in `properties` that the state marks as sensitive, such as those set from a sensitive variable.
@@ -99,6 +104,13 @@ impl<'de> Deserialize<'de> for TerraformInstance {
 mod tests {
     use super::*;
     use serde_json::json;
+
+    #[test]
+    fn an_object_that_is_never_destroyed_is_retained() {
+        let policy = |instance| TerraformInstance::new(instance).deletion_policy();
+        assert_eq!(policy(json!({"skip_destroy": true})), DeletionPolicy::Retain);
+        assert_eq!(policy(json!({})), DeletionPolicy::Delete);
+    }
 
     #[test]
     fn sensitive_paths_lead_through_single_blocks_maps_and_lists() {

@@ -14,8 +14,8 @@ use formwork_forma_model::extract::{
 use formwork_forma_model::stack_id;
 use formwork_forma_model::versions::SchemaLocation;
 use formwork_model::{
-    Catalog as _, DeletionPolicy, Json, Label, ProjectId, Row, RowId, Secret, Stored, TargetName, TypeName,
-    name_problem, target_stack,
+    Catalog as _, Json, Label, ProjectId, Row, RowId, Secret, Stored, TargetName, TypeName, name_problem,
+    target_stack,
 };
 use formwork_plugin::{ImportSource, Imported};
 use futures_util::future::BoxFuture;
@@ -243,7 +243,7 @@ fn material(
             group: object.group.clone(),
             alias: None,
             replace_order: object.instance.replace_order(),
-            deletion_policy: DeletionPolicy::Delete,
+            deletion_policy: object.instance.deletion_policy(),
             properties: Observed::default(),
         };
         let report = |loss, message: &str| resource.report(String::new(), loss, message);
