@@ -115,12 +115,20 @@ impl Operation {
 
     fn read_call(&self, now: Timestamp, step: &Step, object: &Object) -> ReadCall {
         let timeout = self.capabilities(step).map_or(0, |capabilities| capabilities.timeout_millis);
+        let prior = if matches!(step.action, Action::Adopt { .. }) {
+            // The plan read such an object with its declaration as the guide, and this read must cover the same fields.
+            step.before
+                .clone()
+                .filter(|_| self.pinned(&step.type_name).is_some_and(|it| it.abilities().dry_runs))
+        } else {
+            Some(object.echo.clone())
+        };
         ReadCall {
             step: step.id,
             type_name: object.type_name.clone(),
             target: object.target.clone(),
             native_id: object.native_id.clone(),
-            prior: (!matches!(step.action, Action::Adopt { .. })).then(|| object.echo.clone()),
+            prior,
             deadline: now.plus(timeout),
         }
     }

@@ -1,7 +1,7 @@
 //! Imports: reads the objects that declarations import, and checks that the caller may import them.
 
 use super::Deployer;
-use super::import_calls::{ImportResult, Instances};
+use super::import_calls::{ImportResult, Instances, is_secret};
 use super::scopes::{Location, ScopeSource, Scopes};
 use super::target_replacement::{changed_keys, is_target};
 use crate::access::actions::{Access, object_of};
@@ -9,9 +9,9 @@ use crate::access::stacks::stack_request;
 use crate::{ControlError, Principal, access};
 use formwork_engine::{FreshPrivate, ImportedObject, Share};
 use formwork_model::{
-    Certainty, DeletionPolicy, Desired, ExprLeaf, Label, Matching, NativeId, Object, Observation, ProjectId,
-    ResourceDesired, Row, RowId, StackId, Stored, TARGET_TYPE, TargetName, TargetRev, TypeName,
-    is_target_stack, target_stack,
+    Catalog as _, Certainty, DeletionPolicy, Desired, Expr, ExprLeaf, Label, Matching, NativeId, Object,
+    Observation, ProjectId, ResourceDesired, Row, RowId, StackId, Stored, TARGET_TYPE, TargetName, TargetRev,
+    TypeName, is_target_stack, target_stack,
 };
 use formwork_planner::{Import, ImportKey, Imports};
 use formwork_platform::Platform;
@@ -94,7 +94,7 @@ impl Deployer {
         if free.is_empty() {
             return Ok(imports);
         }
-        let placeholders: Vec<Row> = free.iter().map(|(id, wanted)| placeholder(id, wanted)).collect();
+        let placeholders: Vec<Row> = free.iter().map(|(id, wanted)| self.placeholder(id, wanted)).collect();
         for (id, observation) in
             self.observe_into(p, &desired.project, (placeholders, &targets), Share::Whole, fresh).await?
         {
@@ -111,6 +111,20 @@ impl Deployer {
             imports.insert(key(wanted), import);
         }
         Ok(imports)
+    }
+
+    /// A placeholder row through which the object to import can be read. A type with dry runs shares its objects with
+    /// other writers, so it gets the declaration as prior properties, and reports only the fields that concern it.
+    fn placeholder(&self, id: &RowId, wanted: &ImportRequest<'_>) -> Row {
+        let ImportRequest { stack, resource, native_id, .. } = *wanted;
+        let name = (&resource.type_name, &resource.label);
+        let mut row = stand_in(id.clone(), stack, name, &wanted.target, native_id.clone());
+        if let Some(object) = &mut row.current
+            && self.catalog.get(&resource.type_name).is_some_and(|rules| rules.abilities().dry_runs)
+        {
+            object.echo = outline(&resource.properties);
+        }
+        row
     }
 
     /// The reason to reject an import, if one is known without reading the object from its provider.
@@ -211,10 +225,16 @@ fn from_plugin_import(wanted: &ImportRequest<'_>, answer: ImportResult, instance
     }
 }
 
-/// A placeholder row through which the object to import can be read.
-fn placeholder(id: &RowId, wanted: &ImportRequest<'_>) -> Row {
-    let ImportRequest { stack, resource, native_id, .. } = *wanted;
-    stand_in(id.clone(), stack, (&resource.type_name, &resource.label), &wanted.target, native_id.clone())
+/// A declaration without its secrets, and with a placeholder for each reference.
+fn outline(declared: &Expr) -> Stored {
+    let Ok(outlined) = declared.try_map::<_, std::convert::Infallible>(&mut |_, leaf| {
+        Ok(match leaf {
+            _ if is_secret(leaf) => None,
+            ExprLeaf::Once(inner) => Some(outline(inner)),
+            _ => Some(Stored::Plain("?".into())),
+        })
+    });
+    outlined.unwrap_or_else(Stored::empty_object)
 }
 
 /// A placeholder row, never stored, for querying an object that has no row.

@@ -129,7 +129,7 @@ fn question(resource: &ResourceDesired, instance: Option<&Instance>) -> ImportQu
     ImportQuestion { source, wants_declaration, secret_paths }
 }
 
-fn is_secret(leaf: &ExprLeaf) -> bool {
+pub(super) fn is_secret(leaf: &ExprLeaf) -> bool {
     match leaf {
         ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => true,
         ExprLeaf::Ref(reference) => reference.visibility == Visibility::Opaque,

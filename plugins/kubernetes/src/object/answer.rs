@@ -1,7 +1,7 @@
 //! The properties of a live object. Every call answers through [`properties`], so that answers can be compared.
 
 use super::declared::{TOKEN_ANNOTATION, WAIT_ANNOTATION, manifest_of};
-use super::fields::{entries, is_ours, is_users, union};
+use super::fields::{entries, is_of_manifest, is_ours, is_users, union};
 use super::projection::{Guide, Projection};
 use super::{Type, is_secret, text};
 use crate::kinds::{self, EXTRA_FIELDS};
@@ -25,20 +25,24 @@ pub(crate) enum Secrets {
 
 /// The properties of a live object, followed by its outputs.
 ///
-/// Without prior properties, an object that Formwork has not applied shows what people and their tools have set.
+/// Without prior properties, an object that Formwork has not applied shows what people and their tools have set. For
+/// an adoption it shows the declared fields and those of the manifest that `kubectl` applied. The rest stays with its
+/// managers, as on an object that Formwork created.
 pub(crate) fn properties(of: Type, live: &Json, prior: Option<&Json>, secrets: Secrets) -> Json {
-    // An import has empty prior properties.
     let prior = prior.filter(|it| it["metadata"].is_object()).map(|it| manifest_of(of, it));
+    // An adoption passes the declaration, which unlike an earlier answer has no outputs.
+    let is_adoption =
+        prior.as_ref().is_some_and(|it| it["uid"].is_null()) && !entries(live).iter().any(is_ours);
     let mut shown = Map::new();
     for field in ["apiVersion", "kind"] {
         shown.insert(field.to_owned(), live[field].clone());
     }
     let mut metadata = json!({"name": live["metadata"]["name"]});
     let has_namespace = |object: &Json| object["metadata"]["namespace"].is_string();
-    if has_namespace(live) && prior.as_ref().is_none_or(has_namespace) {
+    if has_namespace(live) && (is_adoption || prior.as_ref().is_none_or(has_namespace)) {
         metadata["namespace"] = live["metadata"]["namespace"].clone();
     }
-    let mut fields = project(live, prior);
+    let mut fields = project(live, prior, is_adoption);
     if let Some(Json::Object(more)) = fields.shift_remove("metadata") {
         more.into_iter().for_each(|(name, value)| metadata[name] = value);
     }
@@ -57,11 +61,15 @@ pub(crate) fn properties(of: Type, live: &Json, prior: Option<&Json>, secrets: S
     Json::Object(shown)
 }
 
-fn project(live: &Json, prior: Option<Json>) -> Map<String, Json> {
+fn project(live: &Json, prior: Option<Json>, is_adoption: bool) -> Map<String, Json> {
     let entries = entries(live);
     let is_foreign = prior.is_none() && !entries.iter().any(is_ours);
-    let owners: Vec<&Json> =
-        entries.iter().filter(|entry| if is_foreign { is_users(entry) } else { is_ours(entry) }).collect();
+    let counts = |entry: &&Json| match (is_foreign, is_adoption) {
+        (true, _) => is_users(entry),
+        (_, true) => is_of_manifest(entry) && entry["apiVersion"] == live["apiVersion"],
+        _ => is_ours(entry),
+    };
+    let owners: Vec<&Json> = entries.iter().filter(counts).collect();
     // Field sets of another API version have other paths.
     let is_untracked = entries.is_empty() || owners.iter().any(|it| it["apiVersion"] != live["apiVersion"]);
     let projection = Projection {

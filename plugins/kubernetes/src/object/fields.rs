@@ -34,6 +34,13 @@ pub(super) fn is_users(entry: &Json) -> bool {
     entry["subresource"] != "status" && !SYSTEM_MANAGERS.iter().any(|start| manager.starts_with(start))
 }
 
+/// Whether an entry holds what `kubectl apply` sent, on the client's side or the server's: the fields of a manifest.
+pub(super) fn is_of_manifest(entry: &Json) -> bool {
+    entry["subresource"].is_null()
+        && (entry["manager"] == "kubectl-client-side-apply"
+            || entry["manager"] == "kubectl" && entry["operation"] == "Apply")
+}
+
 /// The union of the field sets of some entries.
 pub(super) fn union<'a>(entries: impl IntoIterator<Item = &'a Json>) -> Json {
     let mut all = Json::Object(serde_json::Map::new());
