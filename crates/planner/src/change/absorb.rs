@@ -5,6 +5,7 @@ use super::compare_hinted::{
     CompareOptions, Hints, IndexedItems, MAX_PAIRED, Operands, compare_hinted, unequal,
 };
 use super::drift::drift;
+use super::kept::keeps_changes;
 use super::rule::{CompareRules, hint, is_private};
 use super::view::View;
 use formwork_model::{
@@ -19,7 +20,8 @@ type ObservedView<'a> = View<'a, StoredLeaf>;
 /// would make it match.
 ///
 /// Differences that the change rule ignores cause no edit: the order of a set, the formatting of a JSON
-/// string, and values that are never read back. Provider defaults stay undeclared.
+/// string, and values that are never read back. Provider defaults stay undeclared. A property is left out if its
+/// declaration has all that drifted, and differs only in other parts.
 pub fn unabsorbed(
     schema: &Schema,
     capabilities: &TypeCapabilities,
@@ -29,6 +31,13 @@ pub fn unabsorbed(
 ) -> Vec<DriftedProperty> {
     let property = |change: PatchOp| {
         let [Segment::Key(name)] = change.path.segments() else { return None };
+        let [before, live] = [&object.echo, observed].map(|it| it.at(&change.path).map(|it| it.comparable()));
+        if live.is_some_and(|live| {
+            let wanted = declared.at(&change.path).unwrap_or_default().masked();
+            keeps_changes(&before.unwrap_or_default(), &live, &wanted)
+        }) {
+            return None;
+        }
         let declared = View::of(declared).member(name)?;
         let hints = schema.property(name).and_then(Hints::of);
         let rules = CompareRules { method: &hint(schema, name).update_method, hints };

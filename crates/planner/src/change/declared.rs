@@ -68,7 +68,7 @@ pub fn observed_as_declared(object: &Object, observed: &Stored) -> Stored {
 }
 
 /// Properties without those whose changes the declaration ignores.
-fn without_ignored(mut properties: Json, sent: &Json) -> Json {
+pub(super) fn without_ignored(mut properties: Json, sent: &Json) -> Json {
     for path in sent[IGNORE_CHANGES].as_array().into_iter().flatten().filter_map(Json::as_str) {
         if path == "all" {
             return Json::Null;
@@ -171,7 +171,7 @@ fn is_digest(value: &Json) -> bool {
     value.get("\u{0}digest").is_some()
 }
 
-fn is_empty(value: &Json) -> bool {
+pub(super) fn is_empty(value: &Json) -> bool {
     match value {
         Json::Null => true,
         Json::Bool(value) => !value,

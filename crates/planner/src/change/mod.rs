@@ -9,7 +9,9 @@ mod create_only;
 mod declared;
 mod drift;
 mod grow;
+mod kept;
 pub(crate) mod provider;
+mod reverted;
 mod rule;
 mod unready;
 mod view;
@@ -18,6 +20,7 @@ pub use absorb::unabsorbed;
 pub use compare_hinted::{is_same, is_seen_as};
 pub use declared::{declared_fingerprint, moved_only_as_declared, observed_as_declared};
 pub use drift::drift;
+pub use reverted::UndeclaredChanges;
 pub use unready::until_ready;
 
 pub(crate) use bag::{Bag, Member};

@@ -1,0 +1,205 @@
+//! Drift that only a provider's plan reveals.
+//!
+//! A provider that plans resets many attributes that the declaration leaves out, and leaves others to itself or to other
+//! resources. Its schema does not say which, so a change to such an attribute is drift exactly if the provider plans to
+//! undo it.
+
+use super::declared::{is_empty, observed_as_declared, without_ignored};
+use super::drift::drift;
+use super::rule::is_private;
+use crate::opinion::{Opinion, Question, QuestionKey, QuestionTarget, QuestionValue};
+use formwork_model::{
+    Amend, Amendment, DriftedProperty, InstanceKey, Json, Object, PatchOp, Path, Planned, PlannedLeaf, Row,
+    Schema, Segment, Stored, StoredLeaf, TypeCapabilities, same,
+};
+use std::convert::Infallible;
+use std::sync::Arc;
+
+/// The changes to an object that [`drift`] does not report, because they are outside its declaration.
+#[derive(Debug)]
+pub struct UndeclaredChanges<'a> {
+    object: &'a Object,
+    /// The properties that have such changes.
+    names: Vec<&'a Arc<str>>,
+    /// The provider's response to the last write, and the live state, both without the ignored paths.
+    before: Json,
+    live: Json,
+}
+
+impl<'a> UndeclaredChanges<'a> {
+    /// Compares an object with its observation; `None` if there are no such changes.
+    pub fn of(
+        schema: &'a Schema,
+        capabilities: &TypeCapabilities,
+        object: &'a Object,
+        observed: &Stored,
+    ) -> Option<Self> {
+        if *observed == object.echo {
+            return None;
+        }
+        let sent = object.sent.comparable();
+        let [before, live] = [&object.echo, observed].map(|it| without_ignored(it.masked(), &sent));
+        let as_declared = observed_as_declared(object, observed);
+        let reported = drift(schema, capabilities, object, &as_declared, Some(&object.sent));
+        let names: Vec<_> = (schema.properties.iter())
+            .filter(|(name, property)| {
+                let path = Path::root().key(Arc::clone(name));
+                !is_private(&property.hint)
+                    && differs(&before, &live, &path)
+                    && reported.iter().all(|change| change.path != path)
+            })
+            .map(|(name, _)| name)
+            .collect();
+        (!names.is_empty()).then_some(Self { object, names, before, live })
+    }
+
+    /// The question whether applying a row's last declaration again would change its object.
+    pub fn question(&self, row: &Row, observed: &Stored, key: &InstanceKey) -> Question {
+        let Ok(planned) = self.object.sent.try_map::<_, Infallible>(&mut |_, leaf| {
+            Ok(match leaf {
+                StoredLeaf::Resolved { sent, .. } => Some(Planned::Plain(sent.clone())),
+                secret => secret.digest().map(|digest| Planned::Leaf(PlannedLeaf::Kept(digest))),
+            })
+        });
+        let planned = planned.unwrap_or_else(Planned::empty_object);
+        Question {
+            key: QuestionKey(key.token(&[row.id.as_str().as_bytes()])),
+            stack: row.stack.clone(),
+            label: row.label.clone(),
+            type_name: self.object.type_name.clone(),
+            target: Arc::new(QuestionTarget { name: self.object.target.name.clone(), declared: None }),
+            properties: QuestionValue { planned, secrets: Vec::new(), row: Some(row.id.clone()) },
+            object: Some((self.object.native_id.clone(), observed.clone())),
+            pending_dependencies: false,
+        }
+    }
+
+    /// The properties that the answer to the [question](Self::question) reverts.
+    pub fn reverted_in(&self, opinion: &Opinion) -> Vec<Arc<str>> {
+        let is_reverted = |name: &&Arc<str>| {
+            opinion.changes.iter().any(|change| !change.unknown && self.is_changed_at(name, &change.path))
+        };
+        self.names.iter().copied().filter(is_reverted).cloned().collect()
+    }
+
+    /// The properties that a patch reverts, each with the edits that would keep it. A change that the declaration itself
+    /// asks for is not among them.
+    pub fn reverted_by(&self, patch: &[PatchOp], declared: &Planned) -> Vec<DriftedProperty> {
+        let (sent, shown) = (self.object.sent.comparable(), declared.masked());
+        let is_unasked = |change: &&PatchOp| {
+            let now = declared.at(&change.path).map_or(Some(Json::Null), |it| it.comparable());
+            change.after.as_ref().is_none_or(Planned::is_known)
+                && now.is_some_and(|now| same(&now, change.path.get(&sent).unwrap_or(&Json::Null)))
+        };
+        let property = |name: &Arc<str>| {
+            let changes = patch.iter().filter(|it| self.is_changed_at(name, &it.path)).filter(is_unasked);
+            let mut amendments: Vec<_> = changes.map(|it| self.amendment(&shown, &it.path)).collect();
+            amendments.dedup();
+            (!amendments.is_empty()).then(|| DriftedProperty {
+                name: Arc::clone(name),
+                conflict: false,
+                amendments,
+            })
+        };
+        self.names.iter().copied().filter_map(property).collect()
+    }
+
+    /// Whether a path lies in the property `name`, and the value there was changed.
+    fn is_changed_at(&self, name: &str, path: &Path) -> bool {
+        matches!(path.segments().first(), Some(Segment::Key(first)) if **first == *name)
+            && differs(&self.before, &self.live, path)
+    }
+
+    /// The edit that declares the live value at a path, together with the blocks around it that are not declared yet.
+    fn amendment(&self, declared: &Json, path: &Path) -> Amendment {
+        let segments = path.segments();
+        let mut prefixes = (1..=segments.len()).map(|length| segments[..length].iter().cloned().collect());
+        let missing: Option<Path> = prefixes.find(|prefix: &Path| prefix.get(declared).is_none());
+        let at = missing.clone().unwrap_or_else(|| path.clone());
+        let op = match at.get(&self.live).map(|live| without(live, is_blank)) {
+            Some(live) if missing.is_some() => Amend::Add(live),
+            Some(live) => Amend::Replace(live),
+            None => Amend::Remove,
+        };
+        Amendment { path: at, op }
+    }
+}
+
+/// Whether two states differ at a path. As for declared values, null equals empty.
+fn differs(before: &Json, live: &Json, path: &Path) -> bool {
+    let [was, is] = [before, live].map(|it| without(path.get(it).unwrap_or(&Json::Null), is_empty));
+    !(same(&was, &is) || is_empty(&was) && is_empty(&is))
+}
+
+/// Whether a value says nothing. Unlike `false` and `0`, it cannot override a default.
+fn is_blank(value: &Json) -> bool {
+    is_empty(value) && !value.is_boolean() && !value.is_number()
+}
+
+/// A value without the members that `is_dropped` selects, at any depth.
+fn without(value: &Json, is_dropped: fn(&Json) -> bool) -> Json {
+    match value {
+        Json::Object(members) => {
+            let members = members.iter().map(|(name, member)| (name.clone(), without(member, is_dropped)));
+            Json::Object(members.filter(|(_, member)| !is_dropped(member)).collect())
+        }
+        Json::Array(items) => items.iter().map(|item| without(item, is_dropped)).collect(),
+        _ => value.clone(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_model::{Certainty, DeletionPolicy, Kind, PropertySchema, TargetRev};
+    use serde_json::json;
+
+    /// The edits for a patch that sets `path` to `after`, where `None` stands for a computed value.
+    fn edits([sent, declared, echo, live]: [Json; 4], path: Path, after: Option<Json>) -> Json {
+        let properties =
+            ["days", "log", "lifecycle"].map(|it| (it.into(), PropertySchema::new(Kind::Any, "")));
+        let schema = Schema { type_name: "T".into(), doc: "".into(), properties: properties.into() };
+        let object = Object {
+            native_id: "id".into(),
+            type_name: "T".into(),
+            target: TargetRev::default(),
+            deletion_policy: DeletionPolicy::Delete,
+            sent: sent.into(),
+            echo: echo.into(),
+            observed: None,
+            drifted_since: None,
+            certainty: Certainty::Certain,
+        };
+        let computed = Planned::Leaf(PlannedLeaf::Unknown { from: Vec::new(), secret: false });
+        let after = Some(after.map_or(computed, Planned::Plain));
+        let patch = [PatchOp { path, before: None, after, drift: false, immutable: false, place: None }];
+        let found = UndeclaredChanges::of(&schema, &TypeCapabilities::of_plugin(), &object, &live.into());
+        let reverted = found.map(|it| it.reverted_by(&patch, &declared.into())).unwrap_or_default();
+        let shown = |it: Amendment| (it.path.to_string(), json!(it.op));
+        reverted.into_iter().flat_map(|it| it.amendments).map(shown).collect()
+    }
+
+    #[test]
+    fn only_a_change_that_the_provider_undoes_unasked_is_drift() {
+        let days = |sent, declared, echo, after| {
+            edits([sent, declared, echo, json!({ "days": 1 })], Path::of(["days"]), after)
+        };
+        let (none, zero) = (|| json!({}), || Some(json!(0)));
+        assert_eq!(days(none(), none(), none(), zero()), json!({ "days": { "op": "add", "value": 1 } }));
+        assert_eq!(days(none(), none(), none(), None), none(), "the provider computes it");
+        assert_eq!(days(none(), none(), json!({ "days": 1 }), zero()), none(), "it was not changed");
+        assert_eq!(days(none(), json!({ "days": 0 }), none(), zero()), none(), "the source asks for it");
+        assert_eq!(days(json!({ "lifecycle": ["days"] }), none(), none(), zero()), none(), "it was ignored");
+    }
+
+    #[test]
+    fn a_default_inside_a_declared_block_can_drift() {
+        let declared = || json!({ "log": { "to": "a" } });
+        let state = |level| json!({ "log": { "to": "a", "level": level } });
+        let states = [declared(), declared(), state("info"), state("debug")];
+        assert_eq!(
+            edits(states, Path::of(["log", "level"]), Some(json!("info"))),
+            json!({ "log.level": { "op": "add", "value": "debug" } })
+        );
+    }
+}
