@@ -53,8 +53,17 @@ pub struct Forma {
 pub struct Selection {
     /// If not empty, only these and what they depend on are applied.
     pub only: Vec<String>,
+    /// These, and all that depends on them, are left as they are.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub exclude: Vec<String>,
     /// These are replaced even if nothing changed.
     pub replace: Vec<String>,
+    /// The objects of these may be overwritten: they have drifted, or are adopted by their label and differ.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub force: Vec<String>,
+    /// Whether every object that is adopted by its label may be changed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub update_adopted: bool,
     /// Targets, by label, whose objects the user says are at the address that is declared now.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub readdress: Vec<String>,

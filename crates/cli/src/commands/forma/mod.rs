@@ -118,7 +118,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
         only: arguments.only.clone(),
         replace: arguments.replace.clone(),
         readdress: arguments.readdress.clone(),
-        adopt: Vec::new(),
+        ..formwork_forma::Selection::default()
     };
     let request = FormaCommand {
         forma: Some(wire::write(&forma)),
