@@ -4,8 +4,8 @@
 
 use formwork_forma::extract::ClassShape;
 use formwork_forma::extract::write::{
-    ExtractRequest, FoundResource, FoundStack, FoundTarget, Observed, ObservedLeaf, PackageShapes, SecretsAs,
-    Split, write,
+    ExtractRequest, FoundResource, FoundStack, FoundTarget, ImportIds, Observed, ObservedLeaf, PackageShapes,
+    SecretsAs, Split, write,
 };
 use formwork_model::{Json, Path, ProjectId, Ref, RefPath, RefTarget, StackKey, Visibility};
 use indexmap::IndexMap;
@@ -129,7 +129,7 @@ fn main() {
             new_stack: "my-stack",
             secrets: SecretsAs::Kept,
             split,
-            import_ids: false,
+            import_ids: ImportIds::Never,
         });
         let bytes: usize = written.files.iter().map(|file| file.text.len()).sum();
         println!(

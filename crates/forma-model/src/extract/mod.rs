@@ -17,8 +17,8 @@ pub use fields::Fields;
 pub use links::{DEPENDS_ON, Linkable, Linker};
 pub use observed::{Observed, ObservedLeaf, ObservedPart, elements, from_declared, from_stored};
 pub use request::{
-    ExtractRequest, Extracted, ExtractedFile, FoundPolicy, FoundResource, FoundStack, FoundTarget, Loss,
-    PackageShapes, Report, SecretsAs, Split, UNMANAGED, deletions,
+    ExtractRequest, Extracted, ExtractedFile, FoundPolicy, FoundResource, FoundStack, FoundTarget, ImportIds,
+    Loss, PackageShapes, Report, SecretsAs, Split, UNMANAGED, deletions,
 };
 pub use shape::{
     Alternative, ClassShape, Kind, MemberShape, ReferenceKind, ReferenceShape, SourceShape, TypeShape,

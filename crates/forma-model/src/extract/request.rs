@@ -30,11 +30,31 @@ pub struct ExtractRequest<'a> {
     pub secrets: SecretsAs,
     /// The division into files.
     pub split: Split,
-    /// Whether each resource that has a native id is declared with it as its `importId`.
-    pub import_ids: bool,
+    /// The resources that are declared with their native id as `importId`.
+    pub import_ids: ImportIds,
+}
+
+/// The resources that are declared with an `importId`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ImportIds {
+    /// None of them.
+    Never,
+    /// Those that no stack manages yet.
+    Unmanaged,
+    /// All of them.
+    All,
 }
 
 impl ExtractRequest<'_> {
+    /// The `importId` to write for a resource, if any.
+    pub fn import_id_of<'r>(&self, resource: &'r FoundResource) -> Option<&'r NativeId> {
+        resource.native_id.as_ref().filter(|_| match self.import_ids {
+            ImportIds::Never => false,
+            ImportIds::Unmanaged => resource.managed_stack().is_none(),
+            ImportIds::All => true,
+        })
+    }
+
     /// The flags that a resource must set to keep its deletion policy. An unmanaged one inherits those of its stack.
     pub fn safeguards_of(&self, resource: &FoundResource) -> Safeguards {
         let Some(label) = resource.managed_stack() else { return Safeguards::default() };

@@ -16,8 +16,8 @@ use formwork_config::{DataDir, Environment};
 use formwork_files::{Flush, Mode};
 use formwork_forma::Schemas as _;
 use formwork_forma::extract::write::{
-    ExtractRequest, Extracted, FoundResource, FoundStack, FoundTarget, Loss, Observed, PackageShapes,
-    Parents, Report, SecretsAs, Split,
+    ExtractRequest, Extracted, FoundResource, FoundStack, FoundTarget, ImportIds, Loss, Observed,
+    PackageShapes, Parents, Report, SecretsAs, Split,
 };
 use formwork_forma::extract::{ExtractWriter as _, PklWriter};
 use formwork_forma::versions::Narrowing;
@@ -154,7 +154,7 @@ fn write(
         new_stack: stack,
         secrets: SecretsAs::Asked,
         split: Split::None,
-        import_ids,
+        import_ids: if import_ids { ImportIds::All } else { ImportIds::Never },
     });
     Ok((extracted, PackageShapes::plugin_names(&packages)))
 }

@@ -4,8 +4,8 @@ use super::{ExtractForma, ExtractFormat, ExtractInput, ExtractedForma, template}
 use crate::ControlError;
 use formwork_forma_model::Schemas;
 use formwork_forma_model::extract::{
-    ExtractRequest, ExtractWriter, Extracted, ExtractedFile, FoundResource, ObservedLeaf, PackageShapes,
-    Parents, Report, deletions,
+    ExtractRequest, ExtractWriter, Extracted, ExtractedFile, FoundResource, ImportIds, ObservedLeaf,
+    PackageShapes, Parents, Report, deletions,
 };
 use formwork_forma_model::versions::{Dispatch, Narrowing, SchemaLocation};
 use formwork_model::{Catalog, Json, Path, ProjectId, TypeName, WireCode};
@@ -100,7 +100,7 @@ impl Renderer {
             new_stack: &self.request.new_stack,
             secrets: self.request.secrets,
             split: self.request.split,
-            import_ids: false,
+            import_ids: ImportIds::Unmanaged,
         }
     }
 

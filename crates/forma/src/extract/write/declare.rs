@@ -318,7 +318,7 @@ impl DeclarationWriter<'_, '_> {
             label: &resource.label,
             alias: resource.alias.as_deref(),
             safeguards: self.request.safeguards_of(resource.found),
-            import_id: resource.found.native_id.as_ref().filter(|_| self.request.import_ids),
+            import_id: self.request.import_id_of(resource.found),
             // If there is only one stack or target, it is the default and can be omitted.
             stack: stack.filter(|_| places.stacks.len() > 1),
             target: target.filter(|_| places.targets.len() > 1),

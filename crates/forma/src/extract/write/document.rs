@@ -97,7 +97,7 @@ pub fn document(
         report_secrets(found, reports);
         forma.resources.extend(schemas.get(found).map(|schema| crate::Resource {
             safeguards: request.safeguards_of(found),
-            import_id: None,
+            import_id: request.import_id_of(found).cloned(),
             label: label.as_str().into(),
             type_name: found.type_name.clone(),
             stack: Arc::clone(stack),

@@ -61,15 +61,13 @@ fn deduplicate_labels(alike: &mut [Resource<'_>], reports: &mut Vec<Report>) {
         let base = if before.is_empty() { "unnamed" } else { before };
         resource.label = numbered(base, numbers.entry(base).or_insert(1), |it| !taken.contains(it));
         taken.insert(resource.label.clone());
-        let mut message =
+        let message =
             format!("it is labelled `{}`, since labels must be unique and not empty", resource.label);
-        // Discovery does not know it by its new label: without its id as the alias it would be created again.
-        if let Some(id) = found.native_id.as_ref().filter(|_| found.managed_stack().is_none()) {
-            if taken.insert(id.to_string()) {
-                resource.alias = Some(id.to_string());
-            } else {
-                message += "; it is not adopted under that label: extract its target into a stack of its own";
-            }
+        // Discovery does not know it by its new label. The alias finds it if its class has no room for `importId`.
+        if let Some(id) = found.native_id.as_ref().filter(|_| found.managed_stack().is_none())
+            && taken.insert(id.to_string())
+        {
+            resource.alias = Some(id.to_string());
         }
         reports.push(Report { loss: Loss::Renamed, ..omission_report(found, message) });
     }

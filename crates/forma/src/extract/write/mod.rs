@@ -31,8 +31,8 @@ mod values;
 pub use check::{SCHEME, write_checked};
 pub use document::{declarable, document};
 pub use formwork_forma_model::extract::{
-    ExtractRequest, Extracted, ExtractedFile, FoundPolicy, FoundResource, FoundStack, FoundTarget, Loss,
-    Observed, ObservedLeaf, ObservedPart, PackageShapes, Parents, Report, SecretsAs, Split,
+    ExtractRequest, Extracted, ExtractedFile, FoundPolicy, FoundResource, FoundStack, FoundTarget, ImportIds,
+    Loss, Observed, ObservedLeaf, ObservedPart, PackageShapes, Parents, Report, SecretsAs, Split,
     TerraformInstance, UNMANAGED, deletions, from_declared, from_stored,
 };
 pub use parents::refer_to_parents;

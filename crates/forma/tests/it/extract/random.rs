@@ -4,7 +4,9 @@
 
 use super::schemas;
 use super::world::{evaluator, lowered, resource};
-use formwork_forma::extract::write::{ExtractRequest, FoundResource, PackageShapes, SecretsAs, Split, write};
+use formwork_forma::extract::write::{
+    ExtractRequest, FoundResource, ImportIds, PackageShapes, SecretsAs, Split, write,
+};
 use formwork_forma::extract::{SchemaPackage, shapes};
 use formwork_forma::versions::Narrowing;
 use formwork_sim::Chance;
@@ -216,7 +218,7 @@ fn package_comes_back(seed: u64) {
         new_stack: "main",
         secrets: SecretsAs::Asked,
         split: maker.one_of(&[Split::None, Split::None, Split::Stack, Split::Type]),
-        import_ids: false,
+        import_ids: ImportIds::Never,
     });
     assert_eq!(written.reports, [], "{schema}");
     for file in &written.files {

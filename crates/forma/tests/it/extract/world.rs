@@ -2,8 +2,8 @@
 
 use super::schemas;
 use formwork_forma::extract::write::{
-    ExtractRequest, Extracted, FoundPolicy, FoundResource, FoundStack, FoundTarget, Observed, ObservedLeaf,
-    PackageShapes, SecretsAs, Split, from_declared, write, write_checked,
+    ExtractRequest, Extracted, FoundPolicy, FoundResource, FoundStack, FoundTarget, ImportIds, Observed,
+    ObservedLeaf, PackageShapes, SecretsAs, Split, from_declared, write, write_checked,
 };
 use formwork_forma::extract::{self, SchemaPackage};
 use formwork_forma::versions::Narrowing;
@@ -174,7 +174,7 @@ impl World {
             new_stack: "my-stack",
             secrets: self.secrets,
             split,
-            import_ids: false,
+            import_ids: ImportIds::Never,
         }
     }
 
