@@ -47,6 +47,16 @@ pub struct CommandStatus {
     pub resource_updates: Option<Vec<CommandUpdate>>,
 }
 
+/// Further members of a [`CommandStatus`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+#[non_exhaustive]
+pub struct CommandDetails {
+    /// `state rm` or `state mv`, if the command only edited the state. `Command` is then `destroy` or `apply`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state_edit: Option<String>,
+}
+
 /// The change to one resource, and its state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]

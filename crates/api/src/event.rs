@@ -1,7 +1,7 @@
 //! The event stream of an operation: what a live view is drawn from.
 
 use crate::{ErrorDetail, Time};
-use formwork_model::{EventAction, EventStatus, OperationStatus};
+use formwork_model::{Event, EventAction, EventStatus, OperationStatus};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -37,9 +37,18 @@ pub struct OperationEvent {
     /// The attempt, from 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attempt: Option<u32>,
-    /// The reason why it waits or was skipped.
+    /// The reason why it waits or was skipped. It begins with `forgotten` if a `delete` deleted nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
+}
+
+impl OperationEvent {
+    /// Whether it is a `delete` that only removed the resource from the state.
+    #[must_use]
+    pub fn is_forget(&self) -> bool {
+        self.action == EventAction::Delete
+            && self.note.as_ref().is_some_and(|note| note.starts_with(Event::FORGOTTEN))
+    }
 }
 
 /// A page of events after a cursor.

@@ -36,7 +36,9 @@ pub use client::{
     Answer, ApiError, Client, ClientError, Endpoint, EndpointError, Events, HttpMethod, Locate, Located,
     OperationStream, ServerUrl, StreamItem, TransportError,
 };
-pub use command::{CancelCommands, CanceledCommands, CommandStatus, CommandStatuses, CommandUpdate};
+pub use command::{
+    CancelCommands, CanceledCommands, CommandDetails, CommandStatus, CommandStatuses, CommandUpdate,
+};
 pub use drift::{
     Coverage, DriftChange, DriftStatus, FormationDrift, PolicyActed, ProjectDrift, ResourceDrift, StackDrift,
     StackReconciled, StackResourceDrift, Synchronize, Synchronized, Unseen,

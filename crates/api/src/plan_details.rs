@@ -1,7 +1,7 @@
 //! Members that a plan has on the wire in addition to those of [`PlanResult`](crate::PlanResult) and
 //! [`PlanChange`](crate::PlanChange). Deserialize the same JSON object into these types to read them.
 
-use crate::SourcePlace;
+use crate::{ErrorDetail, SourcePlace};
 use formwork_model::{Digest, Json, Planned, PlannedLeaf, Stored, StoredLeaf, Tree};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::json;
@@ -14,6 +14,9 @@ pub struct PlanDetails {
     /// The policies, descriptions and outputs that the plan adds, changes or removes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub settings: Vec<SettingChange>,
+    /// Of a plan that is only shown: the errors that applying it would end with, as far as they are known.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub refusals: Vec<ErrorDetail>,
 }
 
 /// Further members of a change.

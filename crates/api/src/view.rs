@@ -33,6 +33,9 @@ pub struct Plan {
     /// The policies, descriptions and outputs that change.
     #[serde(default)]
     pub settings: Vec<SettingChange>,
+    /// The errors that applying it would end with.
+    #[serde(default)]
+    pub refusals: Vec<ErrorDetail>,
     /// The hash that approves this plan.
     pub plan_hash: Option<String>,
     /// The changes that the caller may not make.

@@ -2,7 +2,7 @@
 
 use formwork_forma_model::is_forma_stack;
 use formwork_identity::IdentityError;
-use formwork_model::{Diagnostic, Diagnostics, ErrorCode, Json, ReleasedCode, StepId, WireCode};
+use formwork_model::{Diagnostic, Diagnostics, ErrorCode, Failure, Json, ReleasedCode, StepId, WireCode};
 use formwork_platform::PlatformError;
 use formwork_store_core::{DomainError, DomainFailure, LeaseHolder, StoreError, Unavailable};
 
@@ -118,7 +118,7 @@ impl ControlError {
     pub(crate) fn not_adoptable(
         step: StepId,
         plan: &formwork_model::Plan,
-        failure: Option<&formwork_model::Failure>,
+        failure: Option<&Failure>,
     ) -> Self {
         let label = plan.step(step).map_or("?", |step| step.label.as_str());
         let why = failure.map_or("there is no such object", |failure| failure.message.as_str());
@@ -147,6 +147,18 @@ impl std::fmt::Display for ControlError {
 impl std::error::Error for ControlError {
     fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
         self.source.as_deref().map(|source| source as _)
+    }
+}
+
+impl From<ControlError> for Failure {
+    /// The error as a value, without its diagnostics.
+    fn from(error: ControlError) -> Self {
+        let mut failure = Self { meta: error.meta, ..Self::new(error.code, error.message) };
+        if let Some(code) = error.registered {
+            code.sent_as().clone_into(&mut failure.code);
+            failure.meta.get_or_insert_default()["precise_code"] = code.as_str().into();
+        }
+        failure
     }
 }
 

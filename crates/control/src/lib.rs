@@ -63,7 +63,7 @@ pub use background::{
 pub use control::{Control, ControlOptions};
 pub use deploy::{
     ChangeDetails, Decisions, DeniedAction, DriftChange, DriftFound, PlanChange, PlanDiff, PropertyChange,
-    ResourceDrift, check_decisions,
+    ResourceDrift,
 };
 pub use error::ControlError;
 pub use forma::outputs::StackOutputs;

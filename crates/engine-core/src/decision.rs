@@ -1,6 +1,7 @@
-//! The names by which `--adopt` and `--discard` refer to a resource.
+//! The creates that need `--adopt` or `--discard`, and the names by which those refer to a resource.
 
-use formwork_model::{Json, Plan, Step};
+use crate::unknown_outcome::{findable, original_cause};
+use formwork_model::{IntentKind, Json, Lookup, Plan, Row, Step};
 
 /// The names of a step's resource, shortest first: `LABEL`, `STACK/LABEL` and `STACK/TYPE/LABEL`.
 pub fn decision_names(plan: &Plan, step: &Step) -> [String; 3] {
@@ -11,18 +12,35 @@ pub fn decision_names(plan: &Plan, step: &Step) -> [String; 3] {
     [label.to_string(), format!("{stack}/{label}"), format!("{stack}/{type_name}/{label}")]
 }
 
-/// The metadata of an unknown create's failure, with `unknown_outcome`: the shortest name that no other resource of the
-/// plan has.
-pub(crate) fn with_name(meta: Option<Json>, plan: &Plan, step: &Step) -> Json {
+/// The shortest name of a step's resource that no other resource of the plan has.
+pub fn shortest_name(plan: &Plan, step: &Step) -> String {
     let namesakes = plan.steps.iter().filter(|other| other.label == step.label && other.row != step.row);
     let taken: Vec<String> = namesakes.flat_map(|other| decision_names(plan, other)).collect();
     let [label, in_stack, full] = decision_names(plan, step);
-    let name = [label, in_stack].into_iter().find(|name| !taken.contains(name)).unwrap_or(full);
+    [label, in_stack].into_iter().find(|name| !taken.contains(name)).unwrap_or(full)
+}
+
+/// Whether a row has a create whose outcome no further call can determine, so that its `Resolve` step fails without a
+/// decision.
+pub fn needs_decision(plan: &Plan, row: &Row) -> bool {
+    let Some(intent) = row.intent.as_ref().filter(|intent| intent.kind == IntentKind::Create) else {
+        return false;
+    };
+    if plan.types.get(&intent.type_name).is_some_and(|pinned| pinned.abilities().receipts) {
+        // Repeating the call only reads its receipt, and an earlier operation has done that in vain.
+        return intent.attempt > 1
+            && row.failure.as_ref().is_some_and(|failure| original_cause(failure).is_some());
+    }
+    intent.request_id.is_none() && intent.lookup != Lookup::Token && !findable(intent)
+}
+
+/// The metadata of an unknown create's failure, with `unknown_outcome`: the name that a decision takes.
+pub(crate) fn with_name(meta: Option<Json>, plan: &Plan, step: &Step) -> Json {
     let mut members = match meta {
         Some(Json::Object(members)) => members,
         Some(other) => serde_json::Map::from_iter([("details".to_owned(), other)]),
         None => serde_json::Map::new(),
     };
-    members.insert("unknown_outcome".to_owned(), name.into());
+    members.insert("unknown_outcome".to_owned(), shortest_name(plan, step).into());
     Json::Object(members)
 }

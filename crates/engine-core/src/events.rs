@@ -82,6 +82,9 @@ impl Operation {
         self.emit(now, key, row, action, status, |event| {
             event.native_id = native_id;
             event.attempt = attempt;
+            if action == EventAction::Delete && matches!(outcome, Outcome::Forgotten) {
+                event.note = Some(format!("{}: nothing was deleted", Event::FORGOTTEN));
+            }
             if let Outcome::Collided { failure } = outcome {
                 let note =
                     format!("it already exists, so the old object is deleted first: {}", failure.message);

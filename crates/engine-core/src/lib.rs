@@ -45,7 +45,7 @@ pub use batch::{
     SecretOutput, SecretPiece, Timer, TimerKey,
 };
 pub use classify::{Class, classify};
-pub use decision::decision_names;
+pub use decision::{decision_names, needs_decision, shortest_name};
 pub use fold::fold;
 pub use input::{Answer, CallId, Found, Input, ReadAnswer};
 pub use limits::{Limits, TypeLimits};

@@ -374,7 +374,7 @@ impl Operation {
 }
 
 /// The failure that left a create unknown, recovered from the row's recorded failure.
-fn original_cause(recorded: &Failure) -> Option<Failure> {
+pub(crate) fn original_cause(recorded: &Failure) -> Option<Failure> {
     let (_, cause) = recorded.message.split_once(NOT_KNOWN)?;
     Some(Failure { message: cause.to_owned(), ..recorded.clone() })
 }

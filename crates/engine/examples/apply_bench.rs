@@ -127,6 +127,7 @@ fn request(plan: Plan) -> BeginRequest {
         audit: Vec::new(),
         decisions: BTreeMap::new(),
         elsewhere: BTreeMap::new(),
+        note: None,
     }
 }
 

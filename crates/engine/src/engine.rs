@@ -16,8 +16,8 @@ use crate::{
 };
 use formwork_engine_core::{Input, Operation, OperationSpec};
 use formwork_model::{
-    ActorId, Entry, Failure, InstanceKey, Observation, OperationId, OperationRecord, OperationStatus,
-    OwnerId, Plan, ProjectId, RowId, TargetRev,
+    ActorId, Entry, Failure, InstanceKey, NativeId, Observation, OperationId, OperationRecord,
+    OperationStatus, OwnerId, Plan, ProjectId, Row, RowId, StepId, TargetRev,
 };
 use formwork_plugin::{CallContext, Scope};
 use formwork_secret::random_bytes;
@@ -149,6 +149,30 @@ impl Engine {
         self.shared.handle(id)
     }
 
+    /// Whether the holder of a lease still runs its operation. If not, the operation waits to be recovered.
+    pub fn is_alive(&self, holder: &LeaseHolder) -> bool {
+        let runs_elsewhere = self.shared.options.shares_store && holder.expires_at > self.shared.clock.now();
+        runs_elsewhere || self.shared.has_permit(&holder.operation)
+    }
+
+    /// Checks decisions about unknown outcomes as [`begin`](Self::begin) does. Nothing is changed or stored.
+    ///
+    /// # Errors
+    /// [`BeginError::MayLand`], [`BeginError::NotAdoptable`].
+    pub fn check_decisions<'a>(
+        &'a self,
+        plan: &'a Plan,
+        rows: &'a [Row],
+        actor: &'a ActorId,
+        decided: BTreeMap<StepId, Option<NativeId>>,
+    ) -> BoxFuture<'a, Result<(), BeginError>> {
+        Box::pin(async move {
+            let context =
+                CallContext::observing(plan.project.clone(), actor.clone(), self.shared.clock.now());
+            decisions::read(&self.observer(), plan, rows, &context, decided).await.map(drop)
+        })
+    }
+
     /// Asks an operation to stop.
     pub async fn cancel(&self, id: &OperationId, force: bool) -> CancelOutcome {
         match self.handle(id) {
@@ -232,7 +256,7 @@ impl Engine {
     pub fn review<'a>(
         &'a self,
         request: crate::ReviewPlan<'a>,
-    ) -> BoxFuture<'a, BTreeMap<formwork_model::StepId, formwork_plugin::Review>> {
+    ) -> BoxFuture<'a, BTreeMap<StepId, formwork_plugin::Review>> {
         Box::pin(async move { self.observer().review(request).await })
     }
 
@@ -308,6 +332,7 @@ async fn begin(
         audit,
         decisions,
         elsewhere,
+        note,
     } = request;
     let now = shared.clock.now();
     let context =
@@ -336,6 +361,9 @@ async fn begin(
         _ => plan.hash(),
     };
     let mut events = opening.events;
+    if let Some(first) = events.first_mut() {
+        first.note = note;
+    }
     events.extend(decided);
     for (step, adopt) in decisions {
         operation.decide(step, adopt);

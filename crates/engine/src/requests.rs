@@ -41,6 +41,8 @@ pub struct BeginRequest {
     pub decisions: BTreeMap<StepId, Option<NativeId>>,
     /// For each step that adopts an object: the rows that have or adopt its type and id in another scope.
     pub elsewhere: BTreeMap<StepId, Vec<RowId>>,
+    /// The note of the operation's first event.
+    pub note: Option<String>,
 }
 
 /// Why an operation did not begin. Nothing is stored in that case.

@@ -37,6 +37,11 @@ pub struct Event {
     pub note: Option<String>,
 }
 
+impl Event {
+    /// The beginning of the note of a `delete` that only removed a resource from the state.
+    pub const FORGOTTEN: &'static str = "forgotten";
+}
+
 /// The resource an event is about.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct EventSubject {

@@ -124,6 +124,9 @@ macro_rules! with_error_codes {
             /// The objects that a delete would take along are not known.
             ContentsUnknown("contents-unknown", 400, 1, "contents-unknown.md")
                 refines Diagnostic(DiagnosticCode::BlockedDeletion);
+            /// Another operation holds a stack of the plan.
+            UnfinishedOperation("unfinished-operation", 200, 0, "unfinished-operation.md")
+                refines Diagnostic(DiagnosticCode::PlanOutdated);
         }
     };
 }

@@ -7,10 +7,12 @@ mod backoff;
 mod duration;
 mod invisible;
 mod law;
+mod shell;
 mod wildcard;
 
 pub use backoff::Backoff;
 pub use duration::parse_duration;
 pub use invisible::{is_invisible, is_joiner};
 pub use law::Law;
+pub use shell::shell_word;
 pub use wildcard::{Wildcards, matches_parts};

@@ -251,6 +251,9 @@ fn schemas() -> Map<String, Json> {
     // Last, because adding a type adds the schemas that it refers to again.
     extend::<wire::PlanDetails>(&mut all, "PlanResult");
     extend::<wire::ChangeDetails>(&mut all, "PlanChange");
+    extend::<wire::CommandDetails>(&mut all, "CommandStatus");
+    let refusals = all["PlanResult"]["properties"]["refusals"].clone();
+    all["SavedPlan"]["properties"]["refusals"] = refusals;
     for report in ["ProjectDrift", "StackDrift", "FormationDrift", "Synchronized", "DiscoverAnswer"] {
         extend::<wire::Coverage>(&mut all, report);
     }

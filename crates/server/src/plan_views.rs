@@ -3,13 +3,29 @@
 use crate::views;
 use formwork_api as wire;
 use formwork_control as control;
-use formwork_model::Json;
+use formwork_model::{Failure, Json};
 use serde::Serialize;
 
 /// The plan of a formation.
 pub(crate) fn formation(planned: control::PlannedFormation) -> Json {
     let details = planned.changes.iter().map(change_details).collect();
-    detailed(&views::planned(planned), details)
+    let further = refusing(&planned.refusals);
+    let mut plan = detailed(&views::planned(planned), details);
+    merge(&mut plan, &further);
+    plan
+}
+
+/// A saved plan of a formation.
+pub(crate) fn saved(saved: &control::SavedPlanView) -> Json {
+    let mut plan = serde_json::json!(views::saved_plan(saved));
+    merge(&mut plan, &refusing(&saved.refusals));
+    plan
+}
+
+fn refusing(refusals: &[Failure]) -> wire::PlanDetails {
+    let mut further = wire::PlanDetails::default();
+    further.refusals = refusals.iter().cloned().map(Into::into).collect();
+    further
 }
 
 /// The answer to a command on a forma.
@@ -18,7 +34,7 @@ pub(crate) fn forma(
     answer: impl FnOnce(wire::PlanResult) -> wire::FormaAnswer,
 ) -> Json {
     let details = planned.changes.iter().map(change_details).collect();
-    let mut further = wire::PlanDetails::default();
+    let mut further = refusing(&planned.refusals);
     further.settings = planned.settings.iter().map(setting).collect();
     let mut plan = views::planned_forma(planned);
     // The properties may be large, and converting would copy them. So they are moved around the conversion.

@@ -191,13 +191,15 @@ impl<'w, 's> Play<'w, 's> {
         if !effects.is_empty() {
             return Err(Violation::new("INV-5", format!("a plan did something: {effects:?}")));
         }
-        if fair && !ran.is_ok() {
+        // A plan whose deploy needs a decision is printed, but fails.
+        let is_planned = ran.is_ok() || ran.stdout.contains("\"unknown_outcome\"");
+        if fair && !is_planned {
             return Err(Violation::new(
                 "INV-12",
                 format!("nothing is wrong, and a plan fails: {}", ran.stderr),
             ));
         }
-        Ok(ran.is_ok().then(|| ran.json()))
+        Ok(is_planned.then(|| ran.json()))
     }
 
     /// Runs a command, with what comes in between.

@@ -1,6 +1,6 @@
 //! `command status`, `command list`, `status command` and `cancel`.
 
-use super::answer::{exit_code, print_decoded, print_output, query_source, send_request};
+use super::answer::{exit_code, print_output, query_source, send_request};
 use super::deploy::follow;
 use crate::args::{Cancel, CommandList, CommandStatus, Commands, Consumer, Layout, RecentCommands};
 use crate::error::CommandError;
@@ -9,7 +9,9 @@ use crate::hint;
 use crate::session::Session;
 use crate::ui::{command as shown, say};
 use formwork_api::view::decode;
-use formwork_api::{CancelCommands, CanceledCommands, Client, CommandStatuses, HttpMethod, TransportError};
+use formwork_api::{
+    CancelCommands, CanceledCommands, Client, CommandDetails, CommandStatuses, HttpMethod, TransportError,
+};
 use serde_json::Value;
 use std::io::{IsTerminal as _, Write as _};
 use std::sync::Arc;
@@ -50,9 +52,20 @@ async fn fetch(session: &Session, id: &str) -> Result<Value, CommandError> {
     send_request(session, HttpMethod::Get, &path, &[], None, &Arc::default()).await
 }
 
+/// Decodes commands for people, who know a state edit by its own name and not as an `apply` or a `destroy`.
+fn as_typed(found: &Value) -> Result<CommandStatuses, CommandError> {
+    let mut list: CommandStatuses = decode(found)?;
+    for (at, command) in list.commands.iter_mut().enumerate() {
+        if let Some(edit) = decode::<CommandDetails>(&found["Commands"][at])?.state_edit {
+            command.command = edit;
+        }
+    }
+    Ok(list)
+}
+
 /// Decodes the command in a one-element list.
 fn single_command(found: &Value) -> Result<formwork_api::CommandStatus, CommandError> {
-    let command = decode::<CommandStatuses>(found)?.commands.pop();
+    let command = as_typed(found)?.commands.pop();
     Ok(command.ok_or(TransportError::Unexpected { status: 200, source: None })?)
 }
 
@@ -77,7 +90,8 @@ async fn list(session: &Session, arguments: &CommandList) -> Result<Exit, Comman
     if arguments.output_layout == Layout::Detailed {
         fetch_details(session, &mut found).await?;
     }
-    print_decoded(&arguments.output, &found, |found| shown::print_all(&found, arguments.output_layout))?;
+    let commands = as_typed(&found)?;
+    print_output(&arguments.output, &found, || shown::print_all(&commands, arguments.output_layout))?;
     Ok(Exit::Done)
 }
 
@@ -94,7 +108,8 @@ pub(crate) async fn recent(session: &Session, arguments: &RecentCommands) -> Res
         }
     }
     fetch_details(session, &mut found).await?;
-    print_decoded(&list.output, &found, |found| shown::print_all(&found, list.output_layout))?;
+    let commands = as_typed(&found)?;
+    print_output(&list.output, &found, || shown::print_all(&commands, list.output_layout))?;
     Ok(Exit::Done)
 }
 

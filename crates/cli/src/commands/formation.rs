@@ -53,6 +53,11 @@ pub(crate) async fn plan(session: &Session, arguments: &PlanFormation) -> Result
     let options = plan::Options { source: source.as_ref(), all_properties: arguments.all_properties };
     let changed = plan::print(&planned, options);
     super::unread::reject_blind_plan(&planned.warnings)?;
+    // Scripts for `soat` rely on the result of a plan being only in its output.
+    if let Some(exit) = super::refusals::report(&planned.refusals).filter(|_| !crate::args::called_as_soat())
+    {
+        return Ok(exit);
+    }
     Ok(if arguments.detailed_exitcode && changed { Exit::Changes } else { Exit::Done })
 }
 

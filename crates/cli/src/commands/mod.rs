@@ -28,6 +28,7 @@ mod plugin;
 mod project;
 #[cfg(feature = "terraform")]
 mod provider;
+mod refusals;
 mod request;
 mod resource;
 mod revisions;

@@ -40,6 +40,8 @@ fn markdown(planned: &FormaResult, text: &str) -> String {
     // With its symbol in the first column, a create is green and a delete is red.
     let lines: Vec<&str> = text.lines().map(|line| line.strip_prefix("  ").unwrap_or(line)).collect();
     comment += &code_block("diff", &lines, PLAN_BYTES);
+    let refusals =
+        planned.plan.refusals.iter().map(|it| format!("apply would fail: {}: {}", it.code, it.message));
     let drift = planned.drift.iter().map(|it| {
         format!(
             "drift: {} {} ({}); apply overwrites it only with --force",
@@ -47,7 +49,7 @@ fn markdown(planned: &FormaResult, text: &str) -> String {
         )
     });
     let warnings: Vec<String> =
-        drift.chain(planned.plan.warnings.iter().map(warning)).map(|it| clean(&it)).collect();
+        refusals.chain(drift).chain(planned.plan.warnings.iter().map(warning)).map(|it| clean(&it)).collect();
     if !warnings.is_empty() {
         comment += "\n#### Warnings\n";
         comment +=

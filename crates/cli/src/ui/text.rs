@@ -3,6 +3,7 @@
 
 use formwork_diagnostics::{clean, width};
 use formwork_rules::is_invisible;
+pub(crate) use formwork_rules::shell_word;
 use std::fmt::Write as _;
 
 /// Cleans each line of a string, and keeps the line breaks.
@@ -63,15 +64,6 @@ pub(crate) fn escape_in_json(text: String, needs_escape: fn(char) -> bool) -> St
         }
     }
     safe
-}
-
-/// Quotes a string as one shell word, if necessary.
-pub(crate) fn shell_word(text: &str) -> String {
-    let plain = |letter: char| letter.is_alphanumeric() || "._/-+@:,=".contains(letter);
-    if !text.is_empty() && text.chars().all(plain) {
-        return text.to_owned();
-    }
-    format!("'{}'", text.replace('\'', r"'\''"))
 }
 
 #[cfg(test)]

@@ -10,11 +10,11 @@ use std::collections::BTreeMap;
 /// none. A key is `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.
 pub type Decisions = IndexMap<String, Option<NativeId>>;
 
-/// Checks that each decision names one unknown outcome of a plan, for a request that only simulates.
+/// Checks that each decision names one unknown outcome of a plan, even if the plan will not be started.
 ///
 /// # Errors
 /// `VALIDATION_FAILED`.
-pub fn check_decisions(plan: &Plan, decisions: &Decisions) -> Result<(), ControlError> {
+pub(crate) fn check_decisions(plan: &Plan, decisions: &Decisions) -> Result<(), ControlError> {
     decisions.keys().try_for_each(|name| named_step(plan, name, |_| true).map(drop))
 }
 

@@ -42,11 +42,12 @@ pub(crate) use authorise::PermittedPlan;
 pub use changes::{PlanChange, PlanDiff};
 pub(crate) use consult::Consultation;
 pub(crate) use conventions::StackConventions;
-pub use decisions::{Decisions, check_decisions};
+pub use decisions::Decisions;
+pub(crate) use decisions::check_decisions;
 pub use details::{ChangeDetails, PropertyChange};
 pub use drift::{DriftChange, DriftFound, ResourceDrift};
-pub(crate) use safety::{Consent, FinishedPlan, PreparedPlan};
-pub(crate) use start::{StartOperation, outdated, retry_if_outdated};
+pub(crate) use safety::{Consent, FinishedPlan, Forecast, PreparedPlan, Run};
+pub(crate) use start::{StartOperation, StateEdit, outdated, retry_if_outdated};
 
 use crate::TypeCatalog;
 use crate::services::Services;

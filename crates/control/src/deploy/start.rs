@@ -4,11 +4,31 @@ use super::decisions::decided_steps;
 use super::{Decisions, Deployer, PermittedPlan, PreparedPlan};
 use crate::{ControlError, Principal, ids};
 use formwork_engine::{BeginError, BeginRequest};
-use formwork_model::{ErrorCode, OperationId, OperationKind, PlanHash, ProjectId, RowRef, StackId, WireCode};
+use formwork_model::{
+    ErrorCode, OperationId, OperationKind, Plan, PlanHash, ProjectId, RowRef, StackId, WireCode,
+};
 use formwork_store_core::{DomainError, ObjectWrite, StoreError};
 
 /// The number of planning attempts before `PLAN_OUTDATED` is returned.
 const ATTEMPTS: u32 = 4;
+
+/// A command that changes only the state. Its operation's first event has its name as the note, for the history.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum StateEdit {
+    Move,
+    Remove,
+}
+
+impl StateEdit {
+    pub(crate) const ALL: [Self; 2] = [Self::Move, Self::Remove];
+
+    pub(crate) fn command(self) -> &'static str {
+        match self {
+            Self::Move => "state mv",
+            Self::Remove => "state rm",
+        }
+    }
+}
 
 /// Inputs for starting an operation, other than its plan.
 pub(crate) struct StartOperation<'a> {
@@ -69,25 +89,10 @@ impl Deployer {
             audit: permitted.records(stack.as_str(), &detail),
             decisions: decided,
             elsewhere,
+            note: prepared.state_edit.map(|edit| edit.command().to_owned()),
         };
         match self.engine.begin(request).await {
             Ok(_) => Ok(()),
-            Err(BeginError::Held(holder)) => Err(ControlError::held(&holder)),
-            Err(BeginError::MayLand { step, until }) => {
-                Err(ControlError::may_land(step, &plan, until.since(self.clock.now())))
-            }
-            Err(BeginError::NotAdoptable { step, failure }) => {
-                Err(ControlError::not_adoptable(step, &plan, failure.as_ref()))
-            }
-            Err(BeginError::Moved(step)) => Err(ControlError::moved(step, &plan)),
-            Err(BeginError::TooMany { running }) => Err(ControlError::of(
-                ErrorCode::TooManyOperations,
-                format!("{running} operations are already in progress, which is the limit. Try again later."),
-            )),
-            Err(BeginError::ShuttingDown) => Err(ControlError::new(
-                WireCode::ShuttingDown,
-                "The server is shutting down; nothing was started. Try again later.",
-            )),
             // The project was deleted since planning, which is allowed while it is empty.
             Err(BeginError::Store(StoreError::Object(DomainError::NotFound { id })))
                 if id == project.as_str() =>
@@ -100,7 +105,30 @@ impl Deployer {
                 Err(on_conflict(error))
             }
             Err(BeginError::Store(StoreError::Object(error))) => Err(on_conflict(error)),
-            Err(BeginError::Store(error)) => Err(error.into()),
+            Err(error) => Err(self.not_begun(error, &plan)),
+        }
+    }
+
+    /// The error for a plan that the engine does not begin.
+    pub(super) fn not_begun(&self, error: BeginError, plan: &Plan) -> ControlError {
+        match error {
+            BeginError::Held(holder) => ControlError::held(&holder),
+            BeginError::MayLand { step, until } => {
+                ControlError::may_land(step, plan, until.since(self.clock.now()))
+            }
+            BeginError::NotAdoptable { step, failure } => {
+                ControlError::not_adoptable(step, plan, failure.as_ref())
+            }
+            BeginError::Moved(step) => ControlError::moved(step, plan),
+            BeginError::TooMany { running } => ControlError::of(
+                ErrorCode::TooManyOperations,
+                format!("{running} operations are already in progress, which is the limit. Try again later."),
+            ),
+            BeginError::ShuttingDown => ControlError::new(
+                WireCode::ShuttingDown,
+                "The server is shutting down; nothing was started. Try again later.",
+            ),
+            BeginError::Store(error) => error.into(),
         }
     }
 

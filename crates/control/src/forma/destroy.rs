@@ -4,7 +4,7 @@ use super::left_behind::FormaRun;
 use super::origin::Origin;
 use super::plan::{each_ref, stack_labels};
 use super::stacks::{NamedStack, RecordChanges};
-use super::start::{StartForma, start_forma};
+use super::start::{StartForma, preview_forma, start_forma};
 use super::{FormaPlanner, FormaStacks, Formae};
 use crate::access::actors::EXPIRER;
 use crate::access::stacks::DESTROY;
@@ -13,8 +13,8 @@ use crate::query::{DESTROYABLE, Query, SearchableRow};
 use crate::{AppliedForma, ControlError, Decisions, Principal};
 use formwork_forma_model::{Forma, stack_id};
 use formwork_model::{
-    Desired, Diagnostic, Expr, Json, Label, Matching, Mode, OperationKind, Ownership, PlanHash, ProjectId,
-    Row, RowId, StackDesired, StackKey, TARGET_STACK, TypeName, WireCode, target_stack,
+    Desired, Diagnostic, DiagnosticCode, Expr, Json, Label, Matching, Mode, OperationKind, Ownership, Path,
+    PlanHash, ProjectId, Row, RowId, StackDesired, StackKey, TARGET_STACK, TypeName, WireCode, target_stack,
 };
 use formwork_planner::{KnownStacks, PlanRequest, plan};
 use futures_util::future::BoxFuture;
@@ -169,6 +169,15 @@ fn still_referenced(what: &DestroySelector, along: &[Json]) -> ControlError {
         .with_meta(serde_json::json!({ "dependents": along }))
 }
 
+/// The warning of a simulation whose destroy would fail with [`still_referenced`].
+fn would_cascade(dependents: usize) -> Diagnostic {
+    let message = format!(
+        "The destroy would fail: this plan includes {dependents} resource(s) that were not selected, but depend on selected ones"
+    );
+    Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), message)
+        .hint("destroy them too with `--on-dependents cascade`")
+}
+
 impl Formae {
     /// Destroys the selected resources. Targets stay, since other resources may use them, unless their
     /// configuration refers to a destroyed resource or the forma declares only targets. The resources on a
@@ -214,8 +223,11 @@ impl Formae {
                     &asked,
                 )?);
             }
-            if !along.is_empty() && !may_go_along {
-                return Err(still_referenced(&request.what, &along));
+            if !along.is_empty() && !request.cascade {
+                if !request.simulate {
+                    return Err(still_referenced(&request.what, &along));
+                }
+                warnings.push(would_cascade(along.len()));
             }
             if p.actor.as_str() == EXPIRER {
                 // Objects on a reaped target may still exist, so only a user may decide to forget them.
@@ -249,11 +261,11 @@ impl Formae {
             }
             let permitted = self.deployer.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
             let planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
+            self.deployer.demand_hash(&prepared, request.plan_hash).await?;
             if request.simulate {
-                crate::check_decisions(&prepared.plan, decisions)?;
+                let planned = preview_forma(&self.deployer, p, (&prepared, planned), Some(decisions)).await?;
                 return Ok(AppliedForma { operation: None, planned });
             }
-            self.deployer.demand_hash(&prepared, request.plan_hash).await?;
             let kind = OperationKind::Delete;
             start_forma(
                 &self.deployer,

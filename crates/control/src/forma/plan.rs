@@ -4,6 +4,7 @@ use super::cascade::{Cascade, CascadedChange, RequestScope};
 use super::reaped::ReapedTargets;
 use super::settings::{self, SettingChange};
 use super::stacks::{NamedStack, RecordChanges};
+use super::start::preview_forma;
 use super::targets::{mark, still_replaced};
 use super::{FormaPlanner, Formae, adoption, safeguards, selection};
 use crate::access::authorise::AccessRequest;
@@ -15,8 +16,8 @@ use crate::{
 };
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_model::{
-    Action, Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, ExprLeaf, Mode,
-    Observation, OnFailure, OperationKind, Part, Plan, PlanHash, ProjectId, Ref, RefTarget, Row, RowId,
+    Action, Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, ExprLeaf, Failure,
+    Mode, Observation, OnFailure, OperationKind, Part, Plan, PlanHash, ProjectId, Ref, RefTarget, Row, RowId,
     StackId, StackKey, TARGET_STACK, is_target_stack, target_stack,
 };
 use formwork_planner::{Imports, KnownStacks, PlanOutput, PlanRequest, plan};
@@ -42,6 +43,8 @@ pub struct PlannedForma {
     pub drift: Vec<ResourceDrift>,
     /// The actions that the caller is not permitted to perform.
     pub unauthorized: Vec<DeniedAction>,
+    /// Of a preview: the errors that its run would end with.
+    pub refusals: Vec<Failure>,
 }
 
 impl PlannedForma {
@@ -125,10 +128,25 @@ impl Formae {
         p: &'a Principal,
         request: &'a ApplyForma,
     ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
+        Box::pin(async move { self.plan_deciding(p, request, &Decisions::new()).await })
+    }
+
+    /// [`plan`](Self::plan), with the user's decisions about creates of unknown outcome.
+    ///
+    /// # Errors
+    /// As [`plan`](Self::plan).
+    pub fn plan_deciding<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a ApplyForma,
+        decisions: &'a Decisions,
+    ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
         Box::pin(async move {
             let (project, PreparedForma { prepared, drift, .. }) =
                 self.authorise_and_plan(p, request).await?;
-            self.planner.shown(p, &project, &prepared, drift).await
+            self.deployer.demand_hash(&prepared, request.plan_hash).await?;
+            let planned = self.planner.shown(p, &project, &prepared, drift).await?;
+            preview_forma(&self.deployer, p, (&prepared, planned), Some(decisions)).await
         })
     }
 
@@ -176,7 +194,16 @@ impl FormaPlanner {
         let PreparedPlan { plan, hash, warnings, .. } = prepared;
         let plan = Arc::clone(plan);
         let warnings = warnings.clone();
-        Ok(PlannedForma { plan, hash: *hash, changes, settings, warnings, drift, unauthorized })
+        Ok(PlannedForma {
+            plan,
+            hash: *hash,
+            changes,
+            settings,
+            warnings,
+            drift,
+            unauthorized,
+            refusals: Vec::new(),
+        })
     }
 
     /// Reads the live state and plans. The targets' stack is part of the plan only if a target changes, so that formae

@@ -10,7 +10,7 @@ use super::drift::demand_no_drift;
 use super::origin::Owners;
 use super::plan::PreparedForma;
 use super::stacks::NamedStack;
-use super::start::{StartForma, labels_of, start_forma};
+use super::start::{StartForma, labels_of, preview_forma, start_forma};
 use crate::access::stacks::{APPLY, PLAN, stack_request};
 use crate::deploy::{Consent, FinishedPlan, PreparedPlan};
 use crate::{AppliedForma, ApplyForma, ControlError, Decisions, PlannedForma, Principal, access};
@@ -104,7 +104,7 @@ impl Formae {
             let owners = Owners::of(&request.origin, NamedStack::docs(&stacks)?);
             let text = self.encode_plan_file(request, &project, &prepared, records, owners)?;
             let planned = self.planner.shown(p, &project, &prepared, drift).await?;
-            Ok((planned, text))
+            Ok((preview_forma(&self.deployer, p, (&prepared, planned), None).await?, text))
         })
     }
 
@@ -200,8 +200,10 @@ impl Formae {
                 FinishedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings: Vec::new() };
             let prepared = self.deployer.check(finished, &Consent::default()).await?;
             let planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
-            crate::check_decisions(&prepared.plan, decisions)?;
-            let Some(permits) = permits else { return Ok(AppliedForma { operation: None, planned }) };
+            let Some(permits) = permits else {
+                let planned = preview_forma(&self.deployer, p, (&prepared, planned), Some(decisions)).await?;
+                return Ok(AppliedForma { operation: None, planned });
+            };
             let permitted = self.deployer.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
             let kind = OperationKind::Update;
             let records = rest.records;

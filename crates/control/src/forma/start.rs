@@ -1,6 +1,6 @@
-//! Starts the plan of a forma.
+//! Starts the plan of a forma, or previews that.
 
-use crate::deploy::{Deployer, PermittedPlan, PreparedPlan, StartOperation, outdated};
+use crate::deploy::{Deployer, PermittedPlan, PreparedPlan, Run, StartOperation, check_decisions, outdated};
 use crate::{AppliedForma, ControlError, Decisions, PlannedForma, Principal, ids};
 use formwork_forma_model::stack_id;
 use formwork_model::{Action, OperationId, OperationKind, Plan, ProjectId, TARGET_STACK};
@@ -30,7 +30,7 @@ pub(crate) async fn start_forma(
     decisions: &Decisions,
 ) -> Result<AppliedForma, ControlError> {
     let StartForma { project, kind, prepared, planned, records, permitted } = work;
-    crate::check_decisions(&prepared.plan, decisions)?;
+    check_decisions(&prepared.plan, decisions)?;
     if is_idle(&prepared.plan) && records.is_empty() {
         return Ok(AppliedForma { operation: None, planned });
     }
@@ -49,6 +49,24 @@ pub(crate) async fn start_forma(
     };
     deployer.start(prepared, start, record_conflict).await?;
     Ok(AppliedForma { operation: Some(operation), planned })
+}
+
+/// Adds to a plan that is only shown the reasons why [`start_forma`] or its operation would fail. `decisions` is `None`
+/// if they are given later.
+///
+/// # Errors
+/// `VALIDATION_FAILED` for a decision that does not name one create of unknown outcome.
+pub(crate) async fn preview_forma(
+    deployer: &Deployer,
+    p: &Principal,
+    (prepared, mut planned): (&PreparedPlan, PlannedForma),
+    decisions: Option<&Decisions>,
+) -> Result<PlannedForma, ControlError> {
+    let run = Run { decisions, starts: !is_idle(&prepared.plan) || planned.changes_anything() };
+    let forecast = deployer.forecast(p, (&prepared.plan, &prepared.rows), run).await?;
+    planned.warnings.extend(forecast.warnings);
+    planned.refusals = forecast.refusals;
+    Ok(planned)
 }
 
 /// Whether a plan does nothing.

@@ -4,8 +4,9 @@ use super::State;
 use super::address::{Address, find};
 use super::origin::Origin;
 use super::stacks::NamedStack;
-use super::start::{StartForma, start_forma};
+use super::start::{StartForma, preview_forma, start_forma};
 use crate::access::stacks::{DESTROY, PLAN, stack_request};
+use crate::deploy::StateEdit;
 use crate::query::Query;
 use crate::{AppliedForma, ControlError, Decisions, Principal, access};
 use formwork_model::{
@@ -231,10 +232,13 @@ impl State {
             let permitted =
                 self.deployer.permit_plan(p, permits, "", &project, &prepared, &decisions).await?;
             let planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
+            self.deployer.demand_hash(&prepared, request.plan_hash).await?;
             if request.simulate {
+                let planned =
+                    preview_forma(&self.deployer, p, (&prepared, planned), Some(&decisions)).await?;
                 return Ok(AppliedForma { operation: None, planned });
             }
-            self.deployer.demand_hash(&prepared, request.plan_hash).await?;
+            prepared.state_edit = Some(StateEdit::Remove);
             let kind = OperationKind::Delete;
             let records = Vec::new();
             let work = StartForma { project: &project, kind, prepared, planned, records, permitted };

@@ -7,11 +7,11 @@ use super::address::{Address, destination};
 use super::origin::Origin;
 use super::settings::{self, SettingChange};
 use super::stacks::{NamedStack, RecordChanges, StackDoc};
-use super::start::{StartForma, labels_of, start_forma};
+use super::start::{StartForma, labels_of, preview_forma, start_forma};
 use super::state::{Listed, address};
 use super::{State, outputs};
 use crate::access::stacks::{APPLY, stack_request};
-use crate::deploy::{FinishedPlan, PreparedPlan};
+use crate::deploy::{FinishedPlan, PreparedPlan, StateEdit};
 use crate::query::Query;
 use crate::{AppliedForma, ControlError, Decisions, Principal, access};
 use formwork_forma_model::stack_id;
@@ -82,10 +82,13 @@ impl State {
             let permitted =
                 self.deployer.permit_plan(p, permits, "", &project, &prepared, &decisions).await?;
             let planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
+            self.deployer.demand_hash(&prepared, request.plan_hash).await?;
             if request.simulate {
+                let planned =
+                    preview_forma(&self.deployer, p, (&prepared, planned), Some(&decisions)).await?;
                 return Ok(AppliedForma { operation: None, planned });
             }
-            self.deployer.demand_hash(&prepared, request.plan_hash).await?;
+            prepared.state_edit = Some(StateEdit::Move);
             let kind = OperationKind::Update;
             let work = StartForma { project: &project, kind, prepared, planned, records, permitted };
             start_forma(&self.deployer, p, work, &decisions).await

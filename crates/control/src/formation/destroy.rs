@@ -4,7 +4,7 @@ use super::Formations;
 use super::deploy::Deploy;
 use super::plan::PlannedFormation;
 use super::record::{FormationDoc, FormationRecord, FormationStatus, PendingDeploy};
-use crate::deploy::{Consent, Decisions, PreparedPlan, StartOperation};
+use crate::deploy::{Consent, Decisions, Forecast, PreparedPlan, Run, StartOperation};
 use crate::operations::name_failures;
 use crate::{ControlError, Principal, access, ids};
 use formwork_model::{
@@ -42,17 +42,27 @@ impl Formations {
         &'a self,
         p: &'a Principal,
         id: &'a StackId,
+        decisions: &'a Decisions,
     ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
         Box::pin(async move {
             let existing = self.formation_records.get(p, id).await?;
             access::demand(p, &Self::planning(&existing.project, Some(id)))?;
             let prepared = self.prepare_deletion(&existing).await?;
             let changes = self.deployer.reviewed_changes(p, &prepared).await?;
-            let decisions = Decisions::new();
             let unauthorized =
-                self.deployer.plan_permissions(p, &existing.project, &prepared, &decisions).await?.denied;
-            let PreparedPlan { plan, hash, warnings, .. } = prepared;
-            Ok(PlannedFormation { plan, hash, changes, warnings, unauthorized })
+                self.deployer.plan_permissions(p, &existing.project, &prepared, decisions).await?.denied;
+            let run = Run { decisions: Some(decisions), starts: true };
+            let Forecast { warnings: foreseen, mut refusals } =
+                self.deployer.forecast(p, (&prepared.plan, &prepared.rows), run).await?;
+            match self.preflight(p, &existing, &prepared.rows).await {
+                Err(blocked) if blocked.code == WireCode::FormationDeleteFailed => {
+                    refusals.push(blocked.into())
+                }
+                other => other?,
+            }
+            let PreparedPlan { plan, hash, mut warnings, .. } = prepared;
+            warnings.extend(foreseen);
+            Ok(PlannedFormation { plan, hash, changes, warnings, unauthorized, refusals })
         })
     }
 

@@ -6,14 +6,14 @@ use super::saved::SavePlan;
 use super::{FormationRecords, Formations};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
-use crate::deploy::{Consent, Decisions, DeniedAction, PlanChange, PreparedPlan};
+use crate::deploy::{Consent, Decisions, DeniedAction, Forecast, PlanChange, PreparedPlan, Run};
 use crate::input::supplied;
 use crate::{ControlError, Parameters, Principal, TemplateInput, access};
 use formwork_formation::{Supplied, missing_parameters, resolved_parameters};
 use formwork_iam::Srn;
 use formwork_model::{
-    Diagnostic, DiagnosticCode, OnFailure, OperationKind, Plan, PlanHash, ProjectId, Severity, StackId,
-    StackKey,
+    Diagnostic, DiagnosticCode, Failure, OnFailure, OperationKind, Plan, PlanHash, ProjectId, Severity,
+    StackId, StackKey, WireCode,
 };
 use formwork_planner::{PlanRequest, plan};
 use futures_util::future::BoxFuture;
@@ -69,6 +69,8 @@ pub struct PlannedFormation {
     pub warnings: Vec<Diagnostic>,
     /// The actions that the caller is not permitted to perform.
     pub unauthorized: Vec<DeniedAction>,
+    /// The errors that the deploy would end with.
+    pub refusals: Vec<Failure>,
 }
 
 /// The purpose of a plan.
@@ -104,10 +106,10 @@ impl Formations {
         p: &'a Principal,
         request: PlanFormation,
     ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
-        Box::pin(async move { self.plan_for_purpose(p, request, Purpose::Preview).await })
+        Box::pin(async move { self.plan_for_purpose(p, request, Purpose::Preview, &Decisions::new()).await })
     }
 
-    /// Plans a deploy, and rejects missing parameters as the deploy would.
+    /// Plans a deploy with its decisions, and rejects missing parameters as the deploy would.
     ///
     /// # Errors
     /// As [`plan`](Self::plan), and `FORMATION_MISSING_PARAMETERS`.
@@ -115,8 +117,9 @@ impl Formations {
         &'a self,
         p: &'a Principal,
         request: PlanFormation,
+        decisions: &'a Decisions,
     ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
-        Box::pin(async move { self.plan_for_purpose(p, request, Purpose::Approve).await })
+        Box::pin(async move { self.plan_for_purpose(p, request, Purpose::Approve, decisions).await })
     }
 
     /// Plans a deploy and saves the plan, so that it can be shown and applied by its hash.
@@ -128,7 +131,7 @@ impl Formations {
         p: &'a Principal,
         request: PlanFormation,
     ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
-        Box::pin(async move { self.plan_for_purpose(p, request, Purpose::Save).await })
+        Box::pin(async move { self.plan_for_purpose(p, request, Purpose::Save, &Decisions::new()).await })
     }
 
     async fn plan_for_purpose(
@@ -136,6 +139,7 @@ impl Formations {
         p: &Principal,
         request: PlanFormation,
         purpose: Purpose,
+        decisions: &Decisions,
     ) -> Result<PlannedFormation, ControlError> {
         let existing = match &request.formation_id {
             Some(id) => Some(self.formation_records.get(p, id).await?),
@@ -171,8 +175,14 @@ impl Formations {
         let nothing_decided = Decisions::new();
         let unauthorized =
             self.deployer.plan_permissions(p, &project, &prepared, &nothing_decided).await?.denied;
+        let run = Run { decisions: Some(decisions), starts: true };
+        let Forecast { warnings: foreseen, mut refusals } =
+            self.deployer.forecast(p, (&prepared.plan, &prepared.rows), run).await?;
         let PreparedPlan { plan, hash, secrets, mut warnings, .. } = prepared;
-        warnings.extend(self.missing_model_warnings(&project, &plan).await?);
+        let without_model = self.missing_model_warnings(&project, &plan).await?;
+        refusals
+            .extend(without_model.first().map(|it| Failure::new(WireCode::ValidationFailed, &it.message)));
+        warnings.extend(foreseen.into_iter().chain(without_model));
         // This warning belongs to validation. A plan either has the parameter or reports it as missing.
         warnings.retain(|warning| warning.code != DiagnosticCode::ParameterWithoutDefault);
         if purpose == Purpose::Save {
@@ -186,7 +196,7 @@ impl Formations {
             };
             self.store_plan(kept).await?;
         }
-        Ok(PlannedFormation { plan, hash, changes, warnings, unauthorized })
+        Ok(PlannedFormation { plan, hash, changes, warnings, unauthorized, refusals })
     }
 
     /// The access request for planning an existing formation, or a new one.

@@ -7,12 +7,12 @@ use super::record::{
     FormationDoc, FormationRecord, FormationStatus, PendingDeploy, open_template, seal_template,
 };
 use crate::access::authorise::Permit;
-use crate::deploy::{Consent, Decisions, FinishedPlan, StartOperation};
+use crate::deploy::{Consent, Decisions, FinishedPlan, Run, StartOperation};
 use crate::input::check_name;
 use crate::{ControlError, Principal, access, ids};
 use formwork_model::{
-    Digest, Json, OperationId, OperationKind, Plan, PlanHash, Row, Sealed, Secret, SecretSlots, SlotId,
-    StackId, StackKey, Timestamp, WireCode, digest_of,
+    Digest, Failure, Json, OperationId, OperationKind, Plan, PlanHash, Row, RowState, Sealed, Secret,
+    SecretSlots, SlotId, StackId, StackKey, Timestamp, WireCode, digest_of,
 };
 use formwork_store_core::{ObjectWrite, SavedPlan};
 use futures_util::future::BoxFuture;
@@ -31,6 +31,8 @@ pub struct SavedPlanView {
     pub formation: Option<StackId>,
     /// When it was made.
     pub created_at: Timestamp,
+    /// The errors that applying it now would end with.
+    pub refusals: Vec<Failure>,
 }
 
 /// The inputs for applying a saved plan, other than the plan and its secrets.
@@ -103,13 +105,68 @@ impl Formations {
             if !access::may(p, &Self::planning(&saved.project, request.formation.as_ref())) {
                 return Err(ControlError::not_found("Plan", &hash.to_string()));
             }
+            let refusals = self.refusals_of_saved(p, &saved.plan, &request).await?;
             Ok(SavedPlanView {
+                refusals,
                 hash,
                 plan: saved.plan,
                 formation: request.formation,
                 created_at: saved.created_at,
             })
         })
+    }
+
+    /// The errors that applying a saved plan would end with, as far as the state shows them.
+    async fn refusals_of_saved(
+        &self,
+        p: &Principal,
+        plan: &Plan,
+        request: &ApplyInputs,
+    ) -> Result<Vec<Failure>, ControlError> {
+        let Some(stack) = &request.formation else { return Ok(Vec::new()) };
+        let rows = self.reader.rows(stack).await?;
+        let unchanged = async {
+            self.unchanged_formation(p, stack, request).await?;
+            let state =
+                |row: &Row| RowState { id: row.id.clone(), label: row.label.clone(), revision: row.revision };
+            let moved = plan.first_moved(|_| Ok::<_, ControlError>(rows.iter().map(state).collect()))?;
+            moved.map_or(Ok(()), |step| Err(ControlError::moved(step, plan)))
+        };
+        match unchanged.await {
+            Ok(()) => {
+                let run = Run { decisions: Some(&Decisions::new()), starts: true };
+                Ok(self.deployer.forecast(p, (plan, &rows), run).await?.refusals)
+            }
+            Err(error)
+                if matches!(
+                    error.code,
+                    WireCode::PlanOutdated | WireCode::OperationInProgress | WireCode::ResourceNotFound
+                ) =>
+            {
+                Ok(vec![error.into()])
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The formation of a saved plan, if it is idle and still has the template that it had at planning time.
+    async fn unchanged_formation(
+        &self,
+        p: &Principal,
+        stack: &StackId,
+        request: &ApplyInputs,
+    ) -> Result<FormationRecord, ControlError> {
+        let existing = self.formation_records.get(p, stack).await?;
+        self.deployer.demand_idle(&existing.id).await?;
+        if let Some(base) = request.base
+            && base != self.template_digest(&existing)?
+        {
+            return Err(ControlError::new(
+                WireCode::PlanOutdated,
+                "The formation was deployed with another template since the plan was made. Plan again.",
+            ));
+        }
+        Ok(existing)
     }
 
     /// Applies a saved plan exactly as it was planned. `name` is for a new formation.
@@ -204,16 +261,7 @@ impl Formations {
         request: ApplyInputs,
         operation: &OperationId,
     ) -> Result<Destination, ControlError> {
-        let existing = self.formation_records.get(p, &stack).await?;
-        self.deployer.demand_idle(&existing.id).await?;
-        if let Some(base) = request.base
-            && base != self.template_digest(&existing)?
-        {
-            return Err(ControlError::new(
-                WireCode::PlanOutdated,
-                "The formation was deployed with another template since the plan was made. Plan again.",
-            ));
-        }
+        let existing = self.unchanged_formation(p, &stack, &request).await?;
         let kind = OperationKind::Update;
         let pending = pending(operation, kind, request.template, request.resolved_parameters);
         let doc = FormationDoc {

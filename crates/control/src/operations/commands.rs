@@ -3,6 +3,7 @@
 
 use super::{Operations, follows, operation_view, stacks_of};
 use crate::access::actors::source;
+use crate::deploy::StateEdit;
 use crate::query::{COMMANDS, Query, Searchable, truth};
 use crate::{ControlError, Principal, access};
 use formwork_model::{
@@ -50,6 +51,8 @@ pub struct CommandView {
     pub record: OperationRecord,
     /// Its state.
     pub state: CommandState,
+    /// `state rm` or `state mv`, if it is one of them.
+    pub state_edit: Option<&'static str>,
     /// The progress of each resource; `None` in lists.
     pub updates: Option<Vec<ResourceUpdate>>,
 }
@@ -76,6 +79,12 @@ fn command(kind: OperationKind) -> &'static str {
         OperationKind::Create | OperationKind::Update => "apply",
         OperationKind::Delete => "destroy",
     }
+}
+
+/// The state edit that an operation's first event names.
+fn state_edit(events: &[Event]) -> Option<&'static str> {
+    let note = events.first()?.note.as_deref()?;
+    StateEdit::ALL.into_iter().map(StateEdit::command).find(|command| *command == note)
 }
 
 /// The state of a command.
@@ -219,7 +228,8 @@ impl Operations {
             let mut commands = Vec::with_capacity(found.len());
             for record in found {
                 let state = self.command_state(&record).await?;
-                commands.push(CommandView { state, record, updates: None });
+                let state_edit = state_edit(&self.reader.events(&record.id, 0, 1).await?);
+                commands.push(CommandView { state, state_edit, record, updates: None });
             }
             Ok(CommandList { commands, more })
         })
@@ -241,7 +251,12 @@ impl Operations {
             let state = self.command_state(&view.record).await?;
             let updates =
                 view.plan.as_ref().map(|plan| updates(plan, &view.events, state)).unwrap_or_default();
-            Ok(CommandView { record: view.record, state, updates: Some(updates) })
+            Ok(CommandView {
+                state_edit: state_edit(&view.events),
+                record: view.record,
+                state,
+                updates: Some(updates),
+            })
         })
     }
 

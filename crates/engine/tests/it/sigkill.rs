@@ -268,6 +268,7 @@ impl Host {
             rows,
             decisions: BTreeMap::new(),
             elsewhere: BTreeMap::new(),
+            note: None,
             minted,
             objects: Vec::new(),
             requires: Vec::new(),

@@ -12,7 +12,7 @@ use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::routing::{get, post};
 use formwork_api as wire;
-use formwork_control::{CancelSelector, CommandQuery};
+use formwork_control::{CancelSelector, CommandQuery, CommandView};
 use formwork_model::ProjectId;
 
 const PROJECT: Parameter = Parameter {
@@ -82,14 +82,23 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
         _ => return Err(ApiFailure::validation(format!("`max_results` must be between 0 and {MOST}"))),
     };
     let found = app.control.operations().commands(&principal, &asked, most).await?;
-    let commands = found.commands.iter().map(views::command).collect();
-    json(StatusCode::OK, &wire::CommandStatuses { commands, more: found.more })
+    statuses(&found.commands, found.more)
 }
 
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
     let command = app.control.operations().command(&principal, &id.into()).await?;
-    let commands = vec![views::command(&command)];
-    json(StatusCode::OK, &wire::CommandStatuses { commands, more: false })
+    statuses(&[command], false)
+}
+
+fn statuses(found: &[CommandView], more: bool) -> Answer {
+    let commands = found.iter().map(views::command).collect();
+    let mut answer = serde_json::json!(wire::CommandStatuses { commands, more });
+    for (at, command) in found.iter().enumerate() {
+        let mut details = wire::CommandDetails::default();
+        details.state_edit = command.state_edit.map(str::to_owned);
+        crate::plan_views::merge(&mut answer["Commands"][at], &details);
+    }
+    json(StatusCode::OK, &answer)
 }
 
 async fn cancel(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {

@@ -69,7 +69,7 @@ const SECRETS: Parameter = Parameter {
     doc: "Whether a forma in Pkl is to `ask` for each secret (if not given), or to `keep` the one that is there.",
 };
 
-const UNKNOWN_OUTCOMES: Parameter = Parameter {
+pub(super) const UNKNOWN_OUTCOMES: Parameter = Parameter {
     name: "unknown_outcomes",
     kind: "string",
     doc: "Decisions about creates whose outcome is unknown, as a JSON object: for each label, the native id of the object to adopt, or null if nothing was created.",
@@ -164,7 +164,7 @@ pub(super) fn origin(query: &Query, forma: Option<&Json>) -> Result<Origin, ApiF
     Ok(Origin::new(project, file, query.flag(TAKE_OVER.name, false)?)?)
 }
 
-fn decisions(query: &Query) -> Result<Decisions, ApiFailure> {
+pub(super) fn decisions(query: &Query) -> Result<Decisions, ApiFailure> {
     let Some(text) = query.text(UNKNOWN_OUTCOMES.name) else { return Ok(Decisions::new()) };
     let named = serde_json::from_str::<std::collections::BTreeMap<String, Option<String>>>(text);
     named.map(views::decisions).map_err(|_| {
@@ -207,8 +207,7 @@ async fn apply(
             answer(None, planned, Some(text))
         }
         (true, false) => {
-            let planned = app.control.formae().plan(&principal, &apply).await?;
-            control::check_decisions(&planned.plan, &decisions)?;
+            let planned = app.control.formae().plan_deciding(&principal, &apply, &decisions).await?;
             answer(None, planned, None)
         }
         (false, true) => Err(ApiFailure::validation("`plan_out` requires `simulate`")),

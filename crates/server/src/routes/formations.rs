@@ -108,7 +108,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             route(Method::POST, "/formations/plan", "PlanFormation", "Plan a deploy", post(plan)),
             "PlanFormation",
         )
-        .query([STRICT, DESTROY])
+        .query([STRICT, DESTROY, super::formae::UNKNOWN_OUTCOMES])
         .body(reference("PlanFormation"))
         .answers(200, reference("PlanResult"))
         .refuses(&[400, 404, 409, 413, 502])
@@ -201,17 +201,27 @@ async fn plan(State(app): State<App>, Caller(principal): Caller, query: Query, r
     let (strict, destroy) = (query.flag(STRICT.name, false)?, query.flag(DESTROY.name, false)?);
     let reading = Reading::in_project(Gate::PlanFormation, app.options.formation_body);
     let body: PlanFormation = reading.read(&app, &principal, request).await?;
+    let decisions = super::formae::decisions(&query)?;
     if destroy {
-        let planned = app.control.formations().plan_deletion(&principal, &formation_to_delete(body)?).await?;
+        let planned = app
+            .control
+            .formations()
+            .plan_deletion(&principal, &formation_to_delete(body)?, &decisions)
+            .await?;
         return json(StatusCode::OK, &crate::plan_views::formation(planned));
     }
     let save = body.save.unwrap_or(false);
+    if !decisions.is_empty() && (save || !strict) {
+        return Err(ApiFailure::validation(
+            "`unknown_outcomes` requires `strict` or `destroy`, and cannot be saved",
+        ));
+    }
     let plan = views::plan(body);
     let planned = if save {
         let control = app.control.clone();
         detached(async move { control.formations().save_plan(&principal, plan).await }).await?
     } else if strict {
-        app.control.formations().plan_strictly(&principal, plan).await?
+        app.control.formations().plan_strictly(&principal, plan, &decisions).await?
     } else {
         app.control.formations().plan(&principal, plan).await?
     };

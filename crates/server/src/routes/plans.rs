@@ -8,7 +8,6 @@ use crate::guard::Caller;
 use crate::openapi::reference;
 use crate::query::Query;
 use crate::router::App;
-use crate::views;
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::routing::{get, post};
@@ -49,7 +48,7 @@ fn hash(text: &str) -> Result<PlanHash, ApiFailure> {
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
     json(
         StatusCode::OK,
-        &views::saved_plan(&app.control.formations().saved_plan(&principal, hash(&id)?).await?),
+        &crate::plan_views::saved(&app.control.formations().saved_plan(&principal, hash(&id)?).await?),
     )
 }
 

@@ -23,7 +23,7 @@ use formwork_api::{
 };
 use formwork_client::forma::request;
 use formwork_client::project::id::Source;
-use formwork_model::{SourceFile, SourceMap};
+use formwork_model::{SourceFile, SourceMap, WireCode};
 use formwork_platform::Platform;
 use serde_json::{Map, Value, json};
 use std::path::Path;
@@ -196,7 +196,7 @@ impl FormationChange {
     ) -> Result<Value, CommandError> {
         let outcomes = unknown_outcomes(&decisions.adopt, &decisions.discard, "LABEL=ID")?;
         let answer = if request.simulate {
-            self.plan(session, request.plan_out, drawn).await
+            self.plan(session, request.plan_out, outcomes.as_ref(), drawn).await
         } else {
             self.start(session, request.plan_hash.as_deref(), (decisions, outcomes), drawn).await
         };
@@ -210,11 +210,23 @@ impl FormationChange {
         &self,
         session: &Session,
         save: bool,
+        outcomes: Option<&Value>,
         drawn: &Arc<SourceMap>,
     ) -> Result<Value, CommandError> {
+        let outcomes = outcomes.filter(|_| !save).map(Value::to_string);
         let post = async |flag: &str, body: Value| {
-            send_request(session, HttpMethod::Post, "/formations/plan", &[(flag, "true")], Some(&body), drawn)
-                .await
+            let mut query = vec![(flag, "true")];
+            query.extend(outcomes.as_deref().map(|outcomes| ("unknown_outcomes", outcomes)));
+            let path = "/formations/plan";
+            match send_request(session, HttpMethod::Post, path, &query, Some(&body), drawn).await {
+                // An older agent takes decisions only with the deploy.
+                Err(CommandError::Refused { error, .. })
+                    if outcomes.is_some() && error.body.known_meta().unknown_fields.is_some() =>
+                {
+                    send_request(session, HttpMethod::Post, path, &query[..1], Some(&body), drawn).await
+                }
+                answer => answer,
+            }
         };
         match &self.action {
             Action::Delete(id) => {
@@ -223,8 +235,22 @@ impl FormationChange {
             }
             Action::ApplySaved(saved) => {
                 // Only the server that stores the plan can apply it. Check that before asking for confirmation.
-                send_request(session, HttpMethod::Get, &saved.path(), &[], None, drawn).await?;
-                Ok(saved.answer.clone())
+                let stored = send_request(session, HttpMethod::Get, &saved.path(), &[], None, drawn).await?;
+                let mut answer = saved.answer.clone();
+                if let Some(refusals) = stored.get("refusals") {
+                    answer["plan"]["refusals"] = refusals.clone();
+                } else if stored["formation_id"].is_null()
+                    // A key that may only apply the plan cannot look up names.
+                    && let Ok(Some(_)) = formation_name::find(session, &self.name, saved.project_id.as_deref()).await
+                {
+                    let message = format!(
+                        "The plan creates the formation '{}', which exists by now. Plan again.",
+                        self.name
+                    );
+                    answer["plan"]["refusals"] =
+                        json!([{ "code": WireCode::NameConflict.as_str(), "message": message }]);
+                }
+                Ok(answer)
             }
             Action::Deploy(deploy) => {
                 let body = (deploy.body())

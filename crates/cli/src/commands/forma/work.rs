@@ -6,6 +6,7 @@ use super::template::FormationChange;
 use crate::args::{Consumer, FormaDecisions, FormaOutput, Layout};
 use crate::commands::answer::{exit_code, response_body, send_request};
 use crate::commands::deploy::{follow, unknown_outcomes};
+use crate::commands::refusals;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::hint;
@@ -106,9 +107,15 @@ impl Work<'_> {
         if !request.force && (self.simulate || matches!(self.route, Route::Formation(_))) {
             crate::commands::unread::reject_blind_plan(&planned.plan.warnings)?;
         }
-        if let Some(path) = self.plan_out {
-            if let Some(members) = response.as_object_mut() {
-                members.shift_remove("plan_file");
+        // With `--yes`, the run reports them itself. Some of them stop only one step, so the user may still go on.
+        let refused =
+            (self.simulate || !self.yes).then(|| refusals::report(&planned.plan.refusals)).flatten();
+        if let Some(members) = response.as_object_mut() {
+            members.shift_remove("plan_file");
+        }
+        if let Some(path) = self.plan_out.filter(|_| refused.is_none()) {
+            if let Route::Formation(change) = &self.route {
+                change.reject_drift(&planned)?;
             }
             plan_file::write(path, planned.plan_file.as_deref().unwrap_or_default())?;
             let file = crate::ui::text::lines(&crate::ui::text::shell_word(&path.display().to_string()));
@@ -122,7 +129,7 @@ impl Work<'_> {
             if self.is_machine() {
                 print(&response, self.output.output_schema)?;
             }
-            return Ok(if changed { Exit::Changes } else { Exit::Done });
+            return Ok(refused.unwrap_or(if changed { Exit::Changes } else { Exit::Done }));
         }
         if let Route::Formation(change) = &self.route {
             change.reject_drift(&planned)?;

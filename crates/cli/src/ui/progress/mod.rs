@@ -13,7 +13,7 @@ use formwork_diagnostics::clean;
 use formwork_model::{EventAction, EventStatus, OperationStatus};
 use indexmap::IndexMap;
 use screen::{Line, Screen};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::io::{IsTerminal as _, stderr};
 use std::time::{Duration, Instant};
 
@@ -48,6 +48,8 @@ pub(crate) struct Progress {
     unknown: Vec<String>,
     /// Where the resources are declared, by type and label; read at the first failure.
     places: Option<HashMap<(String, String), String>>,
+    /// The resources that are only removed from the state, for the steps that fail or are skipped; read with `places`.
+    forgets: HashSet<(String, String)>,
     ticker: tokio::time::Interval,
 }
 
@@ -111,6 +113,7 @@ impl Progress {
             failures: Vec::new(),
             unknown: Vec::new(),
             places: None,
+            forgets: HashSet::new(),
             ticker,
         }
     }
@@ -133,6 +136,12 @@ impl Progress {
 
     /// Sets the steps whose source locations are shown with their failures.
     pub(crate) fn locate(&mut self, steps: Vec<PlannedStep>) {
+        // Labels are unique only within a stack, and calling a delete a forget would be the worse mistake.
+        let named = |action: &str| -> HashSet<_> {
+            let steps = steps.iter().filter(|step| step.action == action);
+            steps.map(|step| (step.resource_type.clone(), step.logical_id.clone())).collect()
+        };
+        self.forgets = &named("forget") - &named("delete");
         let place = |step: PlannedStep| {
             let place = step.place?;
             Some(((step.resource_type, step.logical_id), format!("  ({}:{})", place.file?, place.line)))
@@ -167,14 +176,18 @@ impl Progress {
         }
         let Some(label) = &event.logical_id else { return };
         let kind = event.resource_type.as_deref().unwrap_or_default();
-        let subject = clean(&format!("{} {kind} {label}", action_name(event.action)));
+        let subject = |action: &str| clean(&format!("{action} {kind} {label}"));
+        let planned = subject(action_name(event.action));
         match event.status {
-            EventStatus::Started => self.step_started(event, subject),
-            EventStatus::Waiting => self.step_waiting(event, &subject),
+            EventStatus::Started => self.step_started(event, planned),
+            EventStatus::Waiting => self.step_waiting(event, &planned),
             EventStatus::Succeeded | EventStatus::Failed | EventStatus::Skipped => {
-                let age = self.active.shift_remove(&subject).map(|active| active.since.elapsed());
+                let age = self.active.shift_remove(&planned).map(|active| active.since.elapsed());
                 self.bar.finish(event);
-                self.step_ended(event, &subject, age);
+                let forgets = event.is_forget()
+                    || event.action == EventAction::Delete
+                        && self.forgets.contains(&(kind.to_owned(), label.clone()));
+                self.step_ended(event, &if forgets { subject("forget") } else { planned }, age);
             }
         }
         self.redraw();

@@ -8,9 +8,12 @@
 
 mod contents;
 mod place;
+mod preview;
 mod unread;
 
-use super::Deployer;
+pub(crate) use preview::{Forecast, Run};
+
+use super::{Deployer, StateEdit};
 use crate::ControlError;
 use formwork_model::{Diagnostic, Observation, Plan, PlanHash, Row, RowId, SecretSlots};
 use std::collections::BTreeMap;
@@ -46,6 +49,8 @@ pub(crate) struct PreparedPlan {
     pub(crate) rows: Vec<Row>,
     pub(crate) observed: BTreeMap<RowId, Observation>,
     pub(crate) warnings: Vec<Diagnostic>,
+    /// The command, if it only edits the state.
+    pub(crate) state_edit: Option<StateEdit>,
     _checked: (),
 }
 
@@ -60,7 +65,8 @@ impl Deployer {
         consent: &Consent,
     ) -> Result<PreparedPlan, ControlError> {
         let FinishedPlan { plan, hash, secrets, rows, observed, warnings } = finished;
-        let mut prepared = PreparedPlan { plan, hash, secrets, rows, observed, warnings, _checked: () };
+        let mut prepared =
+            PreparedPlan { plan, hash, secrets, rows, observed, warnings, state_edit: None, _checked: () };
         // The place comes first: at the wrong one, the facts of the other laws describe other objects.
         self.check_place(&mut prepared, consent).await?;
         unread::check_unread(&prepared, consent)?;

@@ -129,6 +129,7 @@ pub fn request(id: &str, plan: &Arc<Plan>, rows: Vec<Row>) -> BeginRequest {
         audit: Vec::new(),
         decisions: std::collections::BTreeMap::new(),
         elsewhere: std::collections::BTreeMap::new(),
+        note: None,
     }
 }
 
