@@ -2,7 +2,7 @@
 
 use crate::cloud::{Cloud, REFUSAL};
 use async_trait::async_trait;
-use formwork_model::{Json, NativeId, Secret};
+use formwork_model::{Failure, Json, NativeId, Secret};
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteRequest, LabelConfig, ListRequest, ListResult, MatchFilter, Operation,
     OperationErrorCode, PluginError, ProgressResult, RateLimitConfig, ReadRequest, ReadResult,
@@ -32,6 +32,8 @@ pub enum How {
     Answer(Json),
     /// It stays in progress for this many polls.
     Polls(u32),
+    /// It takes effect, and its first poll reports that the object did not become ready.
+    NotReady,
     /// The plugin dies after the effect.
     Lost,
 }
@@ -203,6 +205,14 @@ impl ScriptedPlugin {
             }
             Some(How::Answer(properties)) => {
                 return Ok(ProgressResult { resource_properties: Some(properties), ..result });
+            }
+            Some(How::NotReady) => {
+                let late = ProgressResult::failure(operation, OperationErrorCode::InvalidRequest, "too slow");
+                let late = ProgressResult { failure_code: Some(Failure::NOT_READY.to_owned()), ..late };
+                let mut state = self.state();
+                let request_id = format!("request-{}", state.unfinished.len());
+                state.unfinished.insert(request_id.clone(), (0, late));
+                return Ok(ProgressResult::in_progress(operation, request_id, result.native_id));
             }
             Some(How::Polls(polls)) => {
                 let mut state = self.state();

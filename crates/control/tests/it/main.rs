@@ -8,6 +8,7 @@ mod opinions;
 mod plans;
 mod renames;
 mod state;
+mod unread;
 mod world;
 
 use formwork_control::{

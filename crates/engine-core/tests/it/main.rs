@@ -9,3 +9,4 @@ mod runs;
 mod scheduling;
 mod support;
 mod undoing;
+mod unready;

@@ -7,7 +7,7 @@ use formwork_model::{Object, PatchOp};
 /// plugin wait for it.
 pub fn until_ready(verdict: Verdict, object: &Object) -> Verdict {
     // A create that never finished has no response. The provider's own spellings then look like drift, which must not
-    // cost the object its life.
+    // replace the object.
     let is_spelling = |change: &PatchOp| change.immutable && change.drift && object.echo == object.sent;
     match verdict {
         Verdict::NoOp | Verdict::Record => Verdict::Update { patch: Vec::new() },
@@ -19,5 +19,41 @@ pub fn until_ready(verdict: Verdict, object: &Object) -> Verdict {
             Verdict::Update { patch }
         }
         Verdict::Update { .. } | Verdict::Replace { .. } => verdict,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_model::{Certainty, DeletionPolicy, Path, TargetRev};
+    use serde_json::json;
+
+    #[test]
+    fn only_a_changed_declaration_replaces_an_object_whose_create_never_answered() {
+        let object = Object {
+            native_id: "a".into(),
+            type_name: "thing".into(),
+            target: TargetRev::default(),
+            deletion_policy: DeletionPolicy::Delete,
+            sent: json!({ "zone": "A" }).into(),
+            echo: json!({ "zone": "A" }).into(),
+            observed: None,
+            drifted_since: None,
+            certainty: Certainty::Uncertain,
+        };
+        let replace = |drift| {
+            let path = Path::of(["zone"]);
+            let change = PatchOp {
+                path: path.clone(),
+                before: None,
+                after: None,
+                drift,
+                immutable: true,
+                place: None,
+            };
+            Verdict::Replace { patch: vec![change], because: vec![path] }
+        };
+        assert_eq!(until_ready(replace(true), &object), Verdict::Update { patch: Vec::new() });
+        assert_eq!(until_ready(replace(false), &object), replace(false));
     }
 }

@@ -75,6 +75,7 @@ async fn a_failed_job_fails_and_its_deletion_takes_its_pods(fixture: &Fixture) {
     report(fixture, &json!({"phase": "Failed"}));
     let failed = fixture.follow(&type_name, waiting, |_| false).await;
     assert_fails(&failed, Code::InvalidRequest, "BackoffLimitExceeded");
+    assert_eq!(failed.failure_meta, Some(json!({"wait_again": false})), "the next apply replaces it");
     fixture.calls(&type_name).delete(&failed.native_id.unwrap()).await.unwrap().succeeded().unwrap();
     assert!(!has_pod(fixture));
 }

@@ -225,9 +225,27 @@ fn a_failed_rollout_is_fixed_by_the_next_apply(project: &Project) {
     let uid = project.get("deployment/web")["metadata"]["uid"].clone();
     let failed = version(1, r#"image = "web:broken""#).exits(1);
     assert_shows(&failed, &["waiting for the", "NOT_READY", "ProgressDeadlineExceeded"]);
+    assert_shows(&project.apply().exits(1), &["`web` was not ready when the last apply ended", "NOT_READY"]);
     version(0, r#"image = "web:1""#).ok();
     let live = project.get("deployment/web");
     assert_eq!((&container(&live)["image"], &live["metadata"]["uid"]), (&json!("web:1"), &uid));
+}
+
+#[test]
+fn a_new_object_that_misses_its_timeout_is_kept_until_the_wait_is_turned_off() {
+    let Some(project) = Project::new(34) else { return };
+    let declare = |members| {
+        let web = deployment(members, "replicas = 1; progressDeadlineSeconds = 1", r#"image = "web:1""#);
+        project.declare(&web);
+    };
+    declare("");
+    assert_shows(&project.apply().exits(1), &["NOT_READY"]);
+    let uid = project.get("deployment/web")["metadata"]["uid"].clone();
+    assert_shows(&project.apply().exits(1), &["1 to update", "NOT_READY"]);
+    declare("waitForReady = false");
+    project.apply().ok();
+    project.assert_plans_nothing();
+    assert_eq!(project.get("deployment/web")["metadata"]["uid"], uid);
 }
 
 #[test]

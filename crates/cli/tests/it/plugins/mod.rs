@@ -46,6 +46,7 @@ mod talkative;
 mod terraform_import;
 mod tried;
 mod unattended;
+mod unread;
 mod unruly;
 mod upkeep;
 mod verbs;

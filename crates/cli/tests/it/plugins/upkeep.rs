@@ -30,6 +30,13 @@ fn synced(world: &World, more: &[&str]) -> Value {
     world.home.json(&[&["sync", "--output-consumer", "machine"], more].concat())
 }
 
+/// The report of a sync that does not see everything.
+fn synced_in_part(world: &World, code: i32) -> Value {
+    let report = world.home.run(&["sync", "--output-consumer", "machine"]).exits(code).json();
+    assert_eq!(report["incomplete"], true);
+    report
+}
+
 /// Lets all calls of an operation go so, counted under a name.
 fn counted(operation: Operation, outcome: Outcome) -> Script {
     let rule = Rule {
@@ -82,7 +89,7 @@ fn what_an_operation_changes_is_passed_over_and_the_rest_is_seen() {
     wait_for("the call to begin", || {
         world.cloud("a").look().is_ok_and(|(state, _)| state.used("counted") > 0)
     });
-    let seen = synced(&world, &[]);
+    let seen = synced_in_part(&world, 4);
     assert_eq!([&seen["checked"], &seen["changed"], &seen["skipped"]], [&json!(1), &json!(1), &json!(2)]);
     assert_eq!(
         seen["unseen"],
@@ -98,7 +105,9 @@ fn what_an_operation_changes_is_passed_over_and_the_rest_is_seen() {
 fn a_missing_plugin_is_said_once() {
     let world = world();
     fs::remove_dir_all(world.home.data().join("plugins/fake-cloud")).expect("removed");
-    let seen = synced(&world, &[]);
+    let listed = world.home.run(&["discover"]).exits(1).stderr;
+    assert!(listed.contains("cannot list anything on the target `here`: no plugin serves it"), "{listed}");
+    let seen = synced_in_part(&world, 1);
     assert_eq!([&seen["checked"], &seen["failed"]], [&json!(0), &json!(3)]);
     assert_eq!(
         seen["unseen"],
@@ -207,7 +216,7 @@ fn a_target_that_stays_out_of_reach_is_reaped_and_comes_back_whole() {
     let down = Told { code: OperationErrorCode::ServiceUnavailable, message: "no route".to_owned() };
     world.cloud("a").script(&counted(Operation::Read, Outcome::Refuse(down))).expect("written");
     let health = || inventory(&world.home, "targets")[0]["Health"].clone();
-    synced(&world, &[]);
+    synced_in_part(&world, 1);
     assert_eq!(health(), "unreachable");
 
     let _agent = world.home.agent();
