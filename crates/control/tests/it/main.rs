@@ -6,6 +6,7 @@
 mod architecture;
 mod opinions;
 mod plans;
+mod previews;
 mod renames;
 mod state;
 mod unread;

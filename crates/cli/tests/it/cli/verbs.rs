@@ -131,6 +131,7 @@ fn drift_is_overwritten_only_with_force() {
     {
         run(&home, &format!("{line} --detailed-exitcode")).exits(10);
     }
+    run(&home, "plan site.yaml --name site -p Title=one --out drifted.plan").exits(3);
     golden!("apply over drift", run(&home, "apply site.yaml --name site -p Title=one --yes").shown());
     assert_eq!(memories(&home), ["edited"]);
     run(&home, "apply site.yaml --name site -p Title=one --yes --force").ok();
@@ -143,11 +144,13 @@ fn a_saved_plan_is_applied_without_its_template_and_only_once() {
     let planned = run(&home, "plan site.yaml --name site -p Title=one --out first.plan").ok().stdout;
     assert_eq!(run(&home, "plan --plan first.plan").ok().stdout, planned);
     run(&home, "apply --plan first.plan --yes").ok();
+    assert!(run(&home, "plan --plan first.plan").exits(1).stderr.contains("NAME_CONFLICT"));
     run(&home, "plan site.yaml --name site -p Title=two --plan-out second.plan").ok();
     fs::remove_file(home.path().join("site.yaml")).expect("removed");
     run(&home, "apply --plan second.plan").exits(2);
     run(&home, "apply --plan second.plan --yes").ok();
     assert_eq!(memories(&home), ["two"]);
+    run(&home, "apply --plan second.plan --simulate").exits(3);
     run(&home, "apply --plan second.plan --yes").exits(3);
 }
 

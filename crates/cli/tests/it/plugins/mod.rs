@@ -31,6 +31,7 @@ mod patches;
 mod plan_files;
 mod plan_text;
 mod policies;
+mod previews;
 pub(crate) mod processes;
 mod projects;
 #[cfg(feature = "terraform")]

@@ -3,7 +3,9 @@
 use crate::doubts::certainty;
 use crate::support::{Provider, Reply, Run, World};
 use formwork_engine_core::TypeLimits;
-use formwork_model::{Certainty, Entry, Json, LookupRule, OperationStatus, Path};
+use formwork_model::{
+    Certainty, Entry, ImmutableRule, Json, LookupRule, OperationStatus, Path, Planned, Replacement,
+};
 use serde_json::json;
 
 const TIMEOUT_MILLIS: u64 = 30_000;
@@ -124,4 +126,27 @@ fn an_answer_that_still_has_what_was_to_be_removed_is_a_failure_and_not_the_base
         "The provider reported success, but `a.ref0.members` still has an element that the update was to remove."
     );
     assert_eq!(run.row("a").current.as_ref().expect("its object").sent.comparable(), before);
+}
+
+#[test]
+fn an_interrupted_rename_is_found_under_its_new_name_and_deposes_nothing() {
+    let mut world = world().with(|found| {
+        found.replacement = Replacement::Discovered;
+        found.on_immutable = ImmutableRule::Refuse { message: "no".into() };
+    });
+    let row = world.existing("a", json!({"name": "a"}));
+    world.update("a", &row, json!({"name": "b"}), &[]).after = Some(Planned::Plain(json!({"name": "b"})));
+    let run = world.run(Provider::of(&world));
+    let intent = run.journal.iter().position(|entry| matches!(entry.entry, Entry::Intent { .. }));
+    let mut provider = Provider::of(&world);
+    provider.objects.clear();
+    provider.objects.insert("b-0".to_owned(), json!({"name": "b"}));
+    let mut recovered = Run::recovered(&world, &run, intent.expect("a call") + 1, provider);
+    recovered.finish();
+    assert_eq!(recovered.status(), (OperationStatus::Succeeded, None));
+    let row = recovered.row("a");
+    assert_eq!(
+        (row.current.as_ref().map(|object| object.native_id.as_str()), row.deposed.len()),
+        (Some("b-0"), 0)
+    );
 }
