@@ -44,7 +44,7 @@ pub(crate) fn programs(given: Option<&Path>, profile: &str, programs: &[&str]) -
         }
         build.extend(programs.iter().flat_map(|program| ["--bin", *program]));
         run(&build)?;
-        root().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into())).join(profile)
+        built_in(profile)
     };
     directory
         .canonicalize()
@@ -55,4 +55,15 @@ pub(crate) fn programs(given: Option<&Path>, profile: &str, programs: &[&str]) -
 pub(crate) fn formwork(given: Option<&str>, profile: &str) -> Result<PathBuf, TaskError> {
     let path = programs(given.map(Path::new), profile, &["formwork"])?.join("formwork");
     path.canonicalize().map_err(|source| TaskError::File { path: path.display().to_string(), source })
+}
+
+/// The `formwork` binary of a build with `profile` and a feature that the product does not have.
+pub(crate) fn formwork_with(feature: &str, profile: &str) -> Result<PathBuf, TaskError> {
+    run(&["build", "--quiet", "--locked", "--profile", profile, "--features", feature, "--bin", "formwork"])?;
+    Ok(programs(Some(&built_in(profile)), profile, &[])?.join("formwork"))
+}
+
+/// The directory in which Cargo puts the programs of a profile.
+fn built_in(profile: &str) -> PathBuf {
+    root().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into())).join(profile)
 }

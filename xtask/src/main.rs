@@ -25,6 +25,8 @@
 //!   metadata of its packages hash to;
 //! - `cargo xtask blackbox [--sequences N] [--seed FIRST] [--jobs N] [--shrink] [--keep-going] [--show]` plays random
 //!   sequences of commands, kills and failures against the binary;
+//! - `cargo xtask edits [--sequences N] [--seed FIRST] [--backend NAME] [--jobs N] [--bin DIRECTORY] [--plugin-dir DIRECTORY]
+//!   [--keep-going] [--show] [--without LAW]` applies random everyday edits to real back ends, and checks their listings;
 //! - `cargo xtask fleet [--clients N] [--seconds N] [--bin DIRECTORY]` applies through three servers on one database, while
 //!   servers are killed and the database is restarted;
 //! - `cargo xtask pg-sweep [--kills N] [--seed N] [--bin DIRECTORY]` kills applies and destroys of POSTGRES resources, and
@@ -48,6 +50,7 @@ mod cargo;
 mod conventions;
 mod dist;
 mod docs;
+mod edits;
 mod fleet;
 mod formae;
 mod k8s_project;
@@ -98,7 +101,7 @@ enum TaskError {
     #[error(transparent)]
     Corpus(#[from] pkl_corpus::CommandError),
     #[error(
-        "usage: cargo xtask test [FILTER…] | docs | check | quick | rig [PART…] | kubernetes-table | dist [--bin PATH] [--out DIR] | bench [pkl | providers | kubernetes | agents] [--write] | bench pkl-growth --bin DIR | bench pkl-compare BEFORE AFTER | smoke-model --model FILE | webapp [--migrate] | blackbox | fleet | pg-sweep | bridge-sweep | k8s-sweep | work-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
+        "usage: cargo xtask test [FILTER…] | docs | check | quick | rig [PART…] | kubernetes-table | dist [--bin PATH] [--out DIR] | bench [pkl | providers | kubernetes | agents] [--write] | bench pkl-growth --bin DIR | bench pkl-compare BEFORE AFTER | smoke-model --model FILE | webapp [--migrate] | blackbox | edits [--backend local|postgres|kubernetes|aws] [--without one-owner|contents|place|unread] | fleet | pg-sweep | bridge-sweep | k8s-sweep | work-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
     )]
     Usage,
 }
@@ -132,6 +135,7 @@ fn main() -> ExitCode {
         ["metamorphic", rest @ ..] => metamorphic::run(rest),
         ["semver", rest @ ..] => semver::run(rest),
         ["bridge-sweep", rest @ ..] => bridge_sweep::run(rest),
+        ["edits", rest @ ..] => edits::run(rest),
         ["fleet", rest @ ..] => fleet::run(rest),
         ["work-sweep", rest @ ..] => work_sweep::run(rest),
         ["pg-sweep", rest @ ..] => pg_sweep::run(rest),

@@ -4,6 +4,7 @@ mod blackbox;
 mod cli;
 mod clusters;
 mod common;
+mod edits;
 mod handlers;
 mod kill;
 mod plugins;

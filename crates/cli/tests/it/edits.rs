@@ -1,0 +1,44 @@
+//! A few sequences of everyday edits against real back ends (`formwork-edits`). `cargo xtask edits` plays 200.
+
+use formwork_edits::{Campaign, Report, Servers};
+use formwork_rig::Cluster;
+use formwork_store::testing::TestPostgres;
+use std::ops::ControlFlow;
+use std::path::Path;
+use std::sync::Mutex;
+
+fn assert_passes(servers: Servers<'_>, seeds: &[u64]) {
+    let (plugins, reports) = (tempfile::tempdir().expect("a directory"), Mutex::new(Vec::new()));
+    let formwork = Path::new(env!("CARGO_BIN_EXE_formwork"));
+    let campaign = Campaign { formwork, servers, plugins: plugins.path(), without_law: None, jobs: 2 };
+    let keep = |report: Report| {
+        reports.lock().expect("no job panics").push(report);
+        ControlFlow::Continue(())
+    };
+    campaign.run(seeds, &keep).unwrap_or_else(|error| panic!("{error}"));
+    let reports = reports.into_inner().expect("no job panics");
+    assert_eq!(reports.len(), seeds.len());
+    for report in reports {
+        assert!(report.faults.is_empty(), "{report}");
+    }
+}
+
+#[test]
+fn everyday_edits_of_files_lose_nothing() {
+    assert_passes(Servers::Local, &[1, 2, 3]);
+}
+
+#[test]
+fn everyday_edits_on_postgresql_lose_nothing() {
+    // Other tests connect to every database of the shared server, which would block a drop.
+    let (Ok(home), Ok(other)) = (TestPostgres::start(), TestPostgres::start()) else {
+        return eprintln!("skipped: PostgreSQL did not start");
+    };
+    assert_passes(Servers::Postgres([home.directory(), other.directory()]), &[1, 2]);
+}
+
+#[test]
+fn everyday_edits_on_kubernetes_lose_nothing() {
+    let (Some(home), Some(other)) = (Cluster::shared(34), Cluster::shared(30)) else { return };
+    assert_passes(Servers::Kubernetes([home, other]), &[1]);
+}

@@ -1,0 +1,54 @@
+//! Plays many sequences against one back end.
+
+use crate::play::{Report, play};
+use crate::project::{Program, Project};
+use crate::{Backend, Error, Servers};
+use formwork_rig::Terraform;
+use std::ops::ControlFlow;
+use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+/// The settings for sequences that share servers and installed plugins.
+#[derive(Clone, Copy, Debug)]
+pub struct Campaign<'a> {
+    /// The binary, as an absolute path.
+    pub formwork: &'a Path,
+    /// The back end. Other tests may use its servers at the same time.
+    pub servers: Servers<'a>,
+    /// An absolute directory for plugins. The AWS provider is installed there unless it is there already.
+    pub plugins: &'a Path,
+    /// The law that is switched off, if the binary has the feature `law-switches`.
+    pub without_law: Option<&'a str>,
+    /// How many sequences run at once.
+    pub jobs: usize,
+}
+
+impl Campaign<'_> {
+    /// Plays the sequence of each seed and passes its report to `each`. No sequence starts after that has said to stop.
+    pub fn run(&self, seeds: &[u64], each: &(dyn Fn(Report) -> ControlFlow<()> + Sync)) -> Result<(), Error> {
+        let program = Program { path: self.formwork, plugins: self.plugins, without_law: self.without_law };
+        let (backend, plugin) = (self.servers.backend(), self.servers.plugin());
+        if backend == Backend::Aws && !self.plugins.join(plugin).exists() {
+            Project::new(program)?
+                .prepare("provider add hashicorp/aws --mirror", &Terraform::locate()?.mirror())?;
+        }
+        let next = AtomicUsize::new(0);
+        let stop = || next.store(seeds.len(), Ordering::Relaxed);
+        let job = || -> Result<(), Error> {
+            let project = Project::new(program)?;
+            project.prepare(&format!("project init --include {plugin}"), Path::new("."))?;
+            while let Some(&seed) = seeds.get(next.fetch_add(1, Ordering::Relaxed)) {
+                if each(play(backend, seed, &project, &*self.servers.site()?)?).is_break() {
+                    stop();
+                }
+            }
+            Ok(())
+        };
+        std::thread::scope(|scope| {
+            let start = |_| scope.spawn(|| job().inspect_err(|_| stop()));
+            let jobs: Vec<_> = (0..self.jobs.max(1).min(seeds.len())).map(start).collect();
+            jobs.into_iter()
+                .try_for_each(|job| job.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+        })
+    }
+}

@@ -1,0 +1,43 @@
+//! Writes a forma in Pkl.
+
+use crate::backend::Site;
+use crate::model::{Resource, Role, STACKS, Source};
+
+/// The text of `main.pkl`. Each stack, target and container is a local that others refer to.
+pub(crate) fn render(source: &Source, site: &dyn Site) -> String {
+    let mut locals = Vec::new();
+    for stack in STACKS {
+        locals.push((stack.to_owned(), format!(r#"new formae.Stack {{ label = "{stack}" }}"#)));
+    }
+    for (role, target) in source.targets.iter().filter(|(role, _)| source.uses(**role)) {
+        let (label, config) = (&target.label, site.config(role.place(), target.respelled));
+        locals.push((
+            local_of(*role),
+            format!(r#"new formae.Target {{ label = "{label}"; config = {config} }}"#),
+        ));
+    }
+    locals.extend(source.resources.iter().map(|it| (it.name.own(), declaration(it, source, site))));
+
+    let mut lines =
+        vec![r#"amends "@formae/forma.pkl""#.to_owned(), r#"import "@formae/formae.pkl""#.to_owned()];
+    lines.extend(site.imports().iter().map(|import| format!("import {import}")));
+    lines.extend(locals.iter().map(|(name, value)| format!("local {name} = {value}")));
+    let names: Vec<&str> = locals.iter().map(|(name, _)| name.as_str()).collect();
+    lines.push(format!("forma {{ {} }}\n", names.join("; ")));
+    lines.join("\n")
+}
+
+fn local_of(role: Role) -> String {
+    format!("at{role:?}")
+}
+
+fn declaration(resource: &Resource, source: &Source, site: &dyn Site) -> String {
+    let Resource { label, stack, target, name, .. } = resource;
+    let container = name.container().filter(|name| source.resources.iter().any(|it| it.name == *name));
+    let (class, properties) = site.declaration(resource, container.is_some());
+    let mut members =
+        vec![format!(r#"label = "{label}"; stack = {stack}.res; target = {}.res"#, local_of(*target))];
+    members.extend(resource.alias.iter().map(|alias| format!(r#"alias = "{alias}""#)));
+    members.extend(resource.creates_first.then(|| r#"replaceOrder = "createFirst""#.to_owned()));
+    format!("new {class} {{ {}\n  {properties} }}", members.join("; "))
+}

@@ -1,0 +1,144 @@
+//! Compares a prediction with the back end's listings before and after a command.
+
+use crate::model::{Address, Objects};
+use crate::oracle::Expected;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// An object as its back end lists it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Found {
+    pub(crate) value: String,
+    /// It survives every update of the object, and no delete.
+    pub(crate) marker: Option<u32>,
+}
+
+/// The objects of one sequence in both places, by the text of their [`Address`]. It includes unexpected names.
+pub(crate) type Listing = BTreeMap<String, Found>;
+
+/// The effects of a command.
+pub(crate) struct Outcome<'a> {
+    /// `None` if a signal or the time limit ended it.
+    pub(crate) exit_code: Option<i32>,
+    /// The objects of the resources that its plan said it would replace.
+    pub(crate) replaced: BTreeSet<Address>,
+    pub(crate) before: &'a Listing,
+    pub(crate) after: &'a Listing,
+}
+
+/// One line for each difference from the prediction.
+pub(crate) fn faults(expected: &Expected, outcome: &Outcome<'_>) -> Vec<String> {
+    let (codes, duty) = match expected {
+        Expected::Leaves(_) => (vec![0], "succeed".to_owned()),
+        Expected::Reports(code) => (vec![*code], format!("exit with {code}")),
+        Expected::Refused(refusal) => {
+            let codes = refusal.exit_codes();
+            (codes.to_vec(), format!("be refused ({refusal:?}) with an exit code in {codes:?}"))
+        }
+    };
+    let mut faults = Vec::new();
+    match outcome.exit_code {
+        Some(code) if codes.contains(&code) => {}
+        Some(code) => faults.push(format!("the command must {duty}, but it exited with {code}")),
+        None => faults.push(format!("the command must {duty}, but it crashed or hung")),
+    }
+    match expected {
+        Expected::Leaves(objects) => faults.extend(differences(objects, outcome)),
+        Expected::Reports(_) | Expected::Refused(_) => faults.extend(changes(outcome)),
+    }
+    faults
+}
+
+fn differences(declared: &Objects, outcome: &Outcome<'_>) -> Vec<String> {
+    let mut faults = Vec::new();
+    let mut left = outcome.after.clone();
+    for (address, value) in declared {
+        let name = address.to_string();
+        let Some(found) = left.remove(&name) else {
+            faults.push(format!("{name} is declared, but does not exist"));
+            continue;
+        };
+        if found.value != *value {
+            faults.push(format!("{name} has the value {:?}, not {value:?}", found.value));
+        }
+        let is_kept = outcome.before.get(&name).is_none_or(|before| before.marker == found.marker);
+        if !is_kept && !outcome.replaced.contains(address) {
+            faults.push(format!("{name} lost its marker, and the plan did not say \"replace\""));
+        }
+    }
+    faults.extend(left.keys().map(|name| format!("{name} is not declared, but exists")));
+    faults
+}
+
+fn changes(Outcome { before, after, .. }: &Outcome<'_>) -> Vec<String> {
+    let names: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
+    let change = |name: &String| match (before.get(name), after.get(name)) {
+        (None, _) => Some(format!("{name} was created")),
+        (_, None) => Some(format!("{name} was deleted")),
+        (Some(old), Some(new)) => (old != new).then(|| format!("{name} was changed from {old:?} to {new:?}")),
+    };
+    names.into_iter().filter_map(change).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::{Name, Place};
+    use crate::oracle::Refusal;
+
+    const OBJECT: Address = Address { place: Place::Home, name: Name::Loose(1) };
+
+    fn listing(name: &str, value: &str, marker: Option<u32>) -> Listing {
+        [(name.to_owned(), Found { value: value.to_owned(), marker })].into()
+    }
+
+    fn judge(
+        expected: &Expected,
+        exit_code: Option<i32>,
+        after: &Listing,
+        replaced: &[Address],
+    ) -> Vec<String> {
+        let (before, replaced) = (&listing("home:x1", "1", Some(7)), replaced.iter().copied().collect());
+        faults(expected, &Outcome { exit_code, replaced, before, after })
+    }
+
+    #[test]
+    fn a_success_leaves_exactly_the_declared_objects() {
+        let expected = Expected::Leaves([(OBJECT, "2".to_owned())].into());
+        let after = |name, value| judge(&expected, Some(0), &listing(name, value, Some(7)), &[]);
+        assert_eq!(after("home:x1", "2"), [""; 0]);
+        assert_eq!(after("home:x1", "1"), [r#"home:x1 has the value "1", not "2""#]);
+        assert_eq!(
+            after("other:x1", "2"),
+            ["home:x1 is declared, but does not exist", "other:x1 is not declared, but exists"]
+        );
+    }
+
+    #[test]
+    fn only_a_planned_replacement_may_lose_a_marker() {
+        let expected = Expected::Leaves([(OBJECT, "1".to_owned())].into());
+        for marker in [None, Some(8)] {
+            let after = listing("home:x1", "1", marker);
+            assert!(judge(&expected, Some(0), &after, &[])[0].contains("lost its marker"));
+            assert_eq!(judge(&expected, Some(0), &after, &[OBJECT]), [""; 0]);
+        }
+    }
+
+    #[test]
+    fn a_refusal_that_was_not_predicted_is_a_fault() {
+        let expected = Expected::Leaves([(OBJECT, "1".to_owned())].into());
+        let found = judge(&expected, Some(1), &listing("home:x1", "1", Some(7)), &[]);
+        assert_eq!(found, ["the command must succeed, but it exited with 1"]);
+    }
+
+    #[test]
+    fn a_refusal_has_its_own_exit_code_and_changes_nothing() {
+        let (expected, same) = (Expected::Refused(Refusal::WrongPlace), listing("home:x1", "1", Some(7)));
+        assert_eq!(judge(&expected, Some(1), &same, &[]), [""; 0]);
+        for code in [Some(0), Some(3), Some(10), Some(101), None] {
+            assert_eq!(judge(&expected, code, &same, &[]).len(), 1, "{code:?}");
+        }
+        let moved = judge(&expected, Some(1), &listing("other:x1", "1", None), &[]);
+        assert_eq!(moved, ["home:x1 was deleted", "other:x1 was created"]);
+        assert!(judge(&expected, Some(1), &listing("home:x1", "1", None), &[OBJECT])[0].contains("changed"));
+    }
+}

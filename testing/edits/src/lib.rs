@@ -1,0 +1,27 @@
+//! Random everyday edits of a forma, applied by the real binary to real back ends.
+//!
+//! A seed gives a sequence of edits and commands, and the oracle predicts how each command ends. After each command the
+//! judge compares that prediction with the back end's own listing, in which every object carries a marker that the test
+//! put there. Formwork's state is never read, and this crate depends on none of the product's.
+//!
+//! `model`, `edit`, `oracle`, `sequence` and `judge` are pure. `docs/internals/testing.md` describes the method.
+
+mod backend;
+mod campaign;
+mod dice;
+mod edit;
+mod forma;
+mod judge;
+mod model;
+mod oracle;
+mod play;
+mod project;
+mod sequence;
+
+pub use backend::Servers;
+pub use campaign::Campaign;
+pub use model::Backend;
+pub use play::Report;
+
+/// A failure of the test itself, such as a server that does not answer. A fault of the product is in a [`Report`].
+pub type Error = Box<dyn std::error::Error + Send + Sync>;

@@ -1,0 +1,217 @@
+//! A forma as data, in terms that fit every back end.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// A kind of back end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Backend {
+    /// The LOCAL plugin.
+    Local,
+    /// The POSTGRES plugin.
+    Postgres,
+    /// The K8S plugin.
+    Kubernetes,
+    /// The AWS provider, through the bridge.
+    Aws,
+}
+
+impl Backend {
+    /// Every back end, the cheapest first.
+    pub const ALL: [Self; 4] = [Self::Local, Self::Postgres, Self::Kubernetes, Self::Aws];
+
+    /// Its name after `--backend`.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Local => "local",
+            Self::Postgres => "postgres",
+            Self::Kubernetes => "kubernetes",
+            Self::Aws => "aws",
+        }
+    }
+
+    /// Whether a Terraform provider serves it. Its schema names no containers and no unique properties.
+    pub(crate) fn is_bridged(self) -> bool {
+        self == Self::Aws
+    }
+}
+
+/// One of a back end's two directories, servers, clusters or accounts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Place {
+    Home,
+    Other,
+}
+
+impl Place {
+    pub(crate) const BOTH: [Self; 2] = [Self::Home, Self::Other];
+
+    pub(crate) fn name(self) -> &'static str {
+        self.choose(["home", "other"])
+    }
+
+    /// This place's half of a pair.
+    pub(crate) fn choose<T>(self, [home, other]: [T; 2]) -> T {
+        match self {
+            Self::Home => home,
+            Self::Other => other,
+        }
+    }
+}
+
+/// The state of the context that targets follow: a link, a kubeconfig or a profile.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Context {
+    Normal,
+    /// It leads to the other place.
+    Switched,
+    /// No target can be read.
+    Unreadable,
+}
+
+impl Context {
+    pub(crate) fn place(self) -> Place {
+        if self == Self::Switched { Place::Other } else { Place::Home }
+    }
+}
+
+/// An object's name in its place.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Name {
+    /// A back end with two kinds of container uses one for even numbers and one for odd numbers.
+    Container(u32),
+    Item {
+        container: u32,
+        number: u32,
+    },
+    /// An object outside all containers.
+    Loose(u32),
+}
+
+impl Name {
+    pub(crate) fn is_container(self) -> bool {
+        matches!(self, Self::Container(_))
+    }
+
+    pub(crate) fn container(self) -> Option<Self> {
+        if let Self::Item { container, .. } = self { Some(Self::Container(container)) } else { None }
+    }
+
+    /// The name without its container's.
+    pub(crate) fn own(self) -> String {
+        match self {
+            Self::Container(number) => format!("c{number}"),
+            Self::Item { number, .. } => format!("i{number}"),
+            Self::Loose(number) => format!("x{number}"),
+        }
+    }
+}
+
+impl fmt::Display for Name {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(container) = self.container() {
+            write!(formatter, "{container}/")?;
+        }
+        formatter.write_str(&self.own())
+    }
+}
+
+/// An object's identity.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Address {
+    pub(crate) place: Place,
+    pub(crate) name: Name,
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}:{}", self.place.name(), self.name)
+    }
+}
+
+/// Objects with their values. A container's value is empty.
+pub(crate) type Objects = BTreeMap<Address, String>;
+
+pub(crate) const STACKS: [&str; 2] = ["blue", "green"];
+
+/// One of a forma's three targets, whatever its label is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Role {
+    /// It follows the context.
+    Main,
+    /// It follows the context too, and is spelled differently at first.
+    Twin,
+    /// It names the other place.
+    Far,
+}
+
+impl Role {
+    pub(crate) fn place(self) -> Place {
+        if self == Self::Far { Place::Other } else { Place::Home }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Target {
+    pub(crate) label: String,
+    /// Whether its address has the second of two spellings.
+    pub(crate) respelled: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Resource {
+    /// Unique in the whole forma.
+    pub(crate) label: String,
+    pub(crate) stack: &'static str,
+    pub(crate) target: Role,
+    pub(crate) name: Name,
+    /// A number, or empty for a container.
+    pub(crate) value: String,
+    /// Whether a property has the second of two spellings.
+    pub(crate) respelled: bool,
+    pub(crate) alias: Option<String>,
+    pub(crate) creates_first: bool,
+}
+
+impl Resource {
+    pub(crate) fn address(&self) -> Address {
+        Address { place: self.target.place(), name: self.name }
+    }
+}
+
+/// The forma.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Source {
+    pub(crate) targets: BTreeMap<Role, Target>,
+    pub(crate) resources: Vec<Resource>,
+}
+
+impl Source {
+    pub(crate) fn empty() -> Self {
+        let target = |label: &str, respelled| Target { label: label.to_owned(), respelled };
+        let targets = [
+            (Role::Main, target("main", false)),
+            (Role::Twin, target("twin", true)),
+            (Role::Far, target("far", false)),
+        ];
+        Self { targets: targets.into(), resources: Vec::new() }
+    }
+
+    pub(crate) fn objects(&self) -> Objects {
+        self.resources.iter().map(|it| (it.address(), it.value.clone())).collect()
+    }
+
+    pub(crate) fn at(&self, address: Address) -> Option<&Resource> {
+        self.resources.iter().find(|it| it.address() == address)
+    }
+
+    pub(crate) fn uses(&self, role: Role) -> bool {
+        self.resources.iter().any(|it| it.target == role)
+    }
+
+    /// Whether both stacks and the main target have a resource. An apply leaves a stack without resources alone, and a
+    /// target without resources may lead anywhere.
+    pub(crate) fn is_populated(&self) -> bool {
+        self.uses(Role::Main) && STACKS.iter().all(|stack| self.resources.iter().any(|it| it.stack == *stack))
+    }
+}

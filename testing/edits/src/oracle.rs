@@ -1,0 +1,215 @@
+//! Predicts how a command must end, from the laws of `docs/concepts/guarantees.md` alone.
+
+use crate::model::{Address, Context, Objects, Source};
+use std::fmt;
+
+/// The exit code of `--detailed-exitcode` for changes or drift.
+pub(crate) const CHANGES: i32 = 10;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Command {
+    Apply,
+    ApplyWithForce,
+    /// An apply that replaces the resource with this label.
+    Replace(String),
+    Destroy,
+    Plan,
+    Drift,
+    Sync,
+    Absorb,
+}
+
+impl fmt::Display for Command {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let line = match self {
+            Self::Apply => "apply --yes",
+            Self::ApplyWithForce => "apply --yes --force",
+            Self::Replace(label) => return write!(formatter, "apply --yes --replace {label}"),
+            Self::Destroy => "destroy --yes",
+            Self::Plan => "plan --detailed-exitcode",
+            Self::Drift => "drift --detailed-exitcode",
+            Self::Sync => "sync --detailed-exitcode",
+            Self::Absorb => "drift --absorb --yes",
+        };
+        formatter.write_str(line)
+    }
+}
+
+/// A reason for which a command must be refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Refusal {
+    WrongPlace,
+    Unreadable,
+    /// It would delete the container of an object that is still declared.
+    Contents,
+    /// It would overwrite a change that was made by hand.
+    Drift,
+}
+
+impl Refusal {
+    /// The exit codes that report it. At the wrong place 3 is an error, because it suggests `--force`.
+    pub(crate) fn exit_codes(self) -> &'static [i32] {
+        match self {
+            Self::WrongPlace | Self::Contents => &[1],
+            Self::Unreadable => &[1, 3],
+            Self::Drift => &[3],
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Expected {
+    /// The command succeeds, and exactly these objects exist afterwards.
+    Leaves(Objects),
+    /// The command exits with this code and changes nothing.
+    Reports(i32),
+    /// The command fails and changes nothing.
+    Refused(Refusal),
+}
+
+/// The forma, its last applied version, and the objects that must exist.
+#[derive(Clone, Debug)]
+pub(crate) struct World {
+    pub(crate) source: Source,
+    pub(crate) applied: Source,
+    pub(crate) live: Objects,
+}
+
+impl World {
+    pub(crate) fn empty() -> Self {
+        Self { source: Source::empty(), applied: Source::empty(), live: Objects::new() }
+    }
+
+    /// Predicts a command, and takes on its effect.
+    pub(crate) fn run(&mut self, command: &Command, context: Context) -> Expected {
+        if let Some(refusal) = self.refusal(command, context) {
+            return Expected::Refused(refusal);
+        }
+        let report = |has_changes| Expected::Reports(if has_changes { CHANGES } else { 0 });
+        let has_drift = self.live != self.applied.objects();
+        match command {
+            Command::Plan => return report(has_drift || self.source != self.applied),
+            Command::Drift | Command::Sync | Command::Absorb => return report(has_drift),
+            Command::Destroy => self.source.resources.clear(),
+            Command::Apply | Command::ApplyWithForce | Command::Replace(_) => {}
+        }
+        for resource in &mut self.source.resources {
+            resource.alias = None;
+        }
+        self.applied = self.source.clone();
+        self.live = self.source.objects();
+        Expected::Leaves(self.live.clone())
+    }
+
+    fn refusal(&self, command: &Command, context: Context) -> Option<Refusal> {
+        let is_apply = matches!(command, Command::Apply | Command::Replace(_));
+        let plans_source = is_apply || matches!(command, Command::ApplyWithForce | Command::Plan);
+        match context {
+            Context::Switched => Some(Refusal::WrongPlace),
+            Context::Unreadable => Some(Refusal::Unreadable),
+            Context::Normal if plans_source && self.loses_contents() => Some(Refusal::Contents),
+            Context::Normal => (is_apply && self.overwrites_drift()).then_some(Refusal::Drift),
+        }
+    }
+
+    fn loses_contents(&self) -> bool {
+        let declared = self.source.objects();
+        let mut containers =
+            declared.keys().filter_map(|it| Some(Address { place: it.place, name: it.name.container()? }));
+        containers.any(|container| self.live.contains_key(&container) && !declared.contains_key(&container))
+    }
+
+    /// Whether an object is neither as it was applied nor as it is declared. A missing object counts as a value.
+    fn overwrites_drift(&self) -> bool {
+        let declared = self.source.objects();
+        self.applied.objects().iter().any(|(address, applied)| {
+            let live = self.live.get(address);
+            live != Some(applied) && live != declared.get(address)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::{Name, Place, Resource, Role};
+
+    const CONTAINER: Name = Name::Container(1);
+    const ITEM: Name = Name::Item { container: 1, number: 2 };
+    const AT_ITEM: Address = Address { place: Place::Home, name: ITEM };
+
+    fn applied() -> World {
+        let resource = |name: Name, value: &str| Resource {
+            label: name.own(),
+            stack: "blue",
+            target: Role::Main,
+            name,
+            value: value.to_owned(),
+            respelled: false,
+            alias: None,
+            creates_first: false,
+        };
+        let mut world = World::empty();
+        world.source.resources = vec![resource(CONTAINER, ""), resource(ITEM, "1")];
+        world.run(&Command::Apply, Context::Normal);
+        world
+    }
+
+    fn predict(world: &World, command: &Command) -> Expected {
+        world.clone().run(command, Context::Normal)
+    }
+
+    #[test]
+    fn labels_stacks_and_targets_of_one_place_do_not_identify_an_object() {
+        let mut world = applied();
+        let before = world.live.clone();
+        let item = &mut world.source.resources[1];
+        (item.label, item.stack, item.target) = ("new".to_owned(), "green", Role::Twin);
+        assert_eq!(predict(&world, &Command::Plan), Expected::Reports(CHANGES));
+        assert_eq!(world.run(&Command::Apply, Context::Normal), Expected::Leaves(before));
+        assert_eq!(predict(&world, &Command::Plan), Expected::Reports(0));
+    }
+
+    #[test]
+    fn a_container_goes_only_with_its_contents() {
+        let mut world = applied();
+        world.source.resources.remove(0);
+        for command in [Command::Plan, Command::Apply, Command::ApplyWithForce] {
+            assert_eq!(predict(&world, &command), Expected::Refused(Refusal::Contents));
+        }
+        world.source.resources.clear();
+        assert_eq!(predict(&world, &Command::Apply), Expected::Leaves(Objects::new()));
+    }
+
+    #[test]
+    fn a_change_by_hand_needs_force_or_an_edit_that_keeps_it() {
+        let mut world = applied();
+        world.live.insert(AT_ITEM, "2".to_owned());
+        assert_eq!(predict(&world, &Command::Drift), Expected::Reports(CHANGES));
+        assert_eq!(predict(&world, &Command::Apply), Expected::Refused(Refusal::Drift));
+        assert_eq!(predict(&world, &Command::ApplyWithForce), Expected::Leaves(applied().live));
+        world.source.resources[1].value = "2".to_owned();
+        assert_eq!(predict(&world, &Command::Apply), Expected::Leaves(world.live.clone()));
+        world.source.resources.pop();
+        assert_eq!(predict(&world, &Command::Apply), Expected::Refused(Refusal::Drift));
+    }
+
+    #[test]
+    fn an_object_that_was_deleted_by_hand_is_drift_while_it_is_declared() {
+        let mut world = applied();
+        world.live.remove(&AT_ITEM);
+        assert_eq!(predict(&world, &Command::Apply), Expected::Refused(Refusal::Drift));
+        world.source.resources.pop();
+        assert_eq!(predict(&world, &Command::Apply), Expected::Leaves(world.live.clone()));
+    }
+
+    #[test]
+    fn no_command_passes_in_a_wrong_context() {
+        let mut world = applied();
+        for command in [Command::ApplyWithForce, Command::Destroy, Command::Plan, Command::Drift] {
+            assert_eq!(world.run(&command, Context::Switched), Expected::Refused(Refusal::WrongPlace));
+            assert_eq!(world.run(&command, Context::Unreadable), Expected::Refused(Refusal::Unreadable));
+        }
+        assert_eq!(world.live, applied().live);
+    }
+}

@@ -1,0 +1,148 @@
+//! A project in a home of its own, and the commands that run in it.
+
+use crate::Error;
+use crate::backend::Variables;
+use formwork_rig::{close_environment, output_of};
+use std::fs;
+use std::io::{self, BufRead as _, BufReader};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::{Duration, Instant};
+
+/// A command that takes longer has hung.
+const TIME_LIMIT: Duration = Duration::from_secs(240);
+/// The entries of a data directory that hold no state, and are slow to make.
+const CACHES: [&str; 2] = ["plugin-cache", "built-in-plugins"];
+
+/// The binary, and the settings that all its commands get.
+#[derive(Clone, Copy)]
+pub(crate) struct Program<'a> {
+    pub(crate) path: &'a Path,
+    pub(crate) plugins: &'a Path,
+    pub(crate) without_law: Option<&'a str>,
+}
+
+/// A command that has ended.
+pub(crate) struct Ran {
+    /// `None` if a signal ended it.
+    pub(crate) exit_code: Option<i32>,
+    /// The lines of standard output and standard error.
+    pub(crate) lines: Vec<String>,
+}
+
+impl Ran {
+    /// The labels of the resources that its plan said it would replace.
+    pub(crate) fn replaced(&self) -> impl Iterator<Item = String> {
+        self.lines
+            .iter()
+            .filter_map(|line| Some(line.strip_prefix("  ± ")?.split_whitespace().nth(1)?.to_owned()))
+    }
+}
+
+/// One job plays all its sequences in one project.
+pub(crate) struct Project<'a> {
+    program: Program<'a>,
+    home: tempfile::TempDir,
+}
+
+impl<'a> Project<'a> {
+    /// An empty directory.
+    pub(crate) fn new(program: Program<'a>) -> Result<Self, Error> {
+        let project = Self { program, home: tempfile::tempdir()? };
+        fs::create_dir(project.directory())?;
+        Ok(project)
+    }
+
+    /// Runs a command that must succeed.
+    pub(crate) fn prepare(&self, line: &str, path: &Path) -> Result<(), Error> {
+        output_of(self.command(line).arg(path))?;
+        Ok(())
+    }
+
+    pub(crate) fn forma(&self) -> PathBuf {
+        self.directory().join("main.pkl")
+    }
+
+    /// Removes the state that an earlier sequence left.
+    pub(crate) fn reset(&self) -> io::Result<()> {
+        for entry in fs::read_dir(self.data()).into_iter().flatten() {
+            let entry = entry?;
+            if !entry.file_type()?.is_dir() {
+                fs::remove_file(entry.path())?;
+            } else if !CACHES.iter().any(|cache| entry.file_name() == *cache) {
+                fs::remove_dir_all(entry.path())?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs a command to its end, or kills it after `kill_after` lines of progress.
+    pub(crate) fn run(
+        &self,
+        line: &str,
+        variables: &Variables,
+        kill_after: Option<usize>,
+    ) -> io::Result<Ran> {
+        let (reader, writer) = io::pipe()?;
+        let mut child = self
+            .command(line)
+            .envs(variables.iter().cloned())
+            .stdout(writer.try_clone()?)
+            .stderr(writer)
+            .spawn()?;
+        let (sender, printed) = mpsc::channel();
+        std::thread::spawn(move || {
+            BufReader::new(reader).lines().map_while(Result::ok).try_for_each(|line| sender.send(line))
+        });
+        let (started, mut lines, mut progress) = (Instant::now(), Vec::new(), 0);
+        let must_be_killed = loop {
+            match printed.recv_timeout(TIME_LIMIT.saturating_sub(started.elapsed())) {
+                Ok(line) => {
+                    progress += usize::from(line.starts_with(['…', '✓']));
+                    lines.push(line);
+                    if kill_after == Some(progress) {
+                        break true;
+                    }
+                }
+                Err(ended) => break ended == RecvTimeoutError::Timeout,
+            }
+        };
+        if must_be_killed {
+            child.kill()?;
+        }
+        Ok(Ran { exit_code: child.wait()?.code(), lines })
+    }
+
+    fn directory(&self) -> PathBuf {
+        self.home.path().join("project")
+    }
+
+    fn data(&self) -> PathBuf {
+        self.home.path().join("data")
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let Program { path, plugins, without_law } = self.program;
+        let mut command = Command::new(path);
+        close_environment(&mut command, self.home.path())
+            .env("FORMWORK_DATA_DIR", self.data())
+            .env("FORMWORK_PLUGIN_DIR", plugins)
+            .envs(without_law.map(|law| ("FORMWORK_TEST_WITHOUT_LAW", law)));
+        command.args(line.split(' ')).current_dir(self.directory()).stdin(Stdio::null());
+        command
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_plans_replacements_are_read() {
+        let lines =
+            ["  ± LOCAL::FS::File  config   at target here", "  ~ LOCAL::FS::File  index", "      ± a b"];
+        let ran = Ran { exit_code: Some(0), lines: lines.map(str::to_owned).into() };
+        assert_eq!(ran.replaced().collect::<Vec<_>>(), ["config"]);
+    }
+}

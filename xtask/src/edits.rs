@@ -1,0 +1,207 @@
+//! Random everyday edits against real back ends; see [`formwork_edits`].
+
+use crate::{TaskError, cargo};
+use formwork_edits::{Backend, Campaign, Report, Servers};
+use formwork_rig::{Cluster, Moto};
+use formwork_rules::Law;
+use formwork_store::testing::TestPostgres;
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
+use std::time::Instant;
+
+#[derive(Debug, PartialEq, Eq)]
+struct Options<'a> {
+    /// The total, which the back ends share evenly.
+    sequences: u64,
+    first_seed: u64,
+    backends: Vec<Backend>,
+    jobs: usize,
+    bin: Option<&'a str>,
+    plugin_dir: Option<&'a str>,
+    keep_going: bool,
+    /// Whether the stories of sequences that pass are printed too.
+    show: bool,
+    without: Option<Law>,
+}
+
+/// Plays the sequences. Without `--bin` it builds the binary.
+pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
+    let options = Options::parse(arguments).ok_or(TaskError::Usage)?;
+    let formwork = match (options.without, options.bin) {
+        (Some(_), None) => cargo::formwork_with("law-switches", cargo::FAST)?,
+        (_, bin) => cargo::formwork(bin, cargo::FAST)?,
+    };
+    let scratch = tempfile::tempdir().map_err(failed)?;
+    let plugins = options.plugin_dir.map_or_else(|| scratch.path().join("plugins"), PathBuf::from);
+    let plugins = std::path::absolute(plugins).map_err(failed)?;
+    let mut failures = Vec::new();
+    for (backend, seeds) in options.shares() {
+        let play = |servers: Servers<'_>| options.play(servers, &formwork, &plugins, &seeds);
+        failures.extend(with_servers(backend, &play)?);
+        if !failures.is_empty() && !options.keep_going {
+            break;
+        }
+    }
+    let reproductions: Vec<String> = failures.iter().map(Report::reproduction).collect();
+    match (options.without.map(Law::name), failures.len()) {
+        (None, 0) => println!("all {} sequences pass", options.sequences),
+        (None, count) => {
+            return Err(failed(format!("{count} sequence(s) found a fault:\n{}", reproductions.join("\n"))));
+        }
+        (Some(law), 0) => return Err(failed(format!("no sequence fails without the law `{law}`"))),
+        (Some(law), _) => println!("the law `{law}` is needed: {} --without {law}", reproductions[0]),
+    }
+    Ok(())
+}
+
+impl<'a> Options<'a> {
+    fn parse(arguments: &[&'a str]) -> Option<Self> {
+        let mut options = Self {
+            sequences: 200,
+            first_seed: 1,
+            backends: Vec::new(),
+            jobs: std::thread::available_parallelism().map_or(1, usize::from).min(8),
+            bin: None,
+            plugin_dir: None,
+            keep_going: false,
+            show: false,
+            without: None,
+        };
+        let mut words = arguments.iter().copied();
+        while let Some(flag) = words.next() {
+            match flag {
+                "--sequences" => options.sequences = words.next()?.parse().ok()?,
+                "--seed" => options.first_seed = words.next()?.parse().ok()?,
+                "--jobs" => options.jobs = words.next()?.parse().ok()?,
+                "--bin" => options.bin = Some(words.next()?),
+                "--plugin-dir" => options.plugin_dir = Some(words.next()?),
+                "--keep-going" => options.keep_going = true,
+                "--show" => options.show = true,
+                "--backend" => {
+                    let name = words.next()?;
+                    options.backends.push(Backend::ALL.into_iter().find(|it| it.name() == name)?);
+                }
+                "--without" => {
+                    let name = words.next()?;
+                    options.without = Some(Law::ALL.into_iter().find(|it| it.name() == name)?);
+                }
+                _ => return None,
+            }
+        }
+        if options.backends.is_empty() {
+            options.backends = Backend::ALL.to_vec();
+            // Only there does a create overwrite, so that two resources can have one object.
+            if options.without == Some(Law::OneOwner) {
+                options.backends.sort_by_key(|backend| *backend != Backend::Aws);
+            }
+        }
+        Some(options)
+    }
+
+    /// The seeds of each back end that has any.
+    fn shares(&self) -> Vec<(Backend, Vec<u64>)> {
+        let share = |(position, backend): (u64, &Backend)| {
+            let own = (position..self.sequences).step_by(self.backends.len());
+            (*backend, own.zip(self.first_seed..=u64::MAX).map(|(_, seed)| seed).collect::<Vec<_>>())
+        };
+        (0..).zip(&self.backends).map(share).filter(|(_, seeds)| !seeds.is_empty()).collect()
+    }
+
+    /// Plays the seeds of one back end, and returns the reports with faults.
+    fn play(
+        &self,
+        servers: Servers<'_>,
+        formwork: &Path,
+        plugins: &Path,
+        seeds: &[u64],
+    ) -> Result<Vec<Report>, TaskError> {
+        let campaign = Campaign {
+            formwork,
+            servers,
+            plugins,
+            without_law: self.without.map(Law::name),
+            jobs: self.jobs,
+        };
+        let failures = self.failures(campaign, seeds)?;
+        if self.without.is_none() || failures.is_empty() {
+            return Ok(failures);
+        }
+        // A sequence that also fails with the law says nothing about that law.
+        println!("playing the failed sequences again with every law");
+        let seeds: Vec<u64> = failures.iter().map(|report| report.seed).collect();
+        match self.failures(Campaign { without_law: None, ..campaign }, &seeds)?.first() {
+            Some(report) => {
+                Err(failed(format!("a sequence fails with every law too: {}", report.reproduction())))
+            }
+            None => Ok(failures),
+        }
+    }
+
+    fn failures(&self, campaign: Campaign<'_>, seeds: &[u64]) -> Result<Vec<Report>, TaskError> {
+        let (started, failures) = (Instant::now(), Mutex::new(Vec::new()));
+        let each = |report: Report| {
+            let Report { backend, seed, commands, refusals, kills, .. } = report;
+            let passed = report.faults.is_empty();
+            if self.show || !passed {
+                println!("{report}\n");
+            }
+            println!(
+                "{} {seed}: {} with {commands} commands, {refusals} refusals and {kills} kills, at {:.0?}",
+                backend.name(),
+                if passed { "passed" } else { "FAILED" },
+                started.elapsed()
+            );
+            failures.lock().unwrap_or_else(PoisonError::into_inner).extend((!passed).then_some(report));
+            if passed || self.keep_going { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        };
+        campaign.run(seeds, &each).map_err(failed)?;
+        Ok(failures.into_inner().unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
+/// Starts a back end's two servers for the duration of `play`.
+fn with_servers<T>(
+    backend: Backend,
+    play: &dyn Fn(Servers<'_>) -> Result<T, TaskError>,
+) -> Result<T, TaskError> {
+    match backend {
+        Backend::Local => play(Servers::Local),
+        Backend::Postgres => {
+            let servers = [TestPostgres::start().map_err(failed)?, TestPostgres::start().map_err(failed)?];
+            play(Servers::Postgres(servers.each_ref().map(TestPostgres::directory)))
+        }
+        Backend::Kubernetes => play(Servers::Kubernetes([&Cluster::start(34)?, &Cluster::start(30)?])),
+        Backend::Aws => play(Servers::Aws([&Moto::start()?, &Moto::start()?])),
+    }
+}
+
+fn failed(reason: impl Into<formwork_edits::Error>) -> TaskError {
+    TaskError::Failed { command: "edits".to_owned(), stderr: reason.into().to_string() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn shares(line: &str) -> Option<Vec<(Backend, Vec<u64>)>> {
+        Some(Options::parse(&line.split_whitespace().collect::<Vec<_>>())?.shares())
+    }
+
+    #[test]
+    fn the_back_ends_share_the_sequences() {
+        assert_eq!(shares("").unwrap().iter().map(|(_, seeds)| seeds.len()).collect::<Vec<_>>(), [50; 4]);
+        assert_eq!(
+            shares("--backend aws --backend local --seed 7 --sequences 3").unwrap(),
+            [(Backend::Aws, vec![7, 8]), (Backend::Local, vec![7])]
+        );
+        assert_eq!(shares("--without one-owner --sequences 1").unwrap(), [(Backend::Aws, vec![1])]);
+    }
+
+    #[test]
+    fn unknown_names_and_missing_values_are_rejected() {
+        for line in ["--backend azure", "--without gravity", "--seed", "--jobs many", "--shrink"] {
+            assert_eq!(shares(line), None, "{line}");
+        }
+    }
+}
