@@ -8,10 +8,10 @@ use crate::object::{Declared, Identity, Secrets, Type, properties};
 use async_trait::async_trait;
 use formwork_model::{Json, LookupRule, Secret, TypeName, WireCode};
 use formwork_plugin::{
-    CallContext, CallLimits, CreateRequest, DeleteRequest, LabelConfig, ListRequest, ListResult, Operation,
-    OperationErrorCode, Opinion, PlanChangeRequest, PluginError, PluginType, ProgressResult, ReadRequest,
-    ReadResult, ResourcePlugin, Review, ReviewRequest, Scope, ScopeRequest, StatusRequest, TypeAbilities,
-    UpdateRequest,
+    CallContext, CallLimits, Contents, ContentsRequest, CreateRequest, DeleteReplacedRequest, DeleteRequest,
+    LabelConfig, ListRequest, ListResult, Operation, OperationErrorCode, Opinion, PlanChangeRequest,
+    PluginError, PluginType, ProgressResult, ReadRequest, ReadResult, ResourcePlugin, Review, ReviewRequest,
+    Scope, ScopeRequest, StatusRequest, TypeAbilities, UpdateRequest,
 };
 use formwork_secret::Redactor;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -221,6 +221,32 @@ impl ResourcePlugin for KubernetesPlugin {
             let identity = Identity::parse(Type::named(&request.resource_type)?, &request.native_id)?;
             let left = calls::delete(&self.open(context, &request.target_config).await?, &identity).await?;
             Ok(Waits::deleted(request.native_id.clone(), left.as_ref()))
+        };
+        progress(Operation::Delete, deleted.await)
+    }
+
+    async fn list_contents(
+        &self,
+        context: &CallContext,
+        request: ContentsRequest,
+    ) -> Result<Vec<Contents>, PluginError> {
+        let found =
+            async { calls::contents(&self.open(context, &request.target_config).await?, &request).await };
+        found.await.map_err(error)
+    }
+
+    async fn delete_replaced(
+        &self,
+        context: &CallContext,
+        request: DeleteReplacedRequest,
+    ) -> Result<ProgressResult, PluginError> {
+        let DeleteReplacedRequest { delete, prior_properties, desired_properties, .. } = &request;
+        let deleted = async {
+            let identity = Identity::parse(Type::named(&delete.resource_type)?, &delete.native_id)?;
+            let session = self.open(context, &delete.target_config).await?;
+            let left =
+                calls::delete_replaced(&session, &identity, prior_properties, desired_properties).await?;
+            Ok(Waits::deleted(delete.native_id.clone(), left.as_ref()))
         };
         progress(Operation::Delete, deleted.await)
     }

@@ -2,7 +2,7 @@
 
 use crate::fault::Fault;
 use crate::fields::Extent;
-use crate::fs::{DirectoryType, FileType, SymlinkType};
+use crate::fs::{DIRECTORY, DirectoryType, FileType, SymlinkType, contents, is_deleted_directory};
 use crate::kept::Kept;
 use crate::local_type::{LocalType, Object, Page, Site, View};
 use crate::random::{IdMaker, PasswordMaker};
@@ -11,9 +11,10 @@ use crate::tls::{CertificateMaker, PrivateKeyMaker};
 use async_trait::async_trait;
 use formwork_model::{Json, NativeId, Secret, TypeAbilities, TypeName, WireCode};
 use formwork_plugin::{
-    CallContext, CallLimits, CreateRequest, DeleteRequest, FilterCondition, LabelConfig, ListRequest,
-    ListResult, MatchFilter, Operation, PluginError, PluginType, ProgressResult, PropertyProblem,
-    ReadRequest, ReadResult, ResourcePlugin, Scope, ScopeRequest, UpdateRequest, ValidateRequest,
+    CallContext, CallLimits, Contents, ContentsRequest, CreateRequest, DeleteRequest, FilterCondition,
+    LabelConfig, ListRequest, ListResult, MatchFilter, Operation, PluginError, PluginType, ProgressResult,
+    PropertyProblem, ReadRequest, ReadResult, ResourcePlugin, Scope, ScopeRequest, UpdateRequest,
+    ValidateRequest,
 };
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -244,6 +245,24 @@ impl ResourcePlugin for LocalPlugin {
         Ok(match self.at(&resource_type, target_config, act).await? {
             Ok(()) => ProgressResult::deleted(native_id),
             Err(Fault { code, message }) => ProgressResult::failure(Operation::Delete, code, message),
+        })
+    }
+
+    async fn list_contents(
+        &self,
+        _: &CallContext,
+        request: ContentsRequest,
+    ) -> Result<Vec<Contents>, PluginError> {
+        let ContentsRequest { target_config, objects, .. } = request;
+        if !objects.iter().any(is_deleted_directory) {
+            return Ok(Vec::new());
+        }
+        let act = move |_: &dyn LocalType, site: &Site| Ok(contents(site, &objects));
+        let found = self.at(&DIRECTORY.into(), target_config, act).await?;
+        found.map_err(|Fault { message, .. }| PluginError::Failed {
+            code: WireCode::RequestRejected,
+            message,
+            meta: Json::Null,
         })
     }
 

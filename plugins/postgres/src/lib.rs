@@ -11,6 +11,7 @@
 mod align;
 mod borrow;
 mod call;
+mod contents;
 mod expression;
 mod failure;
 mod id;

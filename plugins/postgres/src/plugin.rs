@@ -1,6 +1,7 @@
 //! The plugin: requests as calls with a deadline, and their outcomes as answers.
 
 use crate::call::Call;
+use crate::contents::contents;
 use crate::failure::Failure;
 use crate::id::Id;
 use crate::kinds::{KINDS, Kind, kind};
@@ -14,10 +15,10 @@ use crate::validate::wrong_value;
 use async_trait::async_trait;
 use formwork_model::{Json, Secret, TypeCapabilities, WireCode};
 use formwork_plugin::{
-    CallContext, CallLimits, CreateRequest, DeleteRequest, FilterCondition, LabelConfig, ListRequest,
-    ListResult, MatchFilter, Operation, OperationErrorCode, PluginError, PluginType, ProgressResult,
-    PropertyProblem, RateLimitConfig, RateLimitScope, ReadRequest, ReadResult, ResourcePlugin, Review,
-    ReviewRequest, Scope, ScopeRequest, UpdateRequest, ValidateRequest,
+    CallContext, CallLimits, Contents, ContentsRequest, CreateRequest, DeleteRequest, FilterCondition,
+    LabelConfig, ListRequest, ListResult, MatchFilter, Operation, OperationErrorCode, PluginError,
+    PluginType, ProgressResult, PropertyProblem, RateLimitConfig, RateLimitScope, ReadRequest, ReadResult,
+    ResourcePlugin, Review, ReviewRequest, Scope, ScopeRequest, UpdateRequest, ValidateRequest,
 };
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -198,6 +199,18 @@ impl ResourcePlugin for PostgresPlugin {
         let request = &request;
         let found = self.within(context, &request.target_config, |call| async move {
             Ok(review(&call, kind(request.resource_type.as_str())?, request).await?)
+        });
+        found.await.map_err(Ended::into_error)
+    }
+
+    async fn list_contents(
+        &self,
+        context: &CallContext,
+        request: ContentsRequest,
+    ) -> Result<Vec<Contents>, PluginError> {
+        let request = &request;
+        let found = self.within(context, &request.target_config, |call| async move {
+            Ok(contents(&call, request).await?)
         });
         found.await.map_err(Ended::into_error)
     }

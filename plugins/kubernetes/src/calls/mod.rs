@@ -1,11 +1,15 @@
 //! The plugin's calls, as requests to a cluster.
 
+mod contents;
 mod dry_run;
+mod handover;
 mod list;
 mod wait;
 mod write;
 
+pub(crate) use contents::contents;
 pub(crate) use dry_run::{dry_run, has_new_namespace, review};
+pub(crate) use handover::delete_replaced;
 pub(crate) use list::list;
 pub(crate) use wait::{Waits, unobserved};
 pub(crate) use write::{create, delete, update};
@@ -15,12 +19,16 @@ use crate::failure::{Cause, Failure};
 use crate::kinds::{self, Kind};
 use crate::object::{Identity, Type, group_of, items, text};
 use formwork_model::Json;
-use kube::core::params::GetParams;
+use kube::core::params::{GetParams, ListParams};
 use kube::core::{ApiResource, DynamicObject, Request, Resource as _};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 /// `kube` puts names into URLs as they are, and those of roles may have any character.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'/');
+
+/// The size of a page of metadata, and the most objects that are read through one list.
+const PAGE: u32 = 500;
+const MAX_LISTED: usize = 50_000;
 
 fn escaped(name: &str) -> String {
     utf8_percent_encode(name, ESCAPED).to_string()
@@ -119,6 +127,27 @@ async fn find_in_version(session: &Session, identity: &Identity) -> Result<Optio
             Cause::NoKind => Err(no_kind(session, identity)),
             _ => Err(failure),
         },
+    }
+}
+
+/// The metadata of all objects of an API in one namespace, or in all if that is empty.
+async fn list_all(session: &Session, api: &Route, namespace: &str) -> Result<Vec<Json>, Failure> {
+    let (mut all, mut parameters) = (Vec::new(), ListParams::default().limit(PAGE));
+    loop {
+        let mut page = session.send(collection(api, namespace).list_metadata(&parameters)).await?.body;
+        if let Some(Json::Array(items)) = page.get_mut("items") {
+            all.append(items);
+        }
+        match text(&page["metadata"]["continue"]) {
+            "" => return Ok(all),
+            _ if all.len() >= MAX_LISTED => {
+                return Err(Failure::new(
+                    Cause::Invalid,
+                    format!("there are over {MAX_LISTED} `{}`", api.plural),
+                ));
+            }
+            token => parameters.continue_token = Some(token.to_owned()),
+        }
     }
 }
 

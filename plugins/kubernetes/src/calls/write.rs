@@ -219,13 +219,22 @@ fn waits_for_definition(
 
 /// Starts a deletion, and returns the object if it is still there.
 pub(crate) async fn delete(session: &Session, identity: &Identity) -> Result<Option<Json>, Failure> {
+    // Without a policy, a Job's pods would be orphaned.
+    let owns_pods = matches!(identity.of, Type::BuiltIn(kind) if OWNERS_OF_PODS.contains(&kind.kind));
+    let policy = if owns_pods { DeleteParams::foreground() } else { DeleteParams::background() };
+    delete_with(session, identity, policy).await
+}
+
+/// [`delete`], with a policy for the object's dependents.
+pub(super) async fn delete_with(
+    session: &Session,
+    identity: &Identity,
+    policy: DeleteParams,
+) -> Result<Option<Json>, Failure> {
     let Some(Found { api, live }) = find(session, identity).await? else { return Ok(None) };
     if is_terminating(&live) {
         return Ok(Some(live));
     }
-    // Without a policy, a Job's pods would be orphaned.
-    let owns_pods = matches!(identity.of, Type::BuiltIn(kind) if OWNERS_OF_PODS.contains(&kind.kind));
-    let policy = if owns_pods { DeleteParams::foreground() } else { DeleteParams::background() };
     // With the uid, a request that arrives late cannot delete the object's replacement.
     let uid = Some(text(&live["metadata"]["uid"]).to_owned());
     let parameters = policy.preconditions(Preconditions { uid, resource_version: None });

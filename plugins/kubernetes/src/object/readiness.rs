@@ -142,6 +142,7 @@ pub(crate) fn deletion(live: &Json) -> String {
     let mut reasons: Vec<String> = holding.map(|it| text(&it["message"]).to_owned()).collect();
     reasons.extend(items(&live["metadata"]["finalizers"]).iter().map(|finalizer| match text(finalizer) {
         "foregroundDeletion" => "its dependents are being deleted".to_owned(),
+        "orphan" => "its dependents are being released".to_owned(),
         name => format!("it is held by the finalizer `{name}`"),
     }));
     if reasons.is_empty() { "waiting for the deletion".to_owned() } else { reasons.join("; ") }

@@ -43,7 +43,7 @@ fn desired(fields: &mut Fields<'_>) -> Option<Declared> {
 }
 
 impl DirectoryType {
-    fn find(site: &Site, id: &str) -> Result<Option<Directory>, Fault> {
+    pub(super) fn find(site: &Site, id: &str) -> Result<Option<Directory>, Fault> {
         let Some(path) = path_of(id) else { return Ok(None) };
         if !path.is_root() {
             // A link in the place of the directory is something else; one on the way to it is refused.

@@ -1,12 +1,14 @@
 //! What stands in the file system: its native id is its path within the root.
 
 mod content;
+mod contents;
 mod directory;
 mod file;
 mod located;
 mod named_files;
 mod symlink;
 
+pub(crate) use contents::{DIRECTORY, contents, is_deleted_directory};
 pub(crate) use directory::DirectoryType;
 pub(crate) use file::FileType;
 pub(crate) use symlink::SymlinkType;

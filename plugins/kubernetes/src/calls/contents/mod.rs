@@ -1,0 +1,153 @@
+//! The objects that go with a delete: those in a namespace, those of a definition's kind, and those that the garbage
+//! collector removes with their owners.
+
+mod owners;
+mod unmanaged;
+
+use super::find;
+use super::handover::Handover;
+use crate::connection::Session;
+use crate::failure::Failure;
+use crate::object::{Identity, Type, group_of, text};
+use formwork_model::Json;
+use formwork_plugin::{Contents, ContentsRequest, Fate, ManagedObject};
+use owners::Owners;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// An object, whatever version or resource type it is declared with.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Key {
+    group: String,
+    kind: String,
+    namespace: String,
+    name: String,
+}
+
+impl Key {
+    fn of(identity: &Identity) -> Self {
+        let Identity { api_version, kind, namespace, name, .. } = identity.clone();
+        Self { group: group_of(&api_version).to_owned(), kind, namespace, name }
+    }
+
+    fn is(&self, group: &str, kind: &str) -> bool {
+        self.group == group && self.kind == kind
+    }
+}
+
+/// A deleted object.
+struct Delete {
+    /// Its index in the request.
+    index: usize,
+    identity: Identity,
+    handover: Handover,
+}
+
+/// The deletes of a request. The numbers are indices into the request.
+#[derive(Default)]
+struct Deletes {
+    by_key: BTreeMap<Key, Delete>,
+    /// The existing namespaces among them, by name.
+    namespaces: BTreeMap<String, usize>,
+    /// The existing definitions among them, by the group and the kind that they define.
+    definitions: BTreeMap<(String, String), (usize, Json)>,
+}
+
+impl Deletes {
+    async fn read(session: &Session, request: &ContentsRequest) -> Result<Self, Failure> {
+        let mut deletes = Self::default();
+        for (index, object) in request.objects.iter().enumerate() {
+            let (Fate::Deleted, Some(identity)) = (object.fate, identity_of(object)) else { continue };
+            let key = Key::of(&identity);
+            if key.is("", "Namespace") {
+                if find(session, &identity).await?.is_some() {
+                    deletes.namespaces.insert(key.name.clone(), index);
+                }
+            } else if key.is("apiextensions.k8s.io", "CustomResourceDefinition")
+                && let Some(found) = find(session, &identity).await?
+            {
+                let spec = &found.live["spec"];
+                let defined = (text(&spec["group"]).to_owned(), text(&spec["names"]["kind"]).to_owned());
+                deletes.definitions.insert(defined, (index, found.live));
+            }
+            let handover = Handover::of(&identity, &object.prior_properties, &object.desired_properties);
+            deletes.by_key.insert(key, Delete { index, identity, handover });
+        }
+        Ok(deletes)
+    }
+
+    /// The deletes of an object's namespace and of its kind's definition.
+    fn containers_of(&self, key: &Key) -> BTreeSet<usize> {
+        let definition = self.definitions.get(&(key.group.clone(), key.kind.clone())).map(|(index, _)| index);
+        self.namespaces.get(&key.namespace).into_iter().chain(definition).copied().collect()
+    }
+}
+
+/// The contents of each deleted object. It fails if the owners of a remaining object cannot be read.
+pub(crate) async fn contents(session: &Session, request: &ContentsRequest) -> Result<Vec<Contents>, Failure> {
+    let deletes = Deletes::read(session, request).await?;
+    let mut all: BTreeMap<usize, Contents> = BTreeMap::new();
+    for (key, Delete { index, .. }) in &deletes.by_key {
+        let mut contents = Contents::of(*index);
+        if !key.is("", "Namespace") {
+            let defines = deletes.definitions.values().any(|(definition, _)| definition == index);
+            if defines { "defines" } else { "owns" }.clone_into(&mut contents.relation);
+        }
+        all.insert(*index, contents);
+    }
+
+    // An owner is in its dependent's namespace, or in none. Only a volume depends on an object in a namespace.
+    let namespaces: BTreeSet<&str> = deletes.by_key.keys().map(|key| key.namespace.as_str()).collect();
+    let mut exposed = Vec::new();
+    for (index, object) in request.with_fate(Fate::Remains) {
+        let Some(identity) = identity_of(object) else { continue };
+        let key = Key::of(&identity);
+        let containers = deletes.containers_of(&key);
+        if containers.is_empty()
+            && (namespaces.contains("")
+                || namespaces.contains(key.namespace.as_str())
+                || key.is("", owners::VOLUME))
+        {
+            exposed.push((index, object, identity));
+        }
+        add_managed(&mut all, &containers, index);
+    }
+    let mut owners = Owners::new(session, &deletes);
+    let existing = exposed.iter().filter(|(_, object, _)| object.native_id.is_some());
+    let existing: Vec<Identity> = existing.map(|(.., identity)| identity.clone()).collect();
+    owners.read(existing).await?;
+    for (index, object, identity) in exposed {
+        let causes = owners.causes(&identity, &object.prior_properties, &object.desired_properties).await?;
+        add_managed(&mut all, &causes, index);
+    }
+
+    let managed: BTreeSet<Key> =
+        request.objects.iter().filter_map(identity_of).map(|it| Key::of(&it)).collect();
+    unmanaged::add(session, (&deletes, &mut owners), request, &managed, &mut all).await;
+    Ok(all.into_values().collect())
+}
+
+fn add_managed(all: &mut BTreeMap<usize, Contents>, deletes: &BTreeSet<usize>, object: usize) {
+    for delete in deletes {
+        all.entry(*delete).and_modify(|contents| contents.managed.push(object));
+    }
+}
+
+/// The identity of an existing object, or as much as is known of that of a planned one.
+fn identity_of(object: &ManagedObject) -> Option<Identity> {
+    let of = Type::named(&object.resource_type).ok()?;
+    if let Some(id) = &object.native_id {
+        return Identity::parse(of, id).ok();
+    }
+    let desired = &object.desired_properties;
+    let (namespace, name) = (text(&desired["metadata"]["namespace"]), text(&desired["metadata"]["name"]));
+    Some(match of {
+        Type::BuiltIn(kind) => Identity::built_in(kind, if kind.namespaced { namespace } else { "" }, name),
+        Type::Custom => named(text(&desired["apiVersion"]), text(&desired["kind"]), namespace, name),
+    })
+}
+
+/// The identity of an object of any kind.
+fn named(api_version: &str, kind: &str, namespace: &str, name: &str) -> Identity {
+    let [api_version, kind, namespace, name] = [api_version, kind, namespace, name].map(str::to_owned);
+    Identity { of: Type::Custom, api_version, kind, namespace, name }
+}

@@ -1,0 +1,222 @@
+//! Lists the unmanaged objects that go with a delete. A failure to list them is a warning.
+
+use super::owners::Owners;
+use super::{Delete, Deletes, Key, named};
+use crate::calls::handover::{CLAIM, Handover, claims_api, is_stateful_set, template_names};
+use crate::calls::{escaped, list_all};
+use crate::connection::{Route, Session};
+use crate::failure::Failure;
+use crate::object::{Identity, Type, items, text};
+use formwork_model::Json;
+use formwork_plugin::{Contents, ContentsRequest};
+use futures_util::future::join_all;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The number of claims, and of kinds that could not be listed, that a warning names.
+const MAX_NAMED: usize = 5;
+
+/// A kind, and where the server has its objects.
+struct Listable {
+    kind: String,
+    api: Route,
+}
+
+/// Adds the objects that are not `managed` to the contents of namespaces, definitions and owners of claims.
+pub(super) async fn add(
+    session: &Session,
+    (deletes, owners): (&Deletes, &mut Owners<'_>),
+    request: &ContentsRequest,
+    managed: &BTreeSet<Key>,
+    all: &mut BTreeMap<usize, Contents>,
+) {
+    if !deletes.namespaces.is_empty() {
+        let (kinds, unlisted) = namespaced_kinds(session).await;
+        for (namespace, index) in &deletes.namespaces {
+            let Some(contents) = all.get_mut(index) else { continue };
+            add_listed(session, (kinds.as_slice(), unlisted.clone()), namespace, managed, contents).await;
+        }
+    }
+    for (index, definition) in deletes.definitions.values() {
+        let Some(contents) = all.get_mut(index) else { continue };
+        let (kinds, unlisted) = match defined_kind(definition) {
+            Some(kind) => (vec![kind], Vec::new()),
+            None => (Vec::new(), vec!["its kind, of which no version is served".to_owned()]),
+        };
+        add_listed(session, (kinds.as_slice(), unlisted), "", managed, contents).await;
+    }
+
+    // The other dependents of a workload are only its pods, but claims hold data.
+    let mut holders: BTreeMap<&str, Vec<&Delete>> = BTreeMap::new();
+    for (key, delete) in &deletes.by_key {
+        let may_own = is_stateful_set(&delete.identity) || matches!(delete.identity.of, Type::Custom);
+        if may_own && !key.namespace.is_empty() && !deletes.namespaces.contains_key(&key.namespace) {
+            holders.entry(&key.namespace).or_default().push(delete);
+        }
+    }
+    for (namespace, holders) in holders {
+        let claims = add_claims(session, owners, namespace, managed, all).await;
+        for delete in holders.into_iter().filter(|delete| is_stateful_set(&delete.identity)) {
+            let Some(contents) = all.get_mut(&delete.index) else { continue };
+            contents.warnings.extend(match &claims {
+                Ok(claims) => {
+                    handover_warning(delete, &request.objects[delete.index].prior_properties, claims)
+                }
+                Err(_) if delete.handover != Handover::Nothing => {
+                    Some("keeps its claims, with their size and class".to_owned())
+                }
+                Err(failure) => Some(format!("may delete its claims, which could not be listed: {failure}")),
+            });
+        }
+    }
+}
+
+/// Adds the objects of some kinds in a namespace, or in all if that is empty.
+async fn add_listed(
+    session: &Session,
+    (kinds, mut unlisted): (&[Listable], Vec<String>),
+    namespace: &str,
+    managed: &BTreeSet<Key>,
+    contents: &mut Contents,
+) {
+    let mut lists = Vec::new();
+    for kind in kinds {
+        lists.push(list_all(session, &kind.api, namespace));
+    }
+    let mut found = Vec::new();
+    for (Listable { kind, api }, listed) in kinds.iter().zip(join_all(lists).await) {
+        let Ok(listed) = listed else {
+            unlisted.push(format!("`{}`", api.plural));
+            continue;
+        };
+        for live in &listed {
+            let identity = identity_in_list(&api.api_version, kind, live);
+            let is_noise = !namespace.is_empty() && is_generated(&identity, live);
+            if !is_noise && !managed.contains(&Key::of(&identity)) {
+                found.push(identity);
+            }
+        }
+    }
+    // The objects that cannot be made again from a manifest come first, since the list is cut.
+    found.sort_by_key(|it| (it.kind != CLAIM, it.kind != "Secret", Key::of(it)));
+    for identity in found {
+        contents.add_unmanaged(identity.to_string());
+    }
+    if !unlisted.is_empty() {
+        contents
+            .warnings
+            .push(format!("also deletes objects that could not be listed: {}", first_of(&unlisted)));
+    }
+}
+
+/// Adds the unmanaged claims of a namespace to the deletes of their owners. Returns the names of all its claims.
+async fn add_claims(
+    session: &Session,
+    owners: &mut Owners<'_>,
+    namespace: &str,
+    managed: &BTreeSet<Key>,
+    all: &mut BTreeMap<usize, Contents>,
+) -> Result<Vec<String>, Failure> {
+    let mut names = Vec::new();
+    for live in list_all(session, &claims_api(), namespace).await? {
+        let claim = identity_in_list("v1", CLAIM, &live);
+        if !managed.contains(&Key::of(&claim)) {
+            owners.learn(&claim, Some(&live)).await?;
+            for cause in owners.causes(&claim, &Json::Null, &Json::Null).await? {
+                all.entry(cause).and_modify(|contents| contents.add_unmanaged(claim.to_string()));
+            }
+        }
+        names.push(claim.name);
+    }
+    Ok(names)
+}
+
+/// The fate of the existing claims of a replaced set. They are named `TEMPLATE-SET-ORDINAL`.
+fn handover_warning(delete: &Delete, set: &Json, claims: &[String]) -> Option<String> {
+    let pods = match delete.handover {
+        Handover::Nothing => return None,
+        Handover::Claims => "deletes its pods and keeps",
+        Handover::PodsAndClaims => "keeps its pods and",
+    };
+    let prefixes: Vec<String> =
+        template_names(set).iter().map(|template| format!("{template}-{}-", delete.identity.name)).collect();
+    let is_own = |claim: &&String| {
+        prefixes
+            .iter()
+            .filter_map(|it| claim.strip_prefix(it.as_str()))
+            .any(|rest| rest.parse::<u32>().is_ok())
+    };
+    let own: Vec<String> = claims.iter().filter(is_own).map(|claim| format!("`{claim}`")).collect();
+    (!own.is_empty()).then(|| {
+        format!(
+            "{pods} its claims: {}. A changed claim template applies only to new claims; resize these with `kubectl edit pvc`",
+            first_of(&own)
+        )
+    })
+}
+
+/// The namespaced kinds that a namespace's deletion removes, and the groups whose kinds could not be determined.
+async fn namespaced_kinds(session: &Session) -> (Vec<Listable>, Vec<String>) {
+    let (mut kinds, mut unlisted) = (Vec::new(), Vec::new());
+    let mut versions = vec!["v1".to_owned()];
+    match session.get("/apis").await {
+        Ok(list) => {
+            let groups = items(&list["groups"]).iter();
+            versions.extend(groups.map(|group| text(&group["preferredVersion"]["groupVersion"]).to_owned()));
+        }
+        Err(_) => unlisted.push("the kinds outside the core group".to_owned()),
+    }
+    let path =
+        |version: &String| format!("/{}/{}", if version == "v1" { "api" } else { "apis" }, escaped(version));
+    let paths: Vec<String> = versions.iter().map(path).collect();
+    let mut reads = Vec::new();
+    for path in &paths {
+        reads.push(session.get(path));
+    }
+    for (version, document) in versions.iter().zip(join_all(reads).await) {
+        let Ok(document) = document else {
+            unlisted.push(format!("the kinds of `{version}`"));
+            continue;
+        };
+        for resource in items(&document["resources"]) {
+            let can = |verb: &str| items(&resource["verbs"]).iter().any(|it| it == verb);
+            if resource["namespaced"] == true && can("list") && can("delete") && resource["kind"] != "Event" {
+                let plural = text(&resource["name"]).to_owned();
+                let api = Route { api_version: version.clone(), plural, namespaced: true };
+                kinds.push(Listable { kind: text(&resource["kind"]).to_owned(), api });
+            }
+        }
+    }
+    (kinds, unlisted)
+}
+
+fn defined_kind(definition: &Json) -> Option<Listable> {
+    let spec = &definition["spec"];
+    let version = items(&spec["versions"]).iter().find(|version| version["served"] == true)?;
+    let api = Route {
+        api_version: format!("{}/{}", text(&spec["group"]), text(&version["name"])),
+        plural: text(&spec["names"]["plural"]).to_owned(),
+        namespaced: spec["scope"] == "Namespaced",
+    };
+    Some(Listable { kind: text(&spec["names"]["kind"]).to_owned(), api })
+}
+
+fn identity_in_list(api_version: &str, kind: &str, live: &Json) -> Identity {
+    named(api_version, kind, text(&live["metadata"]["namespace"]), text(&live["metadata"]["name"]))
+}
+
+/// Whether an object of a namespace is made by the control plane or by its owner, and holds no data of its own.
+fn is_generated(identity: &Identity, live: &Json) -> bool {
+    match (identity.kind.as_str(), identity.name.as_str()) {
+        (CLAIM, _) => false,
+        ("ServiceAccount", "default") | ("ConfigMap", "kube-root-ca.crt") | ("Endpoints", _) => true,
+        _ => !items(&live["metadata"]["ownerReferences"]).is_empty(),
+    }
+}
+
+fn first_of(names: &[String]) -> String {
+    let shown = names[..names.len().min(MAX_NAMED)].join(", ");
+    match names.len().saturating_sub(MAX_NAMED) {
+        0 => shown,
+        more => format!("{shown} and {more} more"),
+    }
+}

@@ -1,0 +1,80 @@
+//! Where a managed object is on the server, from its id or its planned properties.
+
+use crate::id::Id;
+use crate::kinds::kind;
+use formwork_model::Json;
+use formwork_plugin::ManagedObject;
+
+/// An object in a database, spelled as in the id of a grant on it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Named {
+    /// Its keyword in SQL, such as `TABLE`.
+    pub(super) keyword: String,
+    /// Empty if its name is not qualified.
+    pub(super) schema: String,
+    pub(super) name: String,
+    /// The argument types of a function.
+    pub(super) arguments: String,
+}
+
+/// A managed object. Parts that do not apply, or are not known yet, are empty.
+#[derive(Debug, Default)]
+pub(super) struct Address {
+    /// The last segment of its type.
+    pub(super) kind: String,
+    /// The database that it is in.
+    pub(super) database: String,
+    /// The object itself, or the one that it grants privileges on.
+    pub(super) object: Named,
+    /// The roles that its privileges concern.
+    pub(super) roles: Vec<String>,
+}
+
+impl Address {
+    pub(super) fn of(object: &ManagedObject) -> Option<Self> {
+        let type_name = object.resource_type.as_str();
+        let short = type_name.rsplit("::").next()?;
+        // The property that each part of an id comes from.
+        let parts: &[&str] = match short {
+            "Role" | "Database" => &["name"],
+            "Schema" | "Extension" | "Publication" => &["database", "name"],
+            "Table" => &["database", "schema", "name"],
+            "Function" => &["database", "schema", "name", "arguments"],
+            "Grant" => &["database", "objectType", "schema", "object", "arguments", "role"],
+            "GrantOnAll" => &["database", "schema", "objectType", "role"],
+            "DefaultPrivileges" => &["database", "owner", "schema", "objectType", "role"],
+            _ => return None,
+        };
+        let id = match &object.native_id {
+            Some(id) => Some(Id::parse(id, kind(type_name).ok()?.parts()).ok()?),
+            None => None,
+        };
+        let part = |name: &str| match (parts.iter().position(|part| *part == name), &id) {
+            (None, _) => String::new(),
+            (Some(at), Some(id)) => id.part(at).to_owned(),
+            (Some(_), None) => text(&object.desired_properties[name]).to_owned(),
+        };
+        let (keyword, name) = match short {
+            "Grant" => (part("objectType"), part("object")),
+            _ => (short.to_uppercase(), part("name")),
+        };
+        Some(Self {
+            kind: short.to_owned(),
+            database: part("database"),
+            object: Named { keyword, schema: part("schema"), name, arguments: part("arguments") },
+            roles: [part("role"), part("owner")].into_iter().filter(|role| !role.is_empty()).collect(),
+        })
+    }
+}
+
+/// A string; empty for any other value.
+pub(super) fn text(value: &Json) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+impl std::fmt::Display for Named {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let dot = if self.schema.is_empty() { "" } else { "." };
+        write!(f, "{} `{}{dot}{}`", self.keyword.to_lowercase(), self.schema, self.name)
+    }
+}

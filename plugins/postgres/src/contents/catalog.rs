@@ -1,0 +1,97 @@
+//! The catalog's knowledge of what belongs to an object, and of what names it.
+
+use super::address::{Address, Named};
+use crate::call::{Call, if_there};
+use crate::failure::Failure;
+use crate::session::Session;
+
+/// The objects of a database that users made, with the extension and the table that each belongs to.
+const OBJECTS: &str = "WITH s AS (SELECT oid, nspname::text FROM pg_namespace \
+      WHERE nspname NOT LIKE 'pg\\_%' AND nspname <> 'information_schema'), \
+    o(keyword, schema, name, arguments, home, class, oid) AS ( \
+      SELECT CASE c.relkind WHEN 'S' THEN 'SEQUENCE' ELSE 'TABLE' END, s.nspname, c.relname::text, '', s.nspname, \
+          'pg_class'::regclass::oid, c.oid \
+        FROM pg_class AS c JOIN s ON s.oid = c.relnamespace WHERE c.relkind IN ('r', 'p', 'v', 'm', 'f', 'S') \
+      UNION ALL SELECT 'FUNCTION', s.nspname, p.proname::text, oidvectortypes(p.proargtypes), s.nspname, \
+          'pg_proc'::regclass::oid, p.oid FROM pg_proc AS p JOIN s ON s.oid = p.pronamespace \
+      UNION ALL SELECT 'TYPE', s.nspname, t.typname::text, '', s.nspname, 'pg_type'::regclass::oid, t.oid \
+        FROM pg_type AS t JOIN s ON s.oid = t.typnamespace WHERE t.typtype IN ('d', 'e') \
+      UNION ALL SELECT 'SCHEMA', '', nspname, '', '', 'pg_namespace'::regclass::oid, oid FROM s WHERE nspname <> 'public' \
+      UNION ALL SELECT 'EXTENSION', '', e.extname::text, '', s.nspname, 'pg_extension'::regclass::oid, e.oid \
+        FROM pg_extension AS e JOIN s ON s.oid = e.extnamespace \
+      UNION ALL SELECT 'PUBLICATION', '', pubname::text, '', '', 'pg_publication'::regclass::oid, oid FROM pg_publication), \
+    found AS (SELECT o.*, \
+      (SELECT e.extname::text FROM pg_depend AS d JOIN pg_extension AS e ON e.oid = d.refobjid \
+        WHERE d.classid = o.class AND d.objid = o.oid AND d.deptype = 'e' LIMIT 1) AS extension, \
+      (SELECT c.relname::text FROM pg_depend AS d JOIN pg_class AS c ON c.oid = d.refobjid \
+        WHERE o.keyword = 'SEQUENCE' AND d.classid = o.class AND d.objid = o.oid \
+        AND d.refclassid = 'pg_class'::regclass AND d.deptype IN ('a', 'i') LIMIT 1) AS owning_table FROM o) \
+    SELECT keyword, schema, name, arguments FROM found WHERE ";
+
+/// The maximum number of objects that are read for one delete.
+const MAX_OBJECTS: usize = 100_000;
+
+/// The objects that are in a database or a schema, or that belong to a table or an extension. Tables come first.
+/// `None` if the database does not exist.
+pub(super) async fn members(call: &Call, of: &Address) -> Result<Option<Vec<Named>>, Failure> {
+    let (database, condition) = match of.kind.as_str() {
+        "Database" => (&of.object.name, "extension IS NULL AND owning_table IS NULL"),
+        "Schema" => (&of.database, "extension IS NULL AND owning_table IS NULL AND home = $2"),
+        "Table" => (&of.database, "schema = $1 AND owning_table = $2"),
+        _ => (&of.database, "extension = $2"),
+    };
+    let Some(session) = if_there(call.begin_read(database).await)? else { return Ok(None) };
+    let sql = format!("{OBJECTS}{condition} ORDER BY keyword <> 'TABLE', 1, 2, 3, 4 LIMIT {MAX_OBJECTS}");
+    let mut members = Vec::new();
+    for row in session.rows(&sql, &[&of.object.schema.as_str(), &of.object.name.as_str()]).await? {
+        let (keyword, schema) = (row.try_get(0)?, row.try_get(1)?);
+        members.push(Named { keyword, schema, name: row.try_get(2)?, arguments: row.try_get(3)? });
+    }
+    if of.kind == "Database" {
+        leave(call, session, database).await?;
+    } else {
+        session.roll_back().await?;
+    }
+    Ok(Some(members))
+}
+
+/// Ends a session in a database that is to be dropped, which any connection would prevent. A pooler would keep its own
+/// connection, so behind one the server is told to end it.
+async fn leave(call: &Call, session: Session, database: &str) -> Result<(), Failure> {
+    let port = session.text("SELECT current_setting('port')", &[]).await?;
+    if port == Some(call.pool.target.port.to_string()) {
+        session.roll_back().await?;
+        call.pool.close_idle(database);
+    } else {
+        // Its success is a lost connection.
+        let _ = session.run("SELECT pg_terminate_backend(pg_backend_pid())").await;
+    }
+    Ok(())
+}
+
+/// The names of the members of a role, or of the publications that list a table or a schema.
+pub(super) async fn users(call: &Call, of: &Address) -> Result<Vec<String>, Failure> {
+    let (database, sql) = match of.kind.as_str() {
+        // The option to administer a role, which its creator gets, is not a membership.
+        "Role" => (
+            &call.pool.target.database,
+            "SELECT pg_get_userbyid(m.member)::text FROM pg_auth_members AS m JOIN pg_roles AS r ON r.oid = m.roleid \
+             WHERE r.rolname = $2 AND (to_jsonb(m) @> '{\"inherit_option\": false, \"set_option\": false}') IS NOT TRUE",
+        ),
+        "Schema" => (
+            &of.database,
+            "SELECT p.pubname::text FROM pg_publication AS p JOIN pg_publication_namespace AS l ON l.pnpubid = p.oid \
+             JOIN pg_namespace AS n ON n.oid = l.pnnspid WHERE n.nspname = $2",
+        ),
+        _ => (
+            &of.database,
+            "SELECT p.pubname::text FROM pg_publication AS p JOIN pg_publication_rel AS l ON l.prpubid = p.oid \
+             JOIN pg_class AS c ON c.oid = l.prrelid JOIN pg_namespace AS n ON n.oid = c.relnamespace \
+             WHERE n.nspname = $1 AND c.relname = $2",
+        ),
+    };
+    let Some(session) = if_there(call.begin_read(database).await)? else { return Ok(Vec::new()) };
+    let names = session.column(sql, &[&of.object.schema.as_str(), &of.object.name.as_str()]).await?;
+    session.roll_back().await?;
+    Ok(names)
+}

@@ -1,0 +1,141 @@
+//! The objects that go with a delete.
+//!
+//! The plugin never drops with `CASCADE`. But a database takes everything in it along, an extension its objects, a table
+//! its sequences, and every object its grants and its place in publications and roles. Other dependents make a drop fail.
+
+mod address;
+mod catalog;
+
+use crate::call::Call;
+use crate::failure::Failure;
+use address::{Address, Named, text};
+use formwork_model::Json;
+use formwork_plugin::{Contents, ContentsRequest, Fate};
+use std::collections::BTreeSet;
+
+/// An object that remains.
+struct Remaining<'a> {
+    index: usize,
+    address: Address,
+    /// Its planned properties; `null` for the object as it is now.
+    desired: &'a Json,
+}
+
+/// The contents of each deleted object. It fails if the catalog cannot be read and a remaining object depends on it.
+pub(crate) async fn contents(call: &Call, request: &ContentsRequest) -> Result<Vec<Contents>, Failure> {
+    let (mut deleted, mut remaining, mut managed) = (Vec::new(), Vec::new(), BTreeSet::new());
+    for (index, object) in request.objects.iter().enumerate() {
+        let Some(address) = Address::of(object) else { continue };
+        if address.kind != "Grant" {
+            managed.insert((address.database.clone(), address.object.clone()));
+        }
+        match object.fate {
+            Fate::Deleted => deleted.push((index, address)),
+            Fate::Remains => {
+                remaining.push(Remaining { index, address, desired: &object.desired_properties })
+            }
+            _ => {}
+        }
+    }
+    let mut all = Vec::new();
+    for (index, whole) in &deleted {
+        let mut contents = Contents::of(*index);
+        let database = if whole.kind == "Database" { &whole.object.name } else { &whole.database };
+        let is_near = |it: &&Remaining<'_>| whole.kind == "Role" || it.address.database == *database;
+        let near: Vec<&Remaining<'_>> = remaining.iter().filter(is_near).collect();
+        let Some(facts) = Facts::read(call, whole, &near, &mut contents).await? else {
+            all.push(contents);
+            continue;
+        };
+        contents.managed = near.iter().filter(|it| goes_with(whole, &facts, it)).map(|it| it.index).collect();
+        // An extension's functions and types are its code, but its tables may hold data.
+        let is_listed = |member: &&Named| match whole.kind.as_str() {
+            "Database" | "Schema" => true,
+            _ => member.keyword == "TABLE",
+        };
+        for member in facts.members.iter().filter(is_listed) {
+            if !managed.contains(&(database.clone(), member.clone())) {
+                contents.add_unmanaged(member.to_string());
+            }
+        }
+        contents.blocks = whole.kind == "Schema";
+        if matches!(whole.kind.as_str(), "Role" | "Table" | "Function") {
+            "is needed by".clone_into(&mut contents.relation);
+        }
+        all.push(contents);
+    }
+    Ok(all)
+}
+
+/// The catalog's knowledge of a deleted object, as far as it is needed.
+#[derive(Default)]
+struct Facts {
+    members: Vec<Named>,
+    /// The roles or the publications that name it.
+    users: Vec<String>,
+}
+
+impl Facts {
+    /// `None` if the object's database is gone.
+    async fn read(
+        call: &Call,
+        whole: &Address,
+        near: &[&Remaining<'_>],
+        contents: &mut Contents,
+    ) -> Result<Option<Self>, Failure> {
+        let any = |keyword: &str| near.iter().any(|it| it.address.object.keyword == keyword);
+        // Whether members are wanted, whether a remaining object may be among them, and whether users are needed.
+        let (lists, depends, has_users) = match whole.kind.as_str() {
+            "Database" => (true, false, false),
+            "Schema" => (true, any("EXTENSION"), any("PUBLICATION")),
+            "Extension" => (true, !near.is_empty(), false),
+            "Table" => (any("SEQUENCE"), true, any("PUBLICATION")),
+            "Role" => (false, false, any("ROLE")),
+            _ => (false, false, false),
+        };
+        let mut facts = Self::default();
+        if lists {
+            match catalog::members(call, whole).await {
+                Ok(Some(members)) => facts.members = members,
+                Ok(None) => return Ok(None),
+                Err(failure) if depends => return Err(failure),
+                Err(
+                    Failure::Refused { message, .. }
+                    | Failure::Blocked { message }
+                    | Failure::InDoubt { reason: message },
+                ) => {
+                    contents.warnings.push(format!("may delete objects that could not be listed: {message}"));
+                }
+            }
+        }
+        if has_users {
+            facts.users = catalog::users(call, whole).await?;
+        }
+        Ok(Some(facts))
+    }
+}
+
+/// Whether dropping `whole` would delete or change an object of its database, or fail because of it.
+fn goes_with(whole: &Address, facts: &Facts, remaining: &Remaining<'_>) -> bool {
+    let Remaining { address, desired, .. } = remaining;
+    let Named { schema, name, .. } = &whole.object;
+    let is_granted_on = address.kind == "Grant" && address.object == whole.object;
+    let is_member = || facts.members.contains(&address.object);
+    // A planned object names it in a list; an existing one according to the catalog.
+    let names_it = |list: &str, is_it: &dyn Fn(&Json) -> bool| match desired {
+        Json::Null => facts.users.contains(&address.object.name),
+        _ => desired[list].as_array().is_some_and(|items| items.iter().any(is_it)),
+    };
+    match (whole.kind.as_str(), address.kind.as_str()) {
+        ("Database", _) => true,
+        ("Role", "Role") => names_it("memberOf", &|role| text(role) == name),
+        ("Role", _) => address.roles.contains(name),
+        ("Schema", "Publication") => names_it("schemas", &|listed| text(listed) == name),
+        ("Schema", "Extension") => desired["schema"].as_str().map_or_else(is_member, |new| new == name),
+        ("Schema", _) => address.object.schema == *name || is_granted_on,
+        ("Table", "Publication") => {
+            names_it("tables", &|table| text(&table["schema"]) == schema && text(&table["name"]) == name)
+        }
+        _ => is_granted_on || is_member(),
+    }
+}
