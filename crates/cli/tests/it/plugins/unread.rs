@@ -6,11 +6,10 @@ use formwork_plugin::{Operation, OperationErrorCode};
 use formwork_plugin_fake_cloud::{Outcome, RESOURCE, Rule, Script, Told};
 use serde_json::json;
 
-/// Makes a cloud reject every call of these operations.
-fn reject(world: &World, cloud: &str, operations: &[Operation]) {
-    let rule = |operation: &Operation| Rule {
-        id: format!("{operation:?}"),
-        operation: Some(*operation),
+/// Makes a cloud reject every call of an operation, or every call at all.
+fn reject(world: &World, cloud: &str, operation: Option<Operation>) {
+    let rule = Rule {
+        operation,
         times: u32::MAX,
         outcome: Outcome::Refuse(Told {
             code: OperationErrorCode::AccessDenied,
@@ -18,7 +17,7 @@ fn reject(world: &World, cloud: &str, operations: &[Operation]) {
         }),
         ..Rule::default()
     };
-    let script = Script { rules: operations.iter().map(rule).collect(), ..Script::default() };
+    let script = Script { rules: vec![rule], ..Script::default() };
     world.cloud(cloud).script(&script).expect("written");
 }
 
@@ -36,7 +35,7 @@ fn one_unreadable_target_of_two_fails_every_check_that_covers_it() {
     );
     run("apply --yes").ok();
     run("apply app.pkl --yes").ok();
-    reject(&world, "a", &[Operation::Read, Operation::List]);
+    reject(&world, "a", None);
 
     let drift = run("drift --detailed-exitcode").exits(1);
     golden!("drift_unread", drift.stderr.clone());
@@ -81,7 +80,7 @@ fn a_template_changes_an_unread_object_only_by_force() {
     };
     declare("old");
     run("apply site.json --name site --yes").ok();
-    reject(&world, "a", &[Operation::Read]);
+    reject(&world, "a", Some(Operation::Read));
     run("drift site").exits(1);
     run("apply site.json --name site --yes --force").exits(1);
     declare("new");
