@@ -209,7 +209,8 @@ impl Work<'_> {
             None => plan::print(&planned.plan, self.shown),
         };
         shown::print_drift(&planned.drift);
-        let drifted = !planned.drift.is_empty();
+        // A patch is not rejected for drift.
+        let drifted = !planned.drift.is_empty() && request.mode != Some(formwork_api::FormaMode::Patch);
         if drifted && self.simulate && self.verb == "apply" && !request.force {
             say(format_args!(
                 "apply: would fail with exit code 3 because of drift: update the source, or pass `--force` to overwrite the changes"
