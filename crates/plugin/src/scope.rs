@@ -3,6 +3,9 @@
 use formwork_model::{Json, Secret};
 use std::fmt;
 
+/// The text between a place and the name of its part.
+const PART: &str = " > ";
+
 /// A stable id of the place behind a target: a server, a cluster, an account and region.
 ///
 /// An object's identity is its scope, its type and its native id. Two targets with the same scope are one place,
@@ -31,6 +34,19 @@ impl Scope {
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
+
+    /// A part of this place that shares some objects with its other parts, as the regions of an account share its
+    /// users. It is written `whole > part`.
+    #[must_use]
+    pub fn part(&self, name: &str) -> Self {
+        Self(format!("{}{PART}{name}", self.0))
+    }
+
+    /// Whether no object can be in both places: both are known, and they are not the same place or parts of it.
+    pub fn is_apart_from(&self, other: &Self) -> bool {
+        let [one, other] = [self, other].map(|scope| scope.0.split(PART).next().unwrap_or_default());
+        !one.is_empty() && !other.is_empty() && one != other
+    }
 }
 
 impl fmt::Display for Scope {
@@ -51,5 +67,19 @@ impl ScopeRequest {
     /// A request for the target with this configuration.
     pub fn new(target_config: Secret<Json>) -> Self {
         Self { target_config }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parts_of_one_place_may_share_objects() {
+        let (one, other) = (Scope::new("aws:1"), Scope::new("aws:2"));
+        assert_ne!(one.part("east"), one.part("west"));
+        assert!(!one.part("east").is_apart_from(&one.part("west")));
+        assert!(one.part("east").is_apart_from(&other.part("east")));
+        assert!(one.is_apart_from(&other) && !one.is_apart_from(&Scope::default()));
     }
 }

@@ -9,6 +9,7 @@ mod opinion;
 mod plugin;
 mod reading;
 mod recent_plans;
+mod scope;
 mod twins;
 
 use crate::calls::{Session, Target};

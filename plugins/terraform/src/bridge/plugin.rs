@@ -88,18 +88,8 @@ impl ResourcePlugin for Bridge {
         CallLimits::default().with_poll_limit_millis(poll_limit).with_orphan_millis(0)
     }
 
-    /// The protocol cannot name the account behind a configuration, and a region or host alone is no such name. So only a
-    /// provider without any configuration has a scope: all its targets are one place.
     async fn scope(&self, _: &CallContext, request: ScopeRequest) -> Answer<Scope> {
-        let block = self.provider_block()?;
-        let is_one_place = block.attributes.is_empty()
-            && block.blocks.is_empty()
-            && self.target(&request.target_config)?.directory.is_none();
-        Ok(if is_one_place {
-            Scope::new(format!("provider:{}", self.settings().provider_name()))
-        } else {
-            Scope::default()
-        })
+        Ok(self.scope_of(&request.target_config).await?)
     }
 
     async fn create(&self, context: &CallContext, request: CreateRequest) -> Answer<ProgressResult> {

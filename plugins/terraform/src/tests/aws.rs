@@ -23,6 +23,9 @@ async fn aws_on_an_emulator() {
     a_respelled_policy_is_no_change_and_listed_ids_match(&rig).await;
     what_a_failed_create_leaves_is_tainted(&rig).await;
     copies_of_a_secret_stay_hidden(&mut rig).await;
+    assert_eq!(rig.scope().await, "aws:123456789012 > us-east-1");
+    rig.target["skip_requesting_account_id"] = json!(true);
+    assert_eq!(rig.scope().await, "");
     rig.bridge.shut_down().await;
 }
 

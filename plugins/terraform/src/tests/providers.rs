@@ -161,6 +161,8 @@ async fn protocol_6_manages_typed_and_dynamic_kubernetes_objects() {
     let Some(rig) = Rig::real("kubernetes", &[], json!({"config_path": cluster.kubeconfig()})).await else {
         return;
     };
+    let system = cluster.get("default", "namespace/kube-system").expect("it exists");
+    assert_eq!(rig.scope().await.strip_prefix("kubernetes:"), system["metadata"]["uid"].as_str());
     let value = |name| cluster.kubectl(&["get", "configmap", name, "-o", "jsonpath={.data.a}"]).ok();
 
     let typed = |name, a| json!({"metadata": {"name": name, "labels": {"x.y/z": "1"}}, "data": {"a": a}});

@@ -111,6 +111,11 @@ impl Rig {
         Secret::new(self.target.clone())
     }
 
+    pub(super) async fn scope(&self) -> String {
+        let request = formwork_plugin::ScopeRequest::new(self.config());
+        self.bridge.scope(&context(0, 1), request).await.expect("a scope").to_string()
+    }
+
     pub(super) async fn ask(
         &self,
         type_name: &str,

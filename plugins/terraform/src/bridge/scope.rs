@@ -1,0 +1,115 @@
+//! The scope of a target.
+//!
+//! The protocol cannot name the account behind a configuration, and a region or host alone is no such name. Some
+//! providers have data sources that can. They are read through the configured provider, so it makes no difference
+//! whether a setting comes from the target, the environment or a file.
+
+use super::Bridge;
+use crate::failure::Failure;
+use crate::naming::TypeKind;
+use crate::value::Value;
+use formwork_model::{Json, Secret};
+use formwork_plugin::{DataRequest, Scope};
+
+/// The data sources that name the place behind a provider's targets.
+struct Recipe {
+    provider: &'static str,
+    /// The key with which a configuration says that its endpoint has no accounts, as an S3-compatible store does.
+    unless: Option<&'static str>,
+    /// The whole place, and then the parts of it.
+    parts: &'static [Probe],
+}
+
+/// One value of a data source.
+struct Probe {
+    data_source: &'static str,
+    /// Its arguments, as JSON.
+    arguments: &'static str,
+    /// JSON pointers to the value, which versions of a provider name differently. The first that is set counts.
+    value: &'static [&'static str],
+    /// The words, in lower case, of errors which say that the target answers but does not disclose the value.
+    undisclosed: &'static [&'static str],
+}
+
+const RECIPES: &[Recipe] = &[
+    Recipe {
+        provider: "aws",
+        unless: Some("skip_requesting_account_id"),
+        parts: &[
+            Probe {
+                data_source: "aws_caller_identity",
+                arguments: "{}",
+                value: &["/account_id"],
+                undisclosed: &[],
+            },
+            // It is read from the provider's own table, which lacks the regions of other vendors.
+            Probe {
+                data_source: "aws_region",
+                arguments: "{}",
+                value: &["/region", "/name"],
+                undisclosed: &["finding region"],
+            },
+        ],
+    },
+    Recipe {
+        provider: "kubernetes",
+        unless: None,
+        parts: &[Probe {
+            data_source: "kubernetes_namespace_v1",
+            arguments: r#"{"metadata": {"name": "kube-system"}}"#,
+            value: &["/metadata/uid"],
+            undisclosed: &["forbidden", "not found", "notfound", "found nothing"],
+        }],
+    },
+];
+
+impl Bridge {
+    /// The scope of a target; empty if it cannot be told.
+    pub(super) async fn scope_of(&self, config: &Secret<Json>) -> Result<Scope, Failure> {
+        let (block, provider) = (self.provider_block()?, self.settings().provider_name());
+        // All targets of a provider without any configuration are one place.
+        if block.attributes.is_empty() && block.blocks.is_empty() && self.target(config)?.directory.is_none()
+        {
+            return Ok(Scope::new(format!("provider:{provider}")));
+        }
+        let Some(recipe) = RECIPES.iter().find(|recipe| recipe.provider == provider) else {
+            return Ok(Scope::default());
+        };
+        let target = self.target(config)?;
+        if recipe.unless.is_some_and(|key| *target.config.get(key) == Value::Bool(true)) {
+            return Ok(Scope::default());
+        }
+        let mut scope = Scope::default();
+        for probe in recipe.parts {
+            let Some(value) = self.probe(probe, config).await? else { return Ok(Scope::default()) };
+            scope =
+                if scope.is_empty() { Scope::new(format!("{provider}:{value}")) } else { scope.part(&value) };
+        }
+        Ok(scope)
+    }
+
+    /// Reads a value; `None` if this version of the provider, or the target, does not have it.
+    async fn probe(&self, probe: &Probe, config: &Secret<Json>) -> Result<Option<String>, Failure> {
+        let Some(entry) = self.0.installed.provider_entry(TypeKind::DataSource, probe.data_source) else {
+            return Ok(None);
+        };
+        let arguments = Secret::new(serde_json::from_str(probe.arguments).unwrap_or_default());
+        let request = DataRequest::new(entry.names.type_name.as_str().into(), config.clone(), arguments);
+        let result = match self.read_data_source(&request).await {
+            Err(failure @ Failure::Rejected(_)) => {
+                let message = failure.to_string();
+                if probe.undisclosed.iter().any(|words| message.to_lowercase().contains(words)) {
+                    return Ok(None);
+                }
+                let name = probe.data_source;
+                return Err(Failure::rejected(format!(
+                    "cannot identify the target with `{name}`: {message}"
+                )));
+            }
+            result => result?,
+        };
+        let properties = result.properties.expose();
+        let mut values = probe.value.iter().filter_map(|pointer| properties.pointer(pointer)?.as_str());
+        Ok(values.find(|value| !value.is_empty()).map(str::to_owned))
+    }
+}
