@@ -1,7 +1,7 @@
 //! The plugin: requests as calls to a cluster, and their outcomes as answers.
 
 use crate::calls::{self, Waits};
-use crate::connection::{Connections, Session};
+use crate::connection::{Connections, Servers, Session};
 use crate::failure::{Cause, Failure};
 use crate::kinds::{self, CUSTOM_RESOURCE};
 use crate::object::{Declared, Identity, Secrets, Type, properties};
@@ -32,6 +32,7 @@ const MARGIN: Duration = Duration::from_millis(500);
 #[derive(Default)]
 pub struct KubernetesPlugin {
     connections: Connections,
+    servers: Servers,
     waits: Waits,
 }
 
@@ -49,6 +50,12 @@ impl KubernetesPlugin {
     }
 
     async fn open(&self, context: &CallContext, config: &Secret<Json>) -> Result<Session, Failure> {
+        let session = self.connect(context, config).await?;
+        self.servers.demand_same(context.operation.as_ref(), config, session.host())?;
+        Ok(session)
+    }
+
+    async fn connect(&self, context: &CallContext, config: &Secret<Json>) -> Result<Session, Failure> {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let until = Duration::from_millis(u64::try_from(context.deadline.0).unwrap_or_default());
         let left = until.saturating_sub(now + MARGIN).min(Duration::from_millis(POLL_LIMIT_MILLIS));
@@ -122,8 +129,20 @@ impl ResourcePlugin for KubernetesPlugin {
     }
 
     async fn scope(&self, context: &CallContext, request: ScopeRequest) -> Result<Scope, PluginError> {
-        let scope = async { calls::scope(&self.open(context, &request.target_config).await?).await };
-        scope.await.map(Scope::new).map_err(error)
+        let scope = async {
+            let session = self.connect(context, &request.target_config).await?;
+            // This call is the first of an operation. After a switch it must still answer, so that the host notices.
+            _ = self.servers.demand_same(context.operation.as_ref(), &request.target_config, session.host());
+            calls::scope(&session).await
+        };
+        scope.await.map(Scope::new).map_err(|failure| match failure.code() {
+            OperationErrorCode::AccessDenied => PluginError::Failed {
+                code: WireCode::Forbidden,
+                message: plain(failure).message,
+                meta: Json::Null,
+            },
+            _ => error(failure),
+        })
     }
 
     async fn plan_change(

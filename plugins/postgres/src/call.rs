@@ -110,7 +110,13 @@ impl Call {
     /// The server's scope: the identifier that `initdb` gave it, which its physical replicas share. Empty if the
     /// server does not let the target's user read that.
     pub(crate) async fn scope(&self) -> Result<String, Failure> {
-        let session = self.begin_read(&self.pool.target.database).await?;
+        let session = match self.begin_read(&self.pool.target.database).await {
+            // The target's database may have been dropped, and its objects must then be found to be gone.
+            Err(missing) if missing.is(OperationErrorCode::NotFound) => {
+                self.begin_read("postgres").await.map_err(|_| missing)?
+            }
+            session => session?,
+        };
         let identifier = "SELECT system_identifier::text FROM pg_control_system()";
         let identifier = session.try_out(session.text(identifier, &[])).await?.unwrap_or_default();
         session.roll_back().await?;

@@ -182,7 +182,12 @@ impl ResourcePlugin for PostgresPlugin {
     async fn scope(&self, context: &CallContext, request: ScopeRequest) -> Result<Scope, PluginError> {
         let found =
             self.within(context, &request.target_config, |call| async move { Ok(call.scope().await?) });
-        found.await.map(Scope::new).map_err(Ended::into_error)
+        found.await.map(Scope::new).map_err(|ended| match ended {
+            Ended::Failed { code: OperationErrorCode::AccessDenied, message } => {
+                PluginError::Failed { code: WireCode::Forbidden, message, meta: Json::Null }
+            }
+            ended => ended.into_error(),
+        })
     }
 
     async fn validate(&self, request: ValidateRequest) -> Result<Vec<PropertyProblem>, PluginError> {

@@ -82,6 +82,11 @@ impl Session {
         Self { cluster, deadline }
     }
 
+    /// The server's host and port.
+    pub(crate) fn host(&self) -> &str {
+        &self.cluster.host
+    }
+
     /// The namespace of objects that name none.
     pub(crate) fn default_namespace(&self) -> &str {
         self.cluster.client.default_namespace()

@@ -1,9 +1,11 @@
 //! Connections to clusters. A target's client is built once and shared by its calls.
 
 mod cluster;
+mod servers;
 mod target;
 
 pub(crate) use cluster::{Answer, Route, Session};
+pub(crate) use servers::Servers;
 
 use crate::failure::Failure;
 use cluster::Cluster;

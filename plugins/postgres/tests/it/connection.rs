@@ -309,6 +309,7 @@ async fn a_server_has_one_scope_under_every_address_and_user() {
         scope(with(socket.clone(), json!({ "CloneName": "staging" }))).await.unwrap(),
         format!("{own}/staging")
     );
+    assert_eq!(scope(with(socket.clone(), json!({ "Database": "dropped" }))).await.unwrap(), own);
     assert!(scope(with(socket, json!({ "User": "nobody" }))).await.is_err());
     fixture.sql("REVOKE EXECUTE ON FUNCTION pg_control_system FROM PUBLIC").await;
     assert_eq!(scope(plain).await.unwrap(), "");
