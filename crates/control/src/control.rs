@@ -28,7 +28,7 @@ use formwork_platform::Platform;
 use formwork_plugin::ResourcePlugin;
 use formwork_store_core::Store;
 use futures_util::future::BoxFuture;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 /// The options of [`Control`].
 #[derive(Clone, Debug)]
@@ -105,17 +105,15 @@ impl Control {
             for plugin in &namespaces {
                 registry.register_namespace(plugin.clone());
             }
-            let hooks = Arc::new(Finisher { reader: reader.clone(), engine: OnceLock::new() });
+            let hooks = Arc::new(Finisher { reader: reader.clone() });
             let engine = Engine::new(
                 store.clone(),
                 registry.clone(),
                 key.clone(),
                 clock.clone(),
-                hooks.clone(),
+                hooks,
                 options.engine,
             );
-            // The engine owns its hooks, so their reference back to it is weak and is set afterwards.
-            let _ = hooks.engine.set(Arc::downgrade(&engine));
             let directory = Arc::new(PlatformDirectory(platform.clone()));
             let default_project = default_project(&*store).await?.id;
             let services = Services {

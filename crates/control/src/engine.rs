@@ -1,7 +1,7 @@
 //! The parts of the engine that use cases may call. Neither handle can start an operation: only
 //! [`Deployer::start`](crate::deploy::Deployer::start) can.
 
-use formwork_engine::{CancelOutcome, DiscoverRequest, Discoveries, Engine, ObserveRequest, OperationHandle};
+use formwork_engine::{CancelOutcome, Engine, ObserveRequest, OperationHandle};
 use formwork_model::{Observation, OperationId, OwnerId, RowId};
 use formwork_store_core::StoreError;
 use std::collections::BTreeMap;
@@ -52,9 +52,5 @@ impl ProviderReads {
 
     pub(crate) async fn confirm(&self, request: &ObserveRequest) -> BTreeMap<RowId, Observation> {
         self.0.confirm(request).await
-    }
-
-    pub(crate) async fn discover(&self, request: DiscoverRequest) -> Discoveries {
-        self.0.discover(request).await
     }
 }

@@ -1,24 +1,21 @@
 //! Updates the records of stacks, formations and targets when an operation ends, in the same transaction.
 
-use crate::conventions::FrontEndConventions;
 use crate::forma;
 use crate::forma::unmanaged::found_id;
 use crate::formation::{
     FormationDoc, FormationStatus, PendingDeploy, RevisionSource, forget_revisions, keep_revision,
 };
 use async_trait::async_trait;
-use formwork_engine::{Ending, Engine, Hooks};
+use formwork_engine::{Ending, Hooks};
 use formwork_engine_core::resolve_outputs;
 use formwork_model::{Action, Json, OperationKind, OperationStatus, ProjectId, StackId};
 use formwork_store_core::{ObjectWrite, Reader, StoreError};
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::Arc;
 
 /// The engine's hook for the end of an operation. It also runs on recovery, so it uses nothing from the
 /// request.
 pub(crate) struct Finisher {
     pub(crate) reader: Arc<dyn Reader>,
-    /// The engine that calls this, to ask for the scopes of targets.
-    pub(crate) engine: OnceLock<Weak<Engine>>,
 }
 
 #[async_trait]
@@ -48,12 +45,7 @@ impl Hooks for Finisher {
         }
         writes.extend(adopted(ending));
         writes.extend(crate::background::target_records(&*self.reader, ending).await?);
-        if let Some(engine) = self.engine.get().and_then(Weak::upgrade) {
-            writes.extend(
-                crate::deploy::scopes::scope_records(&*self.reader, &engine, &FrontEndConventions, ending)
-                    .await?,
-            );
-        }
+        writes.extend(crate::deploy::scope_records(&*self.reader, ending).await?);
         Ok(writes)
     }
 }

@@ -5,8 +5,8 @@ use crate::live::State;
 use crate::operation::Operation;
 use crate::{Act, Answer, CallId, Class, Timer, TimerKey, backoff, classify};
 use formwork_model::{
-    Action, Attempt, Certainty, Condition, Entry, Failure, IntentKind, Lookup, NativeId, Object, OpenIntent,
-    OperationErrorCode as Code, Outcome, Step, Stored, Timestamp, TypeCapabilities, WireCode,
+    Action, Attempt, Certainty, Condition, Entry, ErrorCode, Failure, IntentKind, Lookup, NativeId, Object,
+    OpenIntent, OperationErrorCode as Code, Outcome, Step, Stored, Timestamp, TypeCapabilities, WireCode,
 };
 use formwork_planner::can_rename;
 
@@ -158,6 +158,10 @@ impl Operation {
         let kind = self.kind(key);
         let outages = self.poll_outages.remove(&key).unwrap_or(0) + 1;
         match answer {
+            // The target leads elsewhere, so no poll can be sent. A later operation resumes them.
+            Answer::Lost { failure, unsent: true } if failure.code == ErrorCode::WrongCluster.as_str() => {
+                self.end_in_doubt(now, key, failure);
+            }
             Answer::Lost { .. } | Answer::Deadline | Answer::Failure { code: Code::Throttling, .. } => {
                 self.poll_later(now, key);
             }

@@ -4,6 +4,7 @@
 use crate::answer::{self, CallNotMade, RawResponse, deadline_failure};
 use crate::contents::Transition;
 use crate::patch_document::Patcher;
+use crate::place::{Misplaced, PlaceChecks};
 use crate::private::{self, PendingPrivate};
 use crate::rate::Rates;
 use crate::read_back::ReadBack;
@@ -47,6 +48,7 @@ pub(crate) struct Calls {
     pub(crate) secrets: KnownSecrets,
     pub(crate) private: PendingPrivate,
     pub(crate) targets: ConfigCache,
+    pub(crate) places: PlaceChecks,
     pub(crate) limits: FetchedLimits,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) registry: Arc<Registry>,
@@ -139,7 +141,9 @@ impl Calls {
         places: SecretPlaces,
     ) -> Result<Prepared, CallNotMade> {
         let plugin = self.plugin(&call.type_name).map_err(CallNotMade::Refused)?;
-        let target_config = self.target_config(&*plugin, location).await.map_err(target_error)?;
+        let config = self.config(location).await.map_err(target_error)?;
+        self.demand_place(location, &config).await.map_err(|why| why.of_attempt(call.id.attempt))?;
+        let target_config = config.for_plugin(&*plugin);
         let context = CallContext {
             step: Some(call.id.step),
             stack: Some(call.stack.clone()),
@@ -260,7 +264,12 @@ impl Calls {
     ) -> Result<Prepared, CallNotMade> {
         let Poll { call, row, type_name, location, request_id, native_id, deadline } = poll;
         let plugin = self.plugin(&type_name).map_err(CallNotMade::Unasked)?;
-        let target_config = self.target_config(&*plugin, &location).await.map_err(CallNotMade::Unasked)?;
+        let config = self.config(&location).await.map_err(CallNotMade::Unasked)?;
+        // A receipt is read without the target.
+        if !plugin.abilities(&type_name).receipts {
+            self.demand_place_to_poll(&location, &config).await?;
+        }
+        let target_config = config.for_plugin(&*plugin);
         let context = CallContext { step: Some(call.step), attempt: call.attempt, ..self.context(deadline) };
         let request =
             Request::Status(StatusRequest { resource_type: type_name, request_id, native_id, target_config });
@@ -350,6 +359,10 @@ impl Calls {
             Ok(config) => config,
             Err(failure) => return ReadAnswer::Failed { code: None, failure },
         };
+        if let Err(why) = self.demand_place(location, &config).await {
+            let code = why.is_permanent().then_some(OperationErrorCode::InvalidRequest);
+            return ReadAnswer::Failed { code, failure: why.into_failure() };
+        }
         let object = (&read.type_name, &read.native_id);
         let private = match &owner {
             Some(owner) => self.private_of(&*plugin, &owner.row, object).await,
@@ -423,17 +436,20 @@ impl Calls {
         }
     }
 
-    /// Resolves a target's configuration for a plugin. Its secrets are added to the operation's redactor, so that
-    /// they are removed from the plugin's responses.
+    /// Resolves a target's configuration for a plugin, and checks that it leads to the right place.
     pub(crate) async fn target_config(
         &self,
         plugin: &dyn ResourcePlugin,
         location: &TargetLocation,
     ) -> Result<Secret<Json>, Failure> {
-        Ok(self.config(location).await?.for_plugin(plugin))
+        let config = self.config(location).await?;
+        self.demand_place(location, &config).await.map_err(Misplaced::into_failure)?;
+        Ok(config.for_plugin(plugin))
     }
 
-    async fn config(&self, location: &TargetLocation) -> Result<Config, Failure> {
+    /// Resolves a target's configuration. Its secrets are added to the operation's redactor, so that they are removed
+    /// from the plugin's responses.
+    pub(crate) async fn config(&self, location: &TargetLocation) -> Result<Config, Failure> {
         if let Some(config) = self.targets.get(location) {
             return Ok(config);
         }

@@ -5,6 +5,7 @@ use crate::handle::TaskChannels;
 use crate::hooks::Ending;
 use crate::lease::{Lease, LeaseEnd};
 use crate::lookup::OwnedIds;
+use crate::place::PlaceChecks;
 use crate::private::{PendingPrivate, PrivateSlots};
 use crate::receipts::Receipts;
 use crate::secrets::find_by_digest::Recogniser;
@@ -139,6 +140,7 @@ impl Driver {
             secrets: KnownSecrets::new(&slots, Recogniser::of(operation.rows(), &shared.key)),
             private: PendingPrivate::from_slots(&plan, &slots, |step| operation.row_for(&step.row)),
             targets: ConfigCache::default(),
+            places: PlaceChecks::default(),
             limits: FetchedLimits::default(),
             slots,
             clock: Arc::clone(&shared.clock),

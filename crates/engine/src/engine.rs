@@ -11,13 +11,13 @@ use crate::shared::{RunPermit, Shared};
 use crate::slots::{StoredSlots, seal_all};
 use crate::supervisor::supervise;
 use crate::{
-    BeginError, BeginRequest, CancelOutcome, Clock, Endpoint, EngineOptions, Hooks, ObserveRequest,
-    OperationHandle, Registry,
+    BeginError, BeginRequest, CancelOutcome, Clock, Endpoint, EngineOptions, Hooks, Misplaced,
+    ObserveRequest, OperationHandle, Registry, ScopeRecord, Share, Standing,
 };
 use formwork_engine_core::{Input, Operation, OperationSpec};
 use formwork_model::{
     ActorId, Entry, Failure, InstanceKey, NativeId, Observation, OperationId, OperationRecord,
-    OperationStatus, OwnerId, Plan, ProjectId, Row, RowId, StepId, TargetRev,
+    OperationStatus, OwnerId, Plan, ProjectId, Row, RowId, StepId, TargetName, TargetRev,
 };
 use formwork_plugin::{CallContext, Scope};
 use formwork_secret::random_bytes;
@@ -235,7 +235,32 @@ impl Engine {
         actor: &'a ActorId,
         target: &'a Endpoint,
     ) -> BoxFuture<'a, Result<Scope, Failure>> {
-        Box::pin(async move { self.observer().scope(project, actor, target).await })
+        Box::pin(async move {
+            let scope = self.observer().scope(project, actor, target, Share::Whole).await;
+            scope.unwrap_or_else(|| Ok(Scope::default()))
+        })
+    }
+
+    /// Compares the scope of a target with its record. Without a plugin nothing can be called, so it is the same.
+    pub fn standing<'a>(
+        &'a self,
+        project: &'a ProjectId,
+        actor: &'a ActorId,
+        target: &'a Endpoint,
+        record: &'a ScopeRecord,
+    ) -> BoxFuture<'a, Standing> {
+        Box::pin(async move {
+            let scope = self.observer().scope(project, actor, target, Share::Whole).await;
+            scope.map_or(Standing::Same, |now| record.compare(now))
+        })
+    }
+
+    /// The targets of a request's rows that have a recorded scope and are not known to lead there now.
+    pub fn misplaced<'a>(
+        &'a self,
+        request: &'a ObserveRequest,
+    ) -> BoxFuture<'a, BTreeMap<TargetName, Misplaced>> {
+        Box::pin(async move { self.observer().misplaced(request).await })
     }
 
     /// Asks a plugin which objects go with the deleted ones among `objects`.
@@ -261,9 +286,14 @@ impl Engine {
     }
 
     /// Confirms that objects are unchanged by listing them, if their plugins list properties. The result has only
-    /// the unchanged rows; use [`observe`](Self::observe) for the others.
+    /// the unchanged rows; use [`observe`](Self::observe) for the others. A [misplaced](Self::misplaced) target confirms
+    /// nothing.
     pub fn confirm<'a>(&'a self, request: &'a ObserveRequest) -> BoxFuture<'a, BTreeMap<RowId, Observation>> {
-        Box::pin(async move { self.observer().confirm(request).await })
+        Box::pin(async move {
+            let observer = self.observer();
+            let is_in_place = observer.misplaced(request).await.is_empty();
+            if is_in_place { observer.confirm(request).await } else { BTreeMap::new() }
+        })
     }
 
     /// Asks the plugins of the rows' types to import an object for each. Nothing is changed or stored.

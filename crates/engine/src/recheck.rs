@@ -73,7 +73,7 @@ impl Calls {
     /// Asks a plugin to stop a call that is no longer polled.
     pub(crate) async fn stop_call(&self, call: OpenCall, location: &TargetLocation) {
         let (Ok(plugin), Some(request_id)) = (self.plugin(&call.type_name), call.request_id) else { return };
-        let Ok(config) = self.target_config(&*plugin, location).await else { return };
+        let Ok(config) = self.config(location).await.map(|it| it.for_plugin(&*plugin)) else { return };
         let context =
             CallContext { step: Some(call.step), ..self.context(self.clock.now().plus(CANCEL_MILLIS)) };
         let cancel = async {

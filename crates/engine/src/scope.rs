@@ -1,17 +1,17 @@
 //! Asks a plugin for the scope of a target.
 
-use crate::answer::{QueryError, RawResponse};
+use crate::Registry;
+use crate::answer::{QueryError, answered};
 use crate::calls::bounded;
 use crate::observe::Observer;
 use crate::rate::Share;
-use crate::targets::TargetLocation;
-use formwork_model::{ActorId, Failure, Json, Path, ProjectId, Row, SecretSlots, Stored, WireCode};
-use formwork_plugin::{CallContext, Scope, ScopeRequest};
-use std::time::Duration;
+use crate::targets::{Config, TargetLocation};
+use formwork_model::{ActorId, Failure, Json, Path, ProjectId, Row, SecretSlots, Stored};
+use formwork_plugin::{CallContext, ResourcePlugin, Scope, ScopeRequest};
+use std::sync::Arc;
 
-/// The total timeout of a scope request, in milliseconds. The scope is also requested at the end of an operation,
-/// so this is well below the time that a lease has left.
-const TIMEOUT_MILLIS: u64 = 8_000;
+/// The timeout of a scope request, in milliseconds. It is often a target's first call, which may start a provider.
+pub(crate) const TIMEOUT_MILLIS: u64 = 60_000;
 
 /// A target to connect to, either stored or only declared so far.
 #[derive(Clone, Debug)]
@@ -29,39 +29,41 @@ impl From<Row> for Endpoint {
 }
 
 impl Observer {
+    /// The scope that a target has now; `None` if no plugin serves its namespace.
     pub(crate) async fn scope(
         &self,
         project: &ProjectId,
         actor: &ActorId,
         target: &Endpoint,
-    ) -> Result<Scope, Failure> {
-        let request = self.ask_for_scope(project, actor, target);
-        let late = || Failure::new(WireCode::PluginUnavailable, "the target did not respond in time");
-        tokio::time::timeout(Duration::from_millis(TIMEOUT_MILLIS), request)
-            .await
-            .unwrap_or_else(|_| Err(late()))
-    }
-
-    async fn ask_for_scope(
-        &self,
-        project: &ProjectId,
-        actor: &ActorId,
-        target: &Endpoint,
-    ) -> Result<Scope, Failure> {
-        let namespace =
-            target.row.current.as_ref().and_then(|object| object.sent.at(&Path::of(["namespace"])));
-        let Some(Stored::Plain(Json::String(namespace))) = namespace else { return Ok(Scope::default()) };
-        let Some(plugin) = self.registry.plugin_of_namespace(&namespace) else { return Ok(Scope::default()) };
+        share: Share,
+    ) -> Option<Result<Scope, Failure>> {
+        let plugin = plugin_of(&self.registry, &target.row.current.as_ref()?.sent)?;
         let providers = self.providers(project, actor);
-        let config = TargetLocation::of_row(Some(&target.row)).config(&providers, &target.secrets).await?;
-        self.rates.of(&*plugin).acquire(Share::Whole).await;
+        let location = TargetLocation::of_row(Some(&target.row));
+        let config = match location.config(&providers, &target.secrets).await {
+            Ok(config) => config,
+            Err(failure) => return Some(Err(failure)),
+        };
+        self.rates.of(&*plugin).acquire(share).await;
         let context =
             CallContext::observing(project.clone(), actor.clone(), self.clock.now().plus(TIMEOUT_MILLIS));
-        let request = ScopeRequest::new(config.for_plugin(&*plugin));
-        match bounded(plugin.namespace(), TIMEOUT_MILLIS, plugin.scope(&context, request)).await {
-            RawResponse::Answer(Ok(scope)) => Ok(scope),
-            RawResponse::Answer(Err(error)) => Err(QueryError::Failed(error).failure(&config.redactor)),
-            RawResponse::Deadline => Err(QueryError::Deadline.failure(&config.redactor)),
-        }
+        Some(ask(&*plugin, &context, &config).await)
     }
+}
+
+/// The plugin of a target with these properties.
+pub(crate) fn plugin_of(registry: &Registry, target: &Stored) -> Option<Arc<dyn ResourcePlugin>> {
+    let Stored::Plain(Json::String(namespace)) = target.at(&Path::of(["namespace"]))? else { return None };
+    registry.plugin_of_namespace(&namespace)
+}
+
+/// Makes the call.
+pub(crate) async fn ask(
+    plugin: &dyn ResourcePlugin,
+    context: &CallContext,
+    config: &Config,
+) -> Result<Scope, Failure> {
+    let request = ScopeRequest::new(config.for_plugin(plugin));
+    let response = bounded(plugin.namespace(), TIMEOUT_MILLIS, plugin.scope(context, request)).await;
+    answered(response).map_err(|error: QueryError| error.failure(&config.redactor))
 }

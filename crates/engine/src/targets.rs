@@ -29,8 +29,8 @@ pub(crate) enum TargetLocation {
 #[derive(Clone, Debug)]
 pub(crate) struct StoredTarget {
     pub(crate) row: RowId,
-    name: TargetName,
-    sent: Stored,
+    pub(crate) name: TargetName,
+    pub(crate) sent: Stored,
 }
 
 impl TargetLocation {

@@ -13,7 +13,7 @@ use std::fmt;
 macro_rules! with_error_codes {
     ($then:ident) => {
         $then! {
-            /// A target leads to another cluster or server.
+            /// A target leads to another cluster, server or account.
             WrongCluster("wrong-cluster", 400, 1, "wrong-cluster.md")
                 refines Diagnostic(DiagnosticCode::AmbiguousName);
             /// The stack was last applied from another project or file.

@@ -185,6 +185,7 @@ impl Deployer for Bench {
             parameters: None,
             observe: ObservePolicy::Live,
             on_failure: OnFailure::Continue,
+            take_over: false,
         };
         let planned =
             self.control.formations().plan(&self.principal, request).await.map_err(|error| told(&error))?;

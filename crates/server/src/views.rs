@@ -42,7 +42,7 @@ pub(crate) fn validate(body: wire::ValidateFormation) -> control::ValidateFormat
     }
 }
 
-pub(crate) fn plan(body: wire::PlanFormation) -> control::PlanFormation {
+pub(crate) fn plan(body: wire::PlanFormation, take_over: bool) -> control::PlanFormation {
     control::PlanFormation {
         project_id: body.project_id.map(Into::into),
         formation_id: body.formation_id.map(Into::into),
@@ -54,6 +54,7 @@ pub(crate) fn plan(body: wire::PlanFormation) -> control::PlanFormation {
             wire::Observe::Off => control::ObservePolicy::Off,
         },
         on_failure: on_failure(body.on_failure),
+        take_over,
     }
 }
 
@@ -69,7 +70,10 @@ pub(crate) fn create(body: wire::CreateFormation) -> Result<control::CreateForma
     })
 }
 
-pub(crate) fn update(body: wire::UpdateFormation) -> Result<control::UpdateFormation, ApiFailure> {
+pub(crate) fn update(
+    body: wire::UpdateFormation,
+    take_over: bool,
+) -> Result<control::UpdateFormation, ApiFailure> {
     Ok(control::UpdateFormation {
         template: body.template.map(template),
         revision: body.revision,
@@ -78,6 +82,7 @@ pub(crate) fn update(body: wire::UpdateFormation) -> Result<control::UpdateForma
         plan_hash: plan_hash(body.plan_hash)?,
         on_failure: on_failure(body.on_failure),
         decisions: decisions(body.unknown_outcomes.unwrap_or_default()),
+        take_over,
     })
 }
 

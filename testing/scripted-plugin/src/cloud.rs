@@ -2,7 +2,8 @@
 
 use formwork_model::{Json, NativeId, TypeName};
 use formwork_plugin::{
-    LabelConfig, ListRequest, ListResult, MatchFilter, OperationErrorCode, PluginError, Review, ReviewRequest,
+    LabelConfig, ListRequest, ListResult, MatchFilter, OperationErrorCode, PluginError, Review,
+    ReviewRequest, Scope,
 };
 use std::collections::BTreeMap;
 
@@ -14,6 +15,9 @@ pub type ListHook = Box<dyn FnMut(&ListRequest) -> Option<Result<ListResult, Plu
 
 /// A function that reviews a change, or returns `None` for a review that never ends.
 pub type ReviewHook = fn(&ReviewRequest) -> Option<Review>;
+
+/// A function that gives the scope of a target with this configuration.
+pub type ScopeHook = Box<dyn Fn(&Json) -> Result<Scope, PluginError> + Send>;
 
 /// The objects and settings of a plugin. A test may change them between calls.
 #[derive(Default)]
@@ -40,6 +44,8 @@ pub struct Cloud {
     pub on_list: Option<ListHook>,
     /// The reviewer of changes. Without one, there are no objections.
     pub review: Option<ReviewHook>,
+    /// The source of scopes. Without one, they are empty.
+    pub on_scope: Option<ScopeHook>,
     /// How discovery labels objects.
     pub labels: LabelConfig,
     /// The objects that discovery skips.

@@ -6,7 +6,7 @@ use formwork_model::{Failure, Json, NativeId, Secret};
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteRequest, LabelConfig, ListRequest, ListResult, MatchFilter, Operation,
     OperationErrorCode, PluginError, ProgressResult, RateLimitConfig, ReadRequest, ReadResult,
-    ResourcePlugin, Review, ReviewRequest, StatusRequest, UpdateRequest,
+    ResourcePlugin, Review, ReviewRequest, Scope, ScopeRequest, StatusRequest, UpdateRequest,
 };
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -271,6 +271,14 @@ impl ResourcePlugin for ScriptedPlugin {
 
     fn discovery_filters(&self) -> Vec<MatchFilter> {
         self.cloud().filters.clone()
+    }
+
+    async fn scope(&self, _: &CallContext, request: ScopeRequest) -> Result<Scope, PluginError> {
+        let cloud = self.cloud();
+        cloud
+            .on_scope
+            .as_ref()
+            .map_or_else(|| Ok(Scope::default()), |hook| hook(request.target_config.expose()))
     }
 
     async fn create(

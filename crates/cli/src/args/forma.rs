@@ -126,7 +126,7 @@ pub(crate) struct FormaApply {
     on_dependents: Dependents,
     #[command(flatten)]
     pub(crate) decisions: FormaDecisions,
-    /// Change stacks that another project owns, and own those that are reconciled
+    /// Change stacks that another project owns, and accept a target that now leads elsewhere
     #[arg(long, conflicts_with = "plan")]
     pub(crate) take_over: bool,
     /// The project's id
@@ -208,7 +208,7 @@ pub(crate) struct FormaDestroy {
     on_dependents: Dependents,
     #[command(flatten)]
     pub(crate) decisions: FormaDecisions,
-    /// Destroy resources in stacks that another project owns
+    /// Destroy in stacks that another project owns, and on a target that now leads elsewhere
     #[arg(long)]
     pub(crate) take_over: bool,
     /// The project's id

@@ -130,6 +130,9 @@ pub(crate) struct PlanFormation {
     /// List the properties of new resources even if there are more than 50
     #[arg(long)]
     pub(crate) all_properties: bool,
+    /// Accept that a target now leads to another cluster, server or account
+    #[arg(long)]
+    pub(crate) take_over: bool,
     /// Save the plan, for `get-plan` and `apply-plan`
     #[arg(long)]
     pub(crate) save: bool,
@@ -184,6 +187,9 @@ pub(crate) struct UpdateFormation {
     pub(crate) on_failure: OnFailureArgs,
     #[command(flatten)]
     pub(crate) decisions: Decisions,
+    /// Accept that a target now leads to another cluster, server or account
+    #[arg(long)]
+    pub(crate) take_over: bool,
     /// Do not wait for the deploy to finish
     #[arg(long)]
     pub(crate) no_wait: bool,
@@ -206,6 +212,9 @@ pub(crate) struct DeleteFormation {
     pub(crate) formation: FormationId,
     #[command(flatten)]
     pub(crate) decisions: Decisions,
+    /// Accept that a target now leads to another cluster, server or account
+    #[arg(long)]
+    pub(crate) take_over: bool,
     /// Do not wait for the deletion to finish
     #[arg(long)]
     pub(crate) no_wait: bool,

@@ -55,7 +55,8 @@ pub(crate) async fn update(session: &Session, arguments: &UpdateFormation) -> Re
         .with("unknown_outcomes", outcomes(&arguments.decisions)?)
         .build();
     let client = session.client().clone().with_timeout(None);
-    let begun = client.request(HttpMethod::Put, &path(&arguments.formation), DO_NOT_WAIT, Some(&body)).await;
+    let query = [DO_NOT_WAIT, taking_over(arguments.take_over)].concat();
+    let begun = client.request(HttpMethod::Put, &path(&arguments.formation), &query, Some(&body)).await;
     let begun = begun.map_err(|error| CommandError::from(error).in_source(source))?;
     let given = retry_flags(&arguments.template, &arguments.parameters);
     follow_deploy(session, "update-formation", begun.body.unwrap_or_default(), arguments.no_wait, &given)
@@ -115,6 +116,11 @@ async fn follow_deploy(
     })
 }
 
+/// The query of `--take-over`. It is empty without the flag, since an older agent would reject it.
+pub(super) fn taking_over(take_over: bool) -> &'static [(&'static str, &'static str)] {
+    if take_over { &[("take_over", "true")] } else { &[] }
+}
+
 /// The placeholder for a failure that recorded no error.
 fn unknown_error() -> ErrorDetail {
     ErrorDetail { code: "UNKNOWN".to_owned(), message: "no reason was recorded".to_owned(), meta: None }
@@ -168,7 +174,7 @@ pub(crate) async fn delete(session: &Session, arguments: &DeleteFormation) -> Re
     outcomes(&arguments.decisions)?;
     let adopt = arguments.decisions.adopt.join(",");
     let discard = arguments.decisions.discard.join(",");
-    let mut query = DO_NOT_WAIT.to_vec();
+    let mut query = [DO_NOT_WAIT, taking_over(arguments.take_over)].concat();
     query.extend(
         [("adopt", adopt.as_str()), ("discard", discard.as_str())]
             .into_iter()

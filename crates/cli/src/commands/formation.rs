@@ -40,7 +40,8 @@ pub(crate) async fn plan(session: &Session, arguments: &PlanFormation) -> Result
         .with("save", arguments.save.then_some(true))
         .build();
     let client = session.client().clone().with_timeout(None);
-    let answer = client.request(HttpMethod::Post, "/formations/plan", &[], Some(&body)).await;
+    let query = super::deploy::taking_over(arguments.take_over);
+    let answer = client.request(HttpMethod::Post, "/formations/plan", query, Some(&body)).await;
     let mut planned =
         answer.map_err(|error| CommandError::from(error).in_source(source.clone()))?.body.unwrap_or_default();
     if session.keeps_nothing() {

@@ -7,7 +7,6 @@ use crate::access::stacks::stack_request;
 use crate::access::{Authoriser, ProjectRecords};
 use crate::deploy::Deployer;
 use crate::deploy::scopes::{ScopeSource, Scopes};
-use crate::engine::ProviderReads;
 use crate::forma::reaped::ReapedTargets;
 use crate::forma::unmanaged::{UnmanagedDoc, records};
 use crate::services::Services;
@@ -70,7 +69,6 @@ pub struct Discovery {
     store: Arc<dyn Store>,
     reader: Arc<dyn Reader>,
     deployer: Arc<Deployer>,
-    providers: ProviderReads,
     catalog: Arc<TypeCatalog>,
     clock: Arc<dyn Clock>,
 }
@@ -90,7 +88,6 @@ impl Discovery {
             store: services.store.clone(),
             reader: services.reader.clone(),
             deployer: deployer.clone(),
-            providers: services.providers.clone(),
             catalog: services.catalog.clone(),
             clock: services.clock.clone(),
         }
@@ -182,7 +179,7 @@ impl Discovery {
         target: &Row,
         all: &mut DiscoveryReport,
     ) -> Result<(), ControlError> {
-        let discoveries = self.providers.discover(self.discover_request(p, project, target).await?).await;
+        let discoveries = self.deployer.discover(self.discover_request(p, project, target).await?).await?;
         // If the target changed during the scan, the results may describe another location.
         let now = self.reader.row(&target.id).await?;
         if now.is_none_or(|now| now.generation != target.generation) {

@@ -152,9 +152,12 @@ impl Reaper {
             .deployer
             .observe_with(p, project, probes, std::slice::from_ref(target), Share::Spare)
             .await?;
-        self.health
-            .sample(project, target, seen.values().map(Reachability::from).max().unwrap_or_default())
-            .await?;
+        let reachability = seen.values().map(Reachability::from).max();
+        self.health.sample(project, target, reachability.unwrap_or_default()).await?;
+        // A target that rejects the probes, or leads to another place, says nothing about the one with the resources.
+        if reachability == Some(Reachability::Unknown) {
+            return Ok(false);
+        }
         let stacks: BTreeSet<_> = rows.iter().map(|row| &row.stack).collect();
         for stack in stacks {
             if self.reader.lease(stack).await?.is_some() {

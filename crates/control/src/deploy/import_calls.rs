@@ -32,7 +32,7 @@ impl Deployer {
     ///
     /// # Errors
     /// `RATE_LIMITED`.
-    pub(crate) async fn import(
+    pub(super) async fn import(
         &self,
         p: &Principal,
         project: &ProjectId,

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | check the declarations against schemas and providers | `target_config.rs`, `provider_checks.rs` |
 //! | detect moves and replaced targets | `relocation.rs`, `target_replacement.rs` |
+//! | check where the targets lead | `places.rs`, `place_reads.rs`, `place_records.rs` |
 //! | read the live state and the imports | `observe.rs`, `import.rs` |
 //! | plan, with the opinions of providers | `consult.rs` |
 //! | complete the planner's output, check the approved hash | `prepared.rs` |
@@ -27,6 +28,9 @@ mod handler_limits;
 pub(crate) mod import;
 pub(crate) mod import_calls;
 mod observe;
+mod place_reads;
+mod place_records;
+mod places;
 mod prepared;
 mod provider_checks;
 pub(crate) mod relocation;
@@ -46,6 +50,8 @@ pub use decisions::Decisions;
 pub(crate) use decisions::check_decisions;
 pub use details::{ChangeDetails, PropertyChange};
 pub use drift::{DriftChange, DriftFound, ResourceDrift};
+pub(crate) use place_records::scope_records;
+pub(crate) use places::{Arrivals, Places};
 pub(crate) use safety::{Consent, FinishedPlan, Forecast, PreparedPlan, Run};
 pub(crate) use start::{StartOperation, StateEdit, outdated, retry_if_outdated};
 

@@ -40,11 +40,15 @@ impl Deployer {
         all: &[Row],
         share: Share,
     ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
-        self.observe_into(p, project, (live, all), share, &Arc::default()).await
+        let mut request = self.observing(p, project, live, all, share);
+        let unproven = self.keep_in_place(&mut request).await;
+        let mut seen = self.observe_into(p, project, (request.rows, all), share, &Arc::default()).await?;
+        unproven.mark(&mut seen);
+        Ok(seen)
     }
 
     /// Like [`observe_with`](Self::observe_with), but collects the reads' private bytes in `fresh`, for the
-    /// questions of a plan.
+    /// questions of a plan. The plan has checked where its targets lead.
     ///
     /// # Errors
     /// `RATE_LIMITED`.
@@ -96,7 +100,7 @@ impl Deployer {
             let abilities = self.catalog.get(&row.type_name).map(|rules| rules.abilities());
             abilities.is_some_and(|it| it.plans || it.dry_runs)
         };
-        let mut seen = BTreeMap::new();
+        let (mut seen, unproven) = (BTreeMap::new(), relocations.places.unproven(&live));
         let declared =
             desired.stacks.iter().flat_map(|stack| stack.resources.iter().map(|it| (&stack.id, it)));
         // Collected, since closures that live across an await make the future lose `Send`.
@@ -121,6 +125,7 @@ impl Deployer {
             }
         }
         seen.extend(self.observe_into(p, project, (live, all), Share::Whole, fresh).await?);
+        unproven.mark(&mut seen);
         Ok(seen)
     }
 

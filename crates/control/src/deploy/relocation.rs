@@ -4,9 +4,9 @@
 //! Where that cannot be determined and the objects may be at the new address, planning fails. A guess could replace
 //! objects that are still declared.
 
-use super::Deployer;
 use super::endpoints::{Endpoints, NewEndpoint};
 use super::scopes::recorded;
+use super::{Deployer, Places};
 use crate::{ControlError, Principal};
 use formwork_engine::{Endpoint, Share};
 use formwork_model::{
@@ -38,6 +38,10 @@ pub(crate) struct Relocations {
     pub(crate) readdress: BTreeSet<String>,
     /// The targets whose new address was checked.
     pub(crate) checked: BTreeSet<RowId>,
+    /// Whether a target may lead to another place than before (`--take-over`).
+    pub(crate) take_over: bool,
+    /// Where the targets lead.
+    pub(crate) places: Places,
 }
 
 /// The relation of two addresses that are not known to have different scopes.
@@ -54,15 +58,16 @@ struct RelocationCheck<'a> {
     project: &'a ProjectId,
     endpoints: Endpoints<'a>,
     may_connect: bool,
+    take_over: bool,
 }
 
 impl Deployer {
     /// Determines which rows move to another target and which targets only change their address; the latter lose
     /// their [`fixed`](formwork_model::PlanOverrides::fixed) paths. Objects that were read at their new address are
-    /// added to `observed`, because the old one may no longer respond.
+    /// added to `observed`, because the old one may no longer respond. Then checks where each target leads.
     ///
     /// # Errors
-    /// `VALIDATION_FAILED` if that cannot be determined; `FORBIDDEN`.
+    /// `VALIDATION_FAILED` if that cannot be determined, or if a target leads elsewhere; `FORBIDDEN`.
     pub(crate) async fn relocate(
         &self,
         principal: &Principal,
@@ -95,8 +100,9 @@ impl Deployer {
                 key: &self.key,
                 conventions: self.conventions,
             };
-            let (project, may_connect) = (&desired.project, state.may_connect);
-            let check = RelocationCheck { deployer: self, principal, project, endpoints, may_connect };
+            let (project, may_connect, take_over) = (&desired.project, state.may_connect, state.take_over);
+            let check =
+                RelocationCheck { deployer: self, principal, project, endpoints, may_connect, take_over };
             is_open = check.check_target_moves(&mut state.facts, observed).await?;
             if !is_open {
                 in_place =
@@ -114,7 +120,7 @@ impl Deployer {
                 }
             }
         }
-        Ok(())
+        self.demand_places(principal, desired, rows, state).await
     }
 }
 
@@ -342,8 +348,8 @@ impl RelocationCheck<'_> {
                 Some(ScopeMatch::Unknown(format!("the old address failed: {}", failure.message)))
             }
             (Ok(old), Ok(new)) if old == new => Some(ScopeMatch::Same),
-            // The server behind the old address may have been rebuilt since its scope was recorded.
-            (Ok(_), Ok(new)) if recorded.is_some() && !old.is_reaped() => {
+            // The user accepts that the server behind the old address was rebuilt since its scope was recorded.
+            (Ok(_), Ok(new)) if self.take_over && recorded.is_some() && !old.is_reaped() => {
                 (deployer.scope(self.project, &old_endpoint).await == Ok(new)).then_some(ScopeMatch::Same)
             }
             (Ok(_), Ok(_)) => None,

@@ -1,25 +1,21 @@
 //! Scopes of targets: an object's identity is its scope, its type and its native id.
 //!
-//! A row names its target, and the target has the scope. The last scope that a plugin reported is recorded beside the
-//! target's row, so it is still known when the address no longer answers. Objects count as different only if both
-//! scopes are known and differ.
+//! A row names its target, and the target has the scope. It is recorded beside the target's row, so it is still known
+//! when the address no longer answers. Objects count as different only if both scopes are known and apart.
 
-use super::{Deployer, StackConventions};
+use super::Deployer;
 use crate::ControlError;
-use formwork_engine::{Ending, Endpoint, Engine};
+use formwork_engine::{Endpoint, Engine, ScopeRecord};
 use formwork_model::{
     Action, Failure, Json, NativeId, Plan, ProjectId, Row, RowId, RowRef, StackId, Step, StepId, TARGET_TYPE,
-    TargetName, TypeName, WireCode, target_stack,
+    TargetName, TypeName, target_stack,
 };
 use formwork_plugin::Scope;
-use formwork_store_core::{DomainTx, NewObject, ObjectWrite, Reader, StoreError};
+use formwork_store_core::{DomainTx, Reader, StoreError};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The store's object type for scope records.
-const SCOPE: &str = "target_scope";
-
 /// The actor that plugins see in a `scope` call.
-const ACTOR: &str = "agent:scope";
+pub(super) const ACTOR: &str = "agent:scope";
 
 /// The location of an object: a target name, resolved in a stack of a project.
 #[derive(Clone, Copy)]
@@ -45,8 +41,8 @@ pub(crate) struct Scopes<'a> {
     projects: BTreeMap<StackId, Option<ProjectId>>,
     targets: BTreeMap<(StackId, TargetName), Option<Row>>,
     by_target: BTreeMap<RowId, BTreeSet<Scope>>,
-    /// The scopes that plugins reported and that are not recorded yet.
-    unrecorded: Vec<NewObject>,
+    /// The scopes that plugins reported for targets without a record.
+    unrecorded: Vec<(ProjectId, Row, Scope)>,
 }
 
 impl<'a> Scopes<'a> {
@@ -85,7 +81,8 @@ impl<'a> Scopes<'a> {
         }
         let (first, second) =
             (self.scopes(one.project, &first).await?, self.scopes(other.project, &second).await?);
-        Ok(!first.is_empty() && !second.is_empty() && first.is_disjoint(&second))
+        let is_apart = |one: &Scope| second.iter().all(|other| one.is_apart_from(other));
+        Ok(!first.is_empty() && !second.is_empty() && first.iter().all(is_apart))
     }
 
     /// Whether two locations are known to have the same scope.
@@ -117,24 +114,27 @@ impl<'a> Scopes<'a> {
         let mut scopes = BTreeSet::from_iter(recorded(&*self.deployer.reader, &target.id).await?);
         if self.source == ScopeSource::Plugins
             && let Some(scope) = reported(&self.deployer.engine, project, target).await
-            && scopes.insert(scope.clone())
         {
-            self.unrecorded.push(record(project, &target.id, &scope));
+            if scopes.is_empty() {
+                self.unrecorded.push((project.clone(), target.clone(), scope.clone()));
+            }
+            scopes.insert(scope);
         }
         self.by_target.insert(target.id.clone(), scopes.clone());
         Ok(scopes)
     }
 
-    /// Records the scopes that plugins reported. Planning must not call this.
+    /// Records the scopes that plugins reported for targets that have none. Planning must not call this.
     pub(crate) async fn record(self) -> Result<(), ControlError> {
         let records = self.unrecorded;
         if records.is_empty() {
             return Ok(());
         }
         let job = Box::new(move |tx: &mut dyn DomainTx| {
-            for record in &records {
-                tx.delete(&record.id)?;
-                tx.insert(record.clone())?;
+            for (project, target, scope) in records {
+                if let Some(object) = &target.current {
+                    ScopeRecord::store_first(tx, &project, (&target.id, &object.sent), scope)?;
+                }
             }
             Ok(Json::Null)
         });
@@ -256,65 +256,7 @@ pub(crate) fn is_target_named(row: &Row, name: &str) -> bool {
 
 /// The scope that was last recorded for a target.
 pub(crate) async fn recorded(reader: &dyn Reader, target: &RowId) -> Result<Option<Scope>, StoreError> {
-    let record = reader.object(&record_id(target)).await?;
-    Ok(record.and_then(|record| record.doc["scope"].as_str().map(Scope::new)))
-}
-
-/// The writes that update the scope records when an operation ends. A deleted or replaced target loses its record.
-/// A target gets its current scope if it was updated, had an object created on it, or was used and has no record. A
-/// cancelled operation does not wait for plugins.
-pub(crate) async fn scope_records(
-    reader: &dyn Reader,
-    engine: &Engine,
-    conventions: &dyn StackConventions,
-    ending: &Ending<'_>,
-) -> Result<Vec<ObjectWrite>, StoreError> {
-    let mut writes = Vec::new();
-    let (mut used, mut changed) = (BTreeSet::new(), BTreeSet::new());
-    let mut targets: BTreeMap<RowId, Row> = BTreeMap::new();
-    for step in &ending.plan.steps {
-        let Some(row) = (ending.rows)(&step.row) else { continue };
-        if row.type_name.as_str() == TARGET_TYPE {
-            targets.insert(row.id.clone(), row.clone());
-            match step.action {
-                Action::Delete { .. } | Action::Forget => {
-                    writes.push(ObjectWrite::Delete { id: record_id(&row.id) });
-                }
-                Action::Update => _ = changed.insert(row.label.as_str()),
-                _ => {}
-            }
-        } else if let Some(name) = row.current.as_ref().map(|object| object.target.name.as_str()) {
-            used.insert(name);
-            if matches!(step.action, Action::Create | Action::Replace) {
-                changed.insert(name);
-            }
-        }
-    }
-    let is_canceled = ending.failure.is_some_and(|failure| failure.code == WireCode::Canceled.as_str());
-    if is_canceled || used.iter().chain(&changed).all(|name| name.is_empty()) {
-        return Ok(writes);
-    }
-    let project = &ending.plan.project;
-    if ending.plan.stacks.iter().any(|stack| conventions.shares_targets(&stack.id)) {
-        for row in reader.rows(&target_stack(project)).await? {
-            targets.entry(row.id.clone()).or_insert(row);
-        }
-    }
-    let mut due = Vec::new();
-    for target in targets.values().filter(|row| row.current.is_some() && !row.is_reaped()) {
-        let name = target.label.as_str();
-        if changed.contains(name) || used.contains(name) && recorded(reader, &target.id).await?.is_none() {
-            due.push(target);
-        }
-    }
-    let scopes =
-        futures_util::future::join_all(due.iter().map(|target| reported(engine, project, target))).await;
-    for (target, scope) in due.into_iter().zip(scopes) {
-        let Some(scope) = scope else { continue };
-        writes.push(ObjectWrite::Delete { id: record_id(&target.id) });
-        writes.push(ObjectWrite::Insert(record(project, &target.id, &scope)));
-    }
-    Ok(writes)
+    Ok(ScopeRecord::read(reader, target).await?.scope)
 }
 
 /// The scope that a plugin reports now, unless it is empty or the target cannot be reached.
@@ -323,19 +265,4 @@ async fn reported(engine: &Engine, project: &ProjectId, target: &Row) -> Option<
     let log =
         |failure: &Failure| tracing::debug!(target = %target.label, reason = failure.message, "no scope");
     scope.inspect_err(log).ok().filter(|scope| !scope.is_empty())
-}
-
-fn record_id(target: &RowId) -> String {
-    format!("scp_{target}")
-}
-
-fn record(project: &ProjectId, target: &RowId, scope: &Scope) -> NewObject {
-    NewObject {
-        id: record_id(target),
-        type_name: SCOPE.to_owned(),
-        project: Some(project.clone()),
-        doc: serde_json::json!({ "scope": scope.as_str() }),
-        keys: Vec::new(),
-        links: Vec::new(),
-    }
 }

@@ -57,7 +57,7 @@ impl Deployer {
         start: StartOperation<'_>,
         on_conflict: fn(DomainError) -> ControlError,
     ) -> Result<(), ControlError> {
-        let StartOperation { principal, project, stack, operation, kind, records, permitted, decisions } =
+        let StartOperation { principal, project, stack, operation, kind, mut records, permitted, decisions } =
             start;
         let plan = prepared.plan;
         let decided = decided_steps(&plan, &prepared.rows, decisions)?;
@@ -74,6 +74,7 @@ impl Deployer {
             detail["unknown_outcomes"] = serde_json::json!(decisions);
         }
         let elsewhere = self.owners_elsewhere(&plan, &minted, &decided).await?;
+        records.extend(self.place_writes((&plan, &prepared.rows), &prepared.places, &minted).await?);
         let request = BeginRequest {
             id: operation,
             kind,

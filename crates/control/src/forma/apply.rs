@@ -97,9 +97,6 @@ impl Formae {
         let permitted = self.deployer.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
         self.deployer.demand_hash(&prepared, request.plan_hash).await?;
         let planned = self.planner.shown(p, &project, &prepared, drift).await?;
-        if request.origin.consent().take_over {
-            self.deployer.accept_redirection(&prepared).await?;
-        }
         let kind = OperationKind::Update;
         let work = StartForma { project: &project, kind, prepared, planned, records, permitted };
         start_forma(&self.deployer, p, work, decisions).await

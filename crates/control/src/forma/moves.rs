@@ -36,6 +36,7 @@ impl FormaPlanner {
             )));
         }
         relocations.readdress = forma.selection.readdress.iter().cloned().collect();
+        relocations.take_over = request.origin.consent().take_over;
         let mut labels = stack_labels(forma);
         if labels.is_empty() {
             labels.insert("*".to_owned());

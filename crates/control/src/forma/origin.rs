@@ -58,6 +58,11 @@ impl Origin {
         Consent { take_over: self.take_over, ..Consent::default() }
     }
 
+    /// The same for `state rm` and `state mv`.
+    pub(super) fn consent_to_edit(&self) -> Consent {
+        Consent { edits_state: true, ..self.consent() }
+    }
+
     /// Whether ownership restricts the request: its project has an id and `take_over` is not set.
     pub(super) fn is_restricted(&self) -> bool {
         self.project.is_some() && !self.take_over

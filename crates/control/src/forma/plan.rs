@@ -10,7 +10,7 @@ use super::{FormaPlanner, Formae, adoption, safeguards, selection};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::{PLAN, stack_request};
 use crate::deploy::relocation::Relocations;
-use crate::deploy::{Consultation, PreparedPlan};
+use crate::deploy::{Consent, Consultation, PreparedPlan};
 use crate::{
     ApplyForma, ControlError, Decisions, DeniedAction, PlanChange, Principal, ResourceDrift, access,
 };
@@ -287,7 +287,8 @@ impl FormaPlanner {
         settings::attach(&mut planning.plan, settings);
         kept.extend(self.stacks.emptied_stacks(request, &stacks, &planning.plan).await?);
         kept.extend(self.stacks.left_by_apply(p, whole, &planning.plan).await?);
-        let mut prepared = self.deployer.prepare(planning, rows, observed, &request.origin.consent()).await?;
+        let consent = Consent { places: input.relocations.places, ..request.origin.consent() };
+        let mut prepared = self.deployer.prepare(planning, rows, observed, &consent).await?;
         kept.extend(self.managed_elsewhere(&prepared.plan).await?);
         let drift = self.overwritten_drift(&prepared.plan, &prepared.rows, &prepared.observed);
         let cascaded = self.cascaded(&prepared.plan, &named).await?;

@@ -12,7 +12,7 @@ use super::plan::PreparedForma;
 use super::stacks::NamedStack;
 use super::start::{StartForma, labels_of, preview_forma, start_forma};
 use crate::access::stacks::{APPLY, PLAN, stack_request};
-use crate::deploy::{Consent, FinishedPlan, PreparedPlan};
+use crate::deploy::{Arrivals, Consent, FinishedPlan, PreparedPlan};
 use crate::{AppliedForma, ApplyForma, ControlError, Decisions, PlannedForma, Principal, access};
 use formwork_model::{
     ErrorCode, Json, Mode, Observation, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Row, RowId,
@@ -72,6 +72,9 @@ struct SealedPart {
     /// The owners of its stacks at planning time.
     #[serde(default)]
     owners: Option<Owners>,
+    /// The places that it was made for, where they were not the recorded ones.
+    #[serde(default)]
+    places: Arrivals,
 }
 
 /// A plan file after it was authenticated and decrypted.
@@ -137,6 +140,7 @@ impl Formae {
             records,
             observed: prepared.observed.values().cloned().collect(),
             owners,
+            places: prepared.places.arrivals(),
         };
         let mut document = serde_json::to_value(public).map_err(|_| unwritable())?;
         let seal =
@@ -198,7 +202,8 @@ impl Formae {
             let PublicPart { plan, plan_hash: hash, .. } = public;
             let finished =
                 FinishedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings: Vec::new() };
-            let prepared = self.deployer.check(finished, &Consent::default()).await?;
+            let consent = Consent { places: rest.places.into(), ..Consent::default() };
+            let prepared = self.deployer.check(finished, &consent).await?;
             let planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
             let Some(permits) = permits else {
                 let planned = preview_forma(&self.deployer, p, (&prepared, planned), Some(decisions)).await?;

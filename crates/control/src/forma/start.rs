@@ -32,6 +32,7 @@ pub(crate) async fn start_forma(
     let StartForma { project, kind, prepared, planned, records, permitted } = work;
     check_decisions(&prepared.plan, decisions)?;
     if is_idle(&prepared.plan) && records.is_empty() {
+        deployer.record_places(&prepared).await?;
         return Ok(AppliedForma { operation: None, planned });
     }
     let operation = OperationId::from(ids::mint("op"));

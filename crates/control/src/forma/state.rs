@@ -214,8 +214,10 @@ impl State {
                 )
             };
             let planned_from: Vec<(String, Vec<Row>)> = all.iter().map(to_plan).collect();
-            let mut prepared =
-                self.planner.plan_destroy(&project, &planned_from, &going, &request.origin.consent()).await?;
+            let mut prepared = self
+                .planner
+                .plan_destroy(&project, &planned_from, &going, &request.origin.consent_to_edit())
+                .await?;
             prepared.warnings.extend(warnings);
             for step in &mut Arc::make_mut(&mut prepared.plan).steps {
                 step.cause =

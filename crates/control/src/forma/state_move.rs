@@ -134,7 +134,7 @@ impl State {
             observed: BTreeMap::new(),
             warnings: Vec::new(),
         };
-        Ok((self.deployer.check(finished, &origin.consent()).await?, writes))
+        Ok((self.deployer.check(finished, &origin.consent_to_edit()).await?, writes))
     }
 
     /// Creates the new stack if it does not exist, and points outputs at the new address. A stack that loses its last

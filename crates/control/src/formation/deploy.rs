@@ -53,6 +53,8 @@ pub struct UpdateFormation {
     pub on_failure: OnFailure,
     /// The user's decisions about earlier creates of unknown outcome.
     pub decisions: Decisions,
+    /// Whether a target may lead to another place than the one that has its resources.
+    pub take_over: bool,
 }
 
 /// A deploy that has started. It is durable and continues without the caller.
@@ -94,6 +96,7 @@ impl Formations {
                 supplied: &supplied,
                 strict: true,
                 observe: ObservePolicy::Off,
+                take_over: false,
                 on_failure: request.on_failure,
             };
             let mut prepared = self.prepare_formation(&mut checked, &plan_input).await?;
@@ -174,6 +177,7 @@ impl Formations {
             supplied: &supplied,
             strict: true,
             observe: ObservePolicy::Live,
+            take_over: request.take_over,
             on_failure: request.on_failure,
         };
         let prepared = self.prepare_formation(&mut checked, &plan_input).await?;

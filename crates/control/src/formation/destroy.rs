@@ -31,10 +31,11 @@ impl Formations {
         id: &'a StackId,
         decisions: &'a Decisions,
     ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
-        Box::pin(async move { self.delete_as_planned(p, id, decisions, None).await })
+        Box::pin(async move { self.delete_as_planned(p, id, decisions, None, false).await })
     }
 
-    /// Plans the deletion of a formation. Nothing is changed.
+    /// Plans the deletion of a formation. Nothing is changed. With `take_over`, a target may lead to another place
+    /// than the one that has its resources.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, `FORMATION_DELETE_FAILED`.
@@ -43,11 +44,12 @@ impl Formations {
         p: &'a Principal,
         id: &'a StackId,
         decisions: &'a Decisions,
+        take_over: bool,
     ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
         Box::pin(async move {
             let existing = self.formation_records.get(p, id).await?;
             access::demand(p, &Self::planning(&existing.project, Some(id)))?;
-            let prepared = self.prepare_deletion(&existing).await?;
+            let prepared = self.prepare_deletion(&existing, take_over).await?;
             let changes = self.deployer.reviewed_changes(p, &prepared).await?;
             let unauthorized =
                 self.deployer.plan_permissions(p, &existing.project, &prepared, decisions).await?.denied;
@@ -76,6 +78,7 @@ impl Formations {
         id: &'a StackId,
         decisions: &'a Decisions,
         approved: Option<PlanHash>,
+        take_over: bool,
     ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
         Box::pin(async move {
             let existing = self.formation_records.get(p, id).await?;
@@ -84,7 +87,7 @@ impl Formations {
                 .permit(p, &existing.question("formations:DeleteFormation"), id.as_str())
                 .await?;
             self.deployer.demand_idle(&existing.id).await?;
-            let prepared = self.prepare_deletion(&existing).await?;
+            let prepared = self.prepare_deletion(&existing, take_over).await?;
             // Check permissions first, so that a denial is reported before a temporary blocker.
             let permitted = self
                 .deployer
@@ -117,7 +120,11 @@ impl Formations {
         })
     }
 
-    async fn prepare_deletion(&self, existing: &FormationRecord) -> Result<PreparedPlan, ControlError> {
+    async fn prepare_deletion(
+        &self,
+        existing: &FormationRecord,
+        take_over: bool,
+    ) -> Result<PreparedPlan, ControlError> {
         let rows = self.reader.rows(&existing.id).await?;
         let desired = nothing_desired(existing);
         let planning = plan(&PlanRequest {
@@ -134,7 +141,9 @@ impl Formations {
             incomplete: false,
         });
         let output = planning.map_err(|found| unplannable_deletion(existing, &rows, &found))?;
-        self.deployer.prepare(output, rows, BTreeMap::new(), &Consent::default()).await
+        self.deployer
+            .prepare(output, rows, BTreeMap::new(), &Consent { take_over, ..Consent::default() })
+            .await
     }
 
     async fn preflight(

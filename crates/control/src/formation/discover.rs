@@ -53,7 +53,7 @@ impl Formations {
                     managed: managed.clone(),
                     labels: BTreeMap::new(),
                 };
-                let found = self.providers.discover(request).await;
+                let found = self.deployer.discover(request).await?;
                 all.found.extend(found.found);
                 all.left_out.extend(found.left_out);
             }

@@ -35,7 +35,6 @@ use crate::TypeCatalog;
 use crate::access::{Authoriser, ProjectRecords};
 use crate::blocking::BlockingPool;
 use crate::deploy::Deployer;
-use crate::engine::ProviderReads;
 use crate::services::Services;
 use formwork_engine::Clock;
 use formwork_formation::Limits;
@@ -116,7 +115,6 @@ pub struct Formations {
     store: Arc<dyn Store>,
     reader: Arc<dyn Reader>,
     deployer: Arc<Deployer>,
-    providers: ProviderReads,
     platform: Arc<Platform>,
     catalog: Arc<TypeCatalog>,
     key: InstanceKey,
@@ -140,7 +138,6 @@ impl Formations {
             store: services.store.clone(),
             reader: services.reader.clone(),
             deployer: deployer.clone(),
-            providers: services.providers.clone(),
             platform: services.platform.clone(),
             catalog: services.catalog.clone(),
             key: services.key.clone(),

@@ -54,6 +54,8 @@ pub struct PlanFormation {
     pub observe: ObservePolicy,
     /// The effect of a failed step on the rest of the deploy.
     pub on_failure: OnFailure,
+    /// Whether a target may lead to another place than the one that has its resources.
+    pub take_over: bool,
 }
 
 /// A formation's plan, with the details that are shown to the user.
@@ -94,6 +96,7 @@ pub(crate) struct FormationPlanInput<'a> {
     pub(crate) strict: bool,
     pub(crate) observe: ObservePolicy,
     pub(crate) on_failure: OnFailure,
+    pub(crate) take_over: bool,
 }
 
 impl Formations {
@@ -155,6 +158,10 @@ impl Formations {
             return Err(ControlError::not_found("Formation", record.id.as_str()));
         }
         access::demand(p, &Self::planning(&project, existing.as_ref().map(|record| &record.id)))?;
+        if let Some(record) = existing.as_ref().filter(|_| request.take_over && purpose == Purpose::Save) {
+            // The plan keeps this consent for the user who applies it.
+            access::demand(p, &record.question("formations:UpdateFormation"))?;
+        }
         self.projects.demand_project(&project).await?;
         let input =
             self.formation_records.template_of(request.template, request.revision, existing.as_ref()).await?;
@@ -169,6 +176,7 @@ impl Formations {
             strict: purpose != Purpose::Preview,
             observe: request.observe,
             on_failure: request.on_failure,
+            take_over: request.take_over,
         };
         let prepared = self.prepare_formation(&mut checked, &plan_input).await?;
         let changes = self.deployer.reviewed_changes(p, &prepared).await?;
@@ -178,7 +186,7 @@ impl Formations {
         let run = Run { decisions: Some(decisions), starts: true };
         let Forecast { warnings: foreseen, mut refusals } =
             self.deployer.forecast(p, (&prepared.plan, &prepared.rows), run).await?;
-        let PreparedPlan { plan, hash, secrets, mut warnings, .. } = prepared;
+        let PreparedPlan { plan, hash, secrets, mut warnings, places, .. } = prepared;
         let without_model = self.missing_model_warnings(&project, &plan).await?;
         refusals
             .extend(without_model.first().map(|it| Failure::new(WireCode::ValidationFailed, &it.message)));
@@ -193,6 +201,7 @@ impl Formations {
                 existing: existing.as_ref(),
                 template: checked.template.raw(),
                 resolved_parameters: resolved_parameters(&checked.template, &supplied),
+                places: places.arrivals(),
             };
             self.store_plan(kept).await?;
         }
@@ -232,7 +241,7 @@ impl Formations {
         self.demand_configured(&desired, &rows)?;
         self.mark_target_replacements(&mut desired, &rows);
         let mut consultation = consultation(plan_input);
-        let (moves, observed) =
+        let (relocations, observed) =
             self.observe_formation(plan_input, &mut desired, &rows, &consultation).await?;
         let imports = self
             .deployer
@@ -252,7 +261,7 @@ impl Formations {
             rows: &rows,
             known: &BTreeMap::new(),
             going: &BTreeSet::new(),
-            moves: &moves,
+            moves: &relocations.facts,
             observations: &observed,
             imports: &imports,
             catalog: &*self.catalog,
@@ -267,7 +276,9 @@ impl Formations {
         };
         let output = planning.map_err(|found| ControlError::invalid_template(&found))?;
         self.demand_portable_from(&checked.template, &desired, &output.plan, &rows)?;
-        let mut prepared = self.deployer.prepare(output, rows, observed, &Consent::default()).await?;
+        let consent =
+            Consent { take_over: plan_input.take_over, places: relocations.places, ..Consent::default() };
+        let mut prepared = self.deployer.prepare(output, rows, observed, &consent).await?;
         checked.warnings.extend(missing.into_iter().map(|error| {
             Diagnostic { severity: Severity::Warning, ..error }
                 .hint("give it a value: this plan leaves it out, and a deploy without it fails")

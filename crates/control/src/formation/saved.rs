@@ -7,7 +7,7 @@ use super::record::{
     FormationDoc, FormationRecord, FormationStatus, PendingDeploy, open_template, seal_template,
 };
 use crate::access::authorise::Permit;
-use crate::deploy::{Consent, Decisions, FinishedPlan, Run, StartOperation};
+use crate::deploy::{Arrivals, Consent, Decisions, FinishedPlan, Run, StartOperation};
 use crate::input::check_name;
 use crate::{ControlError, Principal, access, ids};
 use formwork_model::{
@@ -46,6 +46,9 @@ struct ApplyInputs {
     /// Encrypted and bound to the formation's id, or to the placeholder id of a new one.
     template: Sealed,
     resolved_parameters: Option<Json>,
+    /// The places that it was made for, where they were not the recorded ones.
+    #[serde(default)]
+    places: Arrivals,
 }
 
 /// Inputs for saving a plan.
@@ -56,18 +59,20 @@ pub(crate) struct SavePlan<'a> {
     pub(super) existing: Option<&'a FormationRecord>,
     pub(crate) template: &'a Json,
     pub(super) resolved_parameters: Option<Json>,
+    pub(super) places: Arrivals,
 }
 
 impl Formations {
     /// Saves a plan.
     pub(crate) async fn store_plan(&self, kept: SavePlan<'_>) -> Result<(), ControlError> {
-        let SavePlan { hash, secrets, plan, existing, template, resolved_parameters } = kept;
+        let SavePlan { hash, secrets, plan, existing, template, resolved_parameters, places } = kept;
         let owner = existing.map_or_else(|| StackId::from(PLACEHOLDER_ID), |record| record.id.clone());
         let request = ApplyInputs {
             formation: existing.map(|record| record.id.clone()),
             base: existing.map(|record| self.template_digest(record)).transpose()?,
             template: seal_template(&self.key, &owner, template),
             resolved_parameters,
+            places,
         };
         let seal = |slot: &SlotId, secret: &Secret<Json>| {
             self.key.seal(&aad(hash, slot), secret.expose().to_string().as_bytes())
@@ -190,6 +195,7 @@ impl Formations {
             }
             let operation = OperationId::from(ids::mint("form_op"));
             let mut plan = Plan::clone(&saved.plan);
+            let consent = Consent { places: request.places.clone().into(), ..Consent::default() };
             let onto = match request.formation.clone() {
                 Some(id) => self.onto_existing(p, id, request, &operation).await?,
                 None => self.onto_new(&saved, request, name, &operation, &mut plan)?,
@@ -203,7 +209,7 @@ impl Formations {
                 observed: BTreeMap::new(),
                 warnings: Vec::new(),
             };
-            let prepared = self.deployer.check(finished, &Consent::default()).await?;
+            let prepared = self.deployer.check(finished, &consent).await?;
             let decisions = Decisions::new();
             let permitted = self
                 .deployer

@@ -11,7 +11,7 @@ use formwork_formation::Template;
 use formwork_model::{
     Catalog as _, Desired, Diagnostics, Expr, Json, Observation, Path, Plan, ResourceDesired, Row, RowId,
 };
-use formwork_planner::{KnownStacks, MoveFacts};
+use formwork_planner::KnownStacks;
 use std::collections::BTreeMap;
 
 impl Templates {
@@ -88,14 +88,15 @@ impl Formations {
         desired: &mut Desired,
         rows: &[Row],
         consultation: &crate::deploy::Consultation,
-    ) -> Result<(MoveFacts, BTreeMap<RowId, Observation>), ControlError> {
+    ) -> Result<(Relocations, BTreeMap<RowId, Observation>), ControlError> {
         let p = plan_input.principal;
         let mut observed = BTreeMap::new();
         let (Some(record), ObservePolicy::Live) = (plan_input.existing, plan_input.observe) else {
-            return Ok((MoveFacts::default(), observed));
+            return Ok((Relocations::default(), observed));
         };
         let may_connect = access::may(p, &record.question("formations:UpdateFormation"));
-        let mut relocations = Relocations { may_connect, ..Relocations::default() };
+        let mut relocations =
+            Relocations { may_connect, take_over: plan_input.take_over, ..Relocations::default() };
         self.deployer
             .relocate(p, desired, (rows, &KnownStacks::new()), &mut relocations, &mut observed)
             .await?;
@@ -104,7 +105,7 @@ impl Formations {
         observed.extend(
             self.deployer.observe_as_declared(p, (desired, &relocations), (unseen, rows), fresh).await?,
         );
-        Ok((relocations.facts, observed))
+        Ok((relocations, observed))
     }
 
     /// Rejects the replacement of a target that has a resource which cannot be recreated elsewhere.

@@ -5,6 +5,7 @@
 
 mod architecture;
 mod opinions;
+mod places;
 mod plans;
 mod previews;
 mod renames;

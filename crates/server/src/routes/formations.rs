@@ -59,6 +59,11 @@ const PLAN_HASH: Parameter = Parameter {
     kind: "string",
     doc: "Delete the formation only if its plan has this hash.",
 };
+const TAKE_OVER: Parameter = Parameter {
+    name: "take_over",
+    kind: "boolean",
+    doc: "Accept that a target now leads to another cluster, server or account than the one that has its resources.",
+};
 
 const ITEM: &str = "/formations/{formation_id}";
 
@@ -108,7 +113,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             route(Method::POST, "/formations/plan", "PlanFormation", "Plan a deploy", post(plan)),
             "PlanFormation",
         )
-        .query([STRICT, DESTROY, super::formae::UNKNOWN_OUTCOMES])
+        .query([STRICT, DESTROY, super::formae::UNKNOWN_OUTCOMES, TAKE_OVER])
         .body(reference("PlanFormation"))
         .answers(200, reference("PlanResult"))
         .refuses(&[400, 404, 409, 413, 502])
@@ -138,7 +143,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             route(Method::PUT, ITEM, "UpdateFormation", "Deploy a formation again", put(update)),
             "UpdateFormation",
         )
-        .query([WAIT])
+        .query([WAIT, TAKE_OVER])
         .body(reference("UpdateFormation"))
         .answers(200, reference("Formation"))
         .answers(202, reference("OperationAccepted"))
@@ -148,10 +153,10 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             route(Method::DELETE, ITEM, "DeleteFormation", "Tear a formation down", delete(destroy)),
             "DeleteFormation",
         )
-        .query([WAIT, ADOPT, DISCARD, PLAN_HASH])
+        .query([WAIT, ADOPT, DISCARD, PLAN_HASH, TAKE_OVER])
         .answers(200, reference("DeleteResult"))
         .answers(202, reference("OperationAccepted"))
-        .refuses(&[404, 409])
+        .refuses(&[400, 404, 409])
         .patient(),
         permitted(
             route(
@@ -199,6 +204,7 @@ async fn schema(State(app): State<App>, Caller(_): Caller) -> Answer {
 
 async fn plan(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {
     let (strict, destroy) = (query.flag(STRICT.name, false)?, query.flag(DESTROY.name, false)?);
+    let take_over = query.flag(TAKE_OVER.name, false)?;
     let reading = Reading::in_project(Gate::PlanFormation, app.options.formation_body);
     let body: PlanFormation = reading.read(&app, &principal, request).await?;
     let decisions = super::formae::decisions(&query)?;
@@ -206,7 +212,7 @@ async fn plan(State(app): State<App>, Caller(principal): Caller, query: Query, r
         let planned = app
             .control
             .formations()
-            .plan_deletion(&principal, &formation_to_delete(body)?, &decisions)
+            .plan_deletion(&principal, &formation_to_delete(body)?, &decisions, take_over)
             .await?;
         return json(StatusCode::OK, &crate::plan_views::formation(planned));
     }
@@ -216,7 +222,7 @@ async fn plan(State(app): State<App>, Caller(principal): Caller, query: Query, r
             "`unknown_outcomes` requires `strict` or `destroy`, and cannot be saved",
         ));
     }
-    let plan = views::plan(body);
+    let plan = views::plan(body, take_over);
     let planned = if save {
         let control = app.control.clone();
         detached(async move { control.formations().save_plan(&principal, plan).await }).await?
@@ -259,7 +265,7 @@ async fn update(
     let id = StackId::from(id);
     let reading = Reading::new(Gate::UpdateFormation(id.clone()), app.options.formation_body);
     let body: UpdateFormation = reading.read(&app, &principal, request).await?;
-    let update = views::update(body)?;
+    let update = views::update(body, query.flag(TAKE_OVER.name, false)?)?;
     let (control, asking) = (app.control.clone(), principal.clone());
     let deploy = detached(async move { control.formations().update(&asking, &id, update).await }).await?;
     deployed(&app, &principal, deploy, wait, StatusCode::OK).await
@@ -289,10 +295,11 @@ fn accepted(deploy: &Deploy) -> Answer {
 async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> Answer {
     let wait = query.flag(WAIT.name, true)?;
     let decisions = decisions(&query)?;
+    let take_over = query.flag(TAKE_OVER.name, false)?;
     let approved = views::plan_hash(query.text(PLAN_HASH.name).map(str::to_owned))?;
     let (control, asking) = (app.control.clone(), principal.clone());
     let deploy = detached(async move {
-        control.formations().delete_as_planned(&asking, &id.into(), &decisions, approved).await
+        control.formations().delete_as_planned(&asking, &id.into(), &decisions, approved, take_over).await
     })
     .await?;
     if !wait {

@@ -6,7 +6,7 @@ use super::template_plan::{self, SavedPlan};
 use super::work::{Route, Work};
 use crate::args::{self, FormaApply, FormaDecisions, FormaDestroy, TemplateArgs, TemplateFlags};
 use crate::commands::answer::send_request;
-use crate::commands::deploy::unknown_outcomes;
+use crate::commands::deploy::{taking_over, unknown_outcomes};
 use crate::commands::formation_name::{self, StoredFormation};
 use crate::commands::request::{Body, required_template};
 use crate::commands::template_values;
@@ -36,6 +36,8 @@ pub(super) struct FormationChange {
     name: String,
     /// Whether drift may be overwritten.
     force: bool,
+    /// Whether a target may lead to another place than before.
+    take_over: bool,
     action: Action,
 }
 
@@ -68,7 +70,6 @@ pub(super) async fn apply(
         ("--only", !arguments.only.is_empty()),
         ("--replace", !arguments.replace.is_empty()),
         ("--readdress", !arguments.readdress.is_empty()),
-        ("--take-over", arguments.take_over),
         ("--on-dependents cascade", arguments.on_dependents() == OnDependents::Cascade),
     ])?;
     let template = read(file)?;
@@ -88,6 +89,7 @@ pub(super) async fn apply(
     let change = FormationChange {
         name: name.to_owned(),
         force: arguments.force,
+        take_over: arguments.take_over,
         action: Action::Deploy(Box::new(deploy)),
     };
     run_apply(session, arguments, change, drawn, None).await
@@ -117,8 +119,12 @@ pub(super) async fn apply_saved(
             "the plan was not made with this `--project-id`. Leave the flag out; a plan has its own project";
         return Err(CommandError::Argument(message.to_owned()));
     }
-    let change =
-        FormationChange { name: saved.name.clone(), force: saved.force, action: Action::ApplySaved(saved) };
+    let change = FormationChange {
+        name: saved.name.clone(),
+        force: saved.force,
+        take_over: false,
+        action: Action::ApplySaved(saved),
+    };
     run_apply(session, arguments, change, Arc::default(), Some(again)).await
 }
 
@@ -155,10 +161,7 @@ async fn run_apply(
 
 /// Deletes a formation. Its template is not needed.
 pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Result<Exit, CommandError> {
-    reject_forma_flags(&[
-        ("--take-over", arguments.take_over),
-        ("--on-dependents cascade", arguments.on_dependents() == OnDependents::Cascade),
-    ])?;
+    reject_forma_flags(&[("--on-dependents cascade", arguments.on_dependents() == OnDependents::Cascade)])?;
     let name = required_name(&arguments.template)?;
     let found = formation_name::require(session, name, arguments.project_id.as_deref()).await?;
     let work = Work {
@@ -167,6 +170,7 @@ pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         route: Route::Formation(FormationChange {
             name: found.name,
             force: true,
+            take_over: arguments.take_over,
             action: Action::Delete(found.id),
         }),
         shown: plan::Options::default(),
@@ -216,6 +220,7 @@ impl FormationChange {
         let outcomes = outcomes.filter(|_| !save).map(Value::to_string);
         let post = async |flag: &str, body: Value| {
             let mut query = vec![(flag, "true")];
+            query.extend_from_slice(taking_over(self.take_over));
             query.extend(outcomes.as_deref().map(|outcomes| ("unknown_outcomes", outcomes)));
             let path = "/formations/plan";
             match send_request(session, HttpMethod::Post, path, &query, Some(&body), drawn).await {
@@ -290,6 +295,10 @@ impl FormationChange {
         let adopt = decisions.adopt.join(",");
         let discard = decisions.discard.join(",");
         let mut query = vec![NO_WAIT];
+        // A new formation has nothing to take over.
+        if !matches!(&self.action, Action::Deploy(deploy) if deploy.existing.is_none()) {
+            query.extend_from_slice(taking_over(self.take_over));
+        }
         let (method, path, body) = match &self.action {
             Action::Delete(id) => {
                 let more = [

@@ -293,6 +293,14 @@ fn a_switched_context_does_not_reach_another_clusters_object() {
         assert_shows(&project.run(line).exits(1), &["`cluster` now leads to another cluster", "--take-over"]);
         assert_eq!(theirs(), "theirs");
     }
+    // Neither does a new spelling of the target hide the switch.
+    let named = format!(
+        r#"; auth = new k8s.KubeconfigAuth {{ kubeconfig = "{}/kubeconfig" }}"#,
+        project.home.path().display()
+    );
+    let resource = config_map("a", r#"data { ["v"] = "ours" }"#);
+    project.declare_all(&format!("{}\n{resource}", project.target("cluster", &named)));
+    assert_shows(&project.run("apply --yes --force").exits(1), &["wrong-cluster", "--readdress cluster"]);
     project.run("apply --yes --force --take-over").ok();
     assert_eq!(theirs(), "ours");
     project.run("destroy --yes").ok();

@@ -28,6 +28,7 @@ mod moves;
 #[cfg(feature = "terraform")]
 mod opinions;
 mod patches;
+mod places;
 mod plan_files;
 mod plan_text;
 mod policies;

@@ -11,9 +11,10 @@ mod place;
 mod preview;
 mod unread;
 
+pub(super) use place::demand_none_redirected;
 pub(crate) use preview::{Forecast, Run};
 
-use super::{Deployer, StateEdit};
+use super::{Deployer, Places, StateEdit};
 use crate::ControlError;
 use formwork_model::{Diagnostic, Observation, Plan, PlanHash, Row, RowId, SecretSlots};
 use std::collections::BTreeMap;
@@ -24,6 +25,10 @@ use std::sync::Arc;
 pub(crate) struct Consent {
     /// `--take-over`: a target may lead to another place than before.
     pub(crate) take_over: bool,
+    /// The places that planning has checked, or that a saved plan was made for.
+    pub(crate) places: Places,
+    /// `state rm` and `state mv`, which need no target.
+    pub(crate) edits_state: bool,
     /// For stack policies: objects that cannot be read do not keep the others from being restored.
     pub(crate) skip_unread: bool,
 }
@@ -51,6 +56,8 @@ pub(crate) struct PreparedPlan {
     pub(crate) warnings: Vec<Diagnostic>,
     /// The command, if it only edits the state.
     pub(crate) state_edit: Option<StateEdit>,
+    /// Where its targets lead.
+    pub(crate) places: Places,
     _checked: (),
 }
 
@@ -65,8 +72,17 @@ impl Deployer {
         consent: &Consent,
     ) -> Result<PreparedPlan, ControlError> {
         let FinishedPlan { plan, hash, secrets, rows, observed, warnings } = finished;
-        let mut prepared =
-            PreparedPlan { plan, hash, secrets, rows, observed, warnings, state_edit: None, _checked: () };
+        let mut prepared = PreparedPlan {
+            plan,
+            hash,
+            secrets,
+            rows,
+            observed,
+            warnings,
+            state_edit: None,
+            places: Places::default(),
+            _checked: (),
+        };
         // The place comes first: at the wrong one, the facts of the other laws describe other objects.
         self.check_place(&mut prepared, consent).await?;
         unread::check_unread(&prepared, consent)?;

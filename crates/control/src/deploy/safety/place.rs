@@ -1,76 +1,106 @@
-//! Finds targets whose unchanged configuration now leads somewhere else, as a kubeconfig's current context can. An update
-//! or a delete would then reach another object of the same name.
+//! The right place: a target that has resources still leads to the cluster, server or account where they were created.
 //!
-//! Only types with dry runs are checked. Their plans contact the target anyway, and for other plugins a new scope behind
-//! the same address is routine: a restored PostgreSQL server has one.
+//! The same configuration can lead somewhere else, as a kubeconfig's current context or `AWS_PROFILE` can. An object
+//! of the same name there is another object. `deploy/places.rs` gathers the facts.
+//!
+//! A target that cannot be reached does not stop the steps at other targets. The engine checks it again, and sends no
+//! call there until it has an answer.
 
 use crate::ControlError;
-use crate::deploy::scopes::{ScopeSource, Scopes, is_target_named};
+use crate::deploy::places::{Finding, Places, Reason};
+use crate::deploy::scopes::is_target_named;
 use crate::deploy::{Consent, Deployer, PreparedPlan};
-use formwork_model::{Action, Catalog as _, Diagnostic, DiagnosticCode, ErrorCode, Path, Row, RowId, RowRef};
-use std::collections::{BTreeMap, BTreeSet};
+use formwork_engine::Misplaced;
+use formwork_model::{Action, Diagnostic, DiagnosticCode, ErrorCode, Path, Plan, Row};
+use formwork_plugin::Scope;
+use formwork_rules::Law;
 
 impl Deployer {
-    /// Warnings for the redirected targets at which a plan changes existing objects.
+    /// Adds the places of a plan's targets to it, with a warning for each that is taken over.
     ///
     /// # Errors
-    /// The same findings, without `--take-over`.
+    /// A target leads elsewhere, or the plan forgets a resource at one that cannot be verified.
     pub(super) async fn check_place(
         &self,
         prepared: &mut PreparedPlan,
         consent: &Consent,
     ) -> Result<(), ControlError> {
-        let mut scopes = Scopes::new(self, ScopeSource::Plugins);
-        let mut found = Vec::new();
-        for target in self.targets_with_changes(prepared) {
-            // A redirected target has two scopes: the recorded one and a different current one.
-            if scopes.scopes(&prepared.plan.project, target).await?.len() < 2 {
-                continue;
-            }
-            let message = format!(
-                "The target `{}` now leads to another cluster or server than the one where its resources were created",
-                target.label
-            );
-            let (code, path) = (DiagnosticCode::AmbiguousName, Path::root());
-            let diagnostic = if consent.take_over {
-                Diagnostic::warning(code, path, message)
-            } else {
-                Diagnostic::error(code, path, message).hint(
-                    "switch back, as with `kubectl config use-context`, or pass `--take-over` if it replaces the old one",
-                )
-            };
-            found.push(diagnostic.refined(ErrorCode::WrongCluster));
+        if consent.edits_state || !Law::Place.is_enforced() {
+            return Ok(());
         }
-        if !consent.take_over && !found.is_empty() {
-            return Err(ControlError::validation("Nothing was changed.").with_diagnostics(found));
+        let mut places = consent.places.clone();
+        self.complete_places((&prepared.plan, &prepared.rows), consent.take_over, &mut places).await?;
+        demand_none_redirected(&places)?;
+        if !consent.take_over {
+            reject(unverified_forgets(&places, &prepared.plan, &prepared.rows))?;
         }
-        prepared.warnings.extend(found);
+        prepared.warnings.extend(taken_over(&places));
+        prepared.places = places;
         Ok(())
     }
+}
 
-    /// Records where those targets lead now, so that a user has to accept it only once.
-    pub(crate) async fn accept_redirection(&self, prepared: &PreparedPlan) -> Result<(), ControlError> {
-        let mut scopes = Scopes::new(self, ScopeSource::Plugins);
-        for target in self.targets_with_changes(prepared) {
-            scopes.scopes(&prepared.plan.project, target).await?;
-        }
-        scopes.record().await
-    }
-
-    /// The targets of the existing objects that a plan changes, unless it also reconfigures the target.
-    fn targets_with_changes<'p>(&self, prepared: &'p PreparedPlan) -> Vec<&'p Row> {
-        let changed: BTreeMap<&RowId, &Action> = (prepared.plan.steps.iter())
-            .filter(|step| matches!(step.action, Action::Update | Action::Replace | Action::Delete { .. }))
-            .filter_map(
-                |step| if let RowRef::Existing(id) = &step.row { Some((id, &step.action)) } else { None },
+/// Rejects the targets that lead elsewhere without permission.
+pub(in crate::deploy) fn demand_none_redirected(places: &Places) -> Result<(), ControlError> {
+    let mut found = Vec::new();
+    for (name, finding) in &places.found {
+        let Finding::Redirected { recorded, now, may_readdress } = finding else { continue };
+        let hint = if now.is_empty() {
+            "switch back, or grant that permission. If this is the right place, apply once with `--take-over`"
+                .to_owned()
+        } else if *may_readdress {
+            format!(
+                "check the target's new configuration and the current context. Pass `--readdress {name}` if the \
+                 resources are at the new place, or `--take-over` to leave them behind"
             )
-            .collect();
-        let dry_runs =
-            |row: &&Row| self.catalog.get(&row.type_name).is_some_and(|it| it.abilities().dry_runs);
-        let rows = prepared.rows.iter().filter(|row| changed.contains_key(&row.id)).filter(dry_runs);
-        let names: BTreeSet<&str> = rows.filter_map(|row| Some(row.target()?.as_str())).collect();
-        let targets =
-            names.into_iter().filter_map(|name| prepared.rows.iter().find(|row| is_target_named(row, name)));
-        targets.filter(|target| !matches!(changed.get(&target.id), Some(Action::Update))).collect()
+        } else {
+            "switch back, as with `kubectl config use-context`, or pass `--take-over` if it replaces the old one"
+                .to_owned()
+        };
+        let message = format!("The target `{name}` {}", Misplaced::words(now));
+        let mut error = Diagnostic::error(DiagnosticCode::AmbiguousName, Path::root(), message).hint(hint);
+        error.notes.push(format!("its resources are in `{recorded}`"));
+        error.notes.extend((!now.is_empty()).then(|| format!("it leads to `{now}`")));
+        found.push(error.refined(ErrorCode::WrongCluster));
     }
+    reject(found)
+}
+
+/// An error for each target that could not be verified and at which the plan forgets a resource. Such a step makes no
+/// call, so the engine would not check it.
+fn unverified_forgets(places: &Places, plan: &Plan, rows: &[Row]) -> Vec<Diagnostic> {
+    let errors = places.found.iter().filter_map(|(name, finding)| {
+        let Finding::Unverified(failure) = finding else { return None };
+        if rows.iter().any(|row| is_target_named(row, name) && row.is_reaped()) {
+            return None;
+        }
+        let step =
+            plan.steps.iter().find(|it| it.action == Action::Forget && it.target.name.as_str() == name)?;
+        let message = format!(
+            "Cannot forget `{}` without checking where the target `{name}` leads: {}",
+            step.label, failure.message
+        );
+        let error = Diagnostic::error(DiagnosticCode::UnreadableResource, Path::root(), message)
+            .hint("make the target reachable. If it is gone for good, use `state rm`, or pass `--take-over`");
+        Some(error.refined(ErrorCode::CheckFailed))
+    });
+    errors.collect()
+}
+
+fn taken_over(places: &Places) -> impl Iterator<Item = Diagnostic> {
+    places.found.iter().filter_map(|(name, finding)| {
+        let Finding::Arrived(arrival) = finding else { return None };
+        let now = Scope::new(arrival.to.clone().unwrap_or_default());
+        let message = format!("The target `{name}` {}", Misplaced::words(&now));
+        let warning = Diagnostic::warning(DiagnosticCode::AmbiguousName, Path::root(), message)
+            .hint("`--take-over` accepts this for every stack that uses the target");
+        (arrival.reason == Reason::TakenOver).then(|| warning.refined(ErrorCode::WrongCluster))
+    })
+}
+
+fn reject(found: Vec<Diagnostic>) -> Result<(), ControlError> {
+    if found.is_empty() {
+        return Ok(());
+    }
+    Err(ControlError::validation("Nothing was changed.").with_diagnostics(found))
 }

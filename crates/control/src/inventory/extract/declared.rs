@@ -35,7 +35,8 @@ impl Extractor {
         if asked.is_empty() {
             return Ok(());
         }
-        let mut answers = self.deployer.import(p, project, asked, &self.reader.rows(&stack).await?).await?;
+        let mut answers =
+            self.deployer.import_in_place(p, project, asked, &self.reader.rows(&stack).await?).await?;
         let mut by_target = BTreeMap::<_, (Vec<_>, Vec<_>)>::new();
         for (position, resource) in std::mem::take(&mut material.resources).into_iter().enumerate() {
             let report = |loss, message: &str| resource.report(String::new(), loss, message);

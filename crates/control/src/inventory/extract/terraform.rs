@@ -162,7 +162,7 @@ impl Extractor {
                 stand_in(id(position), &stack, (&object.type_name, &object.label), &object.target, "".into());
             (row, ImportQuestion { source, wants_declaration: true, secret_paths: Vec::new() })
         });
-        let mut answers = self.deployer.import(p, project, asked.collect(), &targets).await?;
+        let mut answers = self.deployer.import_in_place(p, project, asked.collect(), &targets).await?;
         let mut imported = Vec::new();
         let mut problems = BTreeMap::<_, Vec<_>>::new();
         let mut has_any = BTreeMap::new();

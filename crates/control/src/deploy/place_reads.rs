@@ -1,0 +1,139 @@
+//! Reads and scans that are made only at the place that has a target's resources. An object anywhere else is another
+//! object, so the result is "could not be read", and never "deleted" or "unchanged".
+
+use super::Deployer;
+use super::places::{Finding, Places};
+use super::safety::demand_none_redirected;
+use crate::{ControlError, Principal};
+use formwork_engine::{
+    DiscoverRequest, Discoveries, ImportAnswers, ImportQuestion, Misplaced, ObserveRequest, ScopeRecord,
+    Undiscovered,
+};
+use formwork_model::{Failure, Observation, ProjectId, Row, RowId};
+use formwork_plugin::Scope;
+use formwork_rules::Law;
+use std::collections::BTreeMap;
+
+/// The rows whose reads prove nothing, each with the reason.
+#[derive(Debug, Default)]
+pub(super) struct Unproven {
+    /// Their target leads elsewhere, so they are not read.
+    skipped: Vec<(RowId, String)>,
+    /// The scope of their target could not be fetched. They are read, because the failure of a read says whether the
+    /// target is unreachable.
+    unverified: Vec<(RowId, String)>,
+}
+
+impl Unproven {
+    /// Replaces the observations of these rows with failures.
+    pub(super) fn mark(self, seen: &mut BTreeMap<RowId, Observation>) {
+        let was_read = |(row, _): &(RowId, String)| {
+            seen.get(row).is_some_and(|seen| !matches!(seen, Observation::Failed { .. }))
+        };
+        let unverified: Vec<_> = self.unverified.into_iter().filter(was_read).collect();
+        for (row, message) in unverified.into_iter().chain(self.skipped) {
+            seen.insert(row.clone(), Observation::Failed { row, message, unreachable: false });
+        }
+    }
+}
+
+impl Places {
+    /// Those of the rows whose target could not be verified.
+    pub(super) fn unproven(&self, rows: &[Row]) -> Unproven {
+        let unverified = rows.iter().filter_map(|row| {
+            let name = row.target()?.as_str();
+            let Finding::Unverified(failure) = self.found.get(name)? else { return None };
+            Some((row.id.clone(), unverified_message(name, failure)))
+        });
+        Unproven { unverified: unverified.collect(), skipped: Vec::new() }
+    }
+}
+
+impl Deployer {
+    /// Checks the targets of a request, and takes out the rows whose target leads elsewhere.
+    pub(super) async fn keep_in_place(&self, request: &mut ObserveRequest) -> Unproven {
+        let misplaced = self.engine.misplaced(request).await;
+        let mut unproven = Unproven::default();
+        request.rows.retain(|row| {
+            let found = row.current.as_ref().and_then(|it| misplaced.get_key_value(&it.target.name));
+            match found.filter(|_| self.can_be_read(row)) {
+                None => true,
+                Some((name, Misplaced::Unverified(failure))) => {
+                    unproven.unverified.push((row.id.clone(), unverified_message(name.as_str(), failure)));
+                    true
+                }
+                Some((_, Misplaced::Elsewhere(failure))) => {
+                    unproven.skipped.push((row.id.clone(), failure.message.clone()));
+                    false
+                }
+            }
+        });
+        unproven
+    }
+
+    /// Finds the unmanaged objects at a target. If it is not known to lead to its resources, every type is left out.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub(crate) async fn discover(&self, request: DiscoverRequest) -> Result<Discoveries, ControlError> {
+        let Some(target) = request.target.clone() else { return Ok(self.engine.discover(request).await) };
+        let (name, types) = (target.label.as_str(), request.types.clone());
+        let (failure, mut found) = match self.find_recorded(&request.project, &target).await? {
+            Finding::Same => return Ok(self.engine.discover(request).await),
+            Finding::Arrived(arrival) => {
+                // The target has no resources. Lists of unmanaged objects take their place from its record.
+                let record = ScopeRecord::new(arrival.to.map(Scope::new));
+                self.store_scopes(&request.project, vec![(target.id.clone(), record)]).await?;
+                return Ok(self.engine.discover(request).await);
+            }
+            Finding::Redirected { now, .. } => {
+                (Misplaced::elsewhere(name, &now).into_failure(), Discoveries::default())
+            }
+            Finding::Unverified(failure) => {
+                let failure = Failure { message: unverified_message(name, &failure), ..failure };
+                (failure, Discoveries { found: Vec::new(), ..self.engine.discover(request).await })
+            }
+        };
+        for type_name in types {
+            if found.left_out.iter().all(|it| it.type_name != type_name) {
+                found.left_out.push(Undiscovered { type_name, failure: failure.clone() });
+            }
+        }
+        Ok(found)
+    }
+
+    /// Imports objects outside a plan, which would have checked their targets. `targets` has the rows of those.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` if a target leads elsewhere; `RATE_LIMITED`.
+    pub(crate) async fn import_in_place(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        asked: Vec<(Row, ImportQuestion)>,
+        targets: &[Row],
+    ) -> Result<ImportAnswers, ControlError> {
+        let mut places = Places::default();
+        for target in targets {
+            let name = target.label.as_str();
+            if asked.iter().any(|(row, _)| row.target().is_some_and(|it| it.as_str() == name)) {
+                places.found.insert(name.to_owned(), self.find_recorded(project, target).await?);
+            }
+        }
+        demand_none_redirected(&places)?;
+        self.import(p, project, asked, targets).await
+    }
+
+    /// Checks a stored target, if it has a record to compare with.
+    async fn find_recorded(&self, project: &ProjectId, target: &Row) -> Result<Finding, ControlError> {
+        let record = ScopeRecord::of(&*self.reader, target).await?;
+        if record.scope.is_none() || !Law::Place.is_enforced() {
+            return Ok(Finding::Same);
+        }
+        self.find(project, target, &record, None).await
+    }
+}
+
+fn unverified_message(target: &str, failure: &Failure) -> String {
+    format!("cannot tell which cluster or server the target `{target}` leads to: {}", failure.message)
+}

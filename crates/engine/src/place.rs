@@ -1,0 +1,213 @@
+//! Keeps calls at the place that has a target's resources.
+//!
+//! An operation asks for a target's scope before its first call there, and again while it runs. It thus notices a
+//! context that was switched after the plan was made, or between a crash and the recovery. A scope that is not
+//! recorded yet is stored before that call.
+
+use crate::answer::CallNotMade;
+use crate::calls::Calls;
+use crate::observe::Observer;
+use crate::scope::{TIMEOUT_MILLIS, ask, plugin_of};
+use crate::targets::{Config, StoredTarget, TargetLocation, target_row};
+use crate::{ObserveRequest, ScopeRecord, Standing};
+use formwork_model::{ErrorCode, Failure, Json, OperationErrorCode, RowId, TargetName, WireCode};
+use formwork_plugin::Scope;
+use formwork_rules::Law;
+use formwork_store_core::DomainTx;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long the calls of an operation rely on one check.
+const VALID_FOR: Duration = Duration::from_secs(1);
+
+/// Why a target must not be used.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Misplaced {
+    /// It does not lead to the recorded place.
+    Elsewhere(Failure),
+    /// Its scope could not be fetched.
+    Unverified(Failure),
+}
+
+impl Misplaced {
+    /// A target that leads to the scope `now`, which is not its recorded one.
+    pub fn elsewhere(target: &str, now: &Scope) -> Self {
+        let code = ErrorCode::WrongCluster.as_str().to_owned();
+        let message = format!("the target `{target}` {}; see `formwork explain {code}`", Self::words(now));
+        Self::Elsewhere(Failure { code, message, meta: None })
+    }
+
+    /// The end of a sentence about such a target.
+    pub fn words(now: &Scope) -> &'static str {
+        if now.is_empty() {
+            "may lead to another cluster or server: its credentials are not allowed to read which one it is"
+        } else {
+            "now leads to another cluster, server or account than the one where its resources were created"
+        }
+    }
+
+    /// The failure to report.
+    pub fn into_failure(self) -> Failure {
+        let (Self::Elsewhere(failure) | Self::Unverified(failure)) = self;
+        failure
+    }
+
+    /// Whether waiting does not help.
+    pub(crate) fn is_permanent(&self) -> bool {
+        let passing = [WireCode::PluginUnavailable, WireCode::RequestTimeout, WireCode::InternalError];
+        match self {
+            Self::Elsewhere(_) => true,
+            Self::Unverified(failure) => passing.iter().all(|code| code.as_str() != failure.code),
+        }
+    }
+
+    /// The outcome of a create, update or delete. A rejection would also settle the earlier attempts, whose outcome
+    /// may be unknown, so only the first attempt gets one.
+    pub(crate) fn of_attempt(self, attempt: u32) -> CallNotMade {
+        if attempt <= 1 && self.is_permanent() {
+            CallNotMade::Refused(self.into_failure())
+        } else {
+            CallNotMade::Unsent(self.into_failure())
+        }
+    }
+
+    /// A scope request that a target rejected is reported with the code that the call itself would have got.
+    fn unverified(mut failure: Failure) -> Self {
+        if failure.code == WireCode::Forbidden.as_str() {
+            OperationErrorCode::AccessDenied.as_str().clone_into(&mut failure.code);
+        } else if failure.code == WireCode::RequestRejected.as_str() {
+            OperationErrorCode::InvalidRequest.as_str().clone_into(&mut failure.code);
+        }
+        Self::Unverified(failure)
+    }
+
+    fn unstored(error: &dyn std::error::Error) -> Self {
+        tracing::warn!(%error, "cannot read or write the scope of a target");
+        Self::Unverified(Failure::new(WireCode::InternalError, "the target's recorded scope can't be read"))
+    }
+}
+
+/// An operation's latest check of each target. Calls that need one at the same time share it.
+#[derive(Debug, Default)]
+pub(crate) struct PlaceChecks(Mutex<BTreeMap<RowId, Arc<LatestCheck>>>);
+
+type LatestCheck = tokio::sync::Mutex<Option<Check>>;
+
+#[derive(Debug)]
+struct Check {
+    target: StoredTarget,
+    ended_at: Instant,
+    /// Whether the target has a scope that could change.
+    result: Result<bool, Misplaced>,
+}
+
+impl Check {
+    fn answers(&self, target: &StoredTarget, asked_at: Instant) -> bool {
+        let is_current = match self.result {
+            Ok(has_scope) => !has_scope || asked_at < self.ended_at + VALID_FOR,
+            Err(_) => asked_at <= self.ended_at,
+        };
+        is_current && self.target.is(target)
+    }
+}
+
+impl Calls {
+    /// Fails unless a target leads to the place that has its resources.
+    pub(crate) async fn demand_place(
+        &self,
+        location: &TargetLocation,
+        config: &Config,
+    ) -> Result<(), Misplaced> {
+        let (TargetLocation::Target(target), true) = (location, Law::Place.is_enforced()) else {
+            return Ok(());
+        };
+        let latest = {
+            let mut all = self.places.0.lock().unwrap_or_else(PoisonError::into_inner);
+            Arc::clone(all.entry(target.row.clone()).or_default())
+        };
+        let asked_at = Instant::now();
+        let mut latest = latest.lock().await;
+        if let Some(check) = latest.as_ref().filter(|check| check.answers(target, asked_at)) {
+            return check.result.clone().map(drop);
+        }
+        let result = Box::pin(self.check_place(target, config)).await;
+        let target = StoredTarget::clone(target);
+        *latest = Some(Check { target, ended_at: Instant::now(), result: result.clone() });
+        result.map(drop)
+    }
+
+    /// [`demand_place`](Self::demand_place) for a poll. If the target rejects the check, the poll is sent, and reports
+    /// that rejection itself.
+    pub(crate) async fn demand_place_to_poll(
+        &self,
+        location: &TargetLocation,
+        config: &Config,
+    ) -> Result<(), CallNotMade> {
+        match self.demand_place(location, config).await {
+            Err(Misplaced::Elsewhere(failure)) => Err(CallNotMade::Unsent(failure)),
+            Err(unverified) if !unverified.is_permanent() => {
+                Err(CallNotMade::Unasked(unverified.into_failure()))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Compares a target's scope with its record, and returns whether it has one.
+    async fn check_place(&self, target: &StoredTarget, config: &Config) -> Result<bool, Misplaced> {
+        let Some(plugin) = plugin_of(&self.registry, &target.sent) else { return Ok(false) };
+        let context = self.context(self.clock.now().plus(TIMEOUT_MILLIS));
+        let now = ask(&*plugin, &context, config).await.map_err(Misplaced::unverified)?;
+        let mut record = self.scope_record(target).await?;
+        if record.scope.is_none() && !now.is_empty() {
+            let (project, target_now, scope) = (self.project.clone(), target.clone(), now.clone());
+            let job = Box::new(move |tx: &mut dyn DomainTx| {
+                ScopeRecord::store_first(tx, &project, (&target_now.row, &target_now.sent), scope)?;
+                Ok(Json::Null)
+            });
+            self.store.domain(None, None, job).await.map_err(|error| Misplaced::unstored(&error))?;
+            // Another operation may have been first.
+            record = self.scope_record(target).await?;
+        }
+        match record.compare(Ok(now)) {
+            Standing::Elsewhere(now) => Err(Misplaced::elsewhere(target.name.as_str(), &now)),
+            _ => Ok(record.scope.is_some()),
+        }
+    }
+
+    async fn scope_record(&self, target: &StoredTarget) -> Result<ScopeRecord, Misplaced> {
+        let record = ScopeRecord::read(&*self.store.reader(), &target.row).await;
+        Ok(record.map_err(|error| Misplaced::unstored(&error))?.for_properties(&target.sent))
+    }
+}
+
+impl Observer {
+    /// The targets of a request's rows that have a recorded scope and are not known to lead there now.
+    pub(crate) async fn misplaced(&self, request: &ObserveRequest) -> BTreeMap<TargetName, Misplaced> {
+        let mut used = BTreeMap::new();
+        for row in request.rows.iter().filter(|_| Law::Place.is_enforced()) {
+            used.extend(row.current.as_ref().map(|object| (&object.target.name, &row.stack)));
+        }
+        let mut checks = Vec::new();
+        for (name, stack) in used {
+            let Some(target) = target_row(request.targets.iter(), stack, name) else { continue };
+            checks.push(async move {
+                let record = match ScopeRecord::of(&*self.store.reader(), target).await {
+                    Ok(record) => record,
+                    Err(error) => return Some((name.clone(), Misplaced::unstored(&error))),
+                };
+                record.scope.as_ref()?;
+                let endpoint = target.clone().into();
+                let now = self.scope(&request.project, &request.actor, &endpoint, request.share).await?;
+                let why = match record.compare(now) {
+                    Standing::Same | Standing::Unrecorded(_) => return None,
+                    Standing::Elsewhere(now) => Misplaced::elsewhere(name.as_str(), &now),
+                    Standing::Unverified(failure) => Misplaced::Unverified(failure),
+                };
+                Some((name.clone(), why))
+            });
+        }
+        futures_util::future::join_all(checks).await.into_iter().flatten().collect()
+    }
+}

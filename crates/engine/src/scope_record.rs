@@ -1,0 +1,200 @@
+//! The record of the place that has a target's resources, and its comparison with the scope that a plugin reports.
+
+use formwork_model::{Failure, Json, Path, ProjectId, Row, RowId, Stored, canonical_bytes, sha256_hex};
+use formwork_plugin::Scope;
+use formwork_store_core::{DomainError, DomainTx, NewObject, ObjectWrite, Reader, StoreError, StoredObject};
+use serde_json::json;
+
+/// The store's object type for these records.
+const TYPE: &str = "target_scope";
+
+/// The scope that is recorded beside a target's row. The default records nothing.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ScopeRecord {
+    /// The place that has the target's resources. It is never empty.
+    pub scope: Option<Scope>,
+    /// Whether a user has accepted credentials with which the plugin cannot tell the scope.
+    pub allows_unknown: bool,
+    next: Option<Next>,
+}
+
+/// The scope of a target after a running operation has reconfigured it. Until then, calls go to the old place.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Next {
+    /// The digest of the old configuration.
+    after: String,
+    /// `None` if the first call records it.
+    scope: Option<Scope>,
+}
+
+/// Where a target leads now, compared with its record.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Standing {
+    /// To the recorded place, or there is nothing to compare.
+    Same,
+    /// To this place, and none is recorded.
+    Unrecorded(Scope),
+    /// To this other place. It is empty if the plugin can no longer tell.
+    Elsewhere(Scope),
+    /// The plugin could not be asked.
+    Unverified(Failure),
+}
+
+impl ScopeRecord {
+    /// A record of this scope.
+    pub fn new(scope: Option<Scope>) -> Self {
+        Self { scope, ..Self::default() }
+    }
+
+    /// Reads a target's record as it is stored.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub async fn read(reader: &dyn Reader, target: &RowId) -> Result<Self, StoreError> {
+        Ok(Self::parse(reader.object(&record_id(target)).await?))
+    }
+
+    /// Reads the record that holds for a target's configuration.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub async fn of(reader: &dyn Reader, target: &Row) -> Result<Self, StoreError> {
+        Ok(Self::read(reader, &target.id).await?.settled(target))
+    }
+
+    /// The record that holds for a target's configuration, without a pending change. A deleted target has none.
+    #[must_use]
+    pub fn settled(self, target: &Row) -> Self {
+        target.current.as_ref().map_or_else(Self::default, |object| self.for_properties(&object.sent))
+    }
+
+    pub(crate) fn for_properties(self, target: &Stored) -> Self {
+        match self.next {
+            Some(next) if next.after != config_digest(target) => Self::new(next.scope),
+            _ => Self { next: None, ..self },
+        }
+    }
+
+    /// Announces the scope that the target has once its configuration is no longer the present one.
+    #[must_use]
+    pub fn until_reconfigured(self, target: &Row, scope: Option<Scope>) -> Self {
+        let next = target.current.as_ref().map(|object| Next { after: config_digest(&object.sent), scope });
+        Self { next, ..self }
+    }
+
+    /// Compares the record with a plugin's answer.
+    pub fn compare(&self, now: Result<Scope, Failure>) -> Standing {
+        match (&self.scope, now) {
+            (_, Err(failure)) => Standing::Unverified(failure),
+            (None, Ok(now)) if now.is_empty() => Standing::Same,
+            (None, Ok(now)) => Standing::Unrecorded(now),
+            (Some(recorded), Ok(now)) if *recorded == now || now.is_empty() && self.allows_unknown => {
+                Standing::Same
+            }
+            (Some(_), Ok(now)) => Standing::Elsewhere(now),
+        }
+    }
+
+    /// The writes that store it in place of a target's record.
+    pub fn writes(&self, project: &ProjectId, target: &RowId) -> Vec<ObjectWrite> {
+        let delete = ObjectWrite::Delete { id: record_id(target) };
+        std::iter::once(delete).chain(self.object(project, target).map(ObjectWrite::Insert)).collect()
+    }
+
+    /// Stores it in place of a target's record.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn store(
+        &self,
+        tx: &mut dyn DomainTx,
+        project: &ProjectId,
+        target: &RowId,
+    ) -> Result<(), DomainError> {
+        tx.delete(&record_id(target))?;
+        self.object(project, target).map_or(Ok(()), |object| tx.insert(object).map(drop))
+    }
+
+    /// Records the scope of a target with these properties, unless one is recorded.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn store_first(
+        tx: &mut dyn DomainTx,
+        project: &ProjectId,
+        (target, properties): (&RowId, &Stored),
+        scope: Scope,
+    ) -> Result<(), DomainError> {
+        let mut record = Self::parse(tx.get(&record_id(target))?);
+        let place = match &mut record.next {
+            Some(next) if next.after != config_digest(properties) => &mut next.scope,
+            _ => &mut record.scope,
+        };
+        if place.is_some() {
+            return Ok(());
+        }
+        *place = Some(scope);
+        record.store(tx, project, target)
+    }
+
+    fn parse(stored: Option<StoredObject>) -> Self {
+        let Some(StoredObject { doc, .. }) = stored else { return Self::default() };
+        let scope = |doc: &Json| doc["scope"].as_str().map(Scope::new);
+        let after = doc["next"]["after"].as_str();
+        Self {
+            scope: scope(&doc),
+            allows_unknown: doc["allows_unknown"] == true,
+            next: after.map(|after| Next { after: after.to_owned(), scope: scope(&doc["next"]) }),
+        }
+    }
+
+    fn object(&self, project: &ProjectId, target: &RowId) -> Option<NewObject> {
+        let mut doc = json!({ "scope": self.scope.as_ref().map(Scope::as_str) });
+        if self.allows_unknown {
+            doc["allows_unknown"] = true.into();
+        }
+        if let Some(Next { after, scope }) = &self.next {
+            doc["next"] = json!({ "after": after, "scope": scope.as_ref().map(Scope::as_str) });
+        }
+        (*self != Self::default()).then(|| NewObject {
+            id: record_id(target),
+            type_name: TYPE.to_owned(),
+            project: Some(project.clone()),
+            doc,
+            keys: Vec::new(),
+            links: Vec::new(),
+        })
+    }
+}
+
+fn record_id(target: &RowId) -> String {
+    format!("scp_{target}")
+}
+
+fn config_digest(target: &Stored) -> String {
+    sha256_hex(&canonical_bytes(&target.at(&Path::of(["config"])).unwrap_or_default().comparable()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_announced_scope_holds_only_once_the_configuration_has_changed() {
+        let at = |host: &str| Stored::Plain(json!({ "config": { "Host": host } }));
+        let next = Next { after: config_digest(&at("old")), scope: Some(Scope::new("b")) };
+        let record = ScopeRecord { next: Some(next), ..ScopeRecord::new(Some(Scope::new("a"))) };
+        assert_eq!(record.clone().for_properties(&at("old")), ScopeRecord::new(Some(Scope::new("a"))));
+        assert_eq!(record.for_properties(&at("new")), ScopeRecord::new(Some(Scope::new("b"))));
+    }
+
+    #[test]
+    fn an_empty_scope_passes_only_if_none_is_recorded_or_a_user_allowed_it() {
+        let (known, unknown) = (ScopeRecord::new(Some(Scope::new("a"))), || Ok(Scope::default()));
+        assert_eq!(ScopeRecord::default().compare(unknown()), Standing::Same);
+        assert_eq!(known.compare(unknown()), Standing::Elsewhere(Scope::default()));
+        let allowing = ScopeRecord { allows_unknown: true, ..known };
+        assert_eq!(allowing.compare(unknown()), Standing::Same);
+        assert_eq!(allowing.compare(Ok(Scope::new("b"))), Standing::Elsewhere(Scope::new("b")));
+    }
+}
