@@ -76,7 +76,8 @@ pub(super) async fn users(call: &Call, of: &Address) -> Result<Vec<String>, Fail
         "Role" => (
             &call.pool.target.database,
             "SELECT pg_get_userbyid(m.member)::text FROM pg_auth_members AS m JOIN pg_roles AS r ON r.oid = m.roleid \
-             WHERE r.rolname = $2 AND (to_jsonb(m) @> '{\"inherit_option\": false, \"set_option\": false}') IS NOT TRUE",
+             WHERE r.rolname = $2 AND NOT to_jsonb(m) \
+             @> '{\"inherit_option\": false, \"set_option\": false, \"admin_option\": true}'",
         ),
         "Schema" => (
             &of.database,

@@ -30,7 +30,16 @@ pub(super) fn losses<'a>(plan: &Plan, site: &Site<'a>, inside: &'a [Inside]) -> 
     let mut losses = Vec::new();
     for Inside { deletion, resident, relation } in inside {
         let (deletion, (resident, same_scope)) = (site.deletions[*deletion], site.residents[*resident]);
-        if is_lost(plan, resident.tenure, deletion.step)
+        // A container that moves to another target is created there again, and its contents with it.
+        let is_moved = same_scope == SameScope::Unknown
+            && resident.native_id.is_none()
+            && plan.steps.iter().any(|step| {
+                step.row == deletion.step.row
+                    && step.action == Action::Replace
+                    && step.target.name == *resident.target
+            });
+        if !is_moved
+            && is_lost(plan, resident.tenure, deletion.step)
             && reported.insert((resident.stack, resident.type_name, resident.label, resident.target))
         {
             losses.push(Loss { deletion, resident, same_scope, relation });
