@@ -2,8 +2,8 @@
 
 use formwork_model::{Json, NativeId, TypeName};
 use formwork_plugin::{
-    LabelConfig, ListRequest, ListResult, MatchFilter, OperationErrorCode, PluginError, Review,
-    ReviewRequest, Scope,
+    Contents, ContentsRequest, LabelConfig, ListRequest, ListResult, MatchFilter, OperationErrorCode,
+    PluginError, Review, ReviewRequest, Scope,
 };
 use std::collections::BTreeMap;
 
@@ -18,6 +18,9 @@ pub type ReviewHook = fn(&ReviewRequest) -> Option<Review>;
 
 /// A function that gives the scope of a target with this configuration.
 pub type ScopeHook = Box<dyn Fn(&Json) -> Result<Scope, PluginError> + Send>;
+
+/// A function that finds the contents of deleted objects.
+pub type ContentsHook = fn(&ContentsRequest) -> Result<Vec<Contents>, PluginError>;
 
 /// The objects and settings of a plugin. A test may change them between calls.
 #[derive(Default)]
@@ -46,6 +49,8 @@ pub struct Cloud {
     pub review: Option<ReviewHook>,
     /// The source of scopes. Without one, they are empty.
     pub on_scope: Option<ScopeHook>,
+    /// The finder of contents. Without one, the plugin says nothing about them.
+    pub contents: Option<ContentsHook>,
     /// How discovery labels objects.
     pub labels: LabelConfig,
     /// The objects that discovery skips.

@@ -4,5 +4,5 @@
 mod cloud;
 mod plugin;
 
-pub use cloud::{Cloud, ListHook, ReviewHook, ScopeHook};
+pub use cloud::{Cloud, ContentsHook, ListHook, ReviewHook, ScopeHook};
 pub use plugin::{How, Received, ScriptedPlugin};

@@ -4,9 +4,10 @@ use crate::cloud::{Cloud, REFUSAL};
 use async_trait::async_trait;
 use formwork_model::{Failure, Json, NativeId, Secret};
 use formwork_plugin::{
-    CallContext, CreateRequest, DeleteRequest, LabelConfig, ListRequest, ListResult, MatchFilter, Operation,
-    OperationErrorCode, PluginError, ProgressResult, RateLimitConfig, ReadRequest, ReadResult,
-    ResourcePlugin, Review, ReviewRequest, Scope, ScopeRequest, StatusRequest, UpdateRequest,
+    CallContext, Contents, ContentsRequest, CreateRequest, DeleteRequest, LabelConfig, ListRequest,
+    ListResult, MatchFilter, Operation, OperationErrorCode, PluginError, ProgressResult, RateLimitConfig,
+    ReadRequest, ReadResult, ResourcePlugin, Review, ReviewRequest, Scope, ScopeRequest, StatusRequest,
+    UpdateRequest,
 };
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -379,6 +380,15 @@ impl ResourcePlugin for ScriptedPlugin {
 
     async fn list(&self, _: &CallContext, request: ListRequest) -> Result<ListResult, PluginError> {
         self.cloud().list(&request)
+    }
+
+    async fn list_contents(
+        &self,
+        _: &CallContext,
+        request: ContentsRequest,
+    ) -> Result<Vec<Contents>, PluginError> {
+        let hook = self.cloud().contents;
+        hook.map_or_else(|| Ok(Vec::new()), |contents| contents(&request))
     }
 
     async fn review_change(&self, _: &CallContext, request: ReviewRequest) -> Result<Review, PluginError> {

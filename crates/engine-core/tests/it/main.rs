@@ -1,6 +1,7 @@
 //! The integration tests of this crate, linked as one program.
 
 mod adopting;
+mod contents;
 mod doubts;
 mod replacing;
 mod replay;

@@ -4,6 +4,7 @@
 mod apply;
 mod conformance;
 mod connection;
+mod contents;
 mod discovery;
 mod dry_run;
 mod immutable;

@@ -4,6 +4,7 @@
 
 mod attacks;
 mod conformance;
+mod contents;
 mod files;
 mod kept;
 mod leftovers;

@@ -6,6 +6,7 @@ mod behaviour;
 mod certificates;
 mod conformance;
 mod connection;
+mod contents;
 mod injection;
 mod neighbours;
 mod privileges;

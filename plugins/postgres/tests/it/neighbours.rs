@@ -136,3 +136,13 @@ async fn a_pooler_does_not_hide_a_missing_database_or_a_lost_commit() {
         .await;
     assert!(matches!(made, Err(PluginError::Lost { .. })), "{made:?}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn listing_a_database_does_not_keep_it_from_being_dropped_through_a_pooler() {
+    let Some(mut fixture) = Fixture::new().await else { return };
+    let Some(_bouncer) = Bouncer::start(&mut fixture, 3).await else { return };
+    let (id, _) = fixture.made(DATABASE, json!({ "name": "listed", "template": "template0" })).await;
+    let (contents, _) = crate::contents::contents(&fixture, (DATABASE, "listed"), &[]).await;
+    assert_eq!(contents, formwork_plugin::Contents::of(0));
+    succeeded(fixture.delete(DATABASE, &id).await);
+}

@@ -72,8 +72,10 @@ fn a_database_is_not_deleted_with_a_retained_or_protected_table_in_it() {
     assert_eq!(project.rows("public"), "1");
 
     project.apply("app", &[&table(BY_NAME, "\"public\"", "protect = false")], &[]).ok();
+    assert_rejected(destroy(), "still declared");
+    project.home.run(&["state", "rm", "orders", "--yes"]).ok();
     let stderr = destroy().ok().stderr;
-    assert!(stderr.contains("`db` contains `orders`"), "{stderr}");
+    assert!(stderr.contains("`db` also deletes 1 unmanaged object: table `public.orders`"), "{stderr}");
 }
 
 #[test]

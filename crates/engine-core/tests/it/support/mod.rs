@@ -69,6 +69,8 @@ pub struct World {
     pub limits: Limits,
     pub seed: u64,
     pub stacks: Vec<(StackId, OnFailure)>,
+    /// The properties that name the parent, in every type.
+    pub list_parameters: Vec<Arc<str>>,
     new: u32,
 }
 
@@ -82,6 +84,7 @@ impl World {
             limits: Limits::default(),
             seed: 42,
             stacks: vec![(STACK.into(), OnFailure::RollBack)],
+            list_parameters: Vec::new(),
             new: 0,
         }
     }
@@ -219,7 +222,7 @@ impl World {
             }
             let schema = Schema { type_name: name.clone(), doc: "A type.".into(), properties };
             let (schema, capabilities) = (Arc::new(schema), capabilities.clone());
-            let pinned = PinnedType { schema, capabilities, list_parameters: Vec::new() };
+            let pinned = PinnedType { schema, capabilities, list_parameters: self.list_parameters.clone() };
             (name.clone(), pinned)
         });
         Plan {

@@ -1,0 +1,127 @@
+//! A delete includes the objects that go with it.
+
+use crate::world::{Cloud, World, forma};
+use formwork_control::{ControlError, DestroyForma, DestroySelector};
+use formwork_model::{Json, WireCode};
+use formwork_plugin::{Contents, ContentsRequest, Fate, ManagedObject, PluginError};
+use serde_json::json;
+
+/// `box` contains `item` and 25 unmanaged objects. The contents of `sealed` cannot be read.
+fn contents(request: &ContentsRequest) -> Result<Vec<Contents>, PluginError> {
+    let is_named = |object: &ManagedObject, name: &str| match &object.native_id {
+        Some(id) if object.desired_properties.is_null() => id.as_str() == name,
+        _ => object.desired_properties["name"] == name && object.desired_properties["value"] != "outside",
+    };
+    let mut all = Vec::new();
+    for (index, deleted) in request.with_fate(Fate::Deleted) {
+        if is_named(deleted, "sealed") {
+            let message = "forbidden".to_owned();
+            return Err(PluginError::Failed { code: WireCode::RequestRejected, message, meta: Json::Null });
+        }
+        if is_named(deleted, "box") {
+            let mut contents = Contents::of(index);
+            let items = request.with_fate(Fate::Remains).filter(|(_, object)| is_named(object, "item"));
+            contents.managed = items.map(|(index, _)| index).collect();
+            for number in 0..25 {
+                contents.add_unmanaged(number.to_string());
+            }
+            all.push(contents);
+        }
+    }
+    Ok(all)
+}
+
+/// A forma whose resources do not refer to each other.
+fn stack(label: &str, names: &[&str]) -> Json {
+    let mut declared = forma(label, names.len());
+    for (at, name) in names.iter().enumerate() {
+        declared["Resources"][at]["Label"] = json!(name);
+        declared["Resources"][at]["Properties"] = json!({ "name": name, "value": "declared" });
+    }
+    declared
+}
+
+async fn world(forma: Json) -> World {
+    World::with(Cloud { contents: Some(contents), ..Cloud::default() }, forma).await
+}
+
+async fn destroy(world: &World, query: &str) -> Result<Vec<String>, ControlError> {
+    let request = DestroyForma {
+        project_id: None,
+        what: DestroySelector::Found(query.to_owned()),
+        cascade: false,
+        simulate: false,
+        plan_hash: None,
+        origin: formwork_control::Origin::default(),
+    };
+    let destroyed = world.control.formae().destroy(&world.admin, &request).await?;
+    world.succeeds(&destroyed.operation.unwrap()).await;
+    Ok(destroyed.planned.warnings.into_iter().map(|warning| warning.message).collect())
+}
+
+fn only_error(error: &ControlError) -> (&str, &str) {
+    let [only] = &error.diagnostics[..] else { panic!("one diagnostic: {error:?}") };
+    (only.shown_code(), &only.message)
+}
+
+#[tokio::test(start_paused = true)]
+async fn neither_an_apply_nor_a_partial_destroy_loses_a_declared_resource() {
+    let world = world(stack("app", &["box", "item"])).await;
+    let expected = (
+        "declared-contents",
+        "Cannot delete `box`: it contains `item` (MEM::Test::Thing `item`), which is still declared",
+    );
+    assert_eq!(only_error(&world.apply(stack("app", &["item"])).await.unwrap_err()), expected);
+    assert_eq!(only_error(&destroy(&world, "label:box").await.unwrap_err()), expected);
+    assert_eq!(world.provider.names(), ["box", "item"]);
+
+    let warnings = destroy(&world, "stack:app").await.unwrap();
+    let first: Vec<String> = (0..20).map(|number| number.to_string()).collect();
+    let listed =
+        format!("Deleting `box` also deletes 25 unmanaged objects: {}, and 5 more", first.join(", "));
+    assert_eq!(warnings, [listed]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_ttl_does_not_take_a_resource_of_another_stack() {
+    let mut expiring = stack("platform", &["box"]);
+    expiring["Stacks"][0]["Policies"] =
+        json!([{ "Type": "ttl", "TTLSeconds": 60, "OnDependents": "cascade" }]);
+    let world = world(expiring).await;
+    world.apply(stack("app", &["item"])).await.unwrap();
+    tokio::time::advance(2 * crate::MINUTE).await;
+    let expired = world.control.stack_policies().check_ttl(&world.admin, None).await.unwrap().remove(0);
+    let error = expired.outcome.unwrap_err();
+    assert!(only_error(&error).1.ends_with("of the stack `app`, which is still declared"), "{error:?}");
+    assert_eq!(world.provider.names(), ["box", "item"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_resource_is_not_created_in_a_container_that_the_same_plan_deletes() {
+    let world = world(stack("app", &["box"])).await;
+    let error = world.apply(stack("app", &["item"])).await.unwrap_err();
+    assert_eq!(only_error(&error).0, "declared-contents");
+    assert_eq!(world.provider.names(), ["box"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_update_saves_a_resource_only_by_moving_it_out() {
+    let world = world(stack("app", &["box", "item"])).await;
+    let mut edited = stack("app", &["item"]);
+    edited["Resources"][0]["Properties"]["value"] = json!("changed");
+    assert_eq!(only_error(&world.apply(edited.clone()).await.unwrap_err()).0, "declared-contents");
+    edited["Resources"][0]["Properties"]["value"] = json!("outside");
+    world.apply(edited).await.unwrap();
+    assert_eq!(world.provider.names(), ["item"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn unknown_contents_stop_a_plan_only_while_a_resource_could_be_among_them() {
+    let world = world(stack("app", &["sealed", "item"])).await;
+    let error = world.apply(stack("app", &["item"])).await.unwrap_err();
+    let (code, message) = only_error(&error);
+    assert!(code == "contents-unknown" && message.contains("forbidden"), "{error:?}");
+    let warnings = destroy(&world, "stack:app").await.unwrap();
+    assert!(warnings[0].starts_with("Cannot find out what deleting"), "{warnings:?}");
+    assert_eq!(world.provider.names(), [""; 0]);
+}
