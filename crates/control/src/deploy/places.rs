@@ -26,6 +26,8 @@ pub(crate) struct Places {
     pub(super) found: BTreeMap<String, Finding>,
     /// The targets that the plan points at a place which is not known yet, and that leave no resource behind.
     pub(super) released: BTreeSet<String>,
+    /// The targets that the plan reconfigures in place, as declared, if the caller may connect to them.
+    pub(super) reconfigured: BTreeMap<String, Endpoint>,
     approved: Arrivals,
 }
 
@@ -107,13 +109,17 @@ impl Deployer {
         let (key, conventions) = (&self.key, self.conventions);
         let endpoints = Endpoints { desired, rows, moves: &state.moves, key, conventions };
         let mut checks = Vec::new();
+        let mut reconfigured = BTreeMap::new();
         for (name, (stack, is_used)) in named_targets(desired, rows, state) {
+            reconfigured
+                .extend(declared_in_place(endpoints, state, stack, name).map(|it| (name.to_owned(), it)));
             if !state.places.found.contains_key(name) {
                 checks.push(self.find_planned(p, endpoints, state, (stack, name), is_used));
             }
         }
         let found = try_join_all(checks).await?;
         state.places.found.extend(found.into_iter().flatten());
+        state.places.reconfigured = reconfigured;
         super::safety::demand_none_redirected(&state.places)
     }
 
@@ -128,12 +134,7 @@ impl Deployer {
     ) -> Result<Option<(String, Finding)>, ControlError> {
         let project = &endpoints.desired.project;
         let declaration = endpoints.declaration(stack, name).map(|(_, it)| it);
-        // The objects of a target that is replaced are deleted with the stored configuration.
-        let is_in_place = state.may_connect && declaration.is_some_and(|it| it.handling.fixed.is_empty());
-        let declared = match endpoints.after_plan(stack, name) {
-            NewEndpoint::Declared(endpoint) if is_in_place => Some(endpoint),
-            _ => None,
-        };
+        let declared = declared_in_place(endpoints, state, stack, name);
         let Some(target) = endpoints.stored(stack, name) else {
             // Resources that move to a new target make no call there, so the engine would not record its scope.
             let is_moved_to =
@@ -309,6 +310,22 @@ impl Deployer {
             found.append(&mut rows);
         }
         Ok(found)
+    }
+}
+
+/// A target's new configuration, if the calls for its existing objects will use it and the caller may connect to it.
+fn declared_in_place(
+    endpoints: Endpoints<'_>,
+    state: &Relocations,
+    stack: &StackId,
+    name: &str,
+) -> Option<Endpoint> {
+    let declaration = endpoints.declaration(stack, name).map(|(_, it)| it);
+    // The objects of a target that is replaced are deleted with the stored configuration.
+    let is_in_place = state.may_connect && declaration.is_some_and(|it| it.handling.fixed.is_empty());
+    match endpoints.after_plan(stack, name) {
+        NewEndpoint::Declared(endpoint) if is_in_place => Some(endpoint),
+        _ => None,
     }
 }
 

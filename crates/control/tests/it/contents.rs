@@ -6,15 +6,16 @@ use formwork_model::{Json, WireCode};
 use formwork_plugin::{Contents, ContentsRequest, Fate, ManagedObject, PluginError};
 use serde_json::json;
 
-/// `box` contains `item` and 25 unmanaged objects. The contents of `sealed` cannot be read.
+/// `box` contains `item` and 25 unmanaged objects. The contents of `sealed` can be read only with a new token.
 fn contents(request: &ContentsRequest) -> Result<Vec<Contents>, PluginError> {
     let is_named = |object: &ManagedObject, name: &str| match &object.native_id {
         Some(id) if object.desired_properties.is_null() => id.as_str() == name,
         _ => object.desired_properties["name"] == name && object.desired_properties["value"] != "outside",
     };
     let mut all = Vec::new();
+    let is_revoked = request.target_config.expose()["Token"] != "rotated";
     for (index, deleted) in request.with_fate(Fate::Deleted) {
-        if is_named(deleted, "sealed") {
+        if is_named(deleted, "sealed") && is_revoked {
             let message = "forbidden".to_owned();
             return Err(PluginError::Failed { code: WireCode::RequestRejected, message, meta: Json::Null });
         }
@@ -124,4 +125,14 @@ async fn unknown_contents_stop_a_plan_only_while_a_resource_could_be_among_them(
     let warnings = destroy(&world, "stack:app").await.unwrap();
     assert!(warnings[0].starts_with("Cannot find out what deleting"), "{warnings:?}");
     assert_eq!(world.provider.names(), [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn contents_are_read_with_the_credentials_that_the_plan_declares() {
+    let world = world(stack("app", &["sealed", "item"])).await;
+    let mut rotated = stack("app", &["item"]);
+    rotated["Targets"][0]["Config"]["Token"] = json!("rotated");
+    rotated["Targets"][0]["ConfigSchema"] = json!({ "Hints": { "Token": { "CreateOnly": false } } });
+    world.apply(rotated).await.unwrap();
+    assert_eq!(world.provider.names(), ["item"]);
 }

@@ -38,7 +38,10 @@ impl Deployer {
         let Some(target) = target_of(first, &prepared.rows) else { return facts };
 
         let (objects, sent_residents) = request(plan, site);
-        let (actor, endpoint) = (ActorId::from(ACTOR), Endpoint::from(target.clone()));
+        // The plan may be replacing credentials that no longer work.
+        let declared = prepared.places.reconfigured.get(target.label.as_str()).cloned();
+        let endpoint = declared.unwrap_or_else(|| Endpoint::from(target.clone()));
+        let actor = ActorId::from(ACTOR);
         match self.engine.contents((&plan.project, &actor), &*plugin, &endpoint, objects).await {
             Ok(all) => {
                 for contents in all {
