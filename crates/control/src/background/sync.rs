@@ -15,7 +15,7 @@ use crate::forma::reaped::ReapedTargets;
 use crate::query::{Query, RESOURCES, SearchableRow};
 use crate::services::Services;
 use crate::tally::Tally;
-use crate::{ControlError, DriftChecks, Principal, access};
+use crate::{ControlError, DriftChecks, DriftFound, Principal, access};
 use formwork_engine::{Clock, Reachability, Registry, Share};
 use formwork_forma_model::is_forma_stack;
 use formwork_model::{Observation, ProjectId, Row, RowId, StackId, TARGET_TYPE, TargetName, target_stack};
@@ -323,7 +323,7 @@ impl Syncer {
         let confirmed = if is_worth_it { self.providers.confirm(&request).await } else { BTreeMap::new() };
         let (listed, mut rows): (Vec<Row>, Vec<Row>) =
             request.rows.into_iter().partition(|row| confirmed.contains_key(&row.id));
-        let mut report = self.store_seen(&group, &listed, confirmed).await?;
+        let mut report = self.store_seen(sync, &group, &listed, confirmed).await?;
         one_of_each_type_first(&mut rows);
         let (mut rest, mut size) = (&rows[..], PROBE);
         while !rest.is_empty() {
@@ -365,12 +365,13 @@ impl Syncer {
             .deployer
             .observe_with(sync.p, sync.project, rows.to_vec(), group.targets, Share::Spare)
             .await?;
-        self.store_seen(group, rows, observed).await
+        self.store_seen(sync, group, rows, observed).await
     }
 
     /// Stores the observations, except for objects that an operation changed meanwhile.
     async fn store_seen(
         &self,
+        sync: &SyncContext<'_>,
         group: &Group<'_>,
         rows: &[Row],
         mut observed: BTreeMap<RowId, Observation>,
@@ -381,17 +382,21 @@ impl Syncer {
             let (_, target, _) = &group.site;
             report.reached.insert((target.clone(), reachability));
         }
+        let mut found = self
+            .deployer
+            .drift_of_rows(sync.p, sync.project, (rows, group.targets), &observed, Share::Spare)
+            .await?;
         let is_held = self.reader.lease(&stack.id).await?.is_some();
         let mut writes = Vec::new();
         for row in rows {
             let Some(seen) = observed.remove(&row.id) else { continue };
-            if let Observation::Failed { message, .. } = &seen {
+            let drift = found.remove(&row.id);
+            if let Some(DriftFound::Unreadable(message)) = drift.as_ref().map(|it| &it.found) {
                 report.failed += 1;
                 report.looked.push((row.id.clone(), false));
                 report.unseen(group.place(), 1, message);
                 continue;
             }
-            let drift = self.deployer.row_drift(row, &seen);
             // Formwork's own changes are not drift.
             if is_held || (drift.is_some() && self.was_changed(row).await?) {
                 report.skip_busy(stack, 1);

@@ -6,6 +6,7 @@ use formwork_model::{
     Timestamp, TypeName, Unabsorbed,
 };
 use formwork_planner::{drift, observed_as_declared, unabsorbed};
+use std::sync::Arc;
 
 /// An object that drifted, or could not be read.
 #[derive(Clone, Debug)]
@@ -37,7 +38,7 @@ pub enum DriftFound {
     Unreadable(String),
 }
 
-/// A declared property that was changed out of band, secrets masked.
+/// A property that was changed out of band, secrets masked.
 #[derive(Clone, Debug)]
 pub struct DriftChange {
     /// The property's path.
@@ -50,9 +51,9 @@ pub struct DriftChange {
 
 impl Deployer {
     /// The drift of a step's object that its declaration does not already contain, if any.
-    pub(crate) fn unabsorbed(&self, step: &Step, row: &Row, seen: &Observation) -> Option<Unabsorbed> {
+    pub(crate) fn unabsorbed(&self, step: &Step, row: &Row, observation: &Observation) -> Option<Unabsorbed> {
         let (object, declared) = (row.current.as_ref()?, step.after.as_ref()?);
-        match seen {
+        match observation {
             _ if !step.action.has_effect() || object.type_name != step.type_name => None,
             Observation::Failed { .. } => None,
             Observation::Gone { .. } => Some(Unabsorbed::Gone),
@@ -68,20 +69,40 @@ impl Deployer {
                     // are ignored.
                     open.retain(|it| patch.iter().any(|change| Path::of([&it.name]).contains(&change.path)));
                 }
+                open.extend(self.reverted(step, row, observation));
                 (!open.is_empty()).then_some(Unabsorbed::Changed(open))
             }
         }
     }
 
-    /// The drift of a row's object, if any.
-    pub(crate) fn row_drift(&self, row: &Row, observation: &Observation) -> Option<ResourceDrift> {
-        let object = row.current.as_ref()?;
+    /// The drift of a row's object, if any. `reverted` has the properties whose changes outside the declaration count
+    /// too.
+    pub(super) fn row_drift(
+        &self,
+        row: &Row,
+        observation: &Observation,
+        reverted: &[Arc<str>],
+    ) -> Option<ResourceDrift> {
         let found = match observation {
-            Observation::Present { properties, .. } => self.changed(object, properties)?,
+            Observation::Present { properties, .. } => {
+                self.changed(row.current.as_ref()?, properties, reverted)?
+            }
             Observation::Gone { .. } => DriftFound::Gone,
             Observation::Failed { message, .. } => DriftFound::Unreadable(message.clone()),
         };
-        let as_applied = object.observed.as_ref().filter(|(seen, _)| self.changed(object, seen).is_none());
+        self.describe_drift(row, found, reverted)
+    }
+
+    /// A finding about a row's object, with the times between which it came about.
+    pub(super) fn describe_drift(
+        &self,
+        row: &Row,
+        found: DriftFound,
+        reverted: &[Arc<str>],
+    ) -> Option<ResourceDrift> {
+        let object = row.current.as_ref()?;
+        let as_applied =
+            object.observed.as_ref().filter(|(seen, _)| self.changed(object, seen, reverted).is_none());
         Some(ResourceDrift {
             logical_id: row.label.to_string(),
             resource_type: object.type_name.clone(),
@@ -93,18 +114,24 @@ impl Deployer {
         })
     }
 
-    fn changed(&self, object: &Object, seen: &Stored) -> Option<DriftFound> {
+    fn changed(&self, object: &Object, live: &Stored, reverted: &[Arc<str>]) -> Option<DriftFound> {
         let Some(rules) = self.catalog.get(&object.type_name) else {
             return Some(DriftFound::Unreadable(format!("The type '{}' is not known.", object.type_name)));
         };
-        let as_declared = rules.abilities().plans.then(|| observed_as_declared(object, seen));
-        let seen = as_declared.as_ref().unwrap_or(seen);
-        let changes = drift(rules.schema(), rules.capabilities(), object, seen, Some(&object.sent));
+        let as_declared = rules.abilities().plans.then(|| observed_as_declared(object, live));
+        let seen = as_declared.as_ref().unwrap_or(live);
+        let declared = drift(rules.schema(), rules.capabilities(), object, seen, Some(&object.sent));
         let shown = |change: formwork_model::PatchOp| DriftChange {
             path: change.path,
             was: change.before.map(|before| before.masked()),
             is: change.after.map(|after| after.masked()),
         };
-        (!changes.is_empty()).then(|| DriftFound::Changed(changes.into_iter().map(shown).collect()))
+        let undeclared = reverted.iter().filter_map(|name| {
+            let path = Path::of([name]);
+            let [was, is] = [&object.echo, live].map(|it| it.at(&path).map(|it| it.masked()));
+            (was != is).then_some(DriftChange { path, was, is })
+        });
+        let changes: Vec<_> = declared.into_iter().map(shown).chain(undeclared).collect();
+        (!changes.is_empty()).then_some(DriftFound::Changed(changes))
     }
 }

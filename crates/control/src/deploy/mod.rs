@@ -9,7 +9,7 @@
 //! | plan, with the opinions of providers | `consult.rs` |
 //! | complete the planner's output, check the approved hash | `prepared.rs` |
 //! | check the finished plan against the safety laws | `safety/` |
-//! | list the changes, with drift and plugin reviews | `changes.rs`, `drift.rs`, `review.rs` |
+//! | list the changes, with drift and plugin reviews | `changes.rs`, `drift.rs`, `reverted.rs`, `review.rs` |
 //! | authorise every step | `authorise.rs` |
 //! | start the operation | `start.rs` |
 //!
@@ -34,6 +34,7 @@ mod places;
 mod prepared;
 mod provider_checks;
 pub(crate) mod relocation;
+mod reverted;
 mod review;
 mod safety;
 pub(crate) mod scopes;
@@ -52,7 +53,7 @@ pub use details::{ChangeDetails, PropertyChange};
 pub use drift::{DriftChange, DriftFound, ResourceDrift};
 pub(crate) use place_records::scope_records;
 pub(crate) use places::{Arrivals, Places};
-pub(crate) use safety::{Consent, FinishedPlan, Forecast, PreparedPlan, Run};
+pub(crate) use safety::{Consent, FinishedPlan, Forecast, Overwrite, PreparedPlan, ResourceKey, Run, key_of};
 pub(crate) use start::{StartOperation, StateEdit, outdated, retry_if_outdated};
 
 use crate::TypeCatalog;

@@ -23,7 +23,7 @@ pub struct ApplyForma {
     pub forma: Arc<Forma>,
     /// Whether undeclared resources of its stacks are deleted (reconcile) or kept (patch).
     pub mode: Mode,
-    /// Whether to overwrite drift.
+    /// Whether to overwrite all drift. The forma's selection can allow it for single resources.
     pub force: bool,
     /// Whether dependents in stacks outside the forma may change too. If not, such a plan is rejected.
     pub cascade: bool,
@@ -85,10 +85,8 @@ impl Formae {
         self.projects.demand_project(&project).await?;
         let made = self.planner.prepare_forma(p, &project, request).await?;
         demand_asked_for(&made.cascaded, request.cascade)?;
-        if request.mode == Mode::Reconcile && !request.force {
-            self.planner.demand_no_concurrent_operation(&made).await?;
-            demand_no_drift(&request.forma, &made)?;
-        }
+        self.planner.demand_no_concurrent_operation(&made).await?;
+        demand_no_drift(&request.forma, &made)?;
         let PreparedForma { prepared, records, drift, .. } = made;
         // Cascades reach other stacks, and moves take rows out of them.
         for label in labels_of(&prepared.plan).difference(&labels) {

@@ -1,6 +1,8 @@
 //! Plans a forma against the rows of all its stacks.
 
 use super::cascade::{Cascade, CascadedChange, RequestScope};
+use super::exclusion::Exclusion;
+use super::forced::{Forced, Unforced};
 use super::reaped::ReapedTargets;
 use super::settings::{self, SettingChange};
 use super::stacks::{NamedStack, RecordChanges};
@@ -65,6 +67,7 @@ pub(crate) struct FormaPlanInput {
     pub(crate) cascade: Cascade,
     pub(crate) relocations: Relocations,
     pub(crate) consultation: Consultation,
+    pub(crate) exclusion: Exclusion,
 }
 
 impl FormaPlanInput {
@@ -78,10 +81,11 @@ impl FormaPlanInput {
             cascade: Cascade::default(),
             relocations: Relocations::default(),
             consultation: Consultation::default(),
+            exclusion: Exclusion::default(),
         }
     }
 
-    fn request<'a>(&'a self, planner: &'a FormaPlanner) -> PlanRequest<'a> {
+    pub(super) fn request<'a>(&'a self, planner: &'a FormaPlanner) -> PlanRequest<'a> {
         PlanRequest {
             kind: OperationKind::Update,
             desired: &self.desired,
@@ -104,6 +108,8 @@ pub(crate) struct PreparedForma {
     /// The writes to the records of stacks and policies.
     pub(crate) records: Vec<ObjectWrite>,
     pub(crate) drift: Vec<ResourceDrift>,
+    /// The part of the drift that the request does not allow the plan to overwrite.
+    pub(crate) unforced: Vec<Unforced>,
     /// The changes to stacks that the forma does not name.
     pub(crate) cascaded: Vec<CascadedChange>,
 }
@@ -252,6 +258,7 @@ impl FormaPlanner {
         let mut input = FormaPlanInput::new(desired);
         self.allow_moves(p, request, &stacks, &mut input).await?;
         self.stacks.add_renames(&renames, &mut stacks, &mut input).await?;
+        kept.extend(self.exclude(&request.forma.selection, &mut input).await?);
         input.consultation.opinions.restricted = !input.relocations.may_connect;
         self.load(p, &mut input).await?;
         let replacements = still_replaced(replacements, &input.desired);
@@ -279,7 +286,12 @@ impl FormaPlanner {
             adoption::demand_no_writes(&planning.plan)?;
         }
         self.demand_accepted(p, &input.desired, &planning.plan).await?;
-        let FormaPlanInput { rows, observed, .. } = input;
+        let forced = Forced::of(whole, &planning.plan)?;
+        let consent = Consent { places: input.relocations.places, ..forced.consent(&input.desired) };
+        let FormaPlanInput { mut rows, mut observed, exclusion, .. } = input;
+        rows.extend(exclusion.into_rows());
+        let readdressed = &request.forma.selection.readdress;
+        self.deployer.observe_as_applied(p, (&planning.plan, &rows), readdressed, &mut observed).await?;
         let mut changes = self.stacks.records_for(project, request, &stacks, &planning.plan).await?;
         self.stacks.follow_renames(p, &renames, (&stacks, &planning.plan), &mut changes).await?;
         let RecordChanges { writes: records, settings } = changes;
@@ -287,17 +299,18 @@ impl FormaPlanner {
         settings::attach(&mut planning.plan, settings);
         kept.extend(self.stacks.emptied_stacks(request, &stacks, &planning.plan).await?);
         kept.extend(self.stacks.left_by_apply(p, whole, &planning.plan).await?);
-        let consent = Consent { places: input.relocations.places, ..request.origin.consent() };
         let mut prepared = self.deployer.prepare(planning, rows, observed, &consent).await?;
         kept.extend(self.managed_elsewhere(&prepared.plan).await?);
-        let drift = self.overwritten_drift(&prepared.plan, &prepared.rows, &prepared.observed);
+        let overwrites = self.deployer.overwrites(&prepared);
+        let unforced = forced.unforced(&prepared.plan, &overwrites, &mut kept);
+        let drift = overwrites.into_iter().map(|it| it.drift).collect();
         let cascaded = self.cascaded(&prepared.plan, &named).await?;
         let foreign = self.stacks.check_reached_stacks(request, &prepared.plan, &cascaded).await?;
         // Avoid duplicates: a patch already has warnings for the stacks that it names.
         kept.retain(|warning| foreign.iter().all(|it| it.message != warning.message));
         kept.extend(foreign);
         prepared.warnings.extend(kept.into_iter().chain(super::cascade::warning(&cascaded)));
-        Ok(PreparedForma { prepared, records, drift, cascaded })
+        Ok(PreparedForma { prepared, records, drift, unforced, cascaded })
     }
 
     /// Whether planning the targets alone changes nothing, which avoids planning all resources twice. If a target
@@ -317,9 +330,11 @@ impl FormaPlanner {
         mut planning: PlanOutput,
         on_failure: OnFailure,
     ) -> Result<PlanOutput, ControlError> {
+        input.exclusion.demand_unaffected(&planning.plan)?;
         while self.extend(input, &planning.plan, on_failure).await? {
             self.load(p, input).await?;
             planning = self.consulted_plan(p, input).await?;
+            input.exclusion.demand_unaffected(&planning.plan)?;
         }
         Ok(planning)
     }
@@ -341,9 +356,11 @@ impl FormaPlanner {
         planned?.map_err(|found| safeguards::unplannable(&found))
     }
 
-    /// Loads the rows of the desired stacks and of the stacks that they refer to, and reads each object that may
-    /// change, unless it was already read.
-    pub(crate) async fn load(&self, p: &Principal, input: &mut FormaPlanInput) -> Result<(), ControlError> {
+    /// The rows of the desired stacks and of the stacks that they refer to, and the names of the latter.
+    pub(super) async fn stored_rows(
+        &self,
+        input: &FormaPlanInput,
+    ) -> Result<(Vec<Row>, KnownStacks), ControlError> {
         let desired = &input.desired;
         let is_own = |id: &StackId| desired.stacks.iter().any(|stack| stack.id == *id);
         let mut known = referred(desired);
@@ -355,6 +372,14 @@ impl FormaPlanner {
             // Most formae have one stack, whose rows need not be moved.
             if rows.is_empty() { rows = more } else { rows.extend(more) }
         }
+        input.exclusion.set_aside(&mut rows);
+        Ok((rows, known))
+    }
+
+    /// Loads the rows of the desired stacks and of the stacks that they refer to, and reads each object that may
+    /// change, unless it was already read.
+    pub(crate) async fn load(&self, p: &Principal, input: &mut FormaPlanInput) -> Result<(), ControlError> {
+        let (rows, known) = self.stored_rows(input).await?;
         self.deployer
             .relocate(p, &mut input.desired, (&rows, &known), &mut input.relocations, &mut input.observed)
             .await?;

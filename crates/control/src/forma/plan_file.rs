@@ -99,9 +99,7 @@ impl Formae {
             let (project, made) = self.authorise_and_plan(p, request).await?;
             demand_asked_for(&made.cascaded, request.cascade)?;
             self.deployer.demand_hash(&made.prepared, request.plan_hash).await?;
-            if request.mode == Mode::Reconcile && !request.force {
-                demand_no_drift(&request.forma, &made)?;
-            }
+            demand_no_drift(&request.forma, &made)?;
             let PreparedForma { prepared, records, drift, .. } = made;
             let stacks = self.stacks.stacks_labelled(&project, &labels_of(&prepared.plan)).await?;
             let owners = Owners::of(&request.origin, NamedStack::docs(&stacks)?);

@@ -4,7 +4,9 @@ use super::address::{Address, find};
 use super::plan::each_ref;
 use crate::ControlError;
 use formwork_forma_model::{Forma, Resource};
-use formwork_model::{Desired, Diagnostic, DiagnosticCode, ErrorCode, Expr, Mode, Path, RefTarget};
+use formwork_model::{
+    Desired, Diagnostic, DiagnosticCode, ErrorCode, Expr, Label, Mode, Path, RefTarget, TypeName,
+};
 use std::collections::{BTreeSet, HashMap};
 
 /// The indices of the resources that `names` match.
@@ -15,6 +17,19 @@ fn named(forma: &Forma, names: &[String], flag: &str) -> Result<BTreeSet<usize>,
     };
     let all: Vec<Address<'_>> = forma.resources.iter().map(address).collect();
     names.iter().map(|name| find(name, &all, &format!("in the forma (`{flag}`)"))).collect()
+}
+
+/// Visits the stack, type and label of each resource that a value refers to.
+pub(super) fn referred_by(value: &Expr, visit: &mut dyn FnMut(&str, &TypeName, &Label)) {
+    value.for_each_leaf(&mut |_, leaf| {
+        each_ref(leaf, &mut |reference| {
+            if let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } =
+                &reference.to
+            {
+                visit(&stack.name, type_name, label);
+            }
+        });
+    });
 }
 
 /// The part of a forma that `--only` selects: the named resources, those of `--replace`, and the resources and targets
@@ -35,14 +50,8 @@ pub(super) fn narrowed(forma: &Forma) -> Result<Option<Forma>, ControlError> {
         .map(|(at, it)| ((&*it.stack, &it.type_name, &it.label), at))
         .collect();
     let referred = |value: &Expr, found: &mut Vec<usize>| {
-        value.for_each_leaf(&mut |_, leaf| {
-            each_ref(leaf, &mut |reference| {
-                if let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } =
-                    &reference.to
-                {
-                    found.extend(index.get(&(&*stack.name, type_name, label)));
-                }
-            });
+        referred_by(value, &mut |stack, type_name, label| {
+            found.extend(index.get(&(stack, type_name, label)).copied())
         });
     };
     let mut targets = BTreeSet::new();
@@ -93,7 +102,12 @@ pub(crate) fn apply(forma: &Forma, desired: &mut Desired) -> Result<Option<Diagn
         stack.mode = Mode::Patch;
     }
     let message = "This plan covers only the selected resources and what they depend on";
-    let warning = Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::of(["Selection"]), message)
-        .refined(ErrorCode::PartialPlan);
-    Ok(Some(warning.hint("apply without `--only` to bring the rest up to date")))
+    Ok(Some(partial_plan(message.to_owned(), "--only")))
+}
+
+/// The warning that a flag has narrowed a plan.
+pub(super) fn partial_plan(message: String, flag: &str) -> Diagnostic {
+    Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::of(["Selection"]), message)
+        .refined(ErrorCode::PartialPlan)
+        .hint(format!("apply without `{flag}` to bring the rest up to date"))
 }

@@ -59,7 +59,10 @@ impl FormaStacks {
             }
             access::demand(p, &stack_request(PLAN, project, alias))?;
             request.origin.check_reached(std::slice::from_ref(&rename.from.doc))?;
-            if request.mode == Mode::Patch || !forma.selection.only.is_empty() {
+            if request.mode == Mode::Patch
+                || !forma.selection.only.is_empty()
+                || !forma.selection.exclude.is_empty()
+            {
                 return Err(ControlError::validation(format!(
                     "Cannot rename the stack `{alias}` to `{}` in a partial apply. Apply the whole forma with `--mode reconcile` first.",
                     stack.label

@@ -10,6 +10,7 @@ use crate::formation::FormationRecords;
 use crate::query::Query;
 use crate::services::Services;
 use crate::{ControlError, Principal, ResourceDrift, access};
+use formwork_engine::Share;
 use formwork_forma_model::is_forma_stack;
 use formwork_model::{Action, Observation, OperationStatus, ProjectId, Row, StackId, WireCode, target_stack};
 use formwork_rules::Law;
@@ -208,6 +209,8 @@ impl DriftReports {
             );
             rows.push(row);
         }
+        let mut drift =
+            self.deployer.drift_of_rows(p, project, (&rows, &all), &observed, Share::Whole).await?;
         // Formwork's own changes are not drift. A concurrent sync does not raise revisions, so it passes.
         if !self.idle_rows(id).await?.iter().map(revision).eq(revisions) {
             let message = format!("'{name}' was changed during the drift check. Try again.");
@@ -216,8 +219,7 @@ impl DriftReports {
         if is_forma_stack(id) {
             rows.sort_by(|left, right| (&left.type_name, &left.label).cmp(&(&right.type_name, &right.label)));
         }
-        let mut resources: Vec<_> =
-            rows.iter().filter_map(|row| self.deployer.row_drift(row, observed.get(&row.id)?)).collect();
+        let mut resources: Vec<_> = rows.iter().filter_map(|row| drift.remove(&row.id)).collect();
         self.add_history(id, &mut resources).await?;
         let formation = (!is_forma_stack(id)).then(|| id.clone());
         Ok(StackDrift { stack: name.to_owned(), formation, checked: observed.len(), resources })

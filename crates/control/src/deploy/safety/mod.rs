@@ -7,17 +7,19 @@
 //! started. No front end, saved plan, state edit or stack policy can therefore bypass a law.
 
 mod contents;
+mod overwrite;
 mod place;
 mod preview;
 mod unread;
 
+pub(crate) use overwrite::{Overwrite, ResourceKey, key_of};
 pub(super) use place::demand_none_redirected;
 pub(crate) use preview::{Forecast, Run};
 
 use super::{Deployer, Places, StateEdit};
 use crate::ControlError;
 use formwork_model::{Diagnostic, Observation, Plan, PlanHash, Row, RowId, SecretSlots};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// What the user has explicitly allowed a request to do. The default allows nothing.
@@ -31,6 +33,8 @@ pub(crate) struct Consent {
     pub(crate) edits_state: bool,
     /// For stack policies: objects that cannot be read do not keep the others from being restored.
     pub(crate) skip_unread: bool,
+    /// The resources that may adopt an object only as it is: discovery found it, and the source does not import it.
+    pub(crate) adopt_unchanged: BTreeSet<ResourceKey>,
 }
 
 /// A plan whose steps are final, before the safety check.
@@ -86,6 +90,7 @@ impl Deployer {
         // The place comes first: at the wrong one, the facts of the other laws describe other objects.
         self.check_place(&mut prepared, consent).await?;
         unread::check_unread(&prepared, consent)?;
+        overwrite::check_adoptions(&prepared.plan, consent)?;
 
         self.check_contents(&mut prepared).await?;
 

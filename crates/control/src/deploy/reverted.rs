@@ -1,0 +1,159 @@
+//! Drift in what a declaration leaves out, for the types whose providers plan. Only the provider knows whether an apply
+//! would undo such a change.
+
+use super::{Deployer, ResourceDrift};
+use crate::{ControlError, DriftFound, Principal};
+use formwork_engine::{AskRequest, FreshPrivate, Share};
+use formwork_model::{
+    Action, Catalog as _, DriftedProperty, Observation, Patch, Plan, ProjectId, Row, RowId, RowRef, Step,
+    TARGET_TYPE,
+};
+use formwork_planner::UndeclaredChanges;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+
+type Observations = BTreeMap<RowId, Observation>;
+
+impl Deployer {
+    /// The drift of each observed row, including what the next apply would revert outside the declaration. `all` has the
+    /// rows of their targets.
+    ///
+    /// # Errors
+    /// `RATE_LIMITED`.
+    pub(crate) async fn drift_of_rows(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        (rows, all): (&[Row], &[Row]),
+        observed: &Observations,
+        share: Share,
+    ) -> Result<BTreeMap<RowId, ResourceDrift>, ControlError> {
+        let mut found = BTreeMap::new();
+        let mut doubtful = Vec::new();
+        for row in rows {
+            let Some(seen) = observed.get(&row.id) else { continue };
+            found.extend(self.row_drift(row, seen, &[]).map(|drift| (row.id.clone(), drift)));
+            doubtful.extend(self.undeclared(row, seen, |_| row.clone()));
+        }
+        if doubtful.is_empty() {
+            return Ok(found);
+        }
+        // A provider plans from the private bytes of a read, which the first one did not keep.
+        let fresh = Arc::<FreshPrivate>::default();
+        let again = self.observe_into(p, project, (doubtful.clone(), all), share, &fresh).await?;
+        let (mut asked, mut questions) = (Vec::new(), Vec::new());
+        for row in &doubtful {
+            let Some(seen) = again.get(&row.id) else { continue };
+            let Observation::Present { properties, .. } = seen else {
+                found.extend(self.row_drift(row, seen, &[]).map(|drift| (row.id.clone(), drift)));
+                continue;
+            };
+            if let Some(question) = self.undeclared(row, seen, |it| it.question(row, properties, &self.key)) {
+                asked.push((question.key, row, seen));
+                questions.push(question);
+            }
+        }
+        let targets = all.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE);
+        let known: Vec<Row> = doubtful.iter().chain(targets).cloned().collect();
+        let request = AskRequest {
+            project,
+            actor: &p.actor,
+            trace: p.trace.as_deref(),
+            questions: &questions,
+            rows: &known,
+            types: &*self.catalog,
+            fresh: &fresh,
+        };
+        let answers = self.handler_limits.enter(&p.owner)?.look(self.engine.ask(request)).await;
+        let answers: HashMap<_, _> = answers.into_iter().collect();
+        for (key, row, seen) in asked {
+            let Some(opinion) = answers.get(&key) else { continue };
+            let names = self.undeclared(row, seen, |it| it.reverted_in(opinion)).unwrap_or_default();
+            let failure = opinion.failure.as_ref().or(opinion.problems.first().map(|(_, text)| text));
+            let unsure = || {
+                let why =
+                    format!("its provider cannot say whether an apply would revert a change: {}", failure?);
+                self.describe_drift(row, DriftFound::Unreadable(why), &[])
+            };
+            found.extend(
+                self.row_drift(row, seen, &names).or_else(unsure).map(|drift| (row.id.clone(), drift)),
+            );
+        }
+        Ok(found)
+    }
+
+    /// The properties outside the declaration that a step reverts, each with the edits that would keep it.
+    pub(super) fn reverted(&self, step: &Step, row: &Row, seen: &Observation) -> Vec<DriftedProperty> {
+        let (Patch::Final(patch), Some(declared)) = (&step.patch, &step.after) else { return Vec::new() };
+        self.undeclared(row, seen, |it| it.reverted_by(patch, declared)).unwrap_or_default()
+    }
+
+    /// Inspects the changes outside a row's declaration; `None` if there are none, or its provider does not plan.
+    fn undeclared<T>(
+        &self,
+        row: &Row,
+        seen: &Observation,
+        inspect: impl FnOnce(&UndeclaredChanges<'_>) -> T,
+    ) -> Option<T> {
+        let (Some(object), Observation::Present { properties, .. }) = (&row.current, seen) else {
+            return None;
+        };
+        let rules = self.catalog.get(&object.type_name).filter(|rules| rules.abilities().plans)?;
+        let changes = UndeclaredChanges::of(rules.schema(), rules.capabilities(), object, properties)?;
+        Some(inspect(&changes))
+    }
+
+    /// Reads the objects that seem to have drifted at a reconfigured target again, with its stored configuration. A
+    /// provider's read depends on that: a default tag that is no longer configured looks like one that somebody added.
+    /// The targets in `readdressed` have left their stored address.
+    ///
+    /// # Errors
+    /// `RATE_LIMITED`.
+    pub(crate) async fn observe_as_applied(
+        &self,
+        p: &Principal,
+        (plan, rows): (&Plan, &[Row]),
+        readdressed: &[String],
+        observed: &mut Observations,
+    ) -> Result<(), ControlError> {
+        let doubtful: Vec<Row> = self.changed_at_reconfigured_targets((plan, rows), readdressed, observed);
+        let mut again = self.observe(p, &plan.project, &doubtful, rows).await?;
+        // The stored credentials may have been revoked.
+        again.retain(|_, seen| matches!(seen, Observation::Present { .. }));
+        observed.extend(again);
+        Ok(())
+    }
+
+    fn changed_at_reconfigured_targets(
+        &self,
+        (plan, rows): (&Plan, &[Row]),
+        readdressed: &[String],
+        observed: &Observations,
+    ) -> Vec<Row> {
+        let updated =
+            || plan.steps.iter().filter(|step| matches!(step.action, Action::Update | Action::Replace));
+        let targets: BTreeSet<&str> = updated()
+            .filter(|step| step.action == Action::Update && step.type_name.as_str() == TARGET_TYPE)
+            .map(|step| step.label.as_str())
+            .filter(|name| readdressed.iter().all(|it| it != name))
+            .collect();
+        if targets.is_empty() {
+            return Vec::new();
+        }
+        let changed: BTreeSet<&RowId> = updated()
+            .filter_map(|step| if let RowRef::Existing(id) = &step.row { Some(id) } else { None })
+            .collect();
+        let is_doubtful = |row: &&Row| {
+            let (Some(object), Some(Observation::Present { properties, .. })) =
+                (&row.current, observed.get(&row.id))
+            else {
+                return false;
+            };
+            changed.contains(&row.id)
+                && targets.contains(object.target.name.as_str())
+                && *properties != object.echo
+                && self.catalog.get(&object.type_name).is_some_and(|rules| rules.abilities().plans)
+        };
+        rows.iter().filter(is_doubtful).cloned().collect()
+    }
+}

@@ -1,0 +1,179 @@
+//! Nothing is overwritten silently: neither an object that was only found under a resource's label, nor a change that
+//! was made outside Formwork.
+//!
+//! The first is rejected here. The second is only found here, because a plan is how users see their drift; the front end
+//! that starts the plan rejects it.
+
+use crate::deploy::{Consent, Deployer, PreparedPlan};
+use crate::{ControlError, DriftChange, DriftFound, ResourceDrift};
+use formwork_model::{
+    Action, Certainty, DeletionPolicy, Diagnostic, DiagnosticCode, IntentKind, Json, Label, NativeId,
+    Observation, Patch, PatchOp, Path, Plan, Row, RowId, RowRef, StackId, Step, Stored, StoredLeaf, TypeName,
+    Unabsorbed, digest_of, same,
+};
+use formwork_rules::shell_word;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The most properties that a message names.
+const MAX_NAMED: usize = 5;
+
+/// The stack, type and label of a resource.
+pub(crate) type ResourceKey = (StackId, TypeName, Label);
+
+/// The resource that a step is for.
+pub(crate) fn key_of(step: &Step) -> ResourceKey {
+    (step.stack.clone(), step.type_name.clone(), step.label.clone())
+}
+
+/// Drift that a plan would overwrite.
+#[derive(Clone, Debug)]
+pub(crate) struct Overwrite {
+    /// The resource, as the plan names it.
+    pub(crate) resource: ResourceKey,
+    pub(crate) drift: ResourceDrift,
+    /// Whether a part of it is outside the declaration, so that nothing in the source asks for its loss.
+    pub(crate) is_undeclared: bool,
+}
+
+/// Rejects a plan that changes an object which it may only adopt as it is.
+///
+/// # Errors
+/// `VALIDATION_FAILED`, with a diagnostic for each such object.
+pub(super) fn check_adoptions(plan: &Plan, consent: &Consent) -> Result<(), ControlError> {
+    let found = changed_adoptions(plan, &consent.adopt_unchanged);
+    if found.is_empty() {
+        return Ok(());
+    }
+    let message = "The plan would overwrite objects that the source does not import. Nothing was changed.";
+    Err(ControlError::validation(message).with_diagnostics(found))
+}
+
+fn changed_adoptions(plan: &Plan, unchanged: &BTreeSet<ResourceKey>) -> Vec<Diagnostic> {
+    let adopted: BTreeMap<&RowRef, &NativeId> = (plan.steps.iter())
+        .filter_map(|step| match &step.action {
+            Action::Adopt { native_id } if unchanged.contains(&key_of(step)) => Some((&step.row, native_id)),
+            _ => None,
+        })
+        .collect();
+    let updates = plan.steps.iter().filter(|step| step.action == Action::Update);
+    updates.filter_map(|step| Some(changed_adoption(step, adopted.get(&step.row)?))).collect()
+}
+
+fn changed_adoption(step: &Step, native_id: &NativeId) -> Diagnostic {
+    let changes = final_patch(step).unwrap_or_default();
+    let mut names: Vec<String> = changes.iter().take(MAX_NAMED).map(|it| format!("`{}`", it.path)).collect();
+    names.extend((changes.len() > MAX_NAMED).then(|| format!("{} more", changes.len() - MAX_NAMED)));
+    let effect =
+        if names.is_empty() { "may change it".to_owned() } else { format!("change {}", names.join(", ")) };
+    let label = step.label.as_str();
+    let message =
+        format!("`{label}` would adopt the unmanaged object `{native_id}` by its label, and {effect}");
+    let hint = format!(
+        "to overwrite that object, give the resource its id as `importId` or pass `--force={}`; to create another, change the label",
+        shell_word(label)
+    );
+    let path = Path::of(["resources"]).key(label);
+    Diagnostic::error(DiagnosticCode::ImportRefused, path, message).at(step.place.clone()).hint(hint)
+}
+
+impl Deployer {
+    /// The drift that a plan would overwrite. Drift is left out if nothing of it would be lost: the plan leaves the
+    /// object alone, the declaration agrees with the live value, or the change is Formwork's own.
+    pub(crate) fn overwrites(&self, prepared: &PreparedPlan) -> Vec<Overwrite> {
+        let mut effects: BTreeMap<&RowId, Vec<&Step>> = BTreeMap::new();
+        for (row, step) in prepared.plan.steps.iter().filter_map(|step| Some((written_row(step)?, step))) {
+            effects.entry(row).or_default().push(step);
+        }
+        let touched = prepared.rows.iter().filter_map(|row| Some((row, effects.get(&row.id)?)));
+        touched
+            .filter_map(|(row, steps)| self.overwrite(row, prepared.observed.get(&row.id)?, steps))
+            .collect()
+    }
+
+    /// The part of an object's drift that these steps overwrite, if any.
+    fn overwrite(&self, row: &Row, seen: &Observation, steps: &[&Step]) -> Option<Overwrite> {
+        // The other steps of a replacement only make room for it.
+        let replacing = steps.iter().position(|step| step.action == Action::Replace);
+        let steps = replacing.map_or(steps, |at| &steps[at..=at]);
+        let first = steps.first()?;
+        let undeclared: Vec<_> = self.reverted(first, row, seen).into_iter().map(|it| it.name).collect();
+        let mut drift = self.row_drift(row, seen, &undeclared)?;
+        let mut is_undeclared = false;
+        match &mut drift.found {
+            DriftFound::Gone if is_expected_to_be_gone(row) => return None,
+            // The difference is our own update, whose rollout failed. The next one is probably the fix.
+            DriftFound::Changed(_) if row.is_unready() => return None,
+            DriftFound::Changed(_) if leaves_object_behind(first, !undeclared.is_empty()) => return None,
+            DriftFound::Changed(changes) => {
+                let is_reverted =
+                    |it: &DriftChange| undeclared.iter().any(|name| Path::of([name]) == it.path);
+                let is_lost =
+                    |it: &DriftChange| steps.iter().any(|step| !self.keeps_live_value(step, row, seen, it));
+                changes.retain(|it| !is_own_change(row, seen, &it.path) && (is_reverted(it) || is_lost(it)));
+                if changes.is_empty() {
+                    return None;
+                }
+                is_undeclared = changes.iter().any(is_reverted);
+            }
+            DriftFound::Gone | DriftFound::Unreadable(_) => {}
+        }
+        Some(Overwrite { resource: key_of(first), drift, is_undeclared })
+    }
+
+    /// Whether a step keeps a drifted property's live value. False if that cannot be determined, as for a secret.
+    fn keeps_live_value(&self, step: &Step, row: &Row, seen: &Observation, change: &DriftChange) -> bool {
+        let (Action::Update | Action::Replace, Some(after)) = (&step.action, &step.after) else {
+            return false;
+        };
+        let Some(declared) = after.at(&change.path) else {
+            return change.is.as_ref().is_none_or(Json::is_null) || leaves_to_provider(step, &change.path);
+        };
+        // A property that once held a secret is observed only as a digest, even if it is now plain.
+        if let (Some(declared), Observation::Present { properties, .. }) = (declared.as_plain(), seen)
+            && let Some(Stored::Leaf(StoredLeaf::Digest(digest))) = properties.at(&change.path)
+        {
+            return digest == digest_of(&self.key, declared);
+        }
+        let Some(Unabsorbed::Changed(open)) = self.unabsorbed(step, row, seen) else { return true };
+        open.iter().all(|property| Path::of([&property.name]) != change.path)
+    }
+}
+
+/// Whether an update leaves a property that is no longer declared as it is.
+fn leaves_to_provider(step: &Step, path: &Path) -> bool {
+    step.action == Action::Update
+        && final_patch(step).is_some_and(|patch| patch.iter().all(|change| !path.contains(&change.path)))
+}
+
+fn final_patch(step: &Step) -> Option<&[PatchOp]> {
+    if let Patch::Final(patch) = &step.patch { Some(patch) } else { None }
+}
+
+/// The row whose object a step overwrites.
+fn written_row(step: &Step) -> Option<&RowId> {
+    let RowRef::Existing(row) = &step.row else { return None };
+    let writes =
+        matches!(step.action, Action::Create | Action::Update | Action::Replace | Action::Delete { .. });
+    writes.then_some(row)
+}
+
+/// Whether an interrupted operation was deleting the object, or it is the remains of a failed create.
+fn is_expected_to_be_gone(row: &Row) -> bool {
+    row.intent.as_ref().is_some_and(|intent| intent.kind == IntentKind::Delete)
+        || row.current.as_ref().is_some_and(|object| object.certainty == Certainty::Tainted)
+}
+
+/// Whether a replacement retains the old object with its drift, and the drift is not what causes it.
+fn leaves_object_behind(step: &Step, has_undeclared_drift: bool) -> bool {
+    step.action == Action::Replace
+        && step.deletion_policy == DeletionPolicy::Retain
+        && !has_undeclared_drift
+        && final_patch(step).is_some_and(|patch| patch.iter().all(|it| !(it.drift && it.immutable)))
+}
+
+/// Whether a live value is the one that an interrupted update sent.
+fn is_own_change(row: &Row, seen: &Observation, path: &Path) -> bool {
+    let (Some(intent), Observation::Present { properties, .. }) = (&row.intent, seen) else { return false };
+    let [sent, live] = [&intent.sent, properties].map(|it| it.at(path).unwrap_or_default().comparable());
+    intent.kind == IntentKind::Update && same(&sent, &live)
+}

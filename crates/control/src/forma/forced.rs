@@ -1,0 +1,121 @@
+//! `--force`, `--force=LABEL` and `--update-adopted`: which objects a request may overwrite.
+
+use super::address::{Address, find};
+use crate::deploy::{Consent, Overwrite, ResourceKey, key_of};
+use crate::{ApplyForma, ControlError, DriftFound, ResourceDrift};
+use formwork_forma_model::stack_id;
+use formwork_model::{Action, Desired, Diagnostic, DiagnosticCode, Mode, Path, Plan, is_target_stack};
+use formwork_rules::shell_word;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The permissions to overwrite that a request gives.
+pub(super) struct Forced<'r> {
+    request: &'r ApplyForma,
+    /// The resources of `--force=LABEL`.
+    named: BTreeSet<ResourceKey>,
+    /// Those of `--replace`.
+    replaced: BTreeSet<ResourceKey>,
+}
+
+/// Drift that keeps a plan from being applied.
+#[derive(Debug)]
+pub(crate) struct Unforced {
+    pub(super) drift: ResourceDrift,
+    /// The flag that would allow overwriting it.
+    pub(super) flag: String,
+}
+
+impl<'r> Forced<'r> {
+    /// Resolves the names in a request, whose forma must be the whole one.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` for a name that does not match exactly one resource.
+    pub(super) fn of(request: &'r ApplyForma, plan: &Plan) -> Result<Self, ControlError> {
+        let selection = &request.forma.selection;
+        let mut forced = Self { request, named: BTreeSet::new(), replaced: BTreeSet::new() };
+        if selection.force.is_empty() && selection.replace.is_empty() {
+            return Ok(forced);
+        }
+        let (addresses, keys): (Vec<_>, Vec<_>) = nameable(request, plan).into_iter().unzip();
+        for name in &selection.force {
+            let at = find(name, &addresses, "in the forma or its plan (`--force`)")?;
+            forced.named.insert(keys[at].clone());
+        }
+        let replaced = selection.replace.iter().filter_map(|name| find(name, &addresses, "").ok());
+        forced.replaced = replaced.map(|at| keys[at].clone()).collect();
+        Ok(forced)
+    }
+
+    /// The request's consent to the safety check. A plain `--force` is about drift, and so takes over no object.
+    pub(super) fn consent(&self, desired: &Desired) -> Consent {
+        let mut consent = self.request.origin.consent();
+        for stack in desired.stacks.iter().filter(|_| !self.request.forma.selection.update_adopted) {
+            let found = stack.resources.iter().filter(|it| it.handling.found);
+            let keys = found.map(|it| (stack.id.clone(), it.type_name.clone(), it.label.clone()));
+            consent.adopt_unchanged.extend(keys.filter(|key| !self.named.contains(key)));
+        }
+        consent
+    }
+
+    /// The drift that the request does not allow overwriting. If it allows all of it without a plain `--force`, a warning
+    /// says so.
+    pub(super) fn unforced(
+        &self,
+        plan: &Plan,
+        overwrites: &[Overwrite],
+        warnings: &mut Vec<Diagnostic>,
+    ) -> Vec<Unforced> {
+        if overwrites.is_empty() || self.request.force {
+            return Vec::new();
+        }
+        let names = shortest_names(&nameable(self.request, plan));
+        let unforced = |it: &Overwrite| {
+            let name = names.get(&it.resource).unwrap_or(&it.drift.logical_id);
+            Unforced { drift: it.drift.clone(), flag: format!("--force={}", shell_word(name)) }
+        };
+        let unforced: Vec<_> = overwrites.iter().filter(|it| !self.allows(it)).map(unforced).collect();
+        if unforced.is_empty() {
+            let message = format!("This plan overwrites the drift of {} resource(s)", overwrites.len());
+            warnings.push(Diagnostic::warning(DiagnosticCode::Drifted, Path::of(["Force"]), message));
+        }
+        unforced
+    }
+
+    fn allows(&self, overwrite: &Overwrite) -> bool {
+        // A patch sets exactly what it declares, whatever the live value is.
+        let is_patched = self.request.mode == Mode::Patch && !overwrite.is_undeclared;
+        let is_recreated =
+            matches!(overwrite.drift.found, DriftFound::Gone) && self.replaced.contains(&overwrite.resource);
+        is_patched || is_recreated || self.named.contains(&overwrite.resource)
+    }
+}
+
+/// The resources that a flag can name: the declared ones and those that the plan changes. One that the plan renames also
+/// has its old label, under which its drift is reported.
+fn nameable<'a>(request: &'a ApplyForma, plan: &'a Plan) -> Vec<(Address<'a>, ResourceKey)> {
+    let stacks: BTreeMap<_, &str> = plan.stacks.iter().map(|it| (&it.id, &*it.key.name)).collect();
+    let mut all = BTreeMap::new();
+    for it in &request.forma.resources {
+        let key = (stack_id(&plan.project, &it.stack), it.type_name.clone(), it.label.clone());
+        all.insert((&*it.stack, it.type_name.as_str(), it.label.as_str()), key);
+    }
+    for step in plan.steps.iter().filter(|step| !is_target_stack(&step.stack)) {
+        let Some(stack) = stacks.get(&step.stack) else { continue };
+        let label = if let Action::Rename { from } = &step.action { from } else { &step.label };
+        all.entry((*stack, step.type_name.as_str(), label.as_str())).or_insert_with(|| key_of(step));
+    }
+    all.into_iter()
+        .map(|((stack, type_name, label), key)| (Address { stack, type_name, label }, key))
+        .collect()
+}
+
+/// The label of each resource or, if another has it too, its full address.
+fn shortest_names(all: &[(Address<'_>, ResourceKey)]) -> BTreeMap<ResourceKey, String> {
+    let mut uses: BTreeMap<&str, usize> = BTreeMap::new();
+    for (address, _) in all {
+        *uses.entry(address.label).or_default() += 1;
+    }
+    let current = all.iter().filter(|(address, (_, _, label))| address.label == label.as_str());
+    let name = |it: &Address<'_>| if uses[it.label] == 1 { it.label.to_owned() } else { it.full() };
+    current.map(|(address, key)| (key.clone(), name(address))).collect()
+}
