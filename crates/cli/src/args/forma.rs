@@ -2,6 +2,7 @@
 
 use super::pkl::assignment;
 use super::{Assignment, PlanFormat, TemplateFlags, VarFiles, Watch};
+use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand, ValueEnum};
 use formwork_api::{FormaMode, OnDependents, OnFailure};
 use std::path::PathBuf;
@@ -99,6 +100,9 @@ pub(crate) struct FormaApply {
     /// Apply only this resource and what it depends on (repeatable)
     #[arg(long, value_name = "LABEL", conflicts_with = "plan")]
     pub(crate) only: Vec<String>,
+    /// Leave out this resource and what depends on it (repeatable)
+    #[arg(long, value_name = "LABEL", conflicts_with_all = ["plan", "only"])]
+    pub(crate) exclude: Vec<String>,
     /// Keep the resources of this target although its address changed; each must be found there (repeatable)
     #[arg(long, value_name = "TARGET", conflicts_with = "plan")]
     pub(crate) readdress: Vec<String>,
@@ -112,9 +116,12 @@ pub(crate) struct FormaApply {
         conflicts_with_all = ["file", "property", "mode", "force", "on_failure", "plan_out", "var_file", "name", "parameter", "parameters", "env_file"]
     )]
     pub(crate) plan: Option<PathBuf>,
-    /// Overwrite changes that were made outside Formwork
-    #[arg(long)]
-    pub(crate) force: bool,
+    /// Overwrite changes that were made outside Formwork: to this resource (repeatable), or to all
+    #[arg(long, value_name = "LABEL", num_args = 0..=1, require_equals = true, value_parser = NonEmptyStringValueParser::new())]
+    force: Option<Vec<String>>,
+    /// Update the discovered objects that are adopted by their label and differ from the forma
+    #[arg(long, conflicts_with = "plan")]
+    pub(crate) update_adopted: bool,
     /// Do not ask for confirmation
     #[arg(long, short)]
     pub(crate) yes: bool,
@@ -168,6 +175,16 @@ impl FormaApply {
 
     pub(crate) fn on_dependents(&self) -> OnDependents {
         self.on_dependents.into()
+    }
+
+    /// Whether `--force` was given without any label.
+    pub(crate) fn forces_all(&self) -> bool {
+        self.force.as_ref().is_some_and(Vec::is_empty)
+    }
+
+    /// The labels of `--force=LABEL`.
+    pub(crate) fn forced(&self) -> &[String] {
+        self.force.as_deref().unwrap_or_default()
     }
 
     /// Whether the command only plans, and applies nothing.

@@ -206,8 +206,9 @@ fn find_flag<'c>(command: &'c Command, word: &str) -> Option<&'c Arg> {
     })
 }
 
+/// Whether the word after a flag is its value.
 fn takes_value(flag: &Arg) -> bool {
-    flag.get_action().takes_values()
+    flag.get_action().takes_values() && !flag.is_require_equals_set()
 }
 
 fn property_flag(parameter: &Parameter) -> Arg {
@@ -320,6 +321,18 @@ mod tests {
             assert_eq!(arguments.watch.status_output_layout, Layout::Detailed);
             assert!(arguments.forma.property.is_empty());
         }
+    }
+
+    #[test]
+    fn force_takes_a_label_only_after_an_equals_sign() {
+        let forced = |line| match parse(line, &[("size", "Int")]) {
+            Ok(Static::Apply(it)) => Some((it.forces_all(), it.forced().join(" "), it.forma.property.len())),
+            _ => None,
+        };
+        assert_eq!(forced("f apply --force FILE --size 1"), Some((true, String::new(), 1)));
+        assert_eq!(forced("f apply --force=a --force=b FILE --size 1"), Some((false, "a b".to_owned(), 1)));
+        assert_eq!(forced("f apply FILE"), Some((false, String::new(), 0)));
+        assert_eq!(forced("f apply --force= FILE"), None, "an empty variable must not force everything");
     }
 
     #[test]

@@ -44,8 +44,11 @@ fn markdown(planned: &FormaResult, text: &str) -> String {
         planned.plan.refusals.iter().map(|it| format!("apply would fail: {}: {}", it.code, it.message));
     let drift = planned.drift.iter().map(|it| {
         format!(
-            "drift: {} {} ({}); apply overwrites it only with --force",
-            it.resource_type, it.logical_id, it.status
+            "drift: {} {} ({}); apply overwrites it only with --force={}",
+            it.resource_type,
+            it.logical_id,
+            it.status,
+            super::text::shell_word(&it.logical_id)
         )
     });
     let warnings: Vec<String> =

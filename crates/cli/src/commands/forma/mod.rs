@@ -5,6 +5,7 @@ mod inventory;
 mod output;
 mod parked;
 mod plan_file;
+mod selection;
 mod state;
 mod template;
 mod template_plan;
@@ -94,6 +95,7 @@ pub(crate) async fn apply(session: &Session, arguments: &FormaApply) -> Result<E
         let message = "`--detailed-exitcode` requires `--simulate` or `--plan-out`";
         return Err(CommandError::Argument(message.to_owned()));
     }
+    selection::reject_label_as_file(arguments)?;
     let exit = match (&arguments.plan, &arguments.forma.file) {
         (Some(file), _) => apply_plan(session, arguments, file).await?,
         (None, Some(file)) if Language::of(file, arguments.template.name.is_some()) == Language::Template => {
@@ -114,17 +116,12 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
     unfinished_import::reject(file)?;
     let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
     let Evaluated { mut forma, drawn } = load_forma(file, given, "apply", mode)?;
-    forma.selection = formwork_forma::Selection {
-        only: arguments.only.clone(),
-        replace: arguments.replace.clone(),
-        readdress: arguments.readdress.clone(),
-        ..formwork_forma::Selection::default()
-    };
+    forma.selection = selection::of(arguments);
     let request = FormaCommand {
         forma: Some(wire::write(&forma)),
         places: Some(Places::of(&forma.source_map).to_json()),
         mode: Some(arguments.mode()),
-        force: arguments.force,
+        force: arguments.forces_all(),
         on_dependents: arguments.on_dependents(),
         on_failure: Some(arguments.on_failure()),
         plan_out: arguments.plan_out.is_some(),
@@ -149,15 +146,13 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
         again: retry_command(given, || {
             let mut again = format!("{} apply {} --mode {mode}", hint::program(), quoted_path(file));
             let flags = [
-                (arguments.force, " --force"),
+                (arguments.forces_all(), " --force"),
                 (arguments.take_over, " --take-over"),
                 (arguments.on_failure() == OnFailure::Rollback, " --on-failure rollback"),
                 (arguments.on_dependents() == OnDependents::Cascade, " --on-dependents cascade"),
             ];
             again.extend(flags.into_iter().filter_map(|(given, flag)| given.then_some(flag)));
-            // Omit `--replace`, or a retry would replace the same resources again.
-            again.extend(arguments.only.iter().map(|it| format!(" --only {}", shell_word(it))));
-            again + &in_project(arguments.project_id.as_ref())
+            again + &selection::retry_flags(arguments) + &in_project(arguments.project_id.as_ref())
         }),
     };
     work.run(session, request, drawn).await

@@ -1,9 +1,9 @@
 //! `plan`, `apply` and `destroy` for a template. Responses of the formation routes are converted to a forma's format,
 //! so that [`Work`] shows, confirms and follows both in the same way.
 
-use super::in_project;
 use super::template_plan::{self, SavedPlan};
 use super::work::{Route, Work};
+use super::{in_project, selection};
 use crate::args::{self, FormaApply, FormaDecisions, FormaDestroy, TemplateArgs, TemplateFlags};
 use crate::commands::answer::send_request;
 use crate::commands::deploy::{taking_over, unknown_outcomes};
@@ -34,8 +34,10 @@ const NO_WAIT: (&str, &str) = ("wait", "false");
 /// A change to a formation.
 pub(super) struct FormationChange {
     name: String,
-    /// Whether drift may be overwritten.
+    /// Whether all drift may be overwritten.
     force: bool,
+    /// The logical ids of the resources whose drift may be overwritten.
+    forced: Vec<String>,
     /// Whether a target may lead to another place than before.
     take_over: bool,
     action: Action,
@@ -68,6 +70,8 @@ pub(super) async fn apply(
     reject_forma_flags(&[
         ("--mode patch", arguments.mode() == FormaMode::Patch),
         ("--only", !arguments.only.is_empty()),
+        ("--exclude", !arguments.exclude.is_empty()),
+        ("--update-adopted", arguments.update_adopted),
         ("--replace", !arguments.replace.is_empty()),
         ("--readdress", !arguments.readdress.is_empty()),
         ("--on-dependents cascade", arguments.on_dependents() == OnDependents::Cascade),
@@ -88,7 +92,8 @@ pub(super) async fn apply(
     };
     let change = FormationChange {
         name: name.to_owned(),
-        force: arguments.force,
+        force: arguments.forces_all(),
+        forced: arguments.forced().to_vec(),
         take_over: arguments.take_over,
         action: Action::Deploy(Box::new(deploy)),
     };
@@ -122,6 +127,7 @@ pub(super) async fn apply_saved(
     let change = FormationChange {
         name: saved.name.clone(),
         force: saved.force,
+        forced: Vec::new(),
         take_over: false,
         action: Action::ApplySaved(saved),
     };
@@ -170,6 +176,7 @@ pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         route: Route::Formation(FormationChange {
             name: found.name,
             force: true,
+            forced: Vec::new(),
             take_over: arguments.take_over,
             action: Action::Delete(found.id),
         }),
@@ -268,13 +275,15 @@ impl FormationChange {
                     plan["plan_hash"] = Value::Null;
                 }
                 let mut answer = template_plan::of_deploy(plan, &self.name, deploy);
+                template_plan::accept_forced(&mut answer, &self.forced)?;
                 if save {
                     let saved = SavedPlan {
                         name: self.name.clone(),
                         file: deploy.template.name.clone(),
                         project_id: deploy.project_id.clone(),
                         variables: deploy.variables.clone(),
-                        force: self.force,
+                        // A plan is saved only if all of its drift is allowed.
+                        force: self.force || !self.forced.is_empty(),
                         answer: answer.clone(),
                     };
                     answer["plan_file"] = saved.to_text().into();
@@ -336,10 +345,11 @@ impl FormationChange {
 
     /// Rejects a plan that would overwrite drift, as the server does for a forma.
     pub(super) fn reject_drift(&self, planned: &FormaResult) -> Result<(), CommandError> {
-        if self.force || planned.drift.is_empty() {
+        let unforced = planned.drift.iter().map(|it| &it.logical_id).filter(|id| !self.forced.contains(id));
+        let labels: Vec<&str> = unforced.map(String::as_str).collect();
+        if self.force || labels.is_empty() {
             return Ok(());
         }
-        let labels: Vec<&str> = planned.drift.iter().map(|it| it.logical_id.as_str()).collect();
         let flags = match &self.action {
             Action::Deploy(it) => it.variables.clone() + &in_project(it.project_id.as_ref()),
             Action::ApplySaved(it) => it.variables.clone() + &in_project(it.project_id.as_ref()),
@@ -347,10 +357,11 @@ impl FormationChange {
         };
         let message = format!(
             "Changed outside Formwork since the last apply: `{}`. Copy the changes into the template with `{} drift \
-             --name {} --file FILE --absorb{flags}`, or overwrite them with `--force`.",
+             --name {} --file FILE --absorb{flags}`, or overwrite them with {}.",
             labels.join("`, `"),
             hint::program(),
-            shell_word(&self.name)
+            shell_word(&self.name),
+            selection::force_flags(&labels)
         );
         let body = ErrorDetail { code: "DRIFTED".to_owned(), message, meta: None };
         Err(CommandError::Refused { error: Box::new(ApiError { status: 409, body }), map: Arc::default() })

@@ -1,5 +1,6 @@
 //! Converts a formation's plan to a forma's format, and saves it in a file.
 
+use super::selection::FORCED;
 use super::template::Deploy;
 use crate::commands::template_values;
 use crate::error::CommandError;
@@ -82,6 +83,30 @@ pub(super) fn of_deploy(mut plan: Value, name: &str, deploy: &Deploy) -> Value {
         settings.extend(changed_parameters(deploy, &new));
     }
     answer(plan, name, settings)
+}
+
+/// Checks the logical ids of `--force=ID`. If they cover all drift, a warning says so, as an agent's does for a forma.
+///
+/// # Errors
+/// An id that the plan does not have.
+pub(super) fn accept_forced(answer: &mut Value, forced: &[String]) -> Result<(), CommandError> {
+    let ids = |list: &Value| -> Vec<String> {
+        let items = list.as_array().into_iter().flatten();
+        items.filter_map(|it| it["logical_id"].as_str().map(str::to_owned)).collect()
+    };
+    let (all, drifted) = (ids(&answer["plan"]["changes"]), ids(&answer["drift"]));
+    if let Some(unknown) = forced.iter().find(|id| !all.contains(id)) {
+        return Err(CommandError::Argument(format!(
+            "there is no resource `{unknown}` in the template (`--force`)"
+        )));
+    }
+    if !drifted.is_empty() && drifted.iter().all(|id| forced.contains(id)) {
+        let message = format!("This plan overwrites the drift of {} resource(s)", drifted.len());
+        let mut warnings: Vec<Value> = items(&mut answer["plan"], "warnings").map(Value::take).collect();
+        warnings.push(json!({ "path": FORCED, "code": "drifted", "message": message }));
+        answer["plan"]["warnings"] = warnings.into();
+    }
+    Ok(())
 }
 
 /// Converts the plan of a deletion to a forma's response. The formation itself counts as a change, so that deleting an

@@ -1,8 +1,8 @@
 //! The flow shared by commands that change resources: plan, show, confirm, start and follow.
 
 use super::parked::Parked;
-use super::plan_file;
 use super::template::FormationChange;
+use super::{plan_file, selection};
 use crate::args::{Consumer, FormaDecisions, FormaOutput, Layout};
 use crate::commands::answer::{exit_code, response_body, send_request};
 use crate::commands::deploy::{follow, unknown_outcomes};
@@ -209,11 +209,11 @@ impl Work<'_> {
             None => plan::print(&planned.plan, self.shown),
         };
         shown::print_drift(&planned.drift);
-        // A patch is not rejected for drift.
-        let drifted = !planned.drift.is_empty() && request.mode != Some(formwork_api::FormaMode::Patch);
-        if drifted && self.simulate && self.verb == "apply" && !request.force {
+        if self.simulate && self.verb == "apply" && selection::is_stopped_by_drift(request, planned) {
+            let labels: Vec<&str> = planned.drift.iter().map(|it| it.logical_id.as_str()).collect();
             say(format_args!(
-                "apply: would fail with exit code 3 because of drift: update the source, or pass `--force` to overwrite the changes"
+                "apply: would fail with exit code 3 because of drift: update the source, or pass {} to overwrite the changes",
+                selection::force_flags(&labels)
             ));
         }
         Ok(changed)
@@ -262,13 +262,14 @@ impl Work<'_> {
         }
         let FormaDecisions { adopt, discard } = self.decisions;
         let outcomes = unknown_outcomes(adopt, discard, "LABEL=ID")?.map(|outcomes| outcomes.to_string());
-        // An agent that would ignore `--only` and apply everything does not know `take_over` either, and so rejects
+        // An agent that would ignore the selection and apply everything does not know `take_over` either, and so rejects
         // the request before it does anything.
-        let guards_only = has_only(request) && !request.simulate && request.plan_hash.is_none();
+        let is_guarded = has_only(request) && !request.simulate && request.plan_hash.is_none()
+            || selection::new_flags(request).next().is_some();
         let query = [
             ("unknown_outcomes", outcomes.as_deref()),
             ("source_project", self.source.project.as_deref()),
-            ("take_over", self.take_over.then_some("true").or(guards_only.then_some("false"))),
+            ("take_over", self.take_over.then_some("true").or(is_guarded.then_some("false"))),
         ];
         let query: Vec<_> = query.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
         if let Route::State(edit) = &self.route {
@@ -277,13 +278,15 @@ impl Work<'_> {
                 .await;
         }
         let client = session.client().clone().with_timeout(None);
-        let Some(parked) = parked else {
-            return response_body(client.submit_command_with_query(request, &query).await, drawn);
+        let response = if let Some(parked) = parked {
+            let mut whole = request.clone();
+            let read = parked.put_back(whole.forma.get_or_insert_default());
+            read.map_err(|source| CommandError::Read { path: std::env::temp_dir(), source })?;
+            client.submit_owned_command(whole, &query).await
+        } else {
+            client.submit_command_with_query(request, &query).await
         };
-        let mut whole = request.clone();
-        let read = parked.put_back(whole.forma.get_or_insert_default());
-        read.map_err(|source| CommandError::Read { path: std::env::temp_dir(), source })?;
-        response_body(client.submit_owned_command(whole, &query).await, drawn)
+        response_body(response, drawn).map_err(|error| selection::explain_old_agent(request, error))
     }
 
     fn is_machine(&self) -> bool {

@@ -1,0 +1,95 @@
+//! The flags that single out resources: how they are sent, repeated in a hint, and kept from an agent that is too old.
+
+use crate::args::FormaApply;
+use crate::error::CommandError;
+use crate::ui::text::{lines, shell_word};
+use formwork_api::FormaCommand;
+use formwork_api::view::FormaResult;
+use formwork_forma::Selection;
+
+/// The members of a selection that no released agent knows, each with its flag.
+const NEW_MEMBERS: [(&str, &str); 3] =
+    [("Exclude", "--exclude"), ("Force", "--force=LABEL"), ("UpdateAdopted", "--update-adopted")];
+
+/// The path of the warning with which an agent accepts a plan's drift without a plain `--force`.
+pub(super) const FORCED: &str = "Force";
+
+/// The most resources for which a hint spells out `--force`.
+const MAX_FLAGS: usize = 5;
+
+pub(super) fn of(arguments: &FormaApply) -> Selection {
+    Selection {
+        only: arguments.only.clone(),
+        exclude: arguments.exclude.clone(),
+        replace: arguments.replace.clone(),
+        force: arguments.forced().to_vec(),
+        update_adopted: arguments.update_adopted,
+        readdress: arguments.readdress.clone(),
+        adopt: Vec::new(),
+    }
+}
+
+/// The flags for a retry. `--replace` is left out, or the same resources would be replaced again.
+pub(super) fn retry_flags(arguments: &FormaApply) -> String {
+    let lists = [
+        (" --only ", &arguments.only[..]),
+        (" --exclude ", &arguments.exclude),
+        (" --force=", arguments.forced()),
+    ];
+    let flags = lists
+        .into_iter()
+        .flat_map(|(flag, names)| names.iter().map(move |it| flag.to_owned() + &shell_word(it)));
+    flags.chain(arguments.update_adopted.then(|| " --update-adopted".to_owned())).collect()
+}
+
+/// The flags that allow overwriting the drift of these resources.
+pub(super) fn force_flags(labels: &[&str]) -> String {
+    if labels.len() > MAX_FLAGS {
+        return "`--force=LABEL` for each".to_owned();
+    }
+    let flags: Vec<String> = labels.iter().map(|label| format!("--force={}", shell_word(label))).collect();
+    format!("`{}`", lines(&flags.join(" ")))
+}
+
+/// Whether an apply of this plan would be rejected for drift.
+pub(super) fn is_stopped_by_drift(request: &FormaCommand, planned: &FormaResult) -> bool {
+    !planned.drift.is_empty() && !request.force && planned.plan.warnings.iter().all(|it| it.path != FORCED)
+}
+
+/// Rejects `--force NAME`, which takes the name for a file, if there is no such file.
+///
+/// # Errors
+/// A usage error.
+pub(super) fn reject_label_as_file(arguments: &FormaApply) -> Result<(), CommandError> {
+    match &arguments.forma.file {
+        Some(file) if arguments.forces_all() && file.extension().is_none() && !file.exists() => {
+            let name = shell_word(&file.display().to_string());
+            Err(CommandError::Argument(format!(
+                "there is no file {name}. To name a resource, write `--force={name}`"
+            )))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// The flags in a request that no released agent knows, each with its member.
+pub(super) fn new_flags(request: &FormaCommand) -> impl Iterator<Item = (&'static str, &'static str)> {
+    let is_sent =
+        |member: &str| request.forma.as_ref().is_some_and(|it| it["Selection"].get(member).is_some());
+    NEW_MEMBERS.into_iter().filter(move |(member, _)| is_sent(member))
+}
+
+/// Explains an agent's rejection of one of the [new flags](new_flags). Other errors stay as they are.
+pub(super) fn explain_old_agent(request: &FormaCommand, error: CommandError) -> CommandError {
+    let CommandError::Refused { error: refusal, .. } = &error else { return error };
+    let is_unknown = |member: &str| {
+        refusal.body.known_meta().unknown_fields.is_some()
+            || refusal.body.message.contains(&format!("unknown field `{member}`"))
+    };
+    match new_flags(request).find(|(member, _)| is_unknown(member)) {
+        Some((_, flag)) => {
+            CommandError::Agent(format!("the agent is too old for `{flag}`; upgrade and restart it"))
+        }
+        None => error,
+    }
+}
