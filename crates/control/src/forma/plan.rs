@@ -267,6 +267,9 @@ impl FormaPlanner {
             kept.extend(self.complete_patch(&mut input).await?);
             self.load(p, &mut input).await?;
         }
+        if instances.is_empty() {
+            self.drop_spent_imports(p, &mut input).await?;
+        }
         // A patch that adopts an object takes its omitted properties from that object.
         if self.read_imports(p, &mut input, &instances).await? {
             self.complete_patch(&mut input).await?;
