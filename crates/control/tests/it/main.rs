@@ -6,6 +6,7 @@
 mod architecture;
 mod contents;
 mod opinions;
+mod overwrite;
 mod places;
 mod plans;
 mod previews;

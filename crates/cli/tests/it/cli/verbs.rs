@@ -136,6 +136,10 @@ fn drift_is_overwritten_only_with_force() {
     assert_eq!(memories(&home), ["edited"]);
     run(&home, "apply site.yaml --name site -p Title=one --yes --force").ok();
     assert_eq!(memories(&home), ["one"]);
+    home.json(&["update-memory", id.trim(), "--name", "edited"]);
+    run(&home, "apply site.yaml --name site -p Title=one --yes --force=Nothing").exits(2);
+    run(&home, "apply site.yaml --name site -p Title=one --yes --force=Notes").ok();
+    assert_eq!(memories(&home), ["one"]);
 }
 
 #[test]

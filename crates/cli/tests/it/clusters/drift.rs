@@ -11,6 +11,7 @@ super::on_each_version!(
     an_autoscaler_keeps_an_undeclared_count,
     what_a_webhook_adds_is_no_drift,
     an_adopted_secret_loses_a_removed_key,
+    an_adoption_leaves_the_fields_of_others,
     an_item_whose_key_was_edited_is_reverted_or_absorbed,
 );
 
@@ -72,6 +73,25 @@ fn an_adopted_secret_loses_a_removed_key(project: &Project) {
         project.apply().ok();
     }
     assert_eq!(project.get("secret/a")["data"], json!({"keep": "b25l"}));
+}
+
+fn an_adoption_leaves_the_fields_of_others(project: &Project) {
+    let manifest = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}, "data": {"keep": "1", "old": "2"}});
+    project.home.write("a.json", manifest.to_string());
+    project.kubectl(&format!("apply -f {}", project.home.path().join("a.json").display()));
+    project.kubectl(r#"patch configmap/a --field-manager operator --type merge -p {"data":{"theirs":"3"}}"#);
+    project.kubectl("label configmap/a team=other");
+    project.declare(
+        r#"new ConfigMap.ConfigMap {
+          label = "a"; formwork { importId = "<NS>/a" }; metadata { name = "a"; namespace = "<NS>" }; data { ["keep"] = "1" }
+        }"#,
+    );
+    let shown = project.apply().ok().shown();
+    assert!(shown.contains("old") && !shown.contains("theirs") && !shown.contains("team"), "{shown}");
+    let live = project.get("configmap/a");
+    assert_eq!(live["data"], json!({"keep": "1", "theirs": "3"}));
+    assert_eq!(live["metadata"]["labels"], json!({"team": "other"}));
+    project.assert_plans_nothing();
 }
 
 fn an_item_whose_key_was_edited_is_reverted_or_absorbed(project: &Project) {

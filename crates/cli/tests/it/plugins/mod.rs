@@ -27,6 +27,7 @@ mod mixed;
 mod moves;
 #[cfg(feature = "terraform")]
 mod opinions;
+mod overwriting;
 mod patches;
 mod places;
 mod plan_files;

@@ -51,7 +51,12 @@ fn a_patch_that_adopts_keeps_what_the_object_has() {
         .insert(RESOURCE, members(&json!({ "name": "stray", "value": "its own" })))
         .expect("made");
     world.home.run(&["discover"]).ok();
-    patch(&world, "net", &resource("stray", &format!("alias = \"{id}\"; tier = \"gold\"")));
+    let declared = resource("stray", &format!("alias = \"{id}\"; tier = \"gold\""));
+    world.write("patch.pkl", "net", ELSEWHERE, &declared);
+    let apply =
+        |more: &[&str]| world.home.run(&[&["apply", "patch.pkl", "--mode", "patch", "--yes"], more].concat());
+    insta::assert_snapshot!("adoption_by_label", apply(&[]).exits(1).stderr.replace(&id.to_string(), "[id]"));
+    apply(&["--update-adopted"]).ok();
     assert_eq!(["tier", "value"].map(|name| world.value("a", "stray", name)), ["gold", "its own"]);
 }
 

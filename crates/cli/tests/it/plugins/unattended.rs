@@ -90,6 +90,10 @@ fn an_older_agent_applies_but_never_ignores_only() {
     home.set("FORMWORK_URL", agent.url());
     let refused = apply(&home, &["--only", "one"]).exits(1).stderr;
     assert!(refused.contains("too old for `--only`"), "{refused}");
+    for (flag, shown) in [("--exclude=one", "--exclude"), ("--force=one", "--force=LABEL")] {
+        let refused = apply(&home, &[flag]).exits(1).stderr;
+        assert!(refused.contains(&format!("too old for `{shown}`")), "{refused}");
+    }
     assert_eq!(*accepted.lock().expect("no panic"), [true], "it only simulated");
     apply(&home, &[]).ok();
     assert_eq!(*accepted.lock().expect("no panic"), [true, false]);

@@ -364,3 +364,28 @@ async fn a_slow_call_shows_its_status_once_and_is_stopped_by_a_forced_cancel() {
     assert!(scene.calls().contains(&"cancel ".to_owned()));
     assert_eq!(scene.provider.cloud().receipts.len(), 1, "the receipt stays while the outcome is unknown");
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_undeclared_change_is_drift_if_the_provider_would_undo_it() {
+    let declared = json!({ "a": { "name": "a" }, "b": { "name": "b" } });
+    let scene = Scene::with(&declared).await;
+    for object in scene.provider.cloud().objects.values_mut() {
+        let changed = if object["name"] == "a" { "value" } else { "version" };
+        object[changed] = json!(7);
+    }
+    let report = scene.control.drift_reports().stack(&scene.admin, None, "s").await.unwrap();
+    let [drift] = &report.resources[..] else { panic!("{report:?}") };
+    assert!(drift.logical_id == "a" && report.has_drifted(), "{drift:?}");
+    let request = formwork_control::Synchronize::default();
+    assert_eq!(scene.control.sync().synchronize(&scene.admin, &request).await.unwrap().changed, 1);
+    for mode in [formwork_model::Mode::Reconcile, formwork_model::Mode::Patch] {
+        let request = formwork_control::ApplyForma { mode, ..scene.request(&declared) };
+        let refused = scene.control.formae().apply(&scene.admin, request).await.unwrap_err();
+        assert_eq!(
+            refused.diagnostics[0].message,
+            "`a.value` was changed since it was last applied: nothing → 7"
+        );
+    }
+    assert_eq!(scene.apply(&json!({ "a": { "name": "a", "value": 7 }, "b": { "name": "b" } })).await, None);
+    assert_eq!(scene.writes(), [""; 0]);
+}

@@ -1,0 +1,40 @@
+//! `--force=LABEL`, `--exclude` and adoption by label, through the binary.
+
+use crate::plugins::formae::{apply, bucket, forma, names, project};
+use formwork_plugin_fake_cloud::FakeCloud;
+use serde_json::{Value, json};
+
+fn sizes(cloud: &FakeCloud) -> Value {
+    let objects = cloud.snapshot().objects;
+    let size = |it: &serde_json::Map<String, Value>| {
+        (it["name"].as_str().expect("a name").to_owned(), it["size"].clone())
+    };
+    objects.values().map(|it| size(&it.properties)).collect()
+}
+
+#[test]
+fn drift_is_overwritten_or_left_out_resource_by_resource() {
+    let (home, cloud) = project();
+    home.write(
+        "main.pkl",
+        forma(&[bucket("one", "size = 1"), bucket("two", "size = 1"), bucket("old", "")].concat()),
+    );
+    apply(&home, &[]).ok();
+    for (id, _) in cloud.snapshot().objects.iter().filter(|(_, it)| it.properties["name"] != "old") {
+        cloud.edit(id, |properties| drop(properties.insert("size".into(), json!(7))));
+    }
+    home.write("main.pkl", forma(&(bucket("one", "size = 1") + &bucket("two", "size = 1"))));
+    let plan = |flags: &[&str]| home.run(&[&["plan"], flags].concat()).ok().stderr;
+    assert!(plan(&["--force=one"]).contains("would fail with exit code 3"));
+    assert!(!plan(&["--force=one", "--force=two"]).contains("would fail"));
+    assert!(apply(&home, &["--force=one"]).exits(3).stderr.contains("`--force=two` overwrites it"));
+    assert!(home.run(&["apply", "--force", "one"]).exits(2).stderr.contains("write `--force=one`"));
+    assert!(apply(&home, &["--exclude", "tow"]).exits(1).stderr.contains("There is no resource `tow`"));
+    assert_eq!(names(&cloud), ["old", "one", "two"]);
+
+    let applied = apply(&home, &["--force=one", "--exclude", "two"]).ok().stderr;
+    assert!(applied.contains("This plan leaves out `two`"), "{applied}");
+    assert_eq!(sizes(&cloud), json!({ "one": 1, "two": 7 }));
+    home.run(&["apply", "--yes", "--force", "main.pkl"]).ok();
+    assert_eq!(sizes(&cloud), json!({ "one": 1, "two": 1 }));
+}
