@@ -5,14 +5,11 @@ use super::{Deployer, ResourceDrift};
 use crate::{ControlError, DriftFound, Principal};
 use formwork_engine::{AskRequest, FreshPrivate, Share};
 use formwork_model::{
-    Action, Catalog as _, DriftedProperty, Observation, Patch, Plan, ProjectId, Row, RowId, RowRef, Step,
-    TARGET_TYPE,
+    Catalog as _, DriftedProperty, Observation, Patch, ProjectId, Row, RowId, Step, TARGET_TYPE,
 };
 use formwork_planner::UndeclaredChanges;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-
-type Observations = BTreeMap<RowId, Observation>;
 
 impl Deployer {
     /// The drift of each observed row, including what the next apply would revert outside the declaration. `all` has the
@@ -25,7 +22,7 @@ impl Deployer {
         p: &Principal,
         project: &ProjectId,
         (rows, all): (&[Row], &[Row]),
-        observed: &Observations,
+        observed: &BTreeMap<RowId, Observation>,
         share: Share,
     ) -> Result<BTreeMap<RowId, ResourceDrift>, ControlError> {
         let mut found = BTreeMap::new();
@@ -101,59 +98,5 @@ impl Deployer {
         let rules = self.catalog.get(&object.type_name).filter(|rules| rules.abilities().plans)?;
         let changes = UndeclaredChanges::of(rules.schema(), rules.capabilities(), object, properties)?;
         Some(inspect(&changes))
-    }
-
-    /// Reads the objects that seem to have drifted at a reconfigured target again, with its stored configuration. A
-    /// provider's read depends on that: a default tag that is no longer configured looks like one that somebody added.
-    /// The targets in `readdressed` have left their stored address.
-    ///
-    /// # Errors
-    /// `RATE_LIMITED`.
-    pub(crate) async fn observe_as_applied(
-        &self,
-        p: &Principal,
-        (plan, rows): (&Plan, &[Row]),
-        readdressed: &[String],
-        observed: &mut Observations,
-    ) -> Result<(), ControlError> {
-        let doubtful: Vec<Row> = self.changed_at_reconfigured_targets((plan, rows), readdressed, observed);
-        let mut again = self.observe(p, &plan.project, &doubtful, rows).await?;
-        // The stored credentials may have been revoked.
-        again.retain(|_, seen| matches!(seen, Observation::Present { .. }));
-        observed.extend(again);
-        Ok(())
-    }
-
-    fn changed_at_reconfigured_targets(
-        &self,
-        (plan, rows): (&Plan, &[Row]),
-        readdressed: &[String],
-        observed: &Observations,
-    ) -> Vec<Row> {
-        let updated =
-            || plan.steps.iter().filter(|step| matches!(step.action, Action::Update | Action::Replace));
-        let targets: BTreeSet<&str> = updated()
-            .filter(|step| step.action == Action::Update && step.type_name.as_str() == TARGET_TYPE)
-            .map(|step| step.label.as_str())
-            .filter(|name| readdressed.iter().all(|it| it != name))
-            .collect();
-        if targets.is_empty() {
-            return Vec::new();
-        }
-        let changed: BTreeSet<&RowId> = updated()
-            .filter_map(|step| if let RowRef::Existing(id) = &step.row { Some(id) } else { None })
-            .collect();
-        let is_doubtful = |row: &&Row| {
-            let (Some(object), Some(Observation::Present { properties, .. })) =
-                (&row.current, observed.get(&row.id))
-            else {
-                return false;
-            };
-            changed.contains(&row.id)
-                && targets.contains(object.target.name.as_str())
-                && *properties != object.echo
-                && self.catalog.get(&object.type_name).is_some_and(|rules| rules.abilities().plans)
-        };
-        rows.iter().filter(is_doubtful).cloned().collect()
     }
 }

@@ -291,10 +291,8 @@ impl FormaPlanner {
         self.demand_accepted(p, &input.desired, &planning.plan).await?;
         let forced = Forced::of(whole, &planning.plan)?;
         let consent = Consent { places: input.relocations.places, ..forced.consent(&input.desired) };
-        let FormaPlanInput { mut rows, mut observed, exclusion, .. } = input;
+        let FormaPlanInput { mut rows, observed, exclusion, .. } = input;
         rows.extend(exclusion.into_rows());
-        let readdressed = &request.forma.selection.readdress;
-        self.deployer.observe_as_applied(p, (&planning.plan, &rows), readdressed, &mut observed).await?;
         let mut changes = self.stacks.records_for(project, request, &stacks, &planning.plan).await?;
         self.stacks.follow_renames(p, &renames, (&stacks, &planning.plan), &mut changes).await?;
         let RecordChanges { writes: records, settings } = changes;

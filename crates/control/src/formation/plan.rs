@@ -241,7 +241,7 @@ impl Formations {
         self.demand_configured(&desired, &rows)?;
         self.mark_target_replacements(&mut desired, &rows);
         let mut consultation = consultation(plan_input);
-        let (relocations, mut observed) =
+        let (relocations, observed) =
             self.observe_formation(plan_input, &mut desired, &rows, &consultation).await?;
         let imports = self
             .deployer
@@ -278,9 +278,6 @@ impl Formations {
         self.demand_portable_from(&checked.template, &desired, &output.plan, &rows)?;
         let consent =
             Consent { take_over: plan_input.take_over, places: relocations.places, ..Consent::default() };
-        self.deployer
-            .observe_as_applied(plan_input.principal, (&output.plan, &rows), &[], &mut observed)
-            .await?;
         let mut prepared = self.deployer.prepare(output, rows, observed, &consent).await?;
         checked.warnings.extend(missing.into_iter().map(|error| {
             Diagnostic { severity: Severity::Warning, ..error }
