@@ -4,7 +4,7 @@ use super::Bridge;
 use crate::declared::Declared;
 use crate::failure::Failure;
 use crate::object::{Object, Stored};
-use crate::value::changes::respelled_as;
+use crate::value::changes::{respelled_as, tagged_as};
 use crate::value::properties::{View, render};
 use formwork_model::{Json, Secret};
 use formwork_plugin::{DataRequest, DataResult, Private, ReadRequest};
@@ -30,7 +30,7 @@ impl Bridge {
         };
         let Some(fresh) = fresh else { return Ok(None) };
         let view = if request.redact_sensitive { View::Redacted } else { View::Unredacted };
-        let shown = respelled_as(&earlier.state, &fresh.state);
+        let shown = tagged_as(&earlier.state, respelled_as(&earlier.state, &fresh.state));
         let properties = render(&session.kind.schema.block, &shown, &fresh.notes.hidden, view).json;
         Ok(Some((properties, session.private(&fresh))))
     }

@@ -6,7 +6,7 @@ use super::properties::{Shape, View, render_at};
 use crate::schema::Block;
 use formwork_model::{Json, Path, Segment};
 use formwork_plugin::PropertyChange;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Whether two values are known and equal. The types of dynamic values do not count.
 pub(crate) fn same(a: &Value, b: &Value) -> bool {
@@ -47,6 +47,27 @@ pub(crate) fn respelled_as(earlier: &Value, fresh: &Value) -> Value {
         (name.clone(), if !earlier.is_null() && alike(earlier, member) { earlier } else { member }.clone())
     });
     Value::Map(members.collect())
+}
+
+/// A fresh state in which each tag that has not changed is in `tags` exactly if it was before. A provider with default
+/// tags reads all tags into `tags_all`, and puts those that its configuration lacks into `tags`. A changed default would
+/// then look like a tag that somebody added.
+pub(crate) fn tagged_as(earlier: &Value, mut fresh: Value) -> Value {
+    let mut tags: BTreeMap<String, Value> =
+        fresh.get("tags").members().map(|(key, tag)| (key.clone(), tag.clone())).collect();
+    let mut is_corrected = false;
+    for (key, tag) in earlier.get("tags_all").members() {
+        let own = earlier.get("tags").get(key);
+        if same(tag, fresh.get("tags_all").get(key)) && !same(own, fresh.get("tags").get(key)) {
+            is_corrected = true;
+            tags.remove(key);
+            tags.extend((!own.is_null()).then(|| (key.clone(), own.clone())));
+        }
+    }
+    if is_corrected && let Value::Map(members) = &mut fresh {
+        members.insert("tags".to_owned(), Value::Map(tags));
+    }
+    fresh
 }
 
 /// A difference between two states.

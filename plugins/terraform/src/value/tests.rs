@@ -1,6 +1,6 @@
 //! The rules for values, on a schema that has every kind of member.
 
-use super::changes::{changes, respelled_as};
+use super::changes::{changes, respelled_as, tagged_as};
 use super::config::from_declaration;
 use super::ignore::Ignored;
 use super::paths::Hidden;
@@ -141,6 +141,18 @@ fn a_read_that_respells_null_shows_the_same_properties() {
     let properties =
         render(&block(false), &respelled_as(&earlier, &fresh), &Hidden::default(), View::Redacted).json;
     assert_eq!(properties, json!({"health_check": {"port": 1}, "rules": [{"port": 2, "note": ""}]}));
+}
+
+#[test]
+fn a_former_default_tag_is_not_an_added_one() {
+    let tags =
+        |keys: &str| Value::Map(keys.split(' ').map(|key| (key.to_owned(), Value::text("1"))).collect());
+    let state =
+        |own, all| Value::Map([("tags".to_owned(), tags(own)), ("tags_all".to_owned(), tags(all))].into());
+    let earlier = state("own", "own default");
+    assert_eq!(tagged_as(&earlier, state("own default", "own default")), earlier);
+    let added = tagged_as(&earlier, state("own default new", "own default new"));
+    assert_eq!(added, state("own new", "own default new"));
 }
 
 #[test]
