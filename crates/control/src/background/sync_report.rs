@@ -114,11 +114,6 @@ impl Synchronized {
     }
 
     pub(super) fn count(&mut self, stack: &StackRef, row: &Row, drift: Option<ResourceDrift>) {
-        if let Some(ResourceDrift { found: DriftFound::Unreadable(reason), resource_type, .. }) = &drift {
-            self.failed += 1;
-            self.looked.push((row.id.clone(), false));
-            return self.unseen(SkipScope::Type(resource_type.to_string()), 1, reason);
-        }
         self.checked += 1;
         self.looked.push((row.id.clone(), true));
         let Some(drift) = drift else {
