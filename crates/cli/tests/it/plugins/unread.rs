@@ -6,10 +6,10 @@ use formwork_plugin::{Operation, OperationErrorCode};
 use formwork_plugin_fake_cloud::{Outcome, RESOURCE, Rule, Script, Told};
 use serde_json::json;
 
-/// Makes a cloud reject every call of an operation, or every call at all.
-fn reject(world: &World, cloud: &str, operation: Option<Operation>) {
+/// Makes a cloud reject every read.
+fn reject_reads(world: &World, cloud: &str) {
     let rule = Rule {
-        operation,
+        operation: Some(Operation::Read),
         times: u32::MAX,
         outcome: Outcome::Refuse(Told {
             code: OperationErrorCode::AccessDenied,
@@ -35,16 +35,14 @@ fn one_unreadable_target_of_two_fails_every_check_that_covers_it() {
     );
     run("apply --yes").ok();
     run("apply app.pkl --yes").ok();
-    reject(&world, "a", None);
+    reject_reads(&world, "a");
 
     let drift = run("drift --detailed-exitcode").exits(1);
     golden!("drift_unread", drift.stderr.clone());
     let report = drift.json();
     assert_eq!([&report["drifted"], &report["incomplete"], &report["stacks"][1]["incomplete"]], [true; 3]);
     assert_eq!(run("drift app --detailed-exitcode").ok().json().get("incomplete"), None);
-    for command in ["sync", "discover"] {
-        assert_eq!(run(&format!("{command} --output-consumer machine")).exits(1).json()["incomplete"], true);
-    }
+    assert_eq!(run("sync --output-consumer machine").exits(1).json()["incomplete"], true);
     golden!("plan_unread", run("plan").exits(1).stderr);
     for line in ["apply --yes --force", "drift --absorb --yes"] {
         assert!(run(line).exits(1).stderr.contains("token expired"), "{line}");
@@ -62,6 +60,8 @@ fn a_rejected_token_can_be_replaced() {
     // The stored token still reads the object.
     apply("").ok();
     apply("").exits(1);
+    let found = world.home.run(&["discover", "--output-consumer", "machine"]).exits(1).json();
+    assert_eq!(found["incomplete"], true);
     apply("token-2").ok();
     world.home.run(&["drift", "--detailed-exitcode"]).ok();
 }
@@ -80,7 +80,7 @@ fn a_template_changes_an_unread_object_only_by_force() {
     };
     declare("old");
     run("apply site.json --name site --yes").ok();
-    reject(&world, "a", Some(Operation::Read));
+    reject_reads(&world, "a");
     run("drift site").exits(1);
     run("apply site.json --name site --yes --force").exits(1);
     declare("new");
