@@ -58,7 +58,7 @@ impl Formations {
                 self.deployer.forecast(p, (&prepared.plan, &prepared.rows), run).await?;
             match self.preflight(p, &existing, &prepared.rows).await {
                 Err(blocked) if blocked.code == WireCode::FormationDeleteFailed => {
-                    refusals.push(blocked.into())
+                    refusals.push(blocked.into());
                 }
                 other => other?,
             }
