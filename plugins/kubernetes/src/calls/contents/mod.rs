@@ -90,7 +90,7 @@ pub(crate) async fn contents(session: &Session, request: &ContentsRequest) -> Re
         let mut contents = Contents::of(*index);
         if !key.is("", "Namespace") {
             let defines = deletes.definitions.values().any(|(definition, _)| definition == index);
-            if defines { "defines" } else { "owns" }.clone_into(&mut contents.relation);
+            contents.relation = String::from(if defines { "defines" } else { "owns" });
         }
         all.insert(*index, contents);
     }
