@@ -110,9 +110,13 @@ async fn an_alias_merges_no_stacks_and_renames_no_part_of_one() {
         assert_eq!(error.diagnostics[0].precise_code(), Some(ErrorCode::AliasConflict), "{error:?}");
     }
     let whole = in_stack("new", Some("old"), 2);
-    let mut only = whole.clone();
-    only["Selection"] = json!({ "Only": ["a0"] });
-    for partial in [world.request(only), ApplyForma { mode: Mode::Patch, ..world.request(whole) }] {
+    let selected = |flag: &str| {
+        let mut document = whole.clone();
+        document["Selection"] = json!({ flag: ["a1"] });
+        world.request(document)
+    };
+    let patch = ApplyForma { mode: Mode::Patch, ..world.request(whole.clone()) };
+    for partial in [selected("Only"), selected("Exclude"), patch] {
         let error = world.control.formae().apply(&world.admin, partial).await.unwrap_err();
         assert!(error.message.contains("partial apply"), "{error:?}");
     }
