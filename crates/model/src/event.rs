@@ -40,6 +40,10 @@ pub struct Event {
 impl Event {
     /// The beginning of the note of a `delete` that only removed a resource from the state.
     pub const FORGOTTEN: &'static str = "forgotten";
+
+    /// The beginning of the note of a delete, cleanup or rollback that was not sent, because another resource has the
+    /// same object.
+    pub const SHARED: &'static str = "forgotten, because";
 }
 
 /// The resource an event is about.

@@ -7,6 +7,7 @@ mod backoff;
 mod duration;
 mod invisible;
 mod law;
+mod object_id;
 mod shell;
 mod wildcard;
 
@@ -14,5 +15,6 @@ pub use backoff::Backoff;
 pub use duration::parse_duration;
 pub use invisible::{is_invisible, is_joiner};
 pub use law::Law;
+pub use object_id::{ID_SUFFIX_DIGITS, ends_id, is_in_id, is_place_key, without_id_suffix};
 pub use shell::shell_word;
 pub use wildcard::{Wildcards, matches_parts};
