@@ -3,15 +3,16 @@
 //! A resource without a row of its own takes over a row of its type that no declaration has. The rules, in order:
 //!
 //! 1. Its `alias` names the row, as `label` or as `stack/label`.
-//! 2. It declares the id of the row's object, or the properties that are unique for its type.
+//! 2. It declares the id of the row's object, or the properties that name it (`by_name.rs`).
 //! 3. It has the row's label, and no property that is fixed at creation differs.
 //!
-//! Only an alias can claim a row that would otherwise stay. A rule that matches several rows claims none.
+//! Only an alias can claim a row whose object would otherwise stay. A rule that matches several rows claims none.
 
 use super::request_index::RequestIndex;
 use crate::graph::narrow;
 use crate::moves::{in_clear, referred_value};
-use crate::{Move, PlanRequest};
+use crate::object_name::unique_paths;
+use crate::{Move, ObjectName, PlanRequest};
 use formwork_model::{
     Diagnostics, Expr, ExprLeaf, Json, LookupRule, Matching, Part, Path, Ref, Row, StackKey, Stored,
     TARGET_TYPE, TargetName, TypeName, TypeRules, as_text, same,
@@ -26,7 +27,7 @@ pub(crate) enum Unchecked {
 }
 
 /// A declared value, resolved from the ledger alone.
-enum MatchValue {
+pub(super) enum MatchValue {
     Known(Json),
     /// It comes from a resource that has no object, or whose row is not found yet.
     New,
@@ -67,16 +68,14 @@ impl<'a> RequestIndex<'a> {
     /// Matches moved resources with their rows, and records which rows change stack or target. Runs after all
     /// other resources are matched.
     pub(super) fn match_moves(&mut self) {
-        let mut open: Vec<usize> = (0..self.nodes.len()).filter(|node| self.lacks_row(*node)).collect();
-        if !open.is_empty() {
-            let candidates = self.candidates();
-            open.retain(|node| !self.claim(*node, self.by_alias(*node, &candidates)));
-            // Repeat until nothing changes: a resource's id may refer to another resource that moves.
-            let mut before = usize::MAX;
-            while open.len() < before && !candidates.is_empty() {
-                before = open.len();
-                open.retain(|node| !self.claim(*node, self.by_identity(*node, &candidates)));
-            }
+        let open = self.without_rows();
+        let candidates = if open.is_empty() { Candidates::default() } else { self.candidates() };
+        for node in open {
+            self.claim(node, self.by_alias(node, &candidates));
+        }
+        self.match_names();
+        if !candidates.is_empty() && self.match_identities(&candidates) {
+            self.match_names();
         }
         for node in 0..self.nodes.len() {
             let Some(at) = self.nodes[node].row else { continue };
@@ -88,6 +87,23 @@ impl<'a> RequestIndex<'a> {
                 self.row_stacks[at] = Some(stack);
             }
         }
+    }
+
+    /// Applies the rules other than aliases to the resources that still lack a row, and returns whether any got one.
+    fn match_identities(&mut self, candidates: &Candidates) -> bool {
+        let mut open = self.without_rows();
+        let at_first = open.len();
+        // Repeat until nothing changes: a resource's id may refer to another resource that moves.
+        let mut before = usize::MAX;
+        while open.len() < before {
+            before = open.len();
+            open.retain(|node| !self.claim(*node, self.by_identity(*node, candidates)));
+        }
+        open.len() < at_first
+    }
+
+    fn without_rows(&self) -> Vec<usize> {
+        (0..self.nodes.len()).filter(|node| self.lacks_row(*node)).collect()
     }
 
     /// The target that a row moves to, if it moves to another.
@@ -110,23 +126,26 @@ impl<'a> RequestIndex<'a> {
             && node.resource.type_name.as_str() != TARGET_TYPE
     }
 
-    fn claim(&mut self, node: usize, row: Option<usize>) -> bool {
+    pub(super) fn claim(&mut self, node: usize, row: Option<usize>) -> bool {
         let Some(row) = row else { return false };
-        if let Some(tombstone) = self.nodes[node].row.replace(row) {
-            self.row_nodes[tombstone] = None;
+        if let Some(earlier) = self.nodes[node].row.replace(row) {
+            self.row_nodes[earlier] = None;
         }
         self.row_nodes[row] = Some(narrow(node));
         true
     }
 
+    /// Whether no declaration has a row, and its stack lets another take it.
+    pub(super) fn is_given_away(&self, row: usize) -> bool {
+        self.row_nodes[row].is_none()
+            && (self.row_stacks[row].is_some_and(|stack| self.removes(stack))
+                || self.request.moves.sources.contains(&self.request.rows[row].stack))
+    }
+
     fn candidates(&self) -> Candidates {
         let mut candidates = Candidates::default();
         for (at, row) in self.request.rows.iter().enumerate() {
-            let is_given_away = self.row_stacks[at].is_some_and(|stack| self.removes(stack))
-                || self.request.moves.sources.contains(&row.stack);
-            let Some(sent) = sent(row).filter(|_| is_given_away && self.row_nodes[at].is_none()) else {
-                continue;
-            };
+            let Some(sent) = sent(row).filter(|_| self.is_given_away(at)) else { continue };
             let mut keys = vec![RowKey::Label(row.label.to_string())];
             keys.extend(row.current.as_ref().map(|object| RowKey::Id(object.native_id.to_string())));
             if let Some(rules) = self.request.catalog.get(&row.type_name) {
@@ -182,11 +201,16 @@ impl<'a> RequestIndex<'a> {
         })
     }
 
-    /// The only one of these rows that a resource can claim. A row on its own target is preferred.
+    /// The only one of these rows that is free and that a resource can claim.
     fn only_match(&self, node: usize, rows: impl Iterator<Item = usize>) -> Option<usize> {
-        let free = rows.filter(|row| self.row_nodes[*row].is_none() && self.fits(node, *row));
+        self.only_fitting(node, rows.filter(|row| self.row_nodes[*row].is_none()))
+    }
+
+    /// The only one of these rows that fits a resource. A row on its own target is preferred.
+    pub(super) fn only_fitting(&self, node: usize, rows: impl Iterator<Item = usize>) -> Option<usize> {
+        let fitting = rows.filter(|row| self.fits(node, *row));
         let (here, elsewhere): (Vec<usize>, Vec<usize>) =
-            free.partition(|row| self.is_on_target(node, &self.request.rows[*row]));
+            fitting.partition(|row| self.is_on_target(node, &self.request.rows[*row]));
         match (here.as_slice(), elsewhere.as_slice()) {
             ([only], _) | ([], [only]) => Some(*only),
             // Pick one that is unchecked, so that the caller's checks narrow them down to those in the same
@@ -241,7 +265,7 @@ impl<'a> RequestIndex<'a> {
     }
 
     /// The declared value at a path; null if there is none.
-    fn declared(&self, node: usize, path: &Path) -> MatchValue {
+    pub(super) fn declared(&self, node: usize, path: &Path) -> MatchValue {
         let node = &self.nodes[node];
         match node.resource.properties.at(path) {
             None => MatchValue::Known(Json::Null),
@@ -286,18 +310,7 @@ fn sent(row: &Row) -> Option<&Stored> {
     row.current.as_ref().map(|object| &object.sent).or(row.intent.as_ref().map(|intent| &intent.sent))
 }
 
-/// The properties that no two objects of a type share.
-fn unique_paths(rules: &dyn TypeRules) -> &[Path] {
-    match &rules.capabilities().lookup {
-        LookupRule::ByNativeId(path) => std::slice::from_ref(path),
-        LookupRule::ByUnique(paths) => paths,
-        LookupRule::Token | LookupRule::None => &[],
-    }
-}
-
 /// The key of an object with these values; none if one is not known or none is set.
 fn unique_key(rules: &dyn TypeRules, value: impl Fn(&Path) -> Option<Json>) -> Option<RowKey> {
-    let values: Vec<Json> = unique_paths(rules).iter().map(value).collect::<Option<_>>()?;
-    let is_set = values.iter().any(|value| !value.is_null());
-    is_set.then(|| RowKey::Unique(Json::Array(values).to_string()))
+    ObjectName::values_at(unique_paths(rules), value).map(RowKey::Unique)
 }

@@ -3,6 +3,7 @@
 
 mod adopt;
 mod amend;
+mod by_name;
 mod case;
 mod cause;
 mod cleanup;

@@ -1,0 +1,196 @@
+//! The declared properties that name an object. A declaration with the same values means the same object, whatever its
+//! label is.
+
+use formwork_model::{Json, LookupRule, Object, Path, Stored, StoredLeaf, TypeRules, canonical};
+use formwork_rules::{ends_id, is_in_id, is_place_key, without_id_suffix};
+
+/// The properties that name an object, with their values.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ObjectName {
+    /// The properties, sorted.
+    pub paths: Vec<Path>,
+    /// Their values, as [`values_at`](Self::values_at) writes them.
+    pub values: String,
+    /// Whether no other object of the type in the same place can have them. A provider's `id` may be unique only within
+    /// a parent.
+    pub is_unique: bool,
+}
+
+impl ObjectName {
+    /// The name of an object; `None` if its provider chose its id.
+    pub fn of(rules: &dyn TypeRules, object: &Object) -> Option<Self> {
+        let id = object.native_id.as_str();
+        let (mut paths, is_unique) = match (unique_paths(rules), without_id_suffix(id)) {
+            (unique @ [_, ..], _) => (unique.to_vec(), true),
+            _ if !rules.abilities().plans => (identifying(rules, object)?, true),
+            (_, Some(id)) => (spelling(id, &strings(&object.sent))?, false),
+            (_, None) => (of_identity(object)?, true),
+        };
+        paths.sort_unstable();
+        paths.dedup();
+        let sent = |path: &Path| Some(object.sent.at(path).map_or(Json::Null, |it| it.comparable()));
+        Some(Self { values: Self::values_at(&paths, sent)?, paths, is_unique })
+    }
+
+    /// The values at some paths as one text; `None` if one is not known or none is set.
+    pub fn values_at(paths: &[Path], value: impl Fn(&Path) -> Option<Json>) -> Option<String> {
+        let values: Vec<Json> = paths.iter().map(value).collect::<Option<_>>()?;
+        let is_set = values.iter().any(|value| !value.is_null());
+        is_set.then(|| canonical(&Json::Array(values)))
+    }
+}
+
+/// The properties that no two objects of a type share.
+pub(crate) fn unique_paths(rules: &dyn TypeRules) -> &[Path] {
+    match &rules.capabilities().lookup {
+        LookupRule::ByNativeId(path) => std::slice::from_ref(path),
+        LookupRule::ByUnique(paths) => paths,
+        LookupRule::Token | LookupRule::None => &[],
+    }
+}
+
+/// The properties that make up a native id such as `namespace/name`, if it ends with the type's identifier.
+fn identifying(rules: &dyn TypeRules, object: &Object) -> Option<Vec<Path>> {
+    let id = object.native_id.as_str();
+    let sent = |path: &Path| object.sent.at(path).map_or(Json::Null, |it| it.comparable());
+    if !ends_id(sent(rules.identity().first()?).as_str()?, id) {
+        return None;
+    }
+    // An unset parent is the default one, which is a part of the name too.
+    let is_part = |path: &&Path| match sent(path) {
+        Json::String(value) => is_in_id(&value, id),
+        other => other.is_null(),
+    };
+    let paths = rules.identity().iter().filter(is_part).cloned();
+    Some(paths.chain(parts_of(id, &strings(&object.sent))).collect())
+}
+
+/// The properties that make up a provider's identity, if the provider chose no part of it.
+fn of_identity(object: &Object) -> Option<Vec<Path>> {
+    let identity: serde_json::Map<String, Json> = serde_json::from_str(object.native_id.as_str()).ok()?;
+    let sent = strings(&object.sent);
+    let mut paths = Vec::new();
+    for (key, value) in &identity {
+        let path = Path::of([key.as_str()]);
+        if object.sent.at(&path).is_some_and(|sent| sent.comparable() == *value) {
+            paths.push(path);
+        } else if !is_place_key(key) && object.echo.at(&path).is_some() {
+            // The other members, such as an account, come from the target.
+            paths.extend(spelling(value.as_str()?, &sent)?);
+        }
+    }
+    let names_more_than_a_place = paths.iter().any(|path| !is_place_key(&path.to_string()));
+    names_more_than_a_place.then_some(paths)
+}
+
+/// The properties that occur in a text such as a URL, if it ends with one of them.
+fn spelling(text: &str, sent: &[(&str, &str)]) -> Option<Vec<Path>> {
+    let is_named = sent.iter().any(|(key, value)| !is_place_key(key) && ends_id(value, text));
+    is_named.then(|| parts_of(text, sent))
+}
+
+fn parts_of(text: &str, sent: &[(&str, &str)]) -> Vec<Path> {
+    sent.iter().filter(|(_, value)| is_in_id(value, text)).map(|(key, _)| Path::of([*key])).collect()
+}
+
+/// The properties that are strings and not secret. They are borrowed, because they may be large.
+fn strings(properties: &Stored) -> Vec<(&str, &str)> {
+    fn text(value: &Stored) -> Option<&str> {
+        match value {
+            Stored::Plain(value) | Stored::Leaf(StoredLeaf::Resolved { sent: value, .. }) => value.as_str(),
+            _ => None,
+        }
+    }
+    match properties {
+        Stored::Plain(Json::Object(members)) => {
+            members.iter().filter_map(|(key, value)| Some((key.as_str(), value.as_str()?))).collect()
+        }
+        Stored::Object(members) => {
+            members.iter().filter_map(|(key, value)| Some((&**key, text(value)?))).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_model::{Certainty, DeletionPolicy, Schema, TargetRev, TypeAbilities, TypeCapabilities};
+    use serde_json::json;
+    use std::sync::Arc;
+
+    /// A type with these identifying paths. Without any, its provider plans.
+    struct Rules(Arc<Schema>, TypeCapabilities, Vec<Path>);
+
+    impl TypeRules for Rules {
+        fn schema(&self) -> &Arc<Schema> {
+            &self.0
+        }
+
+        fn capabilities(&self) -> &TypeCapabilities {
+            &self.1
+        }
+
+        fn abilities(&self) -> TypeAbilities {
+            if self.2.is_empty() { TypeAbilities::default().with_plans() } else { TypeAbilities::default() }
+        }
+
+        fn identity(&self) -> &[Path] {
+            &self.2
+        }
+    }
+
+    /// The paths of the name of an object whose provider added `outputs`.
+    fn name(identity: &[Path], native_id: &str, sent: &Json, outputs: &Json) -> Option<String> {
+        let schema = Schema { type_name: "T".into(), doc: "".into(), properties: indexmap::IndexMap::new() };
+        let rules = Rules(Arc::new(schema), TypeCapabilities::of_plugin(), identity.to_vec());
+        let echo = [sent, outputs].into_iter().filter_map(Json::as_object).flat_map(Clone::clone).collect();
+        let object = Object {
+            native_id: native_id.into(),
+            type_name: "T".into(),
+            target: TargetRev::default(),
+            deletion_policy: DeletionPolicy::Delete,
+            sent: sent.clone().into(),
+            echo: Json::Object(echo).into(),
+            observed: None,
+            drifted_since: None,
+            certainty: Certainty::Certain,
+        };
+        let paths = ObjectName::of(&rules, &object)?.paths;
+        Some(paths.iter().map(ToString::to_string).collect::<Vec<_>>().join(" "))
+    }
+
+    #[test]
+    fn an_identity_names_an_object_only_if_the_provider_chose_no_part_of_it() {
+        let sent = json!({ "bucket": "site", "key": "a.html", "content": "x" });
+        let of = |identity: Json| name(&[], &identity.to_string(), &sent, &identity_outputs(&identity));
+        let page = json!({ "account_id": "1", "bucket": "site", "key": "a.html", "region": "eu" });
+        assert_eq!(of(page).as_deref(), Some("bucket key"));
+        assert_eq!(of(json!({ "url": "https://sqs/1/site" })).as_deref(), Some("bucket"));
+        assert_eq!(of(json!({ "bucket": "site", "id": "rule-17" })), None);
+        assert_eq!(of(json!({ "account_id": "1", "region": "eu" })), None);
+    }
+
+    fn identity_outputs(identity: &Json) -> Json {
+        let members = identity.as_object().into_iter().flatten().filter(|(key, _)| *key != "account_id");
+        Json::Object(members.map(|(key, value)| (key.clone(), value.clone())).collect())
+    }
+
+    #[test]
+    fn an_id_names_an_object_only_if_it_ends_with_a_declared_value() {
+        let sent = json!({ "database": "shop", "name": "sales", "owner": "app" });
+        let of = |native_id| name(&[], native_id, &sent, &Json::Null);
+        assert_eq!(of("shop.sales~0123abcd").as_deref(), Some("database name"));
+        assert_eq!(["shop/17~0123abcd", "none~0123abcd", "~0123abcd"].map(of), [None, None, None]);
+    }
+
+    #[test]
+    fn a_custom_resource_is_named_by_its_kind_too() {
+        let identity = [Path::of(["metadata", "name"]), Path::of(["metadata", "namespace"])];
+        let sent = json!({ "apiVersion": "a.test/v1", "kind": "Box", "metadata": { "name": "one" } });
+        let of = |native_id| name(&identity, native_id, &sent, &Json::Null);
+        let all = "apiVersion kind metadata.name metadata.namespace";
+        assert_eq!(of("a.test/v1/Box/default/one").as_deref(), Some(all));
+        assert_eq!(of("box-17"), None);
+    }
+}

@@ -1,0 +1,131 @@
+//! Gives a declaration the row of the object that it names, even if the labels pair them otherwise.
+//!
+//! When a list shifts or two resources swap, each label gets the name that another had. Pairing by label would then
+//! replace every object, and delete some that are still declared.
+
+use super::matching::MatchValue;
+use super::request_index::RequestIndex;
+use crate::ObjectName;
+use formwork_model::{Matching, Path, TypeName};
+use formwork_rules::Law;
+use rustc_hash::{FxHashMap, FxHashSet};
+
+/// The most rounds. A further one is needed where a name refers to a resource that has just got another row.
+const MAX_ROUNDS: usize = 8;
+
+/// The most sets of naming properties that are tried for one type.
+const MAX_PATH_SETS: usize = 16;
+
+/// Rows by the values of some properties.
+type RowsByName = FxHashMap<String, Vec<usize>>;
+
+/// The rows that a declaration may take: by type, and then by the properties that name their objects.
+type Offers = FxHashMap<TypeName, Vec<(Vec<Path>, RowsByName)>>;
+
+impl RequestIndex<'_> {
+    /// Pairs the declarations that have no object, or name another one than their row's, with the rows that have theirs.
+    pub(super) fn match_names(&mut self) {
+        if !Law::OneOwner.is_enforced() {
+            return;
+        }
+        // The rows whose labels now name other objects.
+        let mut displaced = FxHashSet::default();
+        for _ in 0..MAX_ROUNDS {
+            let seeking: Vec<usize> = (0..self.nodes.len()).filter(|node| self.seeks_object(*node)).collect();
+            if seeking.is_empty() {
+                return;
+            }
+            let rows = seeking.iter().filter_map(|node| self.nodes[*node].row);
+            let mut yielding: FxHashSet<usize> =
+                rows.filter(|row| self.request.rows[*row].is_live()).collect();
+            displaced.extend(yielding.iter().copied());
+            let offers = self.offers(&seeking, &yielding);
+            let mut has_changed = false;
+            for node in seeking {
+                let Some(row) = self.named_row(node, &offers, (&yielding, &displaced)) else { continue };
+                yielding.remove(&row);
+                if let Some(holder) = self.row_nodes[row] {
+                    self.nodes[holder as usize].row = None;
+                }
+                has_changed |= self.claim(node, Some(row));
+            }
+            if !has_changed {
+                return;
+            }
+        }
+    }
+
+    /// Whether a declaration has no object, or names another one than its row has. It can leave that row only if the
+    /// plan then removes it.
+    fn seeks_object(&self, index: usize) -> bool {
+        let node = &self.nodes[index];
+        let resource = node.resource;
+        if resource.import.is_some() || resource.handling.follows.is_some() || node.abilities.data_source {
+            return false;
+        }
+        let row = node.row.map(|row| &self.request.rows[row]).filter(|row| row.is_live());
+        let Some(row) = row else { return true };
+        let is_aliased = resource.alias.is_some()
+            && (row.label != resource.label || row.stack != self.stack(node.stack).id);
+        let may_leave = self.removes(node.stack) && !is_aliased && row.type_name == resource.type_name;
+        let name = node.row.filter(|_| may_leave).and_then(|row| self.name_of(row));
+        name.is_some_and(|name| self.declared_name(index, &name.paths).is_some_and(|it| it != name.values))
+    }
+
+    fn offers(&self, seeking: &[usize], yielding: &FxHashSet<usize>) -> Offers {
+        let types: FxHashSet<&TypeName> =
+            seeking.iter().map(|node| &self.nodes[*node].resource.type_name).collect();
+        let mut offers = Offers::default();
+        for (at, row) in self.request.rows.iter().enumerate() {
+            let is_offered =
+                types.contains(&row.type_name) && (yielding.contains(&at) || self.is_given_away(at));
+            let Some(name) = is_offered.then(|| self.name_of(at)).flatten() else { continue };
+            let sets = offers.entry(row.type_name.clone()).or_default();
+            if sets.len() < MAX_PATH_SETS && sets.iter().all(|(paths, _)| *paths != name.paths) {
+                sets.push((name.paths.clone(), RowsByName::default()));
+            }
+            if let Some((_, rows)) = sets.iter_mut().find(|(paths, _)| *paths == name.paths) {
+                rows.entry(name.values).or_default().push(at);
+            }
+        }
+        offers
+    }
+
+    /// The row whose object a declaration names. A template's new logical id needs an alias to take a row, unless it is
+    /// part of a shift.
+    fn named_row(
+        &self,
+        node: usize,
+        offers: &Offers,
+        (yielding, displaced): (&FxHashSet<usize>, &FxHashSet<usize>),
+    ) -> Option<usize> {
+        let declaration = &self.nodes[node];
+        let is_new_id = self.stack(declaration.stack).matching == Matching::Label
+            && self
+                .rows_named(declaration.stack, declaration.resource.label.as_str())
+                .all(|row| !displaced.contains(&row));
+        let is_available = |row: &usize| {
+            (self.row_nodes[*row].is_none() || yielding.contains(row))
+                && declaration.row != Some(*row)
+                && (!is_new_id || displaced.contains(row))
+        };
+        offers.get(&declaration.resource.type_name)?.iter().find_map(|(paths, rows)| {
+            let rows = rows.get(&self.declared_name(node, paths)?)?;
+            self.only_fitting(node, rows.iter().copied().filter(is_available))
+        })
+    }
+
+    /// The name of a row's object. A row with an open call has none, since that call may change its object.
+    fn name_of(&self, row: usize) -> Option<ObjectName> {
+        let row = &self.request.rows[row];
+        let object = row.current.as_ref().filter(|_| row.intent.is_none())?;
+        ObjectName::of(self.kind(self.kind_of(&object.type_name)?).rules.as_deref()?, object)
+    }
+
+    fn declared_name(&self, node: usize, paths: &[Path]) -> Option<String> {
+        ObjectName::values_at(paths, |path| match self.declared(node, path) {
+            MatchValue::Known(value) => Some(value),
+            MatchValue::New | MatchValue::Hidden => None,
+        })
+    }
+}
