@@ -8,14 +8,13 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use formwork_model::{ClientToken, Json, NativeId};
 use formwork_plugin::Private;
+use formwork_rules::{ID_SUFFIX_DIGITS, without_id_suffix};
 use serde::{Deserialize, Serialize};
 
 /// The version of the layout of [`Stored`].
 const FORMAT: u32 = 1;
 /// The longest `id` that becomes part of a native id, in bytes.
 const LONGEST_ID: usize = 400;
-/// How many hexadecimal digits follow the `~` in a native id.
-const SUFFIX_DIGITS: usize = 8;
 
 /// The provider's record of one object.
 #[derive(Clone, Default)]
@@ -143,7 +142,7 @@ impl Object {
         let is_fit = |id: &&str| id.len() <= LONGEST_ID && !id.contains(char::is_control) && !is_secret(id);
         let is_public = schema.block.attributes.get("id").is_some_and(|id| !id.is_secret());
         let id = self.state.get("id").as_str().filter(|_| is_public).filter(is_fit).unwrap_or_default();
-        NativeId::new(format!("{id}~{unique:.SUFFIX_DIGITS$}"))
+        NativeId::new(format!("{id}~{unique:.ID_SUFFIX_DIGITS$}"))
     }
 }
 
@@ -159,12 +158,6 @@ impl ImportKey {
         {
             return Self::Identity(identity);
         }
-        Self::Id(without_suffix(native_id).unwrap_or(native_id).to_owned())
+        Self::Id(without_id_suffix(native_id).unwrap_or(native_id).to_owned())
     }
-}
-
-/// The `id` in a native id that the bridge made of one; `None` for any other text.
-pub(crate) fn without_suffix(native_id: &str) -> Option<&str> {
-    let (id, suffix) = native_id.rsplit_once('~')?;
-    (suffix.len() == SUFFIX_DIGITS && suffix.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(id)
 }

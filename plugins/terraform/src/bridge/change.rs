@@ -3,7 +3,6 @@
 use super::Bridge;
 use super::jobs::Job;
 use super::opinion::plan;
-use super::twins;
 use crate::calls::{Applied, Planned, Session};
 use crate::declared::Declared;
 use crate::failure::Failure;
@@ -55,11 +54,6 @@ impl Bridge {
         }
     }
 
-    fn twin_key(&self, job: &Job, session: &Session, target_config: &Secret<Json>) -> Option<twins::Key> {
-        let (operation, target) = (job.operation.clone()?, self.target(target_config).ok()?.key);
-        Some(twins::Key { operation, target, type_name: session.kind.name.clone() })
-    }
-
     async fn make_object(&self, job: &Job, request: &CreateRequest) -> Result<Outcome, Failure> {
         let kind = self.kind(&request.resource_type)?;
         let declared = Declared::new(&kind, request.properties.expose(), &[], &request.secret_paths)?;
@@ -80,9 +74,6 @@ impl Bridge {
             Ok(Applied { mut object, errors }) if !object.state.is_null() => {
                 object.notes = Notes { token: Some(job.token), ..declared.notes(&object.state) };
                 let native_id = session.native_id(&object, &unique);
-                if let Some(key) = self.twin_key(job, &session, &request.target_config) {
-                    self.0.twins.created(key, native_id.clone(), object.state.clone());
-                }
                 return Ok(if errors.is_empty() {
                     succeeded(&session, Operation::Create, native_id, &object)
                 } else {
@@ -173,11 +164,6 @@ impl Bridge {
         let mut session = self.session(self.kind(&request.resource_type)?, &request.target_config).await?;
         let deleted = Outcome { result: ProgressResult::deleted(request.native_id.clone()), stored: None };
         let Some(prior) = session.find(&request.native_id, private).await? else { return Ok(deleted) };
-        if let Some(key) = self.twin_key(job, &session, &request.target_config)
-            && self.0.twins.spares(&key, &mut session, &request.native_id, &prior).await
-        {
-            return Ok(deleted);
-        }
         let planned = if self.0.installed.index.capabilities.plan_destroy {
             session.plan(&prior, Value::Null).await?
         } else {

@@ -6,9 +6,10 @@ use crate::calls::{Applied, Planned, Session};
 use crate::failure::Failure;
 use crate::object::{ImportKey, Object};
 use crate::options::duration;
+use crate::provider::Wanted;
 use crate::provider::pool::lock;
 use crate::receipts::{Found, Outcome, Receipt, Receipts, Start};
-use formwork_model::{ClientToken, Json, OperationErrorCode as Code, OperationId, Secret, TypeName};
+use formwork_model::{ClientToken, Json, OperationErrorCode as Code, Secret, TypeName};
 use formwork_plugin::{CallContext, Operation, OperationStatus, ProgressResult, StatusRequest};
 use std::collections::HashMap;
 use std::io;
@@ -51,7 +52,7 @@ enum Progress {
 /// One change, as its task sees it.
 pub(super) struct Job {
     pub(super) token: ClientToken,
-    pub(super) operation: Option<OperationId>,
+    target_config: Secret<Json>,
     bridge: Bridge,
     receipts: Arc<Receipts>,
     receipt: Arc<Receipt>,
@@ -106,8 +107,8 @@ impl Job {
         planned: &Planned,
         mut start: Start,
     ) -> Result<(Start, Result<Applied, Failure>), Failure> {
+        let wanted = self.want(session).await?;
         let process = Arc::clone(&session.process);
-        let wanted = process.want();
         let (mut canceled, mut closing) = (self.canceled.subscribe(), self.bridge.0.jobs.closing.subscribe());
         let _permit = tokio::select! {
             biased;
@@ -140,6 +141,20 @@ impl Job {
             never = interrupt => never,
         };
         Ok((start, answer))
+    }
+
+    /// Registers the change with the session's process. If that was retired since the plan, a cancel may have stopped it,
+    /// so the session moves to another.
+    async fn want(&self, session: &mut Session) -> Result<Wanted, Failure> {
+        if let Some(wanted) = session.process.want() {
+            return Ok(wanted);
+        }
+        session.process = self.bridge.session(Arc::clone(&session.kind), &self.target_config).await?.process;
+        session.process.want().ok_or_else(|| {
+            Failure::Unavailable(
+                "the provider was stopped before this change was sent; apply again".to_owned(),
+            )
+        })
     }
 
     async fn record_start(&self, start: Start) -> io::Result<()> {
@@ -226,7 +241,7 @@ impl Bridge {
                 Err(error) => return unsent(unwritable(&receipts, &error).to_string()),
             }
         };
-        let mut progress = self.spawn((token, context.operation.clone()), receipts, receipt, change);
+        let mut progress = self.spawn(token, receipts, receipt, change);
         // A change that still waits for its turn gets no request id: after a crash it is then sent again, and not polled.
         let _ =
             timeout_at(latest, progress.wait_for(|progress| !matches!(progress, Progress::Waiting))).await;
@@ -235,14 +250,14 @@ impl Bridge {
 
     fn spawn(
         &self,
-        (token, operation): (ClientToken, Option<OperationId>),
+        token: ClientToken,
         receipts: Arc<Receipts>,
         receipt: Receipt,
         change: Change,
     ) -> watch::Receiver<Progress> {
         let job = Job {
             token,
-            operation,
+            target_config: change.place().1.clone(),
             bridge: self.clone(),
             receipts,
             receipt: Arc::new(receipt),

@@ -10,7 +10,6 @@ mod plugin;
 mod reading;
 mod recent_plans;
 mod scope;
-mod twins;
 
 use crate::calls::{Session, Target};
 use crate::failure::Failure;
@@ -45,7 +44,6 @@ struct Shared {
     jobs: jobs::Jobs,
     listings: listing::Listings,
     recent_plans: recent_plans::RecentPlans,
-    twins: twins::Twins,
 }
 
 impl Bridge {
@@ -61,7 +59,6 @@ impl Bridge {
             jobs: jobs::Jobs::default(),
             listings: listing::Listings::default(),
             recent_plans: recent_plans::RecentPlans::default(),
-            twins: twins::Twins::default(),
             options,
         })))
     }

@@ -3,7 +3,7 @@
 use super::answers::encode;
 use super::{CAPABILITIES, Session};
 use crate::failure::Failure;
-use crate::object::{ImportKey, Object, Stored, without_suffix};
+use crate::object::{ImportKey, Object, Stored};
 use crate::value::{Value, state_json};
 use crate::wire::Method;
 use crate::wire::messages::{
@@ -12,6 +12,7 @@ use crate::wire::messages::{
 };
 use formwork_model::{Json, NativeId};
 use formwork_plugin::Private;
+use formwork_rules::without_id_suffix;
 
 /// The most objects that one listing may have.
 const MOST_LISTED: u32 = 200_000;
@@ -26,7 +27,7 @@ impl Session {
         match private {
             Some(private) => self.load(Stored::parse(private)?).await.map(Some),
             // An `id` is not always what an import expects: that of a random password would become the password.
-            None if without_suffix(native_id.as_str()).is_some() => Err(Failure::rejected(format!(
+            None if without_id_suffix(native_id.as_str()).is_some() => Err(Failure::rejected(format!(
                 "the provider's state of `{native_id}` is not stored; import the object by the provider's own id"
             ))),
             None => self.import(ImportKey::of(&self.kind.schema, native_id.as_str())).await,

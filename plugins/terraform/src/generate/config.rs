@@ -6,12 +6,9 @@ use super::syntax::{doc_comment, identifier, string};
 use crate::installed::Settings;
 use std::fmt::Write as _;
 
-/// The keys that say where objects are. Changing one replaces the target.
-const PLACES: &[&str] = &["host", "port", "project", "region", "subscription_id"];
-
 /// Whether changing a key replaces the target.
 pub(super) fn is_place(member: &Member) -> bool {
-    PLACES.contains(&member.key.as_str())
+    formwork_rules::is_place_key(&member.key)
 }
 
 /// The source of the module.

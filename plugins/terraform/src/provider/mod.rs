@@ -6,7 +6,7 @@ mod output;
 pub(crate) mod pool;
 mod process;
 
-pub(crate) use process::Process;
+pub(crate) use process::{Process, Wanted};
 
 use crate::schema::ProviderSchema;
 use crate::wire::Method;

@@ -159,9 +159,11 @@ impl Process {
         call: impl Future<Output = Result<A, Status>>,
     ) -> Result<A, ProviderError> {
         let started = Instant::now();
+        let mut sent_at = None;
         let permitted = async {
             let is_limited = !matches!(method, Method::Apply | Method::Stop);
             let _permit = if is_limited { self.calls.acquire().await.ok() } else { None };
+            sent_at = Some(Instant::now());
             call.await
         };
         let answer = match deadline {
@@ -172,7 +174,10 @@ impl Process {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(status)) => Err(self.explain(method, &status).await),
             Err(_) => {
-                self.retire();
+                // A call that spent most of its time in the queue shows that the provider is busy, not that it hangs.
+                if sent_at.is_some_and(|at: Instant| at.elapsed() >= at - started) {
+                    self.retire();
+                }
                 let seconds = (started.elapsed() + Duration::from_millis(500)).as_secs();
                 Err(ProviderError::Timeout {
                     name: self.name.clone(),
@@ -220,10 +225,12 @@ impl Process {
         self.applies.acquire().await.ok()
     }
 
-    /// Registers a change that must not be interrupted until the guard is dropped.
-    pub(crate) fn want(&self) -> Wanted {
+    /// Registers a change that must not be interrupted until the guard is dropped; `None` if the process is retired.
+    pub(crate) fn want(&self) -> Option<Wanted> {
+        // A stop retires the process before it looks at the count, so one of the two sees the other.
         self.changes.send_modify(|count| *count += 1);
-        Wanted(self.changes.clone())
+        let wanted = Wanted(self.changes.clone());
+        (!self.retired.load(Ordering::SeqCst)).then_some(wanted)
     }
 
     /// Interrupts everything in the process once no wanted change is left, and kills it if that is not enough within
@@ -238,7 +245,7 @@ impl Process {
     }
 
     fn retire(&self) {
-        self.retired.store(true, Ordering::Relaxed);
+        self.retired.store(true, Ordering::SeqCst);
     }
 
     /// Ends the process, and waits until it is gone.

@@ -2,10 +2,15 @@
 
 use super::fake::{Fake, THING};
 use super::support::message;
-use crate::Limits;
+use crate::provider::{Process, ProviderError};
+use crate::wire::Method;
+use crate::wire::messages::Empty;
+use crate::{Launch, Limits};
 use formwork_plugin::{OperationErrorCode as Code, ResourcePlugin};
 use serde_json::json;
 use std::num::NonZeroU32;
+use std::time::Duration;
+use tokio::time::Instant;
 
 #[tokio::test]
 async fn a_program_that_does_not_start_as_a_provider_is_explained_and_ended() {
@@ -93,6 +98,22 @@ async fn a_provider_that_hangs_is_replaced() {
     rig.create(THING, &json!({})).await;
     assert_eq!(fake.started().len(), 2);
     rig.bridge.shut_down().await;
+}
+
+#[tokio::test]
+async fn a_call_that_times_out_in_the_queue_does_not_retire_the_provider() {
+    let (_rig, fake) = Fake::serving(Limits::default()).await;
+    let process = Process::start(&Launch { parallelism: 1, ..fake.launch() }).await.expect("a process");
+    let unanswered = |deadline| process.call::<Empty, Empty>(Method::UpgradeIdentity, Empty {}, deadline);
+    let soon = || Some(Instant::now() + Duration::from_millis(200));
+    tokio::select! {
+        biased;
+        _ = unanswered(None) => panic!("it is never answered"),
+        queued = unanswered(soon()) => assert!(matches!(queued, Err(ProviderError::Timeout { .. }))),
+    }
+    assert!(process.is_usable());
+    assert!(unanswered(soon()).await.is_err() && !process.is_usable());
+    process.shut_down().await;
 }
 
 #[tokio::test]

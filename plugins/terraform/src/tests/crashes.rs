@@ -106,6 +106,23 @@ async fn a_cancel_waits_for_the_other_applies_and_keeps_the_id() {
 }
 
 #[tokio::test]
+async fn an_apply_is_not_sent_to_a_provider_that_a_cancel_has_stopped() {
+    let (rig, fake) = Fake::serving(Limits::default()).await;
+    let canceled = rig.begin(&context(1, 1), THING, &json!({"mode": "slow"})).await;
+    let cancel_during_the_plan = async {
+        until(|| fake.plans.load(std::sync::atomic::Ordering::SeqCst) == 2).await;
+        let request = CancelRequest::new(THING.into(), token(1).to_string(), rig.config());
+        rig.bridge.cancel(&context(0, 1), request).await;
+        assert_eq!(message(&rig.finish(THING, canceled).await.result), "interrupted");
+        fake.release();
+    };
+    let late = json!({"mode": "late"});
+    tokio::join!(rig.create(THING, &late), cancel_during_the_plan);
+    assert_eq!(fake.started().len(), 2);
+    rig.bridge.shut_down().await;
+}
+
+#[tokio::test]
 async fn the_provider_of_a_dead_bridge_is_ended() {
     let Some(rig) = Rig::real("random", &[], json!({})).await else { return };
     rig.create("TF::Pet::Pet", &json!({})).await;

@@ -1,7 +1,7 @@
 //! A fake provider with one type. Its process is a shell script that prints the handshake; the test serves its socket.
 //!
 //! A thing's `mode` says how its create goes: `slow` waits for [`Fake::release`] or a stop, `crash` panics, `hang` never
-//! plans, `huge` answers with 100 MB, `garbage` with bytes that are no value, and `fail` with an error that quotes the
+//! plans, `late` plans after a release, `huge` answers with 100 MB, `garbage` with bytes that are no value, and `fail` with an error that quotes the
 //! password.
 
 use super::support::Rig;
@@ -10,7 +10,7 @@ use crate::value::{Value, msgpack};
 use crate::wire::messages::{
     ApplyRequest, ApplyResponse, Diagnostic, Empty, Encoded, PlanRequest, PlanResponse,
 };
-use crate::{Limits, Options};
+use crate::{Launch, Limits, Options};
 use prost::Message;
 use serde_json::json;
 use std::convert::Infallible;
@@ -84,6 +84,13 @@ impl Fake {
         (Rig::install(home, "fake", script, &schema(), options, json!({})).await, fake)
     }
 
+    /// How to start it without a bridge. It never answers an upgrade of an identity.
+    pub(super) fn launch(&self) -> Launch {
+        let environment = [("PATH", "/usr/bin:/bin".into()), ("HERE", self.home.clone().into_os_string())];
+        let environment = environment.map(|(name, value)| (name.into(), value)).into();
+        Launch { environment, ..Launch::new(self.home.join("provider"), "fake") }
+    }
+
     /// How many applies have arrived.
     pub(super) fn applies(&self) -> usize {
         self.applies.load(Ordering::SeqCst)
@@ -112,8 +119,9 @@ impl Fake {
         Ok(match request.uri().path().rsplit('/').next().unwrap_or_default() {
             "PlanResourceChange" => {
                 self.plans.fetch_add(1, Ordering::SeqCst);
-                unary(request, plan).await
+                unary(request, move |request| Arc::clone(&self).plan(request)).await
             }
+            "UpgradeResourceIdentity" => std::future::pending().await,
             "ApplyResourceChange" => unary(request, move |request| Arc::clone(&self).apply(request)).await,
             method => {
                 if method == "StopProvider" {
@@ -122,6 +130,15 @@ impl Fake {
                 unary(request, |_: Empty| async { Ok(Empty {}) }).await
             }
         })
+    }
+
+    async fn plan(self: Arc<Self>, request: PlanRequest) -> Result<PlanResponse, Status> {
+        match decode(request.config).get("mode").as_str() {
+            Some("hang") => std::future::pending().await,
+            Some("late") => self.go.acquire().await.expect("open").forget(),
+            _ => {}
+        }
+        Ok(PlanResponse { planned: request.proposed, ..PlanResponse::default() })
     }
 
     async fn apply(self: Arc<Self>, request: ApplyRequest) -> Result<ApplyResponse, Status> {
@@ -157,13 +174,6 @@ impl Fake {
             _ => made,
         })
     }
-}
-
-async fn plan(request: PlanRequest) -> Result<PlanResponse, Status> {
-    if decode(request.config).get("mode").as_str() == Some("hang") {
-        std::future::pending::<()>().await;
-    }
-    Ok(PlanResponse { planned: request.proposed, ..PlanResponse::default() })
 }
 
 async fn unary<Q, A, F>(
