@@ -3,13 +3,14 @@
 use crate::forma;
 use crate::forma::unmanaged::found_id;
 use crate::formation::{
-    FormationDoc, FormationStatus, PendingDeploy, RevisionSource, forget_revisions, keep_revision,
+    FORMATION, FormationDoc, FormationStatus, PendingDeploy, RevisionSource, forget_revisions, keep_revision,
+    live_link,
 };
 use async_trait::async_trait;
 use formwork_engine::{Ending, Hooks};
 use formwork_engine_core::resolve_outputs;
 use formwork_model::{Action, Json, OperationKind, OperationStatus, ProjectId, StackId};
-use formwork_store_core::{ObjectWrite, Reader, StoreError};
+use formwork_store_core::{ListQuery, ObjectWrite, Reader, StoreError};
 use std::sync::Arc;
 
 /// The engine's hook for the end of an operation. It also runs on recovery, so it uses nothing from the
@@ -47,6 +48,16 @@ impl Hooks for Finisher {
         writes.extend(crate::background::target_records(&*self.reader, ending).await?);
         writes.extend(crate::deploy::scope_records(&*self.reader, ending).await?);
         Ok(writes)
+    }
+
+    async fn stacks(&self, project: &ProjectId) -> Result<Vec<StackId>, StoreError> {
+        let mut stacks = Vec::new();
+        for (type_name, linked) in [(forma::STACK, None), (FORMATION, Some(live_link()))] {
+            let (type_name, projects) = (type_name.to_owned(), vec![project.clone()]);
+            let query = ListQuery { type_name, projects, linked, limit: usize::MAX, offset: 0 };
+            stacks.extend(self.reader.objects(&query).await?.items.into_iter().map(|it| StackId::new(it.id)));
+        }
+        Ok(stacks)
     }
 }
 

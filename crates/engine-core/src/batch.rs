@@ -52,6 +52,8 @@ pub enum Act {
     Ask(Box<crate::AskCall>),
     /// Look up the object of a create whose outcome is unknown.
     Find(Box<LookupCall>),
+    /// Find the other rows that have an object which is about to be deleted.
+    FindOwners(crate::OwnerQuery),
     /// Request a permit to make a call.
     RequestPermit {
         /// The step.

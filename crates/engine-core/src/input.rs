@@ -44,6 +44,15 @@ pub enum Input {
         /// The result.
         found: Found,
     },
+    /// The search for the other owners of an object has finished.
+    OwnersFound {
+        /// The step.
+        step: StepId,
+        /// Forward or undo.
+        kind: IntentKind,
+        /// The owners, or why they could not be determined.
+        found: Result<Vec<crate::OtherOwner>, Failure>,
+    },
     /// A call may be made: concurrency and rate limit allow it.
     PermitGranted {
         /// The step.

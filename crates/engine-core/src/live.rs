@@ -25,6 +25,8 @@ pub(crate) enum State {
     Reading(Box<Prepared>),
     /// The provider is being asked, before an update or for a data source.
     Asking(Box<Prepared>),
+    /// The other owners of this object are being searched for, before it is deleted.
+    FindingOwners(NativeId),
     /// A permit was requested for this call.
     Permit(Box<PendingCall>),
     /// A call is in flight.

@@ -224,6 +224,7 @@ impl Operation {
                 self.schedule.begin(&self.layout, step);
                 let row = self.row_id(&self.plan.steps[at].row);
                 self.busy.insert(row, step);
+                self.take_turn(&Arc::clone(&self.plan).steps[at]);
             }
         }
         self.schedule.queue_all(&self.layout);
@@ -304,6 +305,7 @@ impl Operation {
             Input::AskDone { step, answer } => self.on_asked(now, step, answer),
             Input::Noted { call, note } => self.on_note(now, call, &note),
             Input::LookupDone { step, found } => self.on_found(now, step, found),
+            Input::OwnersFound { step, kind, found } => self.on_owners(now, Key::of(step, kind), found),
             Input::PermitGranted { step, kind } => self.on_permit(now, Key::of(step, kind)),
             Input::Answered { call, answer } => self.on_answer(now, call, answer),
             Input::TimerDue(timer) => self.on_timer(now, timer),
@@ -416,8 +418,9 @@ impl Operation {
         }
     }
 
-    /// Lets the next step of a row begin.
+    /// Lets the next step of a row begin, and those that waited for this step's turn to end.
     pub(crate) fn release(&mut self, row: &RowId, step: StepId) {
+        self.end_turn(step);
         if self.busy.get(row) != Some(&step) {
             return;
         }

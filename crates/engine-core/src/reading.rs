@@ -39,6 +39,10 @@ impl Operation {
             ReadAnswer::Failed { .. } if self.is_idle(step, &prepared) => {
                 self.settle(now, key, Outcome::NoOp);
             }
+            // The plan promised this delete without a read, so a destroy works even if reads do not.
+            ReadAnswer::Failed { .. } if is_unconditional_delete(step) => {
+                self.arrange(now, &plan, step, *prepared)
+            }
             ReadAnswer::Failed { code, failure } => self.read_failed(now, step, code, failure),
         }
     }
@@ -97,11 +101,7 @@ impl Operation {
         if self.is_idle(step, &prepared) {
             return self.settle(now, Key::forward(step.id), Outcome::NoOp);
         }
-        let guarded = match &step.guard {
-            Guard::Unchanged { native_id, .. } => Some(native_id.clone()),
-            _ => None,
-        };
-        let outcome = match (&step.action, guarded) {
+        let outcome = match (&step.action, self.doomed(step)) {
             (Action::Delete { .. } | Action::Cleanup { .. }, Some(native_id)) => {
                 Outcome::Absent { native_id }
             }
@@ -167,6 +167,11 @@ impl Operation {
         let timer = Timer { key: TimerKey::Retry(key.step, attempt.kind), at };
         self.out.then.push(Act::SetTimer(timer));
     }
+}
+
+fn is_unconditional_delete(step: &Step) -> bool {
+    matches!(step.action, Action::Delete { .. })
+        && matches!(step.guard, Guard::Unchanged { baseline: None, .. })
 }
 
 fn differs_from_baseline(guard: &Guard, mark: &str) -> bool {

@@ -264,7 +264,9 @@ impl Operation {
             return;
         }
         self.undoing.serial_busy |= self.layout.is_serial(step);
-        self.request_permit(now, key, PendingCall::Delete(native_id));
+        if !self.find_owners(now, key, &native_id) {
+            self.request_permit(now, key, PendingCall::Delete(native_id));
+        }
     }
 
     /// The reason to keep an object whose dependent was not undone and still needs it. It names the root

@@ -2,6 +2,7 @@
 //! a whole operation. The schedule is volatile, and rebuilt from the durable state.
 
 use crate::delete_guard::DeleteGuard;
+use crate::turns::Turns;
 use formwork_model::{Action, Concurrency, OnFailure, OperationKind, Plan, StepId};
 use rustc_hash::FxHashMap;
 use std::collections::{BTreeSet, VecDeque};
@@ -198,6 +199,7 @@ pub(crate) struct Schedule {
     /// How many steps are not done.
     pub(crate) open: usize,
     pub(crate) delete_guard: DeleteGuard,
+    pub(crate) turns: Turns,
     instantly: Vec<bool>,
     cursor: usize,
 }
@@ -234,6 +236,7 @@ impl Schedule {
             blocked: VecDeque::new(),
             open: plan.steps.len(),
             delete_guard: DeleteGuard::new(plan),
+            turns: Turns::default(),
             instantly: plan.steps.iter().map(|step| instantly(&step.action)).collect(),
             cursor: 0,
         }

@@ -27,6 +27,9 @@ impl Operation {
             self.queued.entry(row).or_default().push(id);
             return;
         }
+        if !self.take_turn(step) {
+            return;
+        }
         self.busy.insert(row, id);
         self.schedule.begin(&self.layout, id);
         self.execute(now, &plan, step);
@@ -66,20 +69,36 @@ impl Operation {
             Action::Adopt { native_id } => self.adopt(now, step, native_id),
             Action::Read => self.read(now, step),
             Action::Resolve => self.resolve_earlier(now, step),
-            Action::Record
-            | Action::Create
-            | Action::Update
-            | Action::Replace
-            | Action::Delete { .. }
-            | Action::Cleanup { .. } => match self.prepare_step(step) {
-                Ok((prepared, Some(read))) => {
-                    self.set_live(now, key, State::Reading(Box::new(prepared)));
-                    self.out.then.push(Act::Read(self.read_call(now, step, &read)));
+            Action::Record | Action::Create | Action::Update | Action::Replace => {
+                self.read_or_arrange(now, plan, step);
+            }
+            Action::Delete { .. } | Action::Cleanup { .. } => {
+                // The owners come before the read: another row's create may have changed the object, which is no drift.
+                let doomed = self.prepare_step(step).ok().and_then(|_| self.doomed(step));
+                if !doomed.is_some_and(|native_id| self.find_owners(now, key, &native_id)) {
+                    self.read_or_arrange(now, plan, step);
                 }
-                Ok((prepared, None)) => self.arrange(now, plan, step, prepared),
-                Err(outcome) => self.settle(now, key, outcome),
-            },
+            }
         }
+    }
+
+    /// Runs the checks before a call, and then reads the step's object if that is needed.
+    pub(crate) fn read_or_arrange(&mut self, now: Timestamp, plan: &Plan, step: &Step) {
+        let key = Key::forward(step.id);
+        match self.prepare_step(step) {
+            Ok((prepared, Some(read))) => {
+                self.set_live(now, key, State::Reading(Box::new(prepared)));
+                self.out.then.push(Act::Read(self.read_call(now, step, &read)));
+            }
+            Ok((prepared, None)) => self.arrange(now, plan, step, prepared),
+            Err(outcome) => self.settle(now, key, outcome),
+        }
+    }
+
+    /// The id of the object that a delete or a cleanup removes.
+    pub(crate) fn doomed(&self, step: &Step) -> Option<NativeId> {
+        let object = self.object_of(step, self.row_for(&step.row)?).ok()?;
+        object.map(|object| object.native_id)
     }
 
     fn adopt(&mut self, now: Timestamp, step: &Step, native_id: &NativeId) {
@@ -170,6 +189,7 @@ impl Operation {
             // is.
             _ => step.action == Action::Create && !self.was_resolved(row),
         };
+        let reads = reads || object.as_ref().is_some_and(|object| self.confirms_before_delete(step, object));
         // In a restored operation, an object that has changed since the plan may show the step's own effect.
         let reads = reads && capabilities.read && !(self.restored && step.action.has_effect());
         Ok((prepared, object.filter(|_| reads)))

@@ -5,6 +5,7 @@ use crate::handle::TaskChannels;
 use crate::hooks::Ending;
 use crate::lease::{Lease, LeaseEnd};
 use crate::lookup::OwnedIds;
+use crate::owners::OwnerSearch;
 use crate::place::PlaceChecks;
 use crate::private::{PendingPrivate, PrivateSlots};
 use crate::receipts::Receipts;
@@ -43,6 +44,7 @@ pub(crate) struct Driver {
     stored_slots: StoredSlots,
     private_slots: PrivateSlots,
     receipts: Receipts,
+    owners: Arc<OwnerSearch>,
     work: Work,
     start_mode: StartMode,
     /// A cache of the rows of the targets used so far.
@@ -159,6 +161,7 @@ impl Driver {
             shared: Arc::clone(shared),
             private_slots: PrivateSlots::of(operation.rows(), &shared.registry),
             receipts: Receipts::of(operation.rows(), Arc::clone(&shared.registry)),
+            owners: Arc::new(crate::engine::owner_search(shared, Arc::clone(&plan), calls.actor.clone())),
             plan,
             operation,
             calls,
@@ -279,6 +282,7 @@ impl Driver {
         let Shared { key, registry, options, .. } = &*self.shared;
         let mut row_slots = self.stored_slots.follow(&batch.rows, &self.calls.slots, key);
         row_slots.extend(self.private_slots.follow(&batch.rows, &self.calls.private, registry, key));
+        self.owners.follow(&batch.rows);
         let given_up = self.receipts.follow(&batch.entries, &batch.rows);
         let store = &self.shared.store;
         let guard = self.lease.guard();
@@ -346,7 +350,8 @@ impl Driver {
                 Act::SetTimer(timer) => self.work.set_timer(&timer),
                 // No new query starts during shutdown; recovery starts it later. A call whose intent is durable is
                 // still made, because skipping it would look like an unknown outcome.
-                Act::Poll { .. } | Act::Read(_) | Act::Ask(_) | Act::Find(_) if !open => {}
+                Act::Poll { .. } | Act::Read(_) | Act::Ask(_) | Act::Find(_) | Act::FindOwners(_)
+                    if !open => {}
                 Act::Call(call) => {
                     let location = self.locate(Some(&call.stack), &call.target);
                     let sources = self.secret_sources(outputs(&call));
@@ -393,6 +398,10 @@ impl Driver {
                         owned.by_this_row.remove(gone);
                     }
                     self.work.find(*find, row, location, owned);
+                }
+                Act::FindOwners(query) => {
+                    let row = self.operation.row(&query.row).cloned();
+                    self.work.find_owners(query, row, Arc::clone(&self.owners));
                 }
                 // Permit requests were removed from the batch before the commit.
                 Act::RequestPermit { .. } => {}

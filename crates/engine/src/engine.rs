@@ -5,6 +5,7 @@ use crate::discover::{DiscoverRequest, Discoveries};
 use crate::driver::{Driver, DriverParts, PreviousOwner, StartMode};
 use crate::lease::Lease;
 use crate::observe::Observer;
+use crate::owners::OwnerSearch;
 use crate::rate::Rates;
 use crate::recovery::{LoadError, load};
 use crate::shared::{RunPermit, Shared};
@@ -277,6 +278,11 @@ impl Engine {
         Box::pin(async move { self.observer().contents(caller, plugin, target, objects).await })
     }
 
+    /// Prepares the searches for other rows that have the objects which a plan deletes.
+    pub fn owner_search(&self, plan: Arc<Plan>, actor: ActorId) -> OwnerSearch {
+        owner_search(&self.shared, plan, actor)
+    }
+
     /// Asks plugins about the steps that change their objects. Returns the reviews that have a warning or a rejection.
     pub fn review<'a>(
         &'a self,
@@ -329,6 +335,10 @@ impl Engine {
     fn observer(&self) -> Observer {
         observer(&self.shared)
     }
+}
+
+pub(crate) fn owner_search(shared: &Shared, plan: Arc<Plan>, actor: ActorId) -> OwnerSearch {
+    OwnerSearch::new(observer(shared), Arc::clone(&shared.hooks), plan, actor)
 }
 
 fn observer(shared: &Shared) -> Observer {

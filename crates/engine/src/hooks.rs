@@ -1,10 +1,12 @@
-//! Hooks through which `control` adds its own writes to an operation.
+//! Hooks through which `control` takes part in an operation.
 
 use async_trait::async_trait;
-use formwork_model::{Failure, OperationId, OperationStatus, Plan, Row, RowRef, Timestamp};
+use formwork_model::{
+    Failure, OperationId, OperationStatus, Plan, ProjectId, Row, RowRef, StackId, Timestamp,
+};
 use formwork_store_core::{ObjectWrite, StoreError};
 
-/// Callbacks that add writes to an operation's commits.
+/// Callbacks for the records that only `control` knows.
 #[async_trait]
 pub trait Hooks: Send + Sync + 'static {
     /// Called before an operation's last unit is committed; the returned writes become part of that unit. It is
@@ -13,6 +15,14 @@ pub trait Hooks: Send + Sync + 'static {
     /// # Errors
     /// [`StoreError`]. The operation is then recovered from its journal, as after a failed commit.
     async fn finishing(&self, ending: &Ending<'_>) -> Result<Vec<ObjectWrite>, StoreError>;
+
+    /// The stacks of a project, whose rows may have an object that an operation is about to delete.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    async fn stacks(&self, _project: &ProjectId) -> Result<Vec<StackId>, StoreError> {
+        Ok(Vec::new())
+    }
 }
 
 /// An operation that is about to finish.

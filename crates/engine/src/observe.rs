@@ -105,6 +105,23 @@ impl Observer {
         stream::iter(reads).buffer_unordered(PARALLEL).collect().await
     }
 
+    /// Reads any object of a row, at the target that has this row.
+    pub(crate) async fn observe_one(
+        &self,
+        row: &Row,
+        object: &Object,
+        target: Option<&Row>,
+        capabilities: &TypeCapabilities,
+        context: CallContext,
+    ) -> Observation {
+        let location = TargetLocation::new(&object.target, target);
+        let config =
+            location.config(&self.providers(&context.project, &context.actor), &SecretSlots::new()).await;
+        let TypeCapabilities { timeout_millis, settle_millis, .. } = *capabilities;
+        let limits = ReadLimits { timeout_millis, settle_millis, share: Share::Whole };
+        self.observe_object(row, object, config, limits, context).await
+    }
+
     async fn observe_object(
         &self,
         row: &Row,

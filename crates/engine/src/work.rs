@@ -7,15 +7,16 @@ use crate::answer::CallNotMade;
 use crate::calls::{Calls, OwningRow, Poll, places_of};
 use crate::contents::Transition;
 use crate::lookup::{OwnedIds, find};
+use crate::owners::OwnerSearch;
 use crate::read_back::ReadBack;
 use crate::secrets::provider_held::SecretSources;
 use crate::secrets::to_digests::{SecretPlaces, digest_places};
 use crate::targets::TargetLocation;
 use formwork_engine_core::{
-    Answer, AskAnswer, AskCall, Call, CallId, Found, Input, LookupCall, PermitRequest, ReadAnswer, ReadCall,
-    Timer, TimerKey,
+    Answer, AskAnswer, AskCall, Call, CallId, Found, Input, LookupCall, OwnerQuery, PermitRequest,
+    ReadAnswer, ReadCall, Timer, TimerKey,
 };
-use formwork_model::{Failure, Fence, Plan, Row, StepId, Timestamp, TypeName, WireCode};
+use formwork_model::{Failure, Fence, IntentKind, Plan, Row, StepId, Timestamp, TypeName, WireCode};
 use formwork_plugin::ResourcePlugin;
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
@@ -51,6 +52,7 @@ enum TaskKind {
     Read(StepId),
     Ask(StepId),
     Find(StepId),
+    Owners(StepId, IntentKind),
     /// Waits for the rate limit or for a plugin.
     Wait,
 }
@@ -198,6 +200,18 @@ impl Work {
         self.spawn(TaskKind::Find(step), async move {
             let found = find(&calls, call, &location, places, owned).await;
             TaskOutput::Input(Input::LookupDone { step, found })
+        });
+    }
+
+    /// Starts a search for the other owners of a row's object. Its reads apply the rate limit themselves.
+    pub(crate) fn find_owners(&mut self, query: OwnerQuery, row: Option<Row>, search: Arc<OwnerSearch>) {
+        let OwnerQuery { step, kind, native_id, .. } = query;
+        self.spawn(TaskKind::Owners(step, kind), async move {
+            let found = match &row {
+                Some(row) => search.find(row, &native_id).await,
+                None => Ok(Vec::new()),
+            };
+            TaskOutput::Input(Input::OwnersFound { step, kind, found })
         });
     }
 
@@ -459,6 +473,7 @@ fn panic_input(task_kind: TaskKind) -> Option<Input> {
         }
         TaskKind::Ask(step) => Some(Input::AskDone { step, answer: AskAnswer::Failed(failure) }),
         TaskKind::Find(step) => Some(Input::LookupDone { step, found: Found::Failed { failure } }),
+        TaskKind::Owners(step, kind) => Some(Input::OwnersFound { step, kind, found: Err(failure) }),
         TaskKind::Wait => None,
     }
 }

@@ -127,6 +127,9 @@ macro_rules! with_error_codes {
             /// Another operation holds a stack of the plan.
             UnfinishedOperation("unfinished-operation", 200, 0, "unfinished-operation.md")
                 refines Diagnostic(DiagnosticCode::PlanOutdated);
+            /// A plan would delete an object that another resource has, or may have.
+            SharedObject("shared-object", 400, 1, "shared-object.md")
+                refines Diagnostic(DiagnosticCode::BlockedDeletion);
         }
     };
 }

@@ -35,6 +35,7 @@ impl World {
                 );
                 self.send(at, Purpose::Find(lookup), Ask::List(backend), deadline);
             }
+            Act::FindOwners(query) => self.at(self.now, Happening::Owners(at, query)),
             Act::RequestPermit { step, kind, .. } => {
                 let after = self.weather.permit_after();
                 self.at(self.now.plus(after), Happening::Permit(at, step, kind));

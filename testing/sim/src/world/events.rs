@@ -3,7 +3,7 @@
 use super::{Process, World};
 use crate::provider::{Call, Said};
 use crate::weather::Journey;
-use formwork_engine_core::{Input, TimerKey};
+use formwork_engine_core::{Input, OtherOwner, OwnerQuery, TimerKey};
 use formwork_model::{IntentKind, NativeId, OperationId, StepId, Timestamp};
 use std::cmp::Ordering;
 
@@ -18,6 +18,8 @@ pub(crate) enum Happening {
     GiveUp(usize, u64),
     /// A timer of a process is due.
     Timer(usize, TimerKey),
+    /// The ledger is searched for the other owners of an object.
+    Owners(usize, OwnerQuery),
     /// A permit is granted.
     Permit(usize, StepId, IntentKind),
     /// A process extends its lease.
@@ -39,6 +41,7 @@ impl Happening {
             Self::Hear(process, ..)
             | Self::GiveUp(process, _)
             | Self::Timer(process, _)
+            | Self::Owners(process, _)
             | Self::Permit(process, ..) => Some(*process),
             _ => None,
         }
@@ -111,11 +114,21 @@ impl World {
             Happening::Hear(process, number, said) => self.heard(process, number, said),
             Happening::GiveUp(process, number) => self.given_up(process, number),
             Happening::Timer(process, key) => self.alive(process).then_some(Input::TimerDue(key)),
+            Happening::Owners(process, query) => self.alive(process).then(|| self.owners_found(&query)),
             Happening::Permit(process, step, kind) => {
                 self.alive(process).then_some(Input::PermitGranted { step, kind })
             }
             _ => None,
         }
+    }
+
+    /// The provider is one place, and its ids are unique across its types.
+    fn owners_found(&self, query: &OwnerQuery) -> Input {
+        let others = self.ledger().into_iter().filter(|row| row.id != query.row).filter_map(|row| {
+            let native_id = row.current.map(|object| object.native_id).filter(|id| *id == query.native_id)?;
+            Some(OtherOwner { row: row.id, native_id, name: format!("`{}`", row.label), is_certain: true })
+        });
+        Input::OwnersFound { step: query.step, kind: query.kind, found: Ok(others.collect()) }
     }
 
     pub(super) fn alive(&self, process: usize) -> bool {

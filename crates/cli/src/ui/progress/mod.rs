@@ -226,7 +226,10 @@ impl Progress {
                     _ => self.counts.done += 1,
                 }
                 let id = clean(event.physical_resource_id.as_deref().unwrap_or_default());
-                self.marked("✓", self.style.done, &format!("{subject}  {id}{took}"));
+                let shared =
+                    event.note.as_deref().filter(|note| note.starts_with(formwork_model::Event::SHARED));
+                let why = shared.map(|note| format!("  {}", clean(note))).unwrap_or_default();
+                self.marked("✓", self.style.done, &format!("{subject}  {id}{took}{why}"));
             }
             (EventStatus::Skipped, _) => {
                 self.counts.skipped += 1;

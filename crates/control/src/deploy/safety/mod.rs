@@ -7,6 +7,7 @@
 //! started. No front end, saved plan, state edit or stack policy can therefore bypass a law.
 
 mod contents;
+mod one_owner;
 mod overwrite;
 mod place;
 mod preview;
@@ -92,6 +93,7 @@ impl Deployer {
         unread::check_unread(&prepared, consent)?;
         overwrite::check_adoptions(&prepared.plan, consent)?;
 
+        self.check_one_owner(&mut prepared).await?;
         self.check_contents(&mut prepared).await?;
 
         Ok(prepared)

@@ -5,7 +5,9 @@ mod provider;
 
 pub use provider::{Provider, Reply, failure, lost, refusal};
 
-use formwork_engine_core::{Act, Batch, CallId, Input, Limits, Opening, Operation, OperationSpec, fold};
+use formwork_engine_core::{
+    Act, Batch, CallId, Input, Limits, Opening, Operation, OperationSpec, OtherOwner, OwnerQuery, fold,
+};
 use formwork_model::{
     Action, BoundRef, Certainty, Concurrency, Condition, DeletionPolicy, Entry, Event, Failure, Generation,
     Guard, ImmutableRule, InputLeaf, Inputs, InstanceKey, JournalEntry, Json, Kind, LookupRule, NativeId,
@@ -427,6 +429,19 @@ impl Run {
             Act::Find(call) => {
                 let found = self.provider.find(&call.lookup);
                 self.later(5, Input::LookupDone { step: call.step, found });
+            }
+            Act::FindOwners(OwnerQuery { step, kind, row, native_id }) => {
+                let has_it = |it: &&Row| {
+                    it.id != row && it.current.as_ref().is_some_and(|it| it.native_id == native_id)
+                };
+                let owner = |it: &Row| OtherOwner {
+                    row: it.id.clone(),
+                    native_id: native_id.clone(),
+                    name: format!("`{}`", it.label),
+                    is_certain: true,
+                };
+                let found = Ok(self.rows.values().filter(has_it).map(owner).collect());
+                self.later(0, Input::OwnersFound { step, kind, found });
             }
             Act::SetTimer(timer) => self.at(timer.at, Input::TimerDue(timer.key)),
             Act::Ask(_) | Act::CancelCall(_) | Act::Finish { .. } => {}

@@ -1,0 +1,162 @@
+//! One object, one owner: no delete is sent for an object that another row has.
+//!
+//! A provider's create may return an object that exists, so this is often known only during the run. Before each
+//! delete, cleanup and undo, the driver searches the stored rows for other owners. Those rows are committed with the
+//! journal, and the search is repeated after a crash, so it needs no record of its own.
+
+use crate::Act;
+use crate::durable_state::Key;
+use crate::live::{PendingCall, State};
+use crate::operation::Operation;
+use formwork_model::{
+    Action, ErrorCode, Event, Failure, Guard, IntentKind, NativeId, Object, Outcome, PinnedType, RowId, Step,
+    StepId, TARGET_TYPE, Timestamp, Undo,
+};
+use formwork_rules::{Law, without_id_suffix};
+use std::sync::Arc;
+
+/// A request to find the other rows that have an object which is about to be deleted.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OwnerQuery {
+    /// The step.
+    pub step: StepId,
+    /// Forward or undo.
+    pub kind: IntentKind,
+    /// The row whose object it is.
+    pub row: RowId,
+    /// The object.
+    pub native_id: NativeId,
+}
+
+/// A row whose current object is, or may be, the one that another row deletes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OtherOwner {
+    /// The row.
+    pub row: RowId,
+    /// The id under which it has the object.
+    pub native_id: NativeId,
+    /// Its name in messages, such as `` `db` in stack `prod` ``.
+    pub name: String,
+    /// Whether its target is known to lead to the same place.
+    pub is_certain: bool,
+}
+
+impl OtherOwner {
+    /// Why the object of a step is neither deleted nor forgotten, and what to do about it.
+    pub fn doubt(&self, step: &Step) -> (String, String) {
+        let Step { label, target, .. } = step;
+        let message = format!(
+            "Cannot tell whether `{label}` and {} are one object: they have the same id, and the target `{}` may \
+             lead to the same place as the other one",
+            self.name, target.name
+        );
+        let hint = format!(
+            "if they are one, run `formwork state rm {label}`; otherwise see `formwork explain {}`",
+            ErrorCode::SharedObject
+        );
+        (message, hint)
+    }
+}
+
+/// Whether two rows can have one object of a type. Targets and the platform's objects get their ids from Formwork, and
+/// a data source has no object.
+pub fn may_be_shared(pinned: &PinnedType) -> bool {
+    pinned.capabilities.iam.is_none()
+        && pinned.schema.type_name.as_str() != TARGET_TYPE
+        && !pinned.abilities().data_source
+        && Law::OneOwner.is_enforced()
+}
+
+impl Operation {
+    /// Starts the search for other owners of an object. Returns `false` if there can be none.
+    pub(crate) fn find_owners(&mut self, now: Timestamp, key: Key, native_id: &NativeId) -> bool {
+        let step = self.step(key.step).filter(|step| self.pinned(&step.type_name).is_some_and(may_be_shared));
+        let Some(row) = step.map(|step| self.row_id(&step.row)) else { return false };
+        let query = OwnerQuery { step: key.step, kind: self.kind(key), row, native_id: native_id.clone() };
+        self.set_live(now, key, State::FindingOwners(native_id.clone()));
+        self.out.then.push(Act::FindOwners(query));
+        true
+    }
+
+    pub(crate) fn on_owners(&mut self, now: Timestamp, key: Key, found: Result<Vec<OtherOwner>, Failure>) {
+        let Some(State::FindingOwners(native_id)) = self.state(key) else { return };
+        let native_id = native_id.clone();
+        let plan = Arc::clone(&self.plan);
+        let Some(step) = plan.step(key.step) else { return };
+        let mut others = match found {
+            Ok(others) => others,
+            Err(failure) => return self.settle(now, key, Outcome::Failed { failure }),
+        };
+        others.retain(|other| self.still_has(other));
+        if let Some(other) = others.iter().find(|other| other.is_certain) {
+            self.forget_shared(now, key, step, native_id, other);
+        } else if let Some(other) = others.iter().find(|other| !self.also_deletes(key, &other.row)) {
+            let (message, hint) = other.doubt(step);
+            let code = ErrorCode::SharedObject.as_str().to_owned();
+            let failure =
+                Failure { code, message: format!("{message}. Nothing was deleted; {hint}."), meta: None };
+            self.settle(now, key, Outcome::Failed { failure });
+        } else if key.undo {
+            self.request_permit(now, key, PendingCall::Delete(native_id));
+        } else {
+            self.take_live(key);
+            self.read_or_arrange(now, &plan, step);
+        }
+    }
+
+    /// Whether an object is read before its delete although the plan has no baseline for it. If its id does not locate
+    /// it, its provider would otherwise delete whatever has taken its place, such as a file with other content.
+    pub(crate) fn confirms_before_delete(&self, step: &Step, object: &Object) -> bool {
+        let deletes = match step.action {
+            Action::Cleanup { .. } => true,
+            // Without a guard the object has only just been found, and a read may not show it yet.
+            Action::Delete { .. } => step.guard != Guard::None,
+            _ => false,
+        };
+        deletes
+            && without_id_suffix(object.native_id.as_str()).is_some()
+            && self.pinned(&step.type_name).is_some_and(|it| it.abilities().plans && may_be_shared(it))
+    }
+
+    /// Whether a row still has the object. If all of its rows are deleted at once, each finds the others; only the last
+    /// one must not forget it.
+    fn still_has(&self, other: &OtherOwner) -> bool {
+        let own =
+            self.rows.get(&other.row).filter(|row| self.plan.stacks.iter().any(|it| it.id == row.stack));
+        own.is_none_or(|row| row.current.as_ref().is_some_and(|object| object.native_id == other.native_id))
+    }
+
+    /// Whether the object of another row is to be deleted as well, so that it does not matter whether it is the same.
+    fn also_deletes(&self, key: Key, row: &RowId) -> bool {
+        let deletes = |step: &&Step| {
+            if key.undo {
+                return step.undo == Undo::DeleteCreated;
+            }
+            matches!(step.action, Action::Delete { .. })
+                && !self.facts.steps[step.id.index()].forward.is_settled()
+        };
+        self.plan.steps.iter().filter(deletes).any(|step| self.row_id(&step.row) == *row)
+    }
+
+    /// Takes the object from the step's row without a call.
+    fn forget_shared(
+        &mut self,
+        now: Timestamp,
+        key: Key,
+        step: &Step,
+        native_id: NativeId,
+        other: &OtherOwner,
+    ) {
+        let outcome = match step.action {
+            // The row stays, as it does after the delete, and its next step creates the new object.
+            Action::Delete { replacing: true } => Outcome::Absent { native_id },
+            Action::Cleanup { .. } => Outcome::Kept { native_id },
+            _ => Outcome::Forgotten,
+        };
+        let reported = self.out.events.len();
+        self.settle(now, key, outcome);
+        if let Some(event) = self.out.events.get_mut(reported) {
+            event.note = Some(format!("{} {} has the same object", Event::SHARED, other.name));
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! Decides from their properties whether two objects are one, where their native ids do not.
+
+use formwork_model::{Json, Object, PinnedType, canonical_bytes, sha256_hex};
+use formwork_rules::{is_in_id, is_place_key, without_id_suffix};
+
+/// The shortest id that counts as generated if it has a digit.
+const GENERATED_ID_BYTES: usize = 8;
+
+/// The provider's own id of an object whose provider plans. It may be empty or constant.
+pub(super) fn provider_id(object: &Object) -> String {
+    let shown = object.echo.at(&formwork_model::Path::of(["id"])).map(|id| id.comparable());
+    let id = shown.as_ref().and_then(Json::as_str).or_else(|| without_id_suffix(object.native_id.as_str()));
+    id.unwrap_or_default().to_owned()
+}
+
+/// Whether an id says something about its object: it looks generated, or repeats one of the other properties. A
+/// constant such as `none` does neither.
+pub(super) fn is_specific(id: &str, properties: &Json) -> bool {
+    let is_generated = id.len() >= GENERATED_ID_BYTES && id.contains(|it: char| it.is_ascii_digit());
+    let others = properties.as_object().into_iter().flatten().filter(|(key, _)| *key != "id");
+    is_generated
+        || others.filter_map(|(_, value)| value.as_str()).any(|it| is_in_id(it, id) || is_in_id(id, it))
+}
+
+/// A digest that is equal for two reads of one object in one place; `None` if the properties are no evidence.
+///
+/// With a specific id, the optional properties do not count: a provider repeats those that it cannot read, such as a
+/// file's mode, from the last write. The required ones do, because an id may be unique only within a parent, or be a
+/// hash of the content. Without such an id everything counts.
+pub(super) fn mark(pinned: &PinnedType, properties: &Json) -> Option<String> {
+    let has_id = is_specific(properties["id"].as_str().unwrap_or_default(), properties);
+    let is_output = |key: &str| pinned.schema.property(key).is_none();
+    // Reads leave secrets out, and they may be all that differs.
+    if !has_id && pinned.capabilities.credential_outputs.iter().any(|key| is_output(key)) {
+        return None;
+    }
+    let is_optional = |key: &str| pinned.schema.property(key).is_some_and(|property| !property.hint.required);
+    let counts = |key: &str| !has_id || key == "id" || is_place_key(key) || !is_optional(key);
+    let members = properties.as_object()?.iter().filter(|(key, _)| counts(key));
+    let set: serde_json::Map<_, _> =
+        members.filter_map(|(key, it)| Some((key.clone(), without_zeros(it)?))).collect();
+    (!set.is_empty()).then(|| sha256_hex(&canonical_bytes(&Json::Object(set))))
+}
+
+/// A value without its null, false, zero and empty parts, between which the older provider SDK switches freely.
+fn without_zeros(value: &Json) -> Option<Json> {
+    match value {
+        Json::Null | Json::Bool(false) => None,
+        Json::String(text) if text.is_empty() => None,
+        Json::Number(number) if number.as_i64() == Some(0) => None,
+        Json::Array(items) => (!items.is_empty())
+            .then(|| items.iter().map(|item| without_zeros(item).unwrap_or_default()).collect()),
+        Json::Object(members) => {
+            let set = members.iter().filter_map(|(key, it)| Some((key.clone(), without_zeros(it)?)));
+            Some(set.collect::<serde_json::Map<_, _>>()).filter(|set| !set.is_empty()).map(Json::Object)
+        }
+        other => Some(other.clone()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_model::{Kind, PropertySchema, Schema, TypeCapabilities};
+    use serde_json::json;
+
+    /// Whether two reads show one object. `name` is required, `mode` and `region` are optional, and the rest are outputs.
+    fn are_one(secret_output: bool, reads: [Json; 2]) -> bool {
+        let any = || PropertySchema::new(Kind::Any, "");
+        let properties =
+            [("name".into(), any().required()), ("mode".into(), any()), ("region".into(), any())];
+        let schema = Schema { type_name: "T".into(), doc: "".into(), properties: properties.into() };
+        let credential_outputs = secret_output.then(|| "result".into()).into_iter().collect();
+        let capabilities = TypeCapabilities { credential_outputs, ..TypeCapabilities::of_plugin() };
+        let pinned = PinnedType { schema: schema.into(), capabilities, list_parameters: Vec::new() };
+        let [one, other] = reads.map(|read| mark(&pinned, &read));
+        one.is_some() && one == other
+    }
+
+    #[test]
+    fn an_id_is_evidence_only_together_with_the_required_values_and_the_place() {
+        let file = |name, mode| json!({ "id": "aaf4c61ddcc5e8a2", "name": name, "mode": mode });
+        assert!(are_one(false, [file("page", "0644"), file("page", "0600")]));
+        assert!(!are_one(false, [file("page", "0644"), file("copy", "0644")]));
+        assert!(!are_one(
+            false,
+            ["eu", "us"].map(|region| json!({ "id": "a", "name": "a", "region": region }))
+        ));
+        assert!(!are_one(
+            false,
+            [1, 2].map(|revision| json!({ "id": "a", "name": "a", "revision": revision }))
+        ));
+    }
+
+    #[test]
+    fn without_an_id_every_value_must_be_equal() {
+        assert!(!are_one(false, ["c1", "c2"].map(|identifier| json!({ "identifier": identifier }))));
+        assert!(!are_one(false, ["a", "b"].map(|mode| json!({ "name": "n", "mode": mode }))));
+        assert!(are_one(false, [json!({ "name": "n", "mode": "" }), json!({ "name": "n" })]));
+        assert!(!are_one(false, [json!({}), json!({})]));
+    }
+
+    #[test]
+    fn a_constant_id_is_no_evidence() {
+        assert!(!are_one(false, ["a", "b"].map(|mode| json!({ "id": "none", "mode": mode }))));
+        let password = || json!({ "id": "none", "name": "n" });
+        assert!(!are_one(true, [password(), password()]));
+        assert!(are_one(false, [password(), password()]), "nothing tells them apart");
+    }
+}

@@ -1,0 +1,300 @@
+//! Finds the other rows that have an object, before it is deleted.
+//!
+//! Two objects are one only on evidence: the same type, the same place (`places.rs`), and an equal native id or equal
+//! properties (`evidence.rs`). The rows come from the store, so a search gives the same result after a crash.
+
+mod evidence;
+mod index;
+mod places;
+
+use crate::Hooks;
+use crate::observe::Observer;
+use evidence::{is_specific, mark, provider_id};
+use formwork_engine_core::OtherOwner;
+use formwork_model::{
+    Action, ActorId, Failure, Json, NativeId, Object, Observation, PinnedType, Plan, Row, RowId, TypeName,
+    Undo, WireCode, same,
+};
+use formwork_plugin::CallContext;
+use formwork_rules::{Backoff, without_id_suffix};
+use formwork_store_core::{OwnedObject, StoreError};
+use futures_util::future::BoxFuture;
+use index::{Index, Key};
+use places::{KnownTargets, Relation};
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use tokio::sync::OnceCell;
+
+/// The most objects that are read because they share a key with a doomed one. An id that more share is no evidence.
+const MAX_CANDIDATES: usize = 16;
+/// How often a search is repeated while the store fails.
+const MAX_RETRIES: u32 = 7;
+/// The pauses before those retries.
+const BACKOFF: Backoff = Backoff::from_millis(200, 10_000);
+
+/// The searches for the objects that one plan deletes. Nothing is changed or stored.
+pub struct OwnerSearch {
+    observer: Observer,
+    hooks: Arc<dyn Hooks>,
+    plan: Arc<Plan>,
+    actor: ActorId,
+    /// The types whose providers plan, and of which the plan may delete an object.
+    indexed: BTreeSet<TypeName>,
+    index: Mutex<Index>,
+    /// Set once the index has the rows of all stacks of the project.
+    is_loaded: OnceCell<()>,
+    targets: tokio::sync::Mutex<KnownTargets>,
+}
+
+/// An object, with the row that has it.
+#[derive(Clone, Copy)]
+struct Held<'a> {
+    row: &'a Row,
+    object: &'a Object,
+}
+
+/// Why a search has no result.
+enum Stopped {
+    Store(StoreError),
+    /// An object could not be read, for this reason.
+    Unread(String),
+}
+
+impl From<StoreError> for Stopped {
+    fn from(error: StoreError) -> Self {
+        Self::Store(error)
+    }
+}
+
+/// A doomed object. It is read at most once, and only if another row may have it.
+struct Doomed<'a> {
+    held: Held<'a>,
+    pinned: &'a PinnedType,
+    live: OnceCell<Result<Option<Json>, String>>,
+}
+
+impl OwnerSearch {
+    pub(crate) fn new(observer: Observer, hooks: Arc<dyn Hooks>, plan: Arc<Plan>, actor: ActorId) -> Self {
+        let deleting = plan.steps.iter().filter(|step| {
+            matches!(step.action, Action::Delete { .. } | Action::Cleanup { .. })
+                || step.undo == Undo::DeleteCreated
+        });
+        let mut indexed: BTreeSet<TypeName> = deleting.map(|step| step.type_name.clone()).collect();
+        indexed.retain(|name| plan.types.get(name).is_some_and(|pinned| pinned.abilities().plans));
+        let (index, targets) = (Mutex::default(), tokio::sync::Mutex::default());
+        Self { observer, hooks, plan, actor, indexed, index, is_loaded: OnceCell::new(), targets }
+    }
+
+    /// Notes rows that the operation has changed.
+    pub(crate) fn follow(&self, rows: &[Row]) {
+        let mut index = self.index();
+        for row in rows {
+            if let Some(object) = row.current.as_ref().filter(|it| self.indexed.contains(&it.type_name))
+                && let Some(pinned) = self.plan.types.get(&object.type_name)
+            {
+                index.add(pinned, &row.id, object);
+            }
+        }
+    }
+
+    /// The other rows whose current objects are, or may be, this object of a row. A deposed object may also be the
+    /// current one of its own row.
+    ///
+    /// # Errors
+    /// The store fails, or an object that may be the same cannot be read.
+    pub fn find<'a>(
+        &'a self,
+        row: &'a Row,
+        native_id: &'a NativeId,
+    ) -> BoxFuture<'a, Result<Vec<OtherOwner>, Failure>> {
+        Box::pin(async move {
+            let object = row.current.iter().chain(&row.deposed).find(|it| it.native_id == *native_id);
+            let Some((object, pinned)) =
+                object.and_then(|it| Some((it, self.plan.types.get(&it.type_name)?)))
+            else {
+                return Ok(Vec::new());
+            };
+            let doomed = Doomed { held: Held { row, object }, pinned, live: OnceCell::new() };
+            let mut retries = 0;
+            let (code, reason) = loop {
+                match self.owners(&doomed).await {
+                    Ok(owners) => return Ok(owners),
+                    Err(Stopped::Store(StoreError::Fault { .. })) if retries < MAX_RETRIES => {}
+                    Err(Stopped::Store(error)) => break (WireCode::InternalError, error.to_string()),
+                    Err(Stopped::Unread(reason)) => break (WireCode::PluginUnavailable, reason),
+                }
+                tokio::time::sleep(BACKOFF.delay(retries)).await;
+                retries += 1;
+            };
+            let label = &row.label;
+            let message =
+                format!("`{label}` was not deleted, because another resource may have its object: {reason}");
+            Err(Failure::new(code, message))
+        })
+    }
+
+    async fn owners(&self, doomed: &Doomed<'_>) -> Result<Vec<OtherOwner>, Stopped> {
+        let Held { row: own, object } = doomed.held;
+        let reader = self.observer.store.reader();
+        let mut candidates = BTreeSet::new();
+        if !object.native_id.as_str().is_empty() {
+            let owned =
+                OwnedObject { native_id: object.native_id.clone(), type_name: object.type_name.clone() };
+            candidates.extend(reader.owners(&owned).await?);
+            candidates.remove(&own.id);
+        }
+        if self.indexed.contains(&object.type_name) {
+            candidates.extend(self.similar(doomed).await?);
+        }
+        let mut owners = Vec::new();
+        for id in candidates {
+            let Some(row) = reader.row(&id).await? else { continue };
+            let Some(other) = row.current.as_ref().filter(|it| it.type_name == object.type_name) else {
+                continue;
+            };
+            owners.extend(self.owner(doomed, Held { row: &row, object: other }).await?);
+        }
+        Ok(owners)
+    }
+
+    /// The rows that may have the object under another native id.
+    async fn similar(&self, doomed: &Doomed<'_>) -> Result<Vec<RowId>, Stopped> {
+        let Held { row, object } = doomed.held;
+        let echo = object.echo.comparable();
+        let Some(stored) = mark(doomed.pinned, &echo) else { return Ok(Vec::new()) };
+        self.is_loaded.get_or_try_init(|| self.load()).await?;
+        let is_deposed = row.current.as_ref().is_none_or(|it| it.native_id != object.native_id);
+        let others = |key: Key| -> Vec<RowId> {
+            let index = self.index();
+            let rows = index.rows(&object.type_name, key).filter(|id| is_deposed || **id != row.id);
+            rows.take(MAX_CANDIDATES + 1).cloned().collect()
+        };
+        let id = provider_id(object);
+        let has_id = is_specific(&id, &echo);
+        let namesakes = others(Key::Id(id));
+        if namesakes.is_empty() || has_id && namesakes.len() <= MAX_CANDIDATES {
+            return Ok(namesakes);
+        }
+        // Another row's create may have changed the object since its own last write.
+        let live = self.live(doomed).await?.ok().flatten().and_then(|live| mark(doomed.pinned, &live));
+        Ok(live.into_iter().chain([stored]).flat_map(|mark| others(Key::Mark(mark))).collect())
+    }
+
+    async fn load(&self) -> Result<(), StoreError> {
+        let reader = self.observer.store.reader();
+        let mut stacks = BTreeSet::from_iter(self.hooks.stacks(&self.plan.project).await?);
+        stacks.extend(self.plan.stacks.iter().map(|stack| stack.id.clone()));
+        for stack in stacks {
+            match reader.rows(&stack).await {
+                Ok(rows) => self.follow(&rows),
+                // One damaged stack must not stop every delete of the project.
+                Err(error @ StoreError::Unreadable { .. }) => {
+                    tracing::warn!(%error, %stack, "cannot search a stack")
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    /// The row of `other` as an owner of the doomed object, unless the two are known to differ.
+    async fn owner(&self, doomed: &Doomed<'_>, other: Held<'_>) -> Result<Option<OtherOwner>, Stopped> {
+        let own = doomed.held;
+        let plans = doomed.pinned.abilities().plans;
+        let is_made_up =
+            |held: Held<'_>| plans && without_id_suffix(held.object.native_id.as_str()).is_some();
+        let has_same_id = own.object.native_id == other.object.native_id;
+        if !(has_same_id || is_made_up(own) || is_made_up(other)) {
+            return Ok(None);
+        }
+        let record = self.observer.store.reader().object(other.row.stack.as_str()).await?;
+        let project =
+            record.as_ref().and_then(|it| it.project.clone()).unwrap_or_else(|| self.plan.project.clone());
+        let is_foreign = project != self.plan.project;
+        let is_certain = match self.relation(own, other, &project).await? {
+            Relation::Apart => return Ok(None),
+            Relation::Same if has_same_id && !has_constant_id(doomed, other.object) => true,
+            Relation::Same if !doomed.pinned.capabilities.read => return Ok(None),
+            // Another project's objects are not read, and a doubt about them must not block this one.
+            _ if is_foreign => return Ok(None),
+            _ if !self.look_alike(doomed, other).await? => return Ok(None),
+            Relation::Same => true,
+            // An identity includes the part of the place, if its object has one.
+            Relation::Overlapping => plans && !is_made_up(own) && has_same_id,
+            Relation::Unknown => false,
+        };
+        let label = &other.row.label;
+        let stack =
+            record.as_ref().and_then(|it| it.doc["label"].as_str().or_else(|| it.doc["name"].as_str()));
+        let name = match stack {
+            _ if is_foreign => "a resource of another project".to_owned(),
+            _ if other.row.id == own.row.id => format!("the new `{label}`"),
+            Some(stack) if other.row.stack != own.row.stack => format!("`{label}` in stack `{stack}`"),
+            _ => format!("`{label}`"),
+        };
+        Ok(Some(OtherOwner {
+            row: other.row.id.clone(),
+            native_id: other.object.native_id.clone(),
+            name,
+            is_certain,
+        }))
+    }
+
+    /// Whether reads of two objects fail to tell them apart. One that is gone is not the other.
+    async fn look_alike(&self, doomed: &Doomed<'_>, other: Held<'_>) -> Result<bool, Stopped> {
+        let pinned = doomed.pinned;
+        if !pinned.capabilities.read {
+            return Ok(!has_constant_id(doomed, other.object));
+        }
+        let are_alike = |one: &Json, other: &Json| {
+            if !pinned.abilities().plans {
+                return same(one, other);
+            }
+            mark(pinned, one).is_some_and(|one| Some(one) == mark(pinned, other))
+        };
+        match (self.live(doomed).await?, self.read(pinned, other).await?) {
+            (Ok(Some(own)), Ok(Some(other))) => Ok(are_alike(&own, &other)),
+            (Ok(None), _) | (_, Ok(None)) => Ok(false),
+            _ if are_alike(&doomed.held.object.echo.comparable(), &other.object.echo.comparable()) => {
+                Ok(true)
+            }
+            (Err(reason), _) | (_, Err(reason)) => Err(Stopped::Unread(reason)),
+        }
+    }
+
+    async fn live(&self, doomed: &Doomed<'_>) -> Result<Result<Option<Json>, String>, StoreError> {
+        doomed.live.get_or_try_init(|| self.read(doomed.pinned, doomed.held)).await.cloned()
+    }
+
+    /// An object's properties, `None` if it is gone, or why it could not be read.
+    async fn read(
+        &self,
+        pinned: &PinnedType,
+        held: Held<'_>,
+    ) -> Result<Result<Option<Json>, String>, StoreError> {
+        let project = &self.plan.project;
+        let target = self.target_of(held, project).await?;
+        let context = CallContext::observing(project.clone(), self.actor.clone(), self.observer.clock.now());
+        let reading =
+            self.observer.observe_one(held.row, held.object, target.as_ref(), &pinned.capabilities, context);
+        Ok(match Box::pin(reading).await {
+            Observation::Present { properties, .. } => Ok(Some(properties.comparable())),
+            Observation::Gone { .. } => Ok(None),
+            Observation::Failed { message, .. } => Err(message),
+        })
+    }
+
+    fn index(&self) -> MutexGuard<'_, Index> {
+        self.index.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Whether an id that two objects share may be the same for all of their type. A type that is read by its id has no
+/// such id, but a handler may return any text.
+fn has_constant_id(doomed: &Doomed<'_>, other: &Object) -> bool {
+    let own = doomed.held.object;
+    let sent = own.sent.comparable();
+    !doomed.pinned.capabilities.read
+        && !is_specific(own.native_id.as_str(), &sent)
+        && !same(&sent, &other.sent.comparable())
+}

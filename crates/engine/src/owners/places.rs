@@ -1,0 +1,158 @@
+//! Compares the places of two objects by their targets.
+
+use super::{Held, OwnerSearch};
+use crate::ScopeRecord;
+use crate::rate::Share;
+use crate::targets::target_row;
+use formwork_model::{
+    Json, OperationKind, Path, ProjectId, Row, RowId, StackId, TargetName, same, target_stack,
+};
+use formwork_plugin::Scope;
+use formwork_rules::is_place_key;
+use formwork_store_core::StoreError;
+use std::collections::BTreeMap;
+
+/// The relation of two places.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Relation {
+    Same,
+    /// They share some objects, as the regions of an account do.
+    Overlapping,
+    Apart,
+    Unknown,
+}
+
+/// The targets and scopes that a search has looked up.
+#[derive(Default)]
+pub(super) struct KnownTargets {
+    rows: BTreeMap<(StackId, TargetName), RowId>,
+    /// By the target's row and its revision.
+    scopes: BTreeMap<(RowId, u64), Scope>,
+}
+
+impl OwnerSearch {
+    /// The relation of the place of a doomed object to that of an object of `project`.
+    pub(super) async fn relation(
+        &self,
+        own: Held<'_>,
+        other: Held<'_>,
+        project: &ProjectId,
+    ) -> Result<Relation, StoreError> {
+        let is_foreign = *project != self.plan.project;
+        let name = &own.object.target.name;
+        let shares_name = *name == other.object.target.name;
+        if !is_foreign && shares_name && (own.row.stack == other.row.stack || name.as_str().is_empty()) {
+            return Ok(Relation::Same);
+        }
+        let targets = (self.target_of(own, &self.plan.project).await?, self.target_of(other, project).await?);
+        let (Some(first), Some(second)) = targets else { return Ok(Relation::Unknown) };
+        if first.id == second.id {
+            return Ok(Relation::Same);
+        }
+        let (here, there) = (self.scope_of(&first, false).await?, self.scope_of(&second, is_foreign).await?);
+        if !here.is_empty() && !there.is_empty() {
+            return Ok(if here == there {
+                Relation::Same
+            } else if here.is_apart_from(&there) {
+                Relation::Apart
+            } else {
+                Relation::Overlapping
+            });
+        }
+        let (here, there) = (config(&first), config(&second));
+        if same(&here, &there) {
+            return Ok(Relation::Same);
+        }
+        // Environments that were deployed independently to different addresses often use the same names. Within one
+        // apply, another address may as well be another spelling.
+        let is_independent = self.plan.kind == OperationKind::Delete
+            || self.plan.stacks.iter().all(|stack| stack.id != other.row.stack);
+        let plans = self.plan.types.get(&own.object.type_name).is_some_and(|it| it.abilities().plans);
+        Ok(if is_independent && addresses_differ(&here, &there, plans) {
+            Relation::Apart
+        } else {
+            Relation::Unknown
+        })
+    }
+
+    /// The row of an object's target.
+    pub(super) async fn target_of(
+        &self,
+        held: Held<'_>,
+        project: &ProjectId,
+    ) -> Result<Option<Row>, StoreError> {
+        let (stack, name) = (&held.row.stack, &held.object.target.name);
+        if name.as_str().is_empty() {
+            return Ok(None);
+        }
+        let reader = self.observer.store.reader();
+        let key = (stack.clone(), name.clone());
+        let mut known = self.targets.lock().await;
+        if let Some(id) = known.rows.get(&key) {
+            return reader.row(id).await;
+        }
+        let mut rows = reader.rows(stack).await?;
+        rows.extend(reader.rows(&target_stack(project)).await?);
+        let row = target_row(rows.iter().filter(|row| row.current.is_some()), stack, name).cloned();
+        known.rows.extend(row.iter().map(|row| (key.clone(), row.id.clone())));
+        Ok(row)
+    }
+
+    /// The recorded scope of a target, or else the one that its plugin reports; empty if neither is known. Another
+    /// project's target is never contacted.
+    async fn scope_of(&self, target: &Row, is_foreign: bool) -> Result<Scope, StoreError> {
+        let key = (target.id.clone(), target.revision);
+        let mut known = self.targets.lock().await;
+        if let Some(scope) = known.scopes.get(&key) {
+            return Ok(scope.clone());
+        }
+        let reader = self.observer.store.reader();
+        let mut scope = ScopeRecord::of(&*reader, target).await?.scope;
+        if scope.is_none() && !is_foreign {
+            let endpoint = target.clone().into();
+            let reported =
+                self.observer.scope(&self.plan.project, &self.actor, &endpoint, Share::Whole).await;
+            scope = reported.and_then(Result::ok);
+        }
+        Ok(known.scopes.entry(key).or_insert(scope.unwrap_or_default()).clone())
+    }
+}
+
+/// A target's configuration, with its secrets as digests.
+fn config(target: &Row) -> Json {
+    let config = target.current.as_ref().and_then(|object| object.sent.at(&Path::of(["config"])));
+    config.map(|config| config.comparable()).unwrap_or_default()
+}
+
+/// Whether two configurations set an address to different values. Of a provider that plans, most keys are only settings.
+fn addresses_differ(one: &Json, other: &Json, plans: bool) -> bool {
+    let mut keys = one.as_object().into_iter().flatten().filter(|(key, _)| !plans || is_place_key(key));
+    keys.any(|(key, value)| {
+        spelling(value).zip(spelling(&other[key])).is_some_and(|(one, other)| one != other)
+    })
+}
+
+/// The usual spelling of an address; `None` for a value that is unset, secret or no address.
+fn spelling(value: &Json) -> Option<String> {
+    let text = match value {
+        Json::String(text) => text.to_lowercase(),
+        Json::Number(number) => number.to_string(),
+        _ => return None,
+    };
+    Some(text.trim_end_matches(['/', '.']).replace("localhost", "127.0.0.1"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn only_an_address_that_both_set_tells_places_apart() {
+        let differs =
+            |other: Json| addresses_differ(&json!({ "host": "localhost", "user": "a" }), &other, true);
+        assert!(differs(json!({ "host": "db.example" })));
+        assert!(!differs(json!({ "host": "127.0.0.1", "user": "b" })));
+        assert!(!differs(json!({ "port": 5432 })));
+    }
+}
