@@ -51,7 +51,7 @@ pub(super) fn narrowed(forma: &Forma) -> Result<Option<Forma>, ControlError> {
         .collect();
     let referred = |value: &Expr, found: &mut Vec<usize>| {
         referred_by(value, &mut |stack, type_name, label| {
-            found.extend(index.get(&(stack, type_name, label)).copied())
+            found.extend(index.get(&(stack, type_name, label)).copied());
         });
     };
     let mut targets = BTreeSet::new();
