@@ -32,7 +32,7 @@ pub(crate) async fn contents(call: &Call, request: &ContentsRequest) -> Result<V
         match object.fate {
             Fate::Deleted => deleted.push((index, address)),
             Fate::Remains => {
-                remaining.push(Remaining { index, address, desired: &object.desired_properties })
+                remaining.push(Remaining { index, address, desired: &object.desired_properties });
             }
             _ => {}
         }
