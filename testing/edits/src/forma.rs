@@ -1,7 +1,7 @@
 //! Writes a forma in Pkl.
 
 use crate::backend::Site;
-use crate::model::{Resource, Role, STACKS, Source};
+use crate::model::{Address, Resource, Role, STACKS, Source};
 
 /// The text of `main.pkl`. Each stack, target and container is a local that others refer to.
 pub(crate) fn render(source: &Source, site: &dyn Site) -> String {
@@ -33,7 +33,8 @@ fn local_of(role: Role) -> String {
 
 fn declaration(resource: &Resource, source: &Source, site: &dyn Site) -> String {
     let Resource { label, stack, target, name, .. } = resource;
-    let container = name.container().filter(|name| source.resources.iter().any(|it| it.name == *name));
+    let container =
+        name.container().filter(|&name| source.at(Address { name, ..resource.address() }).is_some());
     let (class, properties) = site.declaration(resource, container.is_some());
     let mut members =
         vec![format!(r#"label = "{label}"; stack = {stack}.res; target = {}.res"#, local_of(*target))];

@@ -101,7 +101,7 @@ impl Player<'_> {
                 None => self.report.kills += 1,
                 Some(0) => {}
                 Some(code) => {
-                    self.report.faults.push(format!("the command exited with {code} before the kill"))
+                    self.report.faults.push(format!("the command exited with {code} before the kill"));
                 }
             }
             replaced.extend(first.replaced());
