@@ -22,7 +22,9 @@ use formwork_model::{
 };
 use formwork_plugin::{CallContext, Scope};
 use formwork_secret::random_bytes;
-use formwork_store_core::{Begin, Begun, LeaseHolder, OpenOperation, Store, StoreError, TakenOver};
+use formwork_store_core::{
+    Begin, Begun, LeaseGuard, LeaseHolder, OpenOperation, Store, StoreError, TakenOver,
+};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -437,16 +439,7 @@ async fn begin(
         claims,
     };
     let asked_at = shared.clock.now();
-    let guard = match shared.store.begin(begin).await {
-        Ok(Begun::Running(guard)) => guard,
-        Ok(Begun::Held(holder)) => return Err(BeginError::Held(holder)),
-        Ok(Begun::Moved(step)) => return Err(BeginError::Moved(step)),
-        Err(StoreError::Owned { row, native_id }) => {
-            return Err(decisions::not_claimed(&plan, &claiming, &row)
-                .unwrap_or(BeginError::Store(StoreError::Owned { row, native_id })));
-        }
-        Err(error) => return Err(error.into()),
-    };
+    let guard = granted(shared.store.begin(begin).await, &plan, &claiming)?;
     let parts = DriverParts {
         id,
         project,
@@ -460,6 +453,22 @@ async fn begin(
         start_mode: StartMode::Start,
     };
     Ok(spawn(&shared, run_permit, plan, Driver::new(&shared, parts)))
+}
+
+/// The guard of an operation that the store has begun, or the reason that it has not.
+fn granted(
+    begun: Result<Begun, StoreError>,
+    plan: &Plan,
+    minted: &[RowId],
+) -> Result<LeaseGuard, BeginError> {
+    match begun {
+        Ok(Begun::Running(guard)) => Ok(guard),
+        Ok(Begun::Held(holder)) => Err(BeginError::Held(holder)),
+        Ok(Begun::Moved(step)) => Err(BeginError::Moved(step)),
+        Err(StoreError::Owned { row, native_id }) => Err(decisions::not_claimed(plan, minted, &row)
+            .unwrap_or(BeginError::Store(StoreError::Owned { row, native_id }))),
+        Err(error) => Err(error.into()),
+    }
 }
 
 /// Runs an operation in its own task, which releases the permit when it ends.

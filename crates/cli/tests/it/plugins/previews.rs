@@ -117,7 +117,7 @@ fn a_table_is_renamed_with_its_rows_and_the_resources_that_refer_to_it() {
     let home = Home::new();
     run(&home, "project init . --include postgres --yes").ok();
     let declare = |schema, name| {
-        home.write("main.pkl", library(&server.directory().display().to_string(), schema, name))
+        home.write("main.pkl", library(&server.directory().display().to_string(), schema, name));
     };
     declare("public", "books");
     apply(&home, &[]).ok();
