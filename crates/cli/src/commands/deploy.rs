@@ -249,10 +249,11 @@ pub(super) async fn follow(
                         progress.note(CANCELING);
                         continue;
                     };
+                    let program = hint::program();
                     progress.end(&if session.is_embedded() {
                         Ending::Interrupted { operation }
                     } else {
-                        Ending::Detached { operation, program: &hint::program() }
+                        Ending::Detached { operation, program: &program }
                     });
                     return Ok(Some(exit));
                 }
