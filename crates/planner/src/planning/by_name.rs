@@ -6,7 +6,7 @@
 use super::matching::MatchValue;
 use super::request_index::RequestIndex;
 use crate::ObjectName;
-use formwork_model::{Matching, Path, TypeName};
+use formwork_model::{Path, TypeName};
 use formwork_rules::Law;
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -28,21 +28,19 @@ impl RequestIndex<'_> {
         if !Law::OneOwner.is_enforced() {
             return;
         }
-        // The rows whose labels now name other objects.
-        let mut displaced = FxHashSet::default();
         for _ in 0..MAX_ROUNDS {
             let seeking: Vec<usize> = (0..self.nodes.len()).filter(|node| self.seeks_object(*node)).collect();
             if seeking.is_empty() {
                 return;
             }
+            // The rows whose labels now name other objects.
             let rows = seeking.iter().filter_map(|node| self.nodes[*node].row);
             let mut yielding: FxHashSet<usize> =
                 rows.filter(|row| self.request.rows[*row].is_live()).collect();
-            displaced.extend(yielding.iter().copied());
             let offers = self.offers(&seeking, &yielding);
             let mut has_changed = false;
             for node in seeking {
-                let Some(row) = self.named_row(node, &offers, (&yielding, &displaced)) else { continue };
+                let Some(row) = self.named_row(node, &offers, &yielding) else { continue };
                 yielding.remove(&row);
                 if let Some(holder) = self.row_nodes[row] {
                     self.nodes[holder as usize].row = None;
@@ -91,23 +89,11 @@ impl RequestIndex<'_> {
         offers
     }
 
-    /// The row whose object a declaration names. A template's new logical id needs an alias to take a row, unless it is
-    /// part of a shift.
-    fn named_row(
-        &self,
-        node: usize,
-        offers: &Offers,
-        (yielding, displaced): (&FxHashSet<usize>, &FxHashSet<usize>),
-    ) -> Option<usize> {
+    /// The row whose object a declaration names.
+    fn named_row(&self, node: usize, offers: &Offers, yielding: &FxHashSet<usize>) -> Option<usize> {
         let declaration = &self.nodes[node];
-        let is_new_id = self.stack(declaration.stack).matching == Matching::Label
-            && self
-                .rows_named(declaration.stack, declaration.resource.label.as_str())
-                .all(|row| !displaced.contains(&row));
         let is_available = |row: &usize| {
-            (self.row_nodes[*row].is_none() || yielding.contains(row))
-                && declaration.row != Some(*row)
-                && (!is_new_id || displaced.contains(row))
+            (self.row_nodes[*row].is_none() || yielding.contains(row)) && declaration.row != Some(*row)
         };
         offers.get(&declaration.resource.type_name)?.iter().find_map(|(paths, rows)| {
             let rows = rows.get(&self.declared_name(node, paths)?)?;

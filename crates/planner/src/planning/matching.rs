@@ -116,8 +116,7 @@ impl<'a> RequestIndex<'a> {
             .filter(|_| !self.is_on_target(node, &self.request.rows[row]))
     }
 
-    /// Whether a resource needs a moved row. A template's resources never do: only their logical ids identify
-    /// them.
+    /// Whether a resource needs a moved row. A template's resources never do, unless they name their objects.
     fn lacks_row(&self, node: usize) -> bool {
         let node = &self.nodes[node];
         !node.row.is_some_and(|row| self.request.rows[row].is_live())
