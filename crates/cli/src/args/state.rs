@@ -63,7 +63,7 @@ pub(crate) enum State {
     },
     /// Stop managing resources, without deleting them
     Rm {
-        /// LABEL, STACK/LABEL or STACK/TYPE/LABEL
+        /// LABEL, STACK/LABEL or STACK/TYPE/LABEL; add @TARGET if that is on several targets
         #[arg(required = true, value_name = "RESOURCE")]
         resources: Vec<String>,
         #[command(flatten)]

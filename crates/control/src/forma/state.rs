@@ -64,9 +64,17 @@ pub(super) fn address((stack, row): &Listed) -> Address<'_> {
     Address { stack, type_name: row.type_name.as_str(), label: row.label.as_str() }
 }
 
-/// The row that an address matches.
+/// The row that an address matches. It may end with `@TARGET`, since a move between targets that stopped halfway leaves
+/// two rows with one address.
 pub(crate) fn find_row<'r>(name: &str, rows: &'r [Listed]) -> Result<&'r Listed, ControlError> {
-    Ok(&rows[find(name, &rows.iter().map(address).collect::<Vec<_>>(), "in the state")?])
+    let among = |name: &str, rows: Vec<&'r Listed>| -> Result<&'r Listed, ControlError> {
+        Ok(rows[find(name, &rows.iter().copied().map(address).collect::<Vec<_>>(), "in the state")?])
+    };
+    among(name, rows.iter().collect()).or_else(|error| {
+        let Some((name, target)) = name.rsplit_once('@') else { return Err(error) };
+        let is_there = |(_, row): &&Listed| row.target().is_some_and(|it| it.as_str() == target);
+        among(name, rows.iter().filter(is_there).collect()).map_err(|_| error)
+    })
 }
 
 /// Whether an address begins with a stack.
