@@ -51,7 +51,8 @@ impl OtherOwner {
             self.name, target.name
         );
         let hint = format!(
-            "if they are one, run `formwork state rm {label}`; otherwise see `formwork explain {}`",
+            "if they are one, run `formwork state rm {label}@{}`; otherwise see `formwork explain {}`",
+            target.name,
             ErrorCode::SharedObject
         );
         (message, hint)

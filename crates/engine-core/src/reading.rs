@@ -41,7 +41,7 @@ impl Operation {
             }
             // The plan promised this delete without a read, so a destroy works even if reads do not.
             ReadAnswer::Failed { .. } if is_unconditional_delete(step) => {
-                self.arrange(now, &plan, step, *prepared)
+                self.arrange(now, &plan, step, *prepared);
             }
             ReadAnswer::Failed { code, failure } => self.read_failed(now, step, code, failure),
         }

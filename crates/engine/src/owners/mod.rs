@@ -189,7 +189,7 @@ impl OwnerSearch {
                 Ok(rows) => self.follow(&rows),
                 // One damaged stack must not stop every delete of the project.
                 Err(error @ StoreError::Unreadable { .. }) => {
-                    tracing::warn!(%error, %stack, "cannot search a stack")
+                    tracing::warn!(%error, %stack, "cannot search a stack");
                 }
                 Err(error) => return Err(error),
             }
