@@ -5,6 +5,7 @@
 
 mod architecture;
 mod contents;
+mod one_owner;
 mod opinions;
 mod overwrite;
 mod places;

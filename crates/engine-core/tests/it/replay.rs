@@ -12,7 +12,7 @@ use support::{Provider, Reply, Run, World};
 
 /// Crashes after each entry, before the calls of its commit are made. After a commit's last entry, also
 /// crashes once the calls have taken effect but are not yet answered.
-fn sweep(world: &World, provider: Provider) {
+pub(crate) fn sweep(world: &World, provider: Provider) {
     let whole = world.run(provider);
     let rows = whole.final_rows();
     let objects = &whole.provider.objects;

@@ -110,15 +110,29 @@ forma {
 
     // The provider's create overwrites the file, which the delete must then leave alone.
     life.edit(r#"label = "notes""#, r#"label = "renamed""#);
-    life.apply("1 to delete");
+    let said = life.apply("1 to delete");
+    assert!(said.contains("forgotten, because `renamed` has the same object"), "{said}");
     assert_eq!(life.read("notes.txt").as_deref(), Some("notes"));
 
-    std::fs::remove_file(life.0.directory().join("notes.txt")).expect("the file");
+    // So must the cleanup of a replacement. The `id` is a hash of the content: it stays, changes, and stays again.
+    life.edit(
+        r#"content = "notes""#,
+        r#"content = "notes"; filePermission = "0600"; replaceOrder = "createFirst""#,
+    );
+    life.apply("forgotten, because the new `renamed` has the same object");
+    life.edit(r#"content = "notes""#, r#"content = "more""#);
+    life.apply("1 to replace");
+    assert_eq!(life.read("notes.txt").as_deref(), Some("more"));
+    life.edit("notes.txt", "moved.txt");
+    life.apply("1 to replace");
+    assert_eq!((life.read("notes.txt"), life.read("moved.txt").as_deref()), (None, Some("more")));
+
+    std::fs::remove_file(life.0.directory().join("moved.txt")).expect("the file");
     life.run(0, "drift --absorb --yes");
     life.apply("");
-    assert!(!life.read("main.pkl").expect("the forma").contains("notes.txt"));
+    assert!(!life.read("main.pkl").expect("the forma").contains("moved.txt"));
     life.destroy();
-    assert_eq!([life.read("name.txt"), life.read("key.txt"), life.read("notes.txt")], [None, None, None]);
+    assert_eq!([life.read("name.txt"), life.read("key.txt"), life.read("moved.txt")], [None, None, None]);
 }
 
 #[test]

@@ -98,6 +98,32 @@ fn resources_move_to_another_stack_and_the_emptied_stack_goes() {
 }
 
 #[test]
+fn a_list_that_shifts_keeps_the_objects_that_are_still_declared() {
+    let site = Site::new();
+    let declare = |paths: &[&str]| {
+        let file =
+            |(at, path)| format!(r#"new fs.File {{ label = "item-{at}"; path = "{path}"; content = "x" }}"#);
+        let files: Vec<String> = paths.iter().enumerate().map(file).collect();
+        site.declare(&["app"], HERE, &files.iter().map(String::as_str).collect::<Vec<_>>());
+    };
+    declare(&["a", "b", "c"]);
+    site.apply();
+    let before = (site.file("b"), site.file("c"));
+
+    declare(&["b", "c"]);
+    let refused = site.run("patch", &["--yes"]).exits(1).stderr;
+    assert!(
+        refused.contains("Replacing `item-1` would delete `b`, which `item-0` now declares"),
+        "{refused}"
+    );
+    insta::assert_snapshot!("moves_in_a_list", site.apply());
+    assert!(!site.root.join("a").exists());
+    declare(&["new", "c", "b"]);
+    site.apply();
+    assert_eq!((site.file("b"), site.file("c")), before);
+}
+
+#[test]
 fn state_mv_through_an_agent_keeps_a_secret_and_the_file_that_holds_it() {
     let site = Site::new();
     site.declare(&["app"], HERE, &[PASSWORD, &copy_of("app", "pw")]);

@@ -33,7 +33,7 @@ pub enum Reply {
     EffectThenFail(OperationErrorCode),
     /// An update changes nothing, and succeeds.
     Ignored,
-    /// An update creates a new object.
+    /// An update creates a new object, or a create returns this one.
     Another(&'static str),
     /// No answer comes at all.
     Silence,
@@ -142,7 +142,10 @@ impl Provider {
             CallKind::Create { properties, .. } => {
                 let count = self.made.entry(call.label.to_string()).or_default();
                 *count += 1;
-                (format!("{}-{count}", call.label), Some(properties.clone()))
+                (
+                    another.map_or_else(|| format!("{}-{count}", call.label), str::to_owned),
+                    Some(properties.clone()),
+                )
             }
             CallKind::Update { native_id, desired, .. } => {
                 (another.map_or_else(|| native_id.to_string(), str::to_owned), Some(desired.clone()))
