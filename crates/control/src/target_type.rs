@@ -8,11 +8,11 @@ use async_trait::async_trait;
 use formwork_model::{
     CheckContext, Diagnostic, DiagnosticCode, Expr, ExprLeaf, ImmutableRule, Json, Kind, LookupRule, Part,
     Path, PropertySchema, REAPED, Ref, RetryRule, Schema, Secret, Segment, TARGET_TYPE, TypeCapabilities,
-    TypeRules, Visibility, sha256_hex,
+    TypeName, TypeRules, Visibility, sha256_hex,
 };
 use formwork_plugin::{
-    CallContext, CreateRequest, DeleteRequest, Operation, PluginError, ProgressResult, ReadRequest,
-    ReadResult, ResourcePlugin, UpdateRequest,
+    CallContext, CallLimits, CreateRequest, DeleteRequest, Operation, PluginError, ProgressResult,
+    ReadRequest, ReadResult, ResourcePlugin, UpdateRequest,
 };
 use std::sync::Arc;
 
@@ -170,6 +170,11 @@ pub(crate) struct TargetPlugin;
 impl ResourcePlugin for TargetPlugin {
     fn namespace(&self) -> &str {
         TARGET_TYPE
+    }
+
+    /// A call has no effect outside the state, so recovery need not wait for one that was interrupted.
+    async fn call_limits(&self, _: &TypeName) -> CallLimits {
+        CallLimits::default().with_orphan_millis(0)
     }
 
     async fn create(
