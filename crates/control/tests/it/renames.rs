@@ -143,7 +143,9 @@ async fn a_stack_is_reported_as_left_behind_unless_it_is_another_environment() {
 #[tokio::test(start_paused = true)]
 async fn a_destroy_names_the_resources_and_the_renamed_stack_that_it_leaves() {
     let world = World::with(Cloud::default(), forma("a", 0)).await;
-    left_behind(&world, with_variables(&world, in_stack("old", None, 3), &[])).await;
+    let mut applied = in_stack("old", None, 3);
+    applied["Resources"][2]["Properties"]["uses"] = json!("nothing");
+    left_behind(&world, with_variables(&world, applied, &[])).await;
     let warnings = async |document: Json| {
         let ApplyForma { forma, origin, .. } = with_variables(&world, document, &[]);
         let what = DestroySelector::Declared(forma);
