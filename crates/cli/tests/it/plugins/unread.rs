@@ -38,7 +38,8 @@ fn one_unreadable_target_of_two_fails_every_check_that_covers_it() {
     reject_reads(&world, "a");
 
     let drift = run("drift --detailed-exitcode").exits(1);
-    golden!("drift_unread", drift.stderr.clone());
+    let without_id = |text: String, name| text.replace(&format!("{} ", world.id("a", name)), "[id] ");
+    golden!("drift_unread", ["one", "two"].into_iter().fold(drift.stderr.clone(), without_id));
     let report = drift.json();
     assert_eq!([&report["drifted"], &report["incomplete"], &report["stacks"][1]["incomplete"]], [true; 3]);
     assert_eq!(run("drift app --detailed-exitcode").ok().json().get("incomplete"), None);
