@@ -42,12 +42,7 @@ impl Draft<'_, '_> {
             let path = Path::of(["resources"]).key(made.label.as_str());
             let warning =
                 Diagnostic::warning(DiagnosticCode::LooksRenamed, path, message).at(made.place.clone());
-            // Only templates match by label alone, and they have no aliases.
-            let hint = if self.world.request.desired.stacks.iter().all(|it| it.matching == Matching::Label) {
-                format!("keep the logical id `{}`, or remove that resource in an earlier deploy", gone.label)
-            } else {
-                format!("if this is a rename, set `alias = \"{}\"`", gone.label)
-            };
+            let hint = self.alias_hint(gone);
             self.found.push(warning.hint(hint));
         }
     }
@@ -70,9 +65,15 @@ impl Draft<'_, '_> {
             );
             let warning = Diagnostic::warning(DiagnosticCode::LooksRenamed, resource.path.clone(), message)
                 .refined(ErrorCode::UnmatchedAlias);
-            let hint = format!("if this is a rename, set `alias = \"{}\"`", gone.label);
+            let hint = self.alias_hint(gone);
             self.found.push(warning.at(declaration_place(self.world, resource)).hint(hint));
         }
+    }
+
+    /// Only templates match by label alone, and they write an alias in their own syntax.
+    fn alias_hint(&self, gone: &Step) -> String {
+        let is_template = self.world.request.desired.stacks.iter().all(|it| it.matching == Matching::Label);
+        format!("if this is a rename, set `alias{} \"{}\"`", if is_template { ":" } else { " =" }, gone.label)
     }
 
     fn sent(&self, step: &Step) -> Option<&formwork_model::Stored> {
