@@ -43,7 +43,7 @@ impl Deployer {
     pub(super) async fn check_contents(&self, prepared: &mut PreparedPlan) -> Result<(), ControlError> {
         let found = self.contents_of(prepared).await?;
         if found.has_errors() {
-            return Err(ControlError::invalid_template(&found));
+            return Err(ControlError::invalid_template(&found).with_diagnostics(judge::errors(&found)));
         }
         prepared.warnings.extend(found.iter().cloned());
         Ok(())

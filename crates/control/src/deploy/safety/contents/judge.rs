@@ -3,7 +3,7 @@
 use super::inventory::{Deletion, Resident, Tenure};
 use super::{SameScope, Site};
 use formwork_model::{
-    Action, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Path, Plan, StackId, Step,
+    Action, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Plan, StackId, Step,
 };
 use formwork_plugin::Contents;
 use std::collections::{BTreeMap, BTreeSet};
@@ -159,6 +159,17 @@ pub(super) fn unknown(deletions: &[&Deletion<'_>], reason: &str, is_at_stake: bo
         "fix that and try again. If this plan repairs the target, first apply it with `--exclude {}`",
         step.label
     ))
+}
+
+/// The errors of a rejected plan. Its warnings are not shown, so a delete's first error notes its unmanaged contents.
+pub(super) fn errors(found: &Diagnostics) -> Vec<Diagnostic> {
+    let mut errors: Vec<Diagnostic> = found.errors().cloned().collect();
+    for listed in found.warnings().filter(|it| it.precise_code() == Some(ErrorCode::UnmanagedContents)) {
+        if let Some(error) = errors.iter_mut().find(|error| error.path == listed.path) {
+            error.notes.insert(0, listed.message.clone());
+        }
+    }
+    errors
 }
 
 fn path_of(step: &Step) -> Path {
