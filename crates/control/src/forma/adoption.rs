@@ -2,21 +2,22 @@
 
 use super::FormaPlanner;
 use super::plan::FormaPlanInput;
+use crate::deploy::ResourceKey;
 use crate::deploy::import::stand_in;
 use crate::deploy::import_calls::{Instance, Instances};
 use crate::{ControlError, Principal};
 use formwork_forma_model::extract::TerraformInstance;
 use formwork_forma_model::{Forma, stack_id};
 use formwork_model::{
-    Action, Catalog as _, Certainty, Desired, Label, Mode, NativeId, Observation, Plan, Row, RowId, Secret,
-    StackId, TypeName, is_target_stack,
+    Action, Catalog as _, Certainty, Desired, Mode, NativeId, Object, Observation, Plan, Row, RowId, Secret,
+    TypeName, is_target_stack,
 };
 use formwork_plugin::ImportSource;
 use std::collections::BTreeMap;
 
 impl FormaPlanner {
-    /// Drops the `importId` of each resource that is in the state, if the object with that id no longer exists. The id
-    /// may then stay in the source, as `extract` writes it, while the object is replaced or created again.
+    /// Drops each `importId` that has done its work: the resource manages that object, or another one while that no longer
+    /// exists. The id may then stay in the source, as `extract` writes it, when the object is replaced or created again.
     ///
     /// # Errors
     /// `RATE_LIMITED`.
@@ -25,45 +26,40 @@ impl FormaPlanner {
         p: &Principal,
         input: &mut FormaPlanInput,
     ) -> Result<(), ControlError> {
-        // Each import of a managed resource, with the id under which its object is observed.
-        let (mut imports, mut probes) = (Vec::new(), Vec::new());
+        let (mut doubtful, mut probes) = (Vec::new(), Vec::new());
         let mut managed = None;
-        for (at, stack) in input.desired.stacks.iter().enumerate() {
-            for (index, resource) in stack.resources.iter().enumerate() {
+        for stack in &mut input.desired.stacks {
+            for resource in &mut stack.resources {
                 let (Some(id), Some(target)) = (&resource.import, &resource.target) else { continue };
                 let managed = managed.get_or_insert_with(|| by_name(&input.rows));
-                let Some(row) = managed.get(&(&stack.id, &resource.type_name, &resource.label)) else {
-                    continue;
-                };
-                if row.has(&resource.type_name, id) {
-                    imports.push((at, index, row.id.clone()));
-                } else if self.catalog.get(&resource.type_name).is_some_and(|it| !it.abilities().imports) {
-                    let probe = RowId::from(format!("import/{}", row.id));
-                    imports.push((at, index, probe.clone()));
-                    probes.push(stand_in(
-                        probe,
-                        &stack.id,
-                        (&resource.type_name, &resource.label),
-                        target,
-                        id.clone(),
-                    ));
+                let key = (stack.id.clone(), resource.type_name.clone(), resource.label.clone());
+                let Some(object) = managed.get(&key).filter(|it| it.target.name == *target) else { continue };
+                // A plugin that imports by itself takes other ids than native ones.
+                let imports = self.catalog.get(&resource.type_name).is_some_and(|it| it.abilities().imports);
+                if imports || object.native_id == *id {
+                    resource.import = None;
+                } else {
+                    let probe = RowId::from(format!("import/{}", probes.len()));
+                    let name = (&resource.type_name, &resource.label);
+                    probes.push(stand_in(probe.clone(), &stack.id, name, target, id.clone()));
+                    doubtful.push((probe, &mut resource.import));
                 }
             }
         }
-        let probed = self.deployer.observe(p, &input.desired.project, &probes, &input.rows).await?;
-        for (at, index, row) in imports {
-            if matches!(probed.get(&row).or(input.observed.get(&row)), Some(Observation::Gone { .. })) {
-                input.desired.stacks[at].resources[index].import = None;
+        let seen = self.deployer.observe(p, &input.desired.project, &probes, &input.rows).await?;
+        for (probe, import) in doubtful {
+            if matches!(seen.get(&probe), Some(Observation::Gone { .. })) {
+                *import = None;
             }
         }
         Ok(())
     }
 }
 
-/// The rows that have an object, by stack, type and label.
-fn by_name(rows: &[Row]) -> BTreeMap<(&StackId, &TypeName, &Label), &Row> {
-    let live = rows.iter().filter(|row| row.current.is_some());
-    live.map(|row| ((&row.stack, &row.type_name, &row.label), row)).collect()
+/// The current object of each resource that has one.
+fn by_name(rows: &[Row]) -> BTreeMap<ResourceKey, &Object> {
+    let key = |row: &Row| (row.stack.clone(), row.type_name.clone(), row.label.clone());
+    rows.iter().filter_map(|row| Some((key(row), row.current.as_ref()?))).collect()
 }
 
 /// Marks the resources that adopt an instance as imports, and returns the instances. If there are any, every
