@@ -135,10 +135,8 @@ impl Operation {
     fn read_call(&self, now: Timestamp, step: &Step, object: &Object) -> ReadCall {
         let timeout = self.capabilities(step).map_or(0, |capabilities| capabilities.timeout_millis);
         let prior = if matches!(step.action, Action::Adopt { .. }) {
-            // The plan read such an object with its declaration as the guide, and this read must cover the same fields.
-            step.before
-                .clone()
-                .filter(|_| self.pinned(&step.type_name).is_some_and(|it| it.abilities().dry_runs))
+            // Prior properties may select the fields of a read, and this one must cover those that the plan saw.
+            step.before.clone()
         } else {
             Some(object.echo.clone())
         };

@@ -1,7 +1,7 @@
 //! The properties of a live object. Every call answers through [`properties`], so that answers can be compared.
 
 use super::declared::{TOKEN_ANNOTATION, WAIT_ANNOTATION, manifest_of};
-use super::fields::{entries, is_of_manifest, is_ours, is_users, union};
+use super::fields::{entries, is_of_manifest, is_ours, is_users, union, within};
 use super::projection::{Guide, Projection};
 use super::{Type, is_secret, text};
 use crate::kinds::{self, EXTRA_FIELDS};
@@ -78,7 +78,11 @@ fn project(live: &Json, prior: Option<Json>, is_adoption: bool) -> Map<String, J
         only_known: is_foreign,
     };
     let prior = if is_foreign { last_applied(live) } else { prior };
-    let (owned, all) = (union(owners), union(entries));
+    let (mut owned, all) = (union(owners), union(entries));
+    // A client-side apply also owns the defaults that the server added to its manifest.
+    if is_adoption && projection.owns_defaults {
+        owned = within(&owned, &last_applied(live).unwrap_or_default());
+    }
     let guide = Guide {
         owned: Some(&owned),
         all: Some(&all),

@@ -58,6 +58,23 @@ pub(super) fn merge(into: &mut Json, other: &Json) {
     }
 }
 
+/// The part of a field set that a value has.
+pub(super) fn within(fields: &Json, value: &Json) -> Json {
+    let kept = |(key, node): (&String, &Json)| match child(value, key) {
+        Some(part) => Some((key.clone(), within(node, part))),
+        None => (key == ".").then(|| (key.clone(), node.clone())),
+    };
+    Json::Object(fields.as_object().into_iter().flatten().filter_map(kept).collect())
+}
+
+/// The part of a value that a key of a field set names.
+pub(super) fn child<'a>(value: &'a Json, key: &str) -> Option<&'a Json> {
+    match key.strip_prefix("f:") {
+        Some(name) => value.get(name).filter(|it| !it.is_null()),
+        None => value.get(Selector::parse(key)?.position(items(value))?),
+    }
+}
+
 /// Whether a node has no children.
 pub(super) fn is_leaf(node: &Json) -> bool {
     node.as_object().is_none_or(|children| children.keys().all(|key| key == "."))

@@ -4,8 +4,8 @@
 //! by hand, has another owner. Such fields are first moved to our entry in `managedFields`, so that the apply then
 //! changes the object in one step.
 
-use super::fields::{MANAGER, Selector, entries, is_leaf, is_ours, merge};
-use super::{is_secret, items};
+use super::fields::{MANAGER, child, entries, is_leaf, is_ours, merge};
+use super::is_secret;
 use formwork_model::Json;
 use serde_json::{Map, json};
 
@@ -82,11 +82,4 @@ fn take(fields: &mut Map<String, Json>, prior: &Json, desired: &Json) -> Map<Str
         !is_leaf(node)
     });
     taken
-}
-
-fn child<'a>(value: &'a Json, key: &str) -> Option<&'a Json> {
-    match key.strip_prefix("f:") {
-        Some(name) => value.get(name).filter(|it| !it.is_null()),
-        None => value.get(Selector::parse(key)?.position(items(value))?),
-    }
 }
