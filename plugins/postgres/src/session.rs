@@ -160,6 +160,11 @@ impl Session {
         Ok(())
     }
 
+    /// Closes the connection inside the transaction, which makes a pooler close its own as well.
+    pub(crate) fn disconnect(mut self) {
+        self.connection = None;
+    }
+
     /// Rolls back, and begins the next transaction.
     pub(crate) async fn restart(&self) -> Result<(), Failure> {
         self.client().batch_execute("ROLLBACK").await?;

@@ -3,7 +3,6 @@
 use super::address::{Address, Named};
 use crate::call::{Call, if_there};
 use crate::failure::Failure;
-use crate::session::Session;
 
 /// The objects of a database that users made, with the extension and the table that each belongs to.
 const OBJECTS: &str = "WITH s AS (SELECT oid, nspname::text FROM pg_namespace \
@@ -48,25 +47,12 @@ pub(super) async fn members(call: &Call, of: &Address) -> Result<Option<Vec<Name
         members.push(Named { keyword, schema, name: row.try_get(2)?, arguments: row.try_get(3)? });
     }
     if of.kind == "Database" {
-        leave(call, session, database).await?;
+        // Any connection would keep the database from being dropped.
+        session.disconnect();
     } else {
         session.roll_back().await?;
     }
     Ok(Some(members))
-}
-
-/// Ends a session in a database that is to be dropped, which any connection would prevent. A pooler would keep its own
-/// connection, so behind one the server is told to end it.
-async fn leave(call: &Call, session: Session, database: &str) -> Result<(), Failure> {
-    let port = session.text("SELECT current_setting('port')", &[]).await?;
-    if port == Some(call.pool.target.port.to_string()) {
-        session.roll_back().await?;
-        call.pool.close_idle(database);
-    } else {
-        // Its success is a lost connection.
-        let _ = session.run("SELECT pg_terminate_backend(pg_backend_pid())").await;
-    }
-    Ok(())
 }
 
 /// The names of the members of a role, or of the publications that list a table or a schema.
