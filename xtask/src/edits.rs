@@ -91,10 +91,6 @@ impl<'a> Options<'a> {
         }
         if options.backends.is_empty() {
             options.backends = Backend::ALL.to_vec();
-            // Only there does a create overwrite, so that two resources can have one object.
-            if options.without == Some(Law::OneOwner) {
-                options.backends.sort_by_key(|backend| *backend != Backend::Aws);
-            }
         }
         Some(options)
     }
@@ -195,7 +191,7 @@ mod tests {
             shares("--backend aws --backend local --seed 7 --sequences 3").unwrap(),
             [(Backend::Aws, vec![7, 8]), (Backend::Local, vec![7])]
         );
-        assert_eq!(shares("--without one-owner --sequences 1").unwrap(), [(Backend::Aws, vec![1])]);
+        assert_eq!(shares("--without one-owner --sequences 1").unwrap(), [(Backend::Local, vec![1])]);
     }
 
     #[test]

@@ -64,7 +64,9 @@ pub(crate) struct Editor {
 impl Editor {
     /// Starts with a container, its items and two loose objects, none of which is applied.
     pub(crate) fn new(backend: Backend, seed: u64) -> Self {
-        let mut editor = Self { backend, dice: Dice::new(seed), world: World::empty(), last_number: 0 };
+        // A seed gives each back end other edits, so that a run tries more of them.
+        let dice = Dice::new(seed ^ ((backend as u64) << 60));
+        let mut editor = Self { backend, dice, world: World::empty(), last_number: 0 };
         for stack in STACKS {
             let name = Name::Loose(editor.number());
             editor.declare(name, stack, Role::Main);
