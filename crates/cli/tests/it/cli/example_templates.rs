@@ -215,8 +215,9 @@ fn a_custom_type_and_an_agent_that_inherits_its_model_deploy_as_one() {
     let project = home.json(&["create-project", "--name", "p"]);
     let in_project = ["--project-id", text(&project, "id")];
     let plan = ["plan-formation", "--template-file", "formation.json"];
-    let planned = home.run(&[&plan[..], &in_project].concat()).exits(1);
+    let planned = home.run(&[&plan[..], &in_project].concat()).ok();
     let lacking = "and the project has no default model route to inherit";
+    assert!(text(&planned.json()["refusals"][0], "message").contains(lacking), "{}", planned.shown());
     assert!(planned.stderr.contains(lacking), "{}", planned.shown());
     // The example's agent names no model, so the project needs a default.
     let provider = ["create-ai-provider", "--name", "p", "--provider", "openai", "--default-model", "gpt-4o"];

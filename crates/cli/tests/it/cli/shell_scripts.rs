@@ -133,7 +133,6 @@ fn a_failed_deploy_stops_the_line_and_its_payload_is_captured_all_the_same() {
     let plan = shell(&home, plan, &environment).ok().json();
     assert!(plan["changes"].is_array(), "{plan}");
     assert_eq!(plan["refusals"][0]["meta"]["logical_id"], "case1");
-    home.run(&["plan-formation", "--formation-id", id, "--template", &template]).exits(1);
     let validate = "soat validate-formation --template \"$T\"";
     assert_eq!(shell(&home, validate, &environment).ok().json()["valid"], true);
     let invalid = "soat validate-formation --template '{\"resources\": {\"A\": {\"type\": \"agnet\"}}}'";

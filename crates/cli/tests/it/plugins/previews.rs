@@ -74,6 +74,31 @@ fn a_templates_targets_and_property_types_are_checked_at_their_lines() {
     }
 }
 
+#[test]
+fn the_plan_of_a_formation_fails_if_its_deploy_or_deletion_would() {
+    let home = Home::new();
+    let planned = home
+        .run(&["plan-formation", "--template", "resources: { Bot: { type: agent, properties: {} } }"])
+        .exits(1);
+    assert!(planned.stderr.contains("error: VALIDATION_FAILED: 'Bot' names no"), "{}", planned.stderr);
+
+    let provider = "{ type: ai_provider, properties: { name: p, provider: openai, default_model: m } }";
+    home.write(
+        "t.yaml",
+        format!("resources: {{ Provider: {provider} }}\noutputs: {{ id: {{ ref: Provider }} }}"),
+    );
+    run(&home, "apply t.yaml --name t --yes").ok();
+    run(
+        &home,
+        &format!("create-agent --ai-provider-id {}", run(&home, "output id --name t").ok().stdout.trim()),
+    )
+    .ok();
+    for flag in ["--simulate", "--yes"] {
+        let stderr = run(&home, &format!("destroy --name t {flag}")).exits(1).stderr;
+        assert!(stderr.contains("FORMATION_DELETE_FAILED"), "{stderr}");
+    }
+}
+
 /// A table with a foreign key to itself, and a grant, a foreign key and a publication that refer to it.
 fn library(host: &str, schema: &str, name: &str) -> String {
     format!(
