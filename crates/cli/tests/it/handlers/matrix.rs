@@ -155,14 +155,14 @@ fn a_delete_whose_handler_misbehaves_fails_and_can_be_repeated() {
 }
 
 #[test]
-fn a_read_whose_handler_misbehaves_fails_no_deploy() {
+fn a_read_whose_handler_misbehaves_fails_the_plan_but_no_deploy_that_sends_the_object() {
     let text = matrix("read", |case, name, misbehave| {
         let id = text(&case.world.create(name, &template("a", "sms")).ok().json(), "id").to_owned();
         case.step("deploy", Some(0), "");
         misbehave();
         case.world.home.write("template.json", template("a", "sms").to_string());
         let plan = ["plan-formation", "--formation-id", &id, "--template-file", "template.json"];
-        let ran = case.world.home.run(&plan).ok();
+        let ran = case.world.home.run(&plan);
         case.step("plan", ran.code, "");
         let plan = ran.json();
         for change in plan["changes"].as_array().into_iter().flatten() {
