@@ -51,7 +51,6 @@ pub(crate) struct FinishedPlan {
 
 /// A plan that has passed the safety check, with everything needed to start it.
 #[derive(Debug)]
-#[expect(clippy::manual_non_exhaustive, reason = "the attribute does not stop other modules of this crate")]
 pub(crate) struct PreparedPlan {
     pub(crate) plan: Arc<Plan>,
     pub(crate) hash: PlanHash,
