@@ -190,7 +190,7 @@ impl Discovery {
         self.health.sample(project, target, discoveries.reachability).await?;
         let mut complete: BTreeSet<TypeName> = self.catalog.discovered_at(target).into_iter().collect();
         for left_out in discoveries.left_out {
-            complete.remove(&left_out.type_name);
+            complete.retain(|name| *name != left_out.type_name && left_out.type_name.as_str() != "*");
             all.left_out.push((target.label.to_string(), left_out));
         }
         let mut docs = Vec::new();

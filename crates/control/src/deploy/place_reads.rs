@@ -6,8 +6,8 @@ use super::places::{Finding, Places};
 use super::safety::demand_none_redirected;
 use crate::{ControlError, Principal};
 use formwork_engine::{
-    DiscoverRequest, Discoveries, ImportAnswers, ImportQuestion, Misplaced, ObserveRequest, ScopeRecord,
-    Undiscovered,
+    DiscoverRequest, Discoveries, ImportAnswers, ImportQuestion, Misplaced, ObserveRequest, Reachability,
+    ScopeRecord, Undiscovered,
 };
 use formwork_model::{Failure, Observation, ProjectId, Row, RowId};
 use formwork_plugin::Scope;
@@ -71,14 +71,14 @@ impl Deployer {
         unproven
     }
 
-    /// Finds the unmanaged objects at a target. If it is not known to lead to its resources, every type is left out.
+    /// Finds the unmanaged objects at a target. If it is not known to lead to its resources, the type `*` is left out.
     ///
     /// # Errors
     /// The store fails.
     pub(crate) async fn discover(&self, request: DiscoverRequest) -> Result<Discoveries, ControlError> {
         let Some(target) = request.target.clone() else { return Ok(self.engine.discover(request).await) };
-        let (name, types) = (target.label.as_str(), request.types.clone());
-        let (failure, mut found) = match self.find_recorded(&request.project, &target).await? {
+        let name = target.label.as_str();
+        let (failure, reachability) = match self.find_recorded(&request.project, &target).await? {
             Finding::Same => return Ok(self.engine.discover(request).await),
             Finding::Arrived(arrival) => {
                 // The target has no resources. Lists of unmanaged objects take their place from its record.
@@ -87,19 +87,16 @@ impl Deployer {
                 return Ok(self.engine.discover(request).await);
             }
             Finding::Redirected { now, .. } => {
-                (Misplaced::elsewhere(name, &now).into_failure(), Discoveries::default())
+                (Misplaced::elsewhere(name, &now).into_failure(), Reachability::Unknown)
             }
+            // The lists still say whether the target is unreachable.
             Finding::Unverified(failure) => {
                 let failure = Failure { message: unverified_message(name, &failure), ..failure };
-                (failure, Discoveries { found: Vec::new(), ..self.engine.discover(request).await })
+                (failure, self.engine.discover(request).await.reachability)
             }
         };
-        for type_name in types {
-            if found.left_out.iter().all(|it| it.type_name != type_name) {
-                found.left_out.push(Undiscovered { type_name, failure: failure.clone() });
-            }
-        }
-        Ok(found)
+        let left_out = vec![Undiscovered { type_name: "*".into(), failure }];
+        Ok(Discoveries { found: Vec::new(), left_out, reachability })
     }
 
     /// Imports objects outside a plan, which would have checked their targets. `targets` has the rows of those.

@@ -162,6 +162,22 @@ async fn a_renamed_target_keeps_its_place_although_nothing_is_called() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_key_that_changes_in_place_may_name_a_copy_but_not_lead_elsewhere() {
+    let named = |name: &str| {
+        let mut declared = forma("a", 1);
+        declared["Targets"][0]["Config"]["Name"] = json!(name);
+        declared["Targets"][0]["ConfigSchema"] = json!({ "Hints": { "Name": { "CreateOnly": false } } });
+        declared
+    };
+    let world = World::in_place(named("one")).await;
+    world.cloud().on_scope = Some(Box::new(|config| Ok(Scope::new(config["Name"].as_str().unwrap()))));
+    assert_refused(world.apply(named("two")).await, "wrong-cluster");
+    world.apply(changed(named("one/copy"))).await.unwrap();
+    world.apply(named("one/copy")).await.unwrap();
+    assert_eq!(world.provider.created(), 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_scope_that_cannot_be_fetched_allows_only_edits_of_the_state() {
     let mut retained = forma("a", 2);
     retained["Stacks"][0]["Retain"] = json!(true);
