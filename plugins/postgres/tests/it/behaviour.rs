@@ -75,10 +75,10 @@ async fn data_is_not_lost_by_the_way() {
     less["allowDataLoss"] = json!(true);
     let done = fixture.update(TABLE, &id, &declared, &less).await;
     assert_eq!(done.operation_status, OperationStatus::Success, "{:?}", done.status_message);
-    let renamed =
-        json!({ "database": fixture.database, "schema": "app", "name": "u", "columns": less["columns"] });
-    let (code, message) = failure(&fixture.update(TABLE, &id, &less, &renamed).await);
-    assert_eq!((code, message.contains("`name`")), (OperationErrorCode::InvalidRequest, true));
+    let moved =
+        json!({ "database": fixture.database, "schema": "public", "name": "t", "columns": less["columns"] });
+    let (code, message) = failure(&fixture.update(TABLE, &id, &less, &moved).await);
+    assert_eq!((code, message.contains("`schema`")), (OperationErrorCode::InvalidRequest, true));
 }
 
 #[tokio::test(flavor = "multi_thread")]

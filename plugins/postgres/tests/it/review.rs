@@ -153,7 +153,7 @@ async fn a_table_is_renamed_with_its_rows_unless_the_name_is_taken() {
     assert_eq!(review(&fixture, asked(name)).await, Review::default());
     let result = fixture.update(TABLE, &id, &made, &named(name)).await;
     let renamed = result.native_id.clone().unwrap();
-    assert_eq!(renamed.as_str(), format!("{}/app/a%20%22b%22%3B%20c", fixture.database));
+    assert_eq!(renamed.as_str(), id.as_str().replace("/app/t", "/app/a%20%22b%22%3B%20c"));
     let shown = succeeded(result);
     assert_eq!(fixture.seen(TABLE, &renamed, Some(&shown)).await, shown);
     assert_eq!(fixture.ask("SELECT count(*)::text FROM app.\"a \"\"b\"\"; c\"").await, "1");
