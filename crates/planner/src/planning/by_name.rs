@@ -6,7 +6,7 @@
 use super::matching::MatchValue;
 use super::request_index::RequestIndex;
 use crate::ObjectName;
-use formwork_model::{Path, TypeName};
+use formwork_model::{DeletionPolicy, Path, TypeName};
 use formwork_rules::Law;
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -93,12 +93,23 @@ impl RequestIndex<'_> {
     fn named_row(&self, node: usize, offers: &Offers, yielding: &FxHashSet<usize>) -> Option<usize> {
         let declaration = &self.nodes[node];
         let is_available = |row: &usize| {
-            (self.row_nodes[*row].is_none() || yielding.contains(row)) && declaration.row != Some(*row)
+            (self.row_nodes[*row].is_none() || yielding.contains(row))
+                && declaration.row != Some(*row)
+                && !self.would_lift_safeguard(node, *row)
         };
         offers.get(&declaration.resource.type_name)?.iter().find_map(|(paths, rows)| {
             let rows = rows.get(&self.declared_name(node, paths)?)?;
             self.only_fitting(node, rows.iter().copied().filter(is_available))
         })
+    }
+
+    /// Whether a declaration would take a protected or retained object on a guess, and could then replace it. A
+    /// provider's id may leave out a parent or a region, and a replacement follows the policy of the declaration.
+    fn would_lift_safeguard(&self, node: usize, row: usize) -> bool {
+        let (node, object) = (&self.nodes[node], self.request.rows[row].current.as_ref());
+        node.abilities.plans
+            && node.resource.deletion_policy == DeletionPolicy::Delete
+            && object.is_some_and(|object| object.deletion_policy != DeletionPolicy::Delete)
     }
 
     /// The name of a row's object. A row with an open call has none, since that call may change its object.

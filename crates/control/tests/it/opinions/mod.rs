@@ -389,3 +389,18 @@ async fn an_undeclared_change_is_drift_if_the_provider_would_undo_it() {
     assert_eq!(scene.apply(&json!({ "a": { "name": "a", "value": 7 }, "b": { "name": "b" } })).await, None);
     assert_eq!(scene.writes(), [""; 0]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_retained_object_is_not_replaced_by_a_namesake_elsewhere() {
+    let in_zone = |label: &str, zone: &str| json!({ label: { "name": "x", "value": "named", "zone": zone } });
+    let scene = Scene::with(&in_zone("a", "one")).await;
+    let mut retained = forma(&in_zone("a", "one"));
+    retained["Resources"][0]["Retain"] = json!(true);
+    let request =
+        World::reconciling(formwork_forma_model::wire::from_json(retained, &scene.project).unwrap());
+    let operation = scene.control.formae().apply(&scene.admin, request).await.unwrap().operation.unwrap();
+    scene.control.operations().wait(&operation).await.unwrap();
+
+    assert_eq!(scene.apply(&in_zone("b", "two")).await, None);
+    assert_eq!(scene.writes(), ["create b"]);
+}

@@ -155,6 +155,9 @@ impl ResourcePlugin for Provider {
         }
         cloud.made += 1;
         state["id"] = json!(format!("id-{}", cloud.made));
+        if state["value"] == "named" {
+            state["id"] = json!(format!("{}~{:08x}", state["name"].as_str().unwrap(), cloud.made));
+        }
         state["token"] = json!(format!("generated-token-{}", cloud.made));
         (state["version"], state["writes"]) = (json!(1), json!(1));
         Ok(written(&mut cloud, Operation::Create, &state))
