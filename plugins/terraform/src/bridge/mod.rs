@@ -1,6 +1,7 @@
 //! The bridge as a plugin: Formwork's calls, each answered with a few of the provider's.
 
 mod change;
+mod contents;
 mod declaration;
 mod import;
 mod jobs;

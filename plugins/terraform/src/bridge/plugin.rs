@@ -10,10 +10,10 @@ use crate::receipts::{self, Outcome};
 use async_trait::async_trait;
 use formwork_model::{ClientToken, LookupRule, RetryRule, TypeCapabilities, TypeName};
 use formwork_plugin::{
-    CallContext, CallLimits, CancelRequest, CreateRequest, DataRequest, DataResult, DeleteRequest,
-    ImportRequest, Imported, ListRequest, ListResult, Opinion, PlanChangeRequest, PluginError, PluginType,
-    Private, ProgressResult, ReadRequest, ReadResult, Receipts, ResourcePlugin, Scope, ScopeRequest,
-    StatusRequest, TypeAbilities, UpdateRequest, WithPrivate,
+    CallContext, CallLimits, CancelRequest, Contents, ContentsRequest, CreateRequest, DataRequest,
+    DataResult, DeleteRequest, ImportRequest, Imported, ListRequest, ListResult, Opinion, PlanChangeRequest,
+    PluginError, PluginType, Private, ProgressResult, ReadRequest, ReadResult, Receipts, ResourcePlugin,
+    Scope, ScopeRequest, StatusRequest, TypeAbilities, UpdateRequest, WithPrivate,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -90,6 +90,10 @@ impl ResourcePlugin for Bridge {
 
     async fn scope(&self, _: &CallContext, request: ScopeRequest) -> Answer<Scope> {
         Ok(self.scope_of(&request.target_config).await?)
+    }
+
+    async fn list_contents(&self, _: &CallContext, request: ContentsRequest) -> Answer<Vec<Contents>> {
+        Ok(self.contents_of(&request.objects))
     }
 
     async fn create(&self, context: &CallContext, request: CreateRequest) -> Answer<ProgressResult> {

@@ -1,0 +1,167 @@
+//! The managed objects that go with a delete.
+//!
+//! The protocol has no containment, so the bridge knows it for a few types. It compares names in native ids and planned
+//! properties, and calls no provider. Unmanaged contents are therefore not listed.
+
+use super::Bridge;
+use formwork_model::Json;
+use formwork_plugin::{Contents, Fate, ManagedObject};
+use formwork_rules::without_id_suffix;
+
+/// A kind of container. Types have their provider's names, and one that ends with `_` is a prefix.
+struct Recipe {
+    types: &'static [&'static str],
+    /// The member of a container's identity that has its name. Without an identity, its `id` is the name.
+    name: &'static str,
+    /// The types of its contents.
+    contents: &'static [&'static str],
+    /// The member of their identities that names the container.
+    member: &'static str,
+    /// A JSON pointer to the property that does.
+    property: &'static str,
+    /// The container's name in the `id` of an object of a type.
+    in_id: for<'a> fn(&str, &'a str) -> Option<&'a str>,
+}
+
+const RECIPES: &[Recipe] = &[
+    Recipe {
+        types: &["aws_s3_bucket"],
+        name: "bucket",
+        contents: &["aws_s3_object", "aws_s3_object_copy", "aws_s3_bucket_"],
+        member: "bucket",
+        property: "/bucket",
+        // Before version 6, an object's `id` is only its key.
+        in_id: |kind, id| id.split([',', ':']).next().filter(|_| !kind.split('_').any(|it| it == "object")),
+    },
+    Recipe {
+        types: &["kubernetes_namespace", "kubernetes_namespace_v1"],
+        name: "name",
+        contents: &["kubernetes_"],
+        member: "namespace",
+        property: "/metadata/namespace",
+        in_id: |_, id| Some(id.split_once('/')?.0),
+    },
+    Recipe {
+        types: &["postgresql_database"],
+        name: "name",
+        contents: &[
+            "postgresql_schema",
+            "postgresql_extension",
+            "postgresql_function",
+            "postgresql_publication",
+        ],
+        member: "database",
+        property: "/database",
+        in_id: |_, id| Some(id.split_once('.')?.0),
+    },
+];
+
+impl Bridge {
+    /// The contents of the deleted objects that are known containers.
+    pub(super) fn contents_of(&self, objects: &[ManagedObject]) -> Vec<Contents> {
+        let kind = |object: &ManagedObject| {
+            let entry = self.0.installed.entry(object.resource_type.as_str());
+            entry.map_or("", |entry| entry.names.provider_type.as_str())
+        };
+        contents(&objects.iter().map(|object| (kind(object), object)).collect::<Vec<_>>())
+    }
+}
+
+/// Each object comes with its provider's name for its type.
+fn contents(objects: &[(&str, &ManagedObject)]) -> Vec<Contents> {
+    let with_fate = |fate: Fate, types: &'static [&'static str]| {
+        objects.iter().enumerate().filter(move |(_, (kind, it))| it.fate == fate && is_one_of(kind, types))
+    };
+    let mut all = Vec::new();
+    for recipe in RECIPES {
+        let mut inside = None;
+        for (index, (_, deleted)) in with_fate(Fate::Deleted, recipe.types) {
+            let Some(name) = in_native_id(deleted, recipe.name, |id| Some(id)) else { continue };
+            let inside: &Vec<(usize, String)> = inside.get_or_insert_with(|| {
+                with_fate(Fate::Remains, recipe.contents)
+                    .filter_map(|(at, (kind, object))| Some((at, recipe.container_of(kind, object)?)))
+                    .collect()
+            });
+            let mut contents = Contents::of(index);
+            contents.managed = inside.iter().filter(|(_, it)| *it == name).map(|(at, _)| *at).collect();
+            all.push(contents);
+        }
+    }
+    all
+}
+
+impl Recipe {
+    /// The name of the container that an object is planned to be in, or else is in.
+    fn container_of(&self, kind: &str, object: &ManagedObject) -> Option<String> {
+        match object.desired_properties.pointer(self.property).and_then(Json::as_str) {
+            Some(planned) => Some(planned.to_owned()),
+            None => in_native_id(object, self.member, |id| (self.in_id)(kind, id)),
+        }
+    }
+}
+
+fn is_one_of(kind: &str, types: &[&str]) -> bool {
+    types.iter().any(|it| if it.ends_with('_') { kind.starts_with(it) } else { kind == *it })
+}
+
+/// A member of an object's identity or, if it has none, a part of its `id`.
+fn in_native_id(object: &ManagedObject, member: &str, part: impl Fn(&str) -> Option<&str>) -> Option<String> {
+    let id = object.native_id.as_ref()?.as_str();
+    match serde_json::from_str(id) {
+        Ok(Json::Object(identity)) => identity.get(member)?.as_str().map(str::to_owned),
+        _ => part(without_id_suffix(id).unwrap_or(id)).map(str::to_owned),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    /// The indices of the objects that go with the first. One without an id is planned with the properties `planned`.
+    fn inside(objects: &[(&str, &str)], planned: &Json) -> Vec<usize> {
+        let object = |(index, (_, id)): (usize, &(&str, &str))| {
+            let fate = if index == 0 { Fate::Deleted } else { Fate::Remains };
+            let mut object = ManagedObject::new("T".into(), (!id.is_empty()).then(|| (*id).into()), fate);
+            if id.is_empty() {
+                object.desired_properties = planned.clone();
+            }
+            object
+        };
+        let managed: Vec<ManagedObject> = objects.iter().enumerate().map(object).collect();
+        let typed: Vec<_> = objects.iter().map(|(kind, _)| *kind).zip(&managed).collect();
+        contents(&typed).into_iter().flat_map(|it| it.managed).collect()
+    }
+
+    #[test]
+    fn a_bucket_contains_the_objects_and_settings_that_name_it() {
+        let objects = [
+            ("aws_s3_bucket", r#"{"account_id":"1","bucket":"site","region":"eu"}"#),
+            ("aws_s3_object", r#"{"account_id":"1","bucket":"site","key":"a","region":"eu"}"#),
+            ("aws_s3_bucket_metric", "site:all~0123abcd"),
+            ("aws_s3_object", ""),
+            ("aws_s3_object", r#"{"account_id":"1","bucket":"logs","key":"site","region":"eu"}"#),
+            ("aws_s3_object", "site~0123abcd"),
+            ("aws_s3_bucket", ""),
+        ];
+        assert_eq!(inside(&objects, &json!({ "bucket": "site" })), [1, 2, 3]);
+    }
+
+    #[test]
+    fn a_namespace_and_a_database_contain_the_objects_whose_ids_start_with_them() {
+        let objects = [
+            ("kubernetes_namespace_v1", "shop~0123abcd"),
+            ("kubernetes_secret", "shop/key~0123abcd"),
+            ("kubernetes_secret", ""),
+            ("kubernetes_cluster_role", "shop~0123abcd"),
+        ];
+        assert_eq!(inside(&objects, &json!({ "metadata": { "namespace": "shop" } })), [1, 2]);
+        let objects = [
+            ("postgresql_database", "shop~0123abcd"),
+            ("postgresql_schema", "shop.sales~0123abcd"),
+            ("postgresql_schema", "shops.sales~0123abcd"),
+            ("postgresql_role", "shop.app~0123abcd"),
+        ];
+        assert_eq!(inside(&objects, &Json::Null), [1]);
+    }
+}
