@@ -98,6 +98,24 @@ async fn a_ttl_does_not_take_a_resource_of_another_stack() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn targets_without_scopes_are_one_place_if_they_are_configured_alike() {
+    let at = |target: &str, host: &str, name: &str| {
+        let mut declared = stack(name, &[name]);
+        declared["Targets"] = json!([{ "Label": target, "Namespace": "MEM", "Config": { "Host": host } }]);
+        declared["Resources"][0]["Target"] = json!(target);
+        declared
+    };
+    let alike = world(at("first", "one", "box")).await;
+    alike.apply(at("second", "one", "item")).await.unwrap();
+    assert_eq!(only_error(&destroy(&alike, "stack:box").await.unwrap_err()).0, "declared-contents");
+
+    let unlike = world(at("first", "one", "box")).await;
+    unlike.apply(at("second", "two", "item")).await.unwrap();
+    let warnings = destroy(&unlike, "stack:box").await.unwrap();
+    assert!(warnings.iter().any(|it| it.contains("lead to the same place")), "{warnings:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_resource_is_not_created_in_a_container_that_the_same_plan_deletes() {
     let world = world(stack("app", &["box"])).await;
     let error = world.apply(stack("app", &["item"])).await.unwrap_err();

@@ -80,7 +80,12 @@ impl Deployer {
                     SameScope::Unknown => {
                         let (inner, outer) =
                             (loss.resident.location(project), loss.deletion.location(project));
-                        compare(&mut reported, inner, outer).await?
+                        match compare(&mut reported, inner, outer).await? {
+                            SameScope::Unknown if reported.are_configured_alike(inner, outer).await? => {
+                                SameScope::Yes
+                            }
+                            compared => compared,
+                        }
                     }
                     known => known,
                 };
