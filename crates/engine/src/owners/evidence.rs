@@ -34,7 +34,9 @@ pub(super) fn mark(pinned: &PinnedType, properties: &Json) -> Option<String> {
     if !has_id && pinned.capabilities.credential_outputs.iter().any(|key| is_output(key)) {
         return None;
     }
-    let is_optional = |key: &str| pinned.schema.property(key).is_some_and(|property| !property.hint.required);
+    let is_optional = |key: &str| {
+        pinned.schema.property(key).is_some_and(|it| !(it.hint.required || it.hint.required_on_create))
+    };
     let counts = |key: &str| !has_id || key == "id" || is_place_key(key) || !is_optional(key);
     let members = properties.as_object()?.iter().filter(|(key, _)| counts(key));
     let set: serde_json::Map<_, _> =
