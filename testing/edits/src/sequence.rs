@@ -164,15 +164,11 @@ impl Writer {
     }
 
     fn drop_only_container(&mut self) {
-        // A provider refuses the delete only when it is sent, and by then the apply has made its other changes.
-        let is_known_early = !self.editor.backend.is_bridged();
-        if is_known_early {
-            self.edits(|_| true);
-        }
+        self.edits(|_| true);
         let whole = self.editor.world.source.clone();
         if let Some(container) = self.drop_container_in_use() {
             self.steps.push(Step::Edit(format!("drop `{}`, but not its items", container.label)));
-            if is_known_early && self.editor.dice.one_in(3) {
+            if self.editor.dice.one_in(3) {
                 self.run(Command::Plan);
             }
             self.run_one_of([Command::Apply, Command::ApplyWithForce], Context::Normal);
@@ -184,9 +180,6 @@ impl Writer {
                 *source = whole;
                 self.steps.push(Step::Edit(format!("declare `{}` again", container.label)));
             }
-        }
-        if !is_known_early {
-            self.edits(|_| true);
         }
         self.run(Command::Apply);
     }
