@@ -31,7 +31,10 @@ async fn owners_are_followed_through_unmanaged_objects_and_definitions() {
         fixture.object("v1", "ConfigMap", name, json!({"metadata": {"ownerReferences": references}}))
     };
     let definition = fixture.create(&fixture.definition(&["v1"])).await;
-    fixture.create(&fixture.widget("v1", json!({"spec": {"size": 1}}))).await;
+    let stored = fixture.create(&fixture.widget("v1", json!({"spec": {"size": 1}}))).await;
+    let mut same = object(&stored, Fate::Remains);
+    same.native_id = Some(stored.id.as_str().replace("/v1/", "/v2/").into());
+    assert_eq!(contents(&fixture, vec![object(&stored, Fate::Deleted), same]).await.managed, [1]);
     let widget = format!("widgets.{}.example.com/w", fixture.namespace);
     let root = fixture.create(&owned("root", &[])).await;
     fixture.create(&owned("between", &["configmap/root"])).await;

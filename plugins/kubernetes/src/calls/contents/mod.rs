@@ -101,7 +101,14 @@ pub(crate) async fn contents(session: &Session, request: &ContentsRequest) -> Re
     for (index, object) in request.with_fate(Fate::Remains) {
         let Some(identity) = identity_of(object) else { continue };
         let key = Key::of(&identity);
-        let containers = deletes.containers_of(&key);
+        let mut containers = deletes.containers_of(&key);
+        // One object has another id in each API version, and another type as a custom resource.
+        let is_same_under_another_id = |delete: &usize| {
+            let deleted = &request.objects[*delete];
+            object.native_id.is_some()
+                && (&deleted.resource_type, &deleted.native_id) != (&object.resource_type, &object.native_id)
+        };
+        containers.extend(deletes.by_key.get(&key).map(|it| it.index).filter(is_same_under_another_id));
         if containers.is_empty()
             && (namespaces.contains("")
                 || namespaces.contains(key.namespace.as_str())
