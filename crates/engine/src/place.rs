@@ -154,12 +154,19 @@ impl Calls {
         }
     }
 
-    /// Compares a target's scope with its record, and returns whether it has one.
+    /// Compares a target's scope with its record, and returns whether it has one or may get one.
     async fn check_place(&self, target: &StoredTarget, config: &Config) -> Result<bool, Misplaced> {
         let Some(plugin) = plugin_of(&self.registry, &target.sent) else { return Ok(false) };
         let context = self.context(self.clock.now().plus(TIMEOUT_MILLIS));
-        let now = ask(&*plugin, &context, config).await.map_err(Misplaced::unverified)?;
+        let now = ask(&*plugin, &context, config).await;
         let mut record = self.scope_record(target).await?;
+        let now = match now {
+            // Credentials may be allowed to manage objects but not to ask this, and there is nothing to compare.
+            Err(denied) if record.scope.is_none() && denied.code == WireCode::Forbidden.as_str() => {
+                return Ok(true);
+            }
+            now => now.map_err(Misplaced::unverified)?,
+        };
         if record.scope.is_none() && !now.is_empty() {
             let (project, target_now, scope) = (self.project.clone(), target.clone(), now.clone());
             let job = Box::new(move |tx: &mut dyn DomainTx| {

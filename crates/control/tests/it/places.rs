@@ -5,7 +5,7 @@ use formwork_control::{
     ApplyForma, ApplyPlanFile, ControlError, Decisions, DestroyForma, DestroySelector, ForgetResources,
     Origin,
 };
-use formwork_model::{Json, OperationId, OperationStatus};
+use formwork_model::{Json, OperationId, OperationStatus, WireCode};
 use formwork_plugin::{Operation, PluginError, Scope};
 use formwork_scripted_plugin::How;
 use serde_json::json;
@@ -147,6 +147,24 @@ async fn credentials_that_cannot_tell_the_place_are_accepted_once_and_the_record
     }
     world.switch_to("two");
     assert_refused(world.apply(forma("a", 3)).await, "wrong-cluster");
+}
+
+#[tokio::test(start_paused = true)]
+async fn credentials_that_may_not_ask_for_the_scope_work_until_one_is_recorded() {
+    let world = World::in_place(forma("a", 0)).await;
+    let deny = || {
+        let denied =
+            || PluginError::Failed { code: WireCode::Forbidden, message: "denied".into(), meta: Json::Null };
+        world.cloud().on_scope = Some(Box::new(move |_| Err(denied())));
+    };
+    deny();
+    world.apply(forma("a", 1)).await.unwrap();
+    world.switch_to("one");
+    world.apply(forma("a", 2)).await.unwrap();
+    deny();
+    let operation = world.begin_in_place(forma("new", 1), Origin::default()).await.unwrap();
+    world.assert_fails(&operation, "denied").await;
+    assert_eq!(world.provider.names(), ["a0", "a1"]);
 }
 
 #[tokio::test(start_paused = true)]
