@@ -374,8 +374,11 @@ pub(super) fn known(scope: &Scope) -> Option<String> {
     (!scope.is_empty()).then(|| scope.to_string())
 }
 
-/// Whether two scopes differ only in the name after a `/`, which a configuration gives to a copy of a server.
+/// Whether one scope is the other with a name after a `/`, which a configuration gives to a copy of a server. A common
+/// beginning is not enough: a plugin may write its scopes as `cloud/account`.
 fn is_renamed(old: &Scope, new: &Scope) -> bool {
-    let [old, new] = [old, new].map(|scope| scope.as_str().split('/').next().unwrap_or_default());
-    !old.is_empty() && old == new
+    let names_copy = |copy: &Scope, server: &Scope| {
+        !server.is_empty() && copy.as_str().rsplit_once('/').is_some_and(|(it, _)| it == server.as_str())
+    };
+    names_copy(old, new) || names_copy(new, old)
 }

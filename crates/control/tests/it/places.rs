@@ -192,6 +192,7 @@ async fn a_key_that_changes_in_place_may_name_a_copy_but_not_lead_elsewhere() {
     assert_refused(world.apply(named("two")).await, "wrong-cluster");
     world.apply(changed(named("one/copy"))).await.unwrap();
     world.apply(named("one/copy")).await.unwrap();
+    assert_refused(world.apply(named("one/other")).await, "wrong-cluster");
     assert_eq!(world.provider.created(), 1);
 }
 
