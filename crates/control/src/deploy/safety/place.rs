@@ -54,7 +54,7 @@ pub(in crate::deploy) fn demand_none_redirected(places: &Places) -> Result<(), C
                  resources are at the new place, or `--take-over` to leave them behind"
             )
         } else {
-            "switch back, as with `kubectl config use-context`, or pass `--take-over` if it replaces the old one"
+            "switch back to the earlier context, profile or server, or pass `--take-over` if this one replaces it"
                 .to_owned()
         };
         let message = format!("The target `{name}` {}", Misplaced::words(now));
