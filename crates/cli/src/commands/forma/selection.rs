@@ -56,6 +56,12 @@ pub(super) fn is_stopped_by_drift(request: &FormaCommand, planned: &FormaResult)
     !planned.drift.is_empty() && !request.force && planned.plan.warnings.iter().all(|it| it.path != FORCED)
 }
 
+/// Whether the user has forced every overwrite of this plan: with a plain `--force`, or by naming resources.
+pub(super) fn is_forced(request: &FormaCommand, planned: &FormaResult) -> bool {
+    let names_some = new_flags(request).any(|(member, _)| member == "Force");
+    request.force || names_some && planned.plan.warnings.iter().any(|it| it.path == FORCED)
+}
+
 /// Rejects `--force NAME`, which takes the name for a file, if there is no such file.
 ///
 /// # Errors

@@ -104,7 +104,9 @@ impl Work<'_> {
         let planned = self.result_of(&mut response)?;
         check_only_is_supported(&request, &planned)?;
         let changed = self.show(&request, &planned, &drawn)?;
-        if !request.force && (self.simulate || matches!(self.route, Route::Formation(_))) {
+        if !selection::is_forced(&request, &planned)
+            && (self.simulate || matches!(self.route, Route::Formation(_)))
+        {
             crate::commands::unread::reject_blind_plan(&planned.plan.warnings)?;
         }
         // With `--yes`, the run reports them itself. Some of them stop only one step, so the user may still go on.
