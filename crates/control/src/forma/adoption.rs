@@ -9,8 +9,8 @@ use crate::{ControlError, Principal};
 use formwork_forma_model::extract::TerraformInstance;
 use formwork_forma_model::{Forma, stack_id};
 use formwork_model::{
-    Action, Catalog as _, Certainty, Desired, Mode, NativeId, Object, Observation, Plan, Row, RowId, Secret,
-    TypeName, is_target_stack,
+    Action, Catalog as _, Certainty, Desired, Label, Mode, NativeId, Object, Observation, Plan, ProjectId,
+    ResourceDesired, Row, RowId, Secret, StackId, TypeName, is_target_stack,
 };
 use formwork_plugin::ImportSource;
 use std::collections::BTreeMap;
@@ -32,8 +32,9 @@ impl FormaPlanner {
             for resource in &mut stack.resources {
                 let (Some(id), Some(target)) = (&resource.import, &resource.target) else { continue };
                 let managed = managed.get_or_insert_with(|| by_name(&input.rows));
-                let key = (stack.id.clone(), resource.type_name.clone(), resource.label.clone());
-                let Some(object) = managed.get(&key).filter(|it| it.target.name == *target) else { continue };
+                let keys = possible_keys(&input.desired.project, &stack.id, resource);
+                let object = keys.iter().find_map(|key| managed.get(key));
+                let Some(object) = object.filter(|it| it.target.name == *target) else { continue };
                 // A plugin that imports by itself takes other ids than native ones.
                 let imports = self.catalog.get(&resource.type_name).is_some_and(|it| it.abilities().imports);
                 if imports || object.native_id == *id {
@@ -54,6 +55,18 @@ impl FormaPlanner {
         }
         Ok(())
     }
+}
+
+/// The keys that a resource's row may have, in the order in which the planner tries them: its own, then its alias's.
+fn possible_keys(project: &ProjectId, stack: &StackId, resource: &ResourceDesired) -> Vec<ResourceKey> {
+    let key = |stack: StackId, label: &str| (stack, resource.type_name.clone(), Label::from(label));
+    let mut keys = vec![key(stack.clone(), resource.label.as_str())];
+    if let Some(alias) = resource.alias.as_ref().map(Label::as_str) {
+        keys.push(key(stack.clone(), alias));
+        let slashes = alias.match_indices('/');
+        keys.extend(slashes.map(|(at, _)| key(stack_id(project, &alias[..at]), &alias[at + 1..])));
+    }
+    keys
 }
 
 /// The current object of each resource that has one.

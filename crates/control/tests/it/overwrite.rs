@@ -119,6 +119,12 @@ async fn an_import_id_is_ignored_once_its_object_is_gone() {
     world.apply(selecting(&declared, json!({ "Force": ["found"] }))).await.unwrap();
     world.apply(declared.clone()).await.unwrap();
     assert_eq!(world.values(), "a0=declared y=theirs");
+    for (label, alias) in [("renamed", "found"), ("again", "a/renamed")] {
+        declared["Resources"][1]["Label"] = label.into();
+        declared["Resources"][1]["Alias"] = alias.into();
+        world.apply(declared.clone()).await.unwrap();
+        assert_eq!(world.values(), "a0=declared y=theirs");
+    }
 
     world.put("x", "another");
     assert!(world.refusal(declared).await.diagnostics[0].message.contains("already manages `y`"));
