@@ -257,6 +257,7 @@ impl FormaPlanner {
         }
         let mut input = FormaPlanInput::new(desired);
         self.allow_moves(p, request, &stacks, &mut input).await?;
+        kept.extend(super::stack_alias::check_origins(request, &renames)?);
         self.stacks.add_renames(&renames, &mut stacks, &mut input).await?;
         kept.extend(self.exclude(&request.forma.selection, &mut input).await?);
         input.consultation.opinions.restricted = !input.relocations.may_connect;

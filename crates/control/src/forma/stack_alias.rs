@@ -50,14 +50,18 @@ impl FormaStacks {
             let Some(old) = self.known_stack(project, alias).await?.record else { continue };
             let rename = StackRename { from: StackRecord::read(&old)?, to: stack.label.to_string() };
             let new = self.known_stack(project, &stack.label).await?.record;
-            match new.as_ref().map(StackDoc::read).transpose()?.map(|doc| doc.renamed_from) {
-                None => {}
-                Some(Some(former)) if former == rename.former() => {}
+            let would_merge = match new.as_ref().map(StackDoc::read).transpose()?.map(|doc| doc.renamed_from)
+            {
+                None => false,
+                Some(Some(former)) if former == rename.former() => false,
                 // The rename is finished, and another stack has taken the old label since.
                 Some(Some(former)) if former.label == alias => continue,
-                Some(_) => return Err(both_exist(forma, stack, alias)),
-            }
+                Some(_) => true,
+            };
             access::demand(p, &stack_request(PLAN, project, alias))?;
+            if would_merge {
+                return Err(both_exist(forma, stack, alias));
+            }
             request.origin.check_reached(std::slice::from_ref(&rename.from.doc))?;
             if request.mode == Mode::Patch
                 || !forma.selection.only.is_empty()
@@ -155,6 +159,16 @@ impl FormaStacks {
         }
         Ok(())
     }
+}
+
+/// Warns of old stacks that were last applied from another file. An alias that stays in the source may come to name
+/// somebody else's stack, whose resources the rename would delete.
+pub(super) fn check_origins(
+    request: &ApplyForma,
+    renames: &[StackRename],
+) -> Result<Vec<Diagnostic>, ControlError> {
+    let old: Vec<StackDoc> = renames.iter().map(|rename| rename.from.doc.clone()).collect();
+    request.origin.check(request.mode, &old, None)
 }
 
 /// The error for an alias that would merge two stacks, and so delete the resources that both have.

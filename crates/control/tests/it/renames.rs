@@ -100,6 +100,18 @@ async fn a_rename_that_fails_halfway_is_finished_by_the_next_apply() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_alias_for_the_stack_of_another_file_is_a_warning() {
+    let world = World::with(Cloud::default(), forma("b", 1)).await;
+    left_behind(&world, with_variables(&world, in_stack("old", None, 2), &[])).await;
+    for (file, count) in [("main.pkl", 0), ("other.pkl", 1)] {
+        let origin = Origin::new(Some("shop".to_owned()), Some(file.to_owned()), false).unwrap();
+        let request = ApplyForma { origin, ..world.request(in_stack("new", Some("old"), 1)) };
+        let planned = world.control.formae().plan(&world.admin, &request).await.unwrap();
+        assert_eq!(messages(&planned.warnings, ErrorCode::StackAppliedElsewhere).len(), count, "{file}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_alias_merges_no_stacks_and_renames_no_part_of_one() {
     let world = World::with(Cloud::default(), in_stack("old", None, 2)).await;
     world.apply(forma("b", 1)).await.unwrap();
