@@ -51,7 +51,9 @@ mod objects;
 mod operations;
 mod query;
 mod services;
+mod state_edit;
 mod tally;
+mod target_config;
 mod target_type;
 
 pub use access::{AuditEntry, AuditLog, Authentication, PlatformDirectory, Project, Tokens, Users};

@@ -39,7 +39,6 @@ mod review;
 mod safety;
 pub(crate) mod scopes;
 mod start;
-pub(crate) mod target_config;
 pub(crate) mod target_replacement;
 
 pub use authorise::DeniedAction;
@@ -54,7 +53,7 @@ pub use drift::{DriftChange, DriftFound, ResourceDrift};
 pub(crate) use place_records::scope_records;
 pub(crate) use places::{Arrivals, Places};
 pub(crate) use safety::{Consent, FinishedPlan, Forecast, Overwrite, PreparedPlan, ResourceKey, Run, key_of};
-pub(crate) use start::{StartOperation, StateEdit, outdated, retry_if_outdated};
+pub(crate) use start::{StartOperation, outdated, retry_if_outdated};
 
 use crate::TypeCatalog;
 use crate::services::Services;

@@ -12,24 +12,6 @@ use formwork_store_core::{DomainError, ObjectWrite, StoreError};
 /// The number of planning attempts before `PLAN_OUTDATED` is returned.
 const ATTEMPTS: u32 = 4;
 
-/// A command that changes only the state. Its operation's first event has its name as the note, for the history.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum StateEdit {
-    Move,
-    Remove,
-}
-
-impl StateEdit {
-    pub(crate) const ALL: [Self; 2] = [Self::Move, Self::Remove];
-
-    pub(crate) fn command(self) -> &'static str {
-        match self {
-            Self::Move => "state mv",
-            Self::Remove => "state rm",
-        }
-    }
-}
-
 /// Inputs for starting an operation, other than its plan.
 pub(crate) struct StartOperation<'a> {
     pub(crate) principal: &'a Principal,

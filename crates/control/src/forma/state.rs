@@ -6,8 +6,8 @@ use super::origin::Origin;
 use super::stacks::NamedStack;
 use super::start::{StartForma, preview_forma, start_forma};
 use crate::access::stacks::{DESTROY, PLAN, stack_request};
-use crate::deploy::StateEdit;
 use crate::query::Query;
+use crate::state_edit::StateEdit;
 use crate::{AppliedForma, ControlError, Decisions, Principal, access};
 use formwork_model::{
     Cause, Certainty, DeletionPolicy, Json, Mode, NativeId, Object, OperationKind, PlanHash, ProjectId, Row,

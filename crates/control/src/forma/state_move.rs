@@ -11,8 +11,9 @@ use super::start::{StartForma, labels_of, preview_forma, start_forma};
 use super::state::{Listed, address};
 use super::{State, outputs};
 use crate::access::stacks::{APPLY, stack_request};
-use crate::deploy::{FinishedPlan, PreparedPlan, StateEdit};
+use crate::deploy::{FinishedPlan, PreparedPlan};
 use crate::query::Query;
+use crate::state_edit::StateEdit;
 use crate::{AppliedForma, ControlError, Decisions, Principal, access};
 use formwork_forma_model::stack_id;
 use formwork_model::{

@@ -4,7 +4,7 @@
 use super::plan::stack_labels;
 use super::{FormaPlanner, Formae};
 use crate::access::stacks::{PLAN, stack_request};
-use crate::deploy::target_config::{TargetConfig, misconfigured};
+use crate::target_config::{TargetConfig, misconfigured};
 use crate::{ControlError, Principal, access};
 use formwork_forma_model::{DesireRequest, Forma, desired};
 use formwork_model::{

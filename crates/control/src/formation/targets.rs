@@ -4,8 +4,8 @@
 use super::plan::{FormationPlanInput, ObservePolicy};
 use super::{Formations, Templates};
 use crate::deploy::relocation::Relocations;
-use crate::deploy::target_config::{TargetConfig, misconfigured};
 use crate::deploy::target_replacement::{cannot_move, changed_keys, is_target, last_key, leaving};
+use crate::target_config::{TargetConfig, misconfigured};
 use crate::{ControlError, access};
 use formwork_formation::Template;
 use formwork_model::{

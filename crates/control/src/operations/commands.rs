@@ -3,8 +3,8 @@
 
 use super::{Operations, follows, operation_view, stacks_of};
 use crate::access::actors::source;
-use crate::deploy::StateEdit;
 use crate::query::{COMMANDS, Query, Searchable, truth};
+use crate::state_edit::StateEdit;
 use crate::{ControlError, Principal, access};
 use formwork_model::{
     Action, Entry, ErrorCode, Event, EventAction, EventStatus, NativeId, OperationId, OperationKind,

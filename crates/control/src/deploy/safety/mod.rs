@@ -17,8 +17,9 @@ pub(crate) use overwrite::{Overwrite, ResourceKey, key_of};
 pub(super) use place::demand_none_redirected;
 pub(crate) use preview::{Forecast, Run};
 
-use super::{Deployer, Places, StateEdit};
+use super::{Deployer, Places};
 use crate::ControlError;
+use crate::state_edit::StateEdit;
 use formwork_model::{Diagnostic, Observation, Plan, PlanHash, Row, RowId, SecretSlots};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
