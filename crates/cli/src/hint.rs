@@ -39,6 +39,22 @@ fn with_flag(hint: &str, flag: &str) -> String {
     parts.join("`")
 }
 
+/// Repeats each of these flags as `--formwork-NAME` if the user wrote it so. A forma's property may have its plain name.
+pub(crate) fn as_given(flags: &str) -> String {
+    let line: Vec<String> = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
+    respelled(flags, &line)
+}
+
+fn respelled(flags: &str, line: &[String]) -> String {
+    let given = line.iter().filter_map(|word| word.split('=').next()?.strip_prefix("--formwork-"));
+    let given: Vec<&str> = given.collect();
+    let respell = |word: &str| match word.strip_prefix("--") {
+        Some(name) if given.contains(&name) => format!("--formwork-{name}"),
+        _ => word.to_owned(),
+    };
+    flags.split(' ').map(respell).collect::<Vec<_>>().join(" ")
+}
+
 /// The flags that repeat `--var-file` and `-p`, each after a space.
 pub(crate) fn variables(files: &VarFiles, properties: &[Assignment]) -> String {
     let files = files.paths.iter().map(|path| file_flag("--var-file", path));
@@ -73,6 +89,12 @@ pub(crate) fn run(command: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_flag_keeps_the_prefix_that_tells_it_from_a_property() {
+        let line = ["apply", "--formwork-exclude=db", "--only", "web"].map(str::to_owned);
+        assert_eq!(respelled(" --only web --exclude db", &line), " --only web --formwork-exclude db");
+    }
 
     #[test]
     fn a_command_that_uses_the_server_gets_the_profile_once() {

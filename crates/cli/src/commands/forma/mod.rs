@@ -151,8 +151,9 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
                 (arguments.on_failure() == OnFailure::Rollback, " --on-failure rollback"),
                 (arguments.on_dependents() == OnDependents::Cascade, " --on-dependents cascade"),
             ];
-            again.extend(flags.into_iter().filter_map(|(given, flag)| given.then_some(flag)));
-            again + &selection::retry_flags(arguments) + &in_project(arguments.project_id.as_ref())
+            let flags: String = flags.into_iter().filter_map(|(given, flag)| given.then_some(flag)).collect();
+            again += &hint::as_given(&(flags + &selection::retry_flags(arguments)));
+            again + &in_project(arguments.project_id.as_ref())
         }),
     };
     work.run(session, request, drawn).await
