@@ -354,7 +354,8 @@ fn what_was_found_is_adopted_by_declaring_it_where_it_is() {
     let label = all[0]["Label"].as_str().expect("a label");
     let ours = resource("one", &at("here")) + &declared(label, "theirs", "ours", "here");
     world.write("net.pkl", "net", &targets, &ours);
-    let planned = world.home.run(&["apply", "net.pkl", "--mode", "patch", "--update-adopted", "--simulate"]).ok();
+    let planned =
+        world.home.run(&["apply", "net.pkl", "--mode", "patch", "--update-adopted", "--simulate"]).ok();
     assert!(planned.stderr.contains("1 to adopt"), "{}", planned.stderr);
     world.home.run(&["apply", "net.pkl", "--mode", "patch", "--update-adopted", "--yes"]).ok();
     let effects = world.effects("a");
