@@ -16,6 +16,7 @@ static CONTEXT: LazyLock<Mutex<Context>> = LazyLock::new(|| {
 /// Records the global flags. The limits are needed first for parsing, which evaluates a forma to find its flags.
 pub(crate) fn configure(profile: Option<String>, eval_limits: EvalLimits) {
     let mut context = CONTEXT.lock().unwrap_or_else(PoisonError::into_inner);
+    ui::hint::set_profile(profile.as_deref());
     context.profile = profile;
     context.eval_limits = eval_limits;
 }

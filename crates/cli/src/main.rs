@@ -9,7 +9,6 @@ mod commands;
 mod context;
 mod error;
 mod exit;
-mod hint;
 mod interrupt;
 mod log;
 mod parameters;

@@ -5,8 +5,8 @@ use super::deploy::follow;
 use crate::args::{Cancel, CommandList, CommandStatus, Commands, Consumer, Layout, RecentCommands};
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::hint;
 use crate::session::Session;
+use crate::ui::hint;
 use crate::ui::{command as shown, say};
 use formwork_api::view::decode;
 use formwork_api::{

@@ -1,6 +1,6 @@
 //! Deploys and deletes formations: starts the operation, follows it and prints the result.
 
-use super::formation::path;
+use super::formation::{path, taking_over};
 use super::request::{Body, json_flag, parameter_bag, required_template, template};
 use crate::args::{
     ApplyPlan, CreateFormation, Decisions, DeleteFormation, OperationId, ParameterArgs, TemplateArgs,
@@ -8,8 +8,8 @@ use crate::args::{
 };
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::hint;
 use crate::session::Session;
+use crate::ui::hint;
 use crate::ui::progress::{Ending, Next, Progress};
 use crate::ui::text::{self, shell_word};
 use crate::ui::{json, say};
@@ -114,11 +114,6 @@ async fn follow_deploy(
         "CANCELED" if session.was_interrupted() => Exit::Interrupted,
         _ => Exit::Failed,
     })
-}
-
-/// The query of `--take-over`. It is empty without the flag, since an older agent would reject it.
-pub(super) fn taking_over(take_over: bool) -> &'static [(&'static str, &'static str)] {
-    if take_over { &[("take_over", "true")] } else { &[] }
 }
 
 /// The placeholder for a failure that recorded no error.

@@ -40,7 +40,7 @@ pub(crate) async fn plan(session: &Session, arguments: &PlanFormation) -> Result
         .with("save", arguments.save.then_some(true))
         .build();
     let client = session.client().clone().with_timeout(None);
-    let query = super::deploy::taking_over(arguments.take_over);
+    let query = taking_over(arguments.take_over);
     let answer = client.request(HttpMethod::Post, "/formations/plan", query, Some(&body)).await;
     let mut planned =
         answer.map_err(|error| CommandError::from(error).in_source(source.clone()))?.body.unwrap_or_default();
@@ -85,4 +85,9 @@ pub(crate) async fn events(session: &Session, arguments: &FormationEvents) -> Re
 /// The API path of a formation.
 pub(crate) fn path(formation: &FormationId) -> String {
     format!("/formations/{}", Client::segment(formation.get()))
+}
+
+/// The query of `--take-over`. It is empty without the flag, since an older agent would reject it.
+pub(super) fn taking_over(take_over: bool) -> &'static [(&'static str, &'static str)] {
+    if take_over { &[("take_over", "true")] } else { &[] }
 }

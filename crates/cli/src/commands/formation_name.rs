@@ -2,8 +2,8 @@
 
 use crate::args::{Drift, Static};
 use crate::error::CommandError;
-use crate::hint;
 use crate::session::Session;
+use crate::ui::hint;
 use formwork_api::view::decode;
 use formwork_api::{FormaStack, HttpMethod, Page};
 use serde::Deserialize;

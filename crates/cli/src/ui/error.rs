@@ -34,7 +34,7 @@ fn print_hint(hint: Option<&str>) {
         say(format_args!(
             "{}: {}",
             "hint".style(Styles::new().active),
-            text::lines(&crate::hint::with_profile(hint))
+            text::lines(&crate::ui::hint::with_profile(hint))
         ));
     }
 }
@@ -167,7 +167,7 @@ fn diagnostic(detail: &Detail, severity: Severity, source: Option<&SourceText>) 
         Severity::Warning => Diagnostic::warning(code, path, detail.message.clone()),
     };
     diagnostic.place = location(detail).and_then(|location| place(&location, source));
-    diagnostic.hint = detail.hint.as_deref().map(crate::hint::with_profile);
+    diagnostic.hint = detail.hint.as_deref().map(crate::ui::hint::with_profile);
     diagnostic.notes.clone_from(&detail.notes);
     for RelatedPlace { message, place: location } in &detail.related {
         diagnostic = diagnostic.related(message.as_str(), place(location, source));

@@ -7,6 +7,7 @@ pub(crate) mod diff;
 pub(crate) mod drift;
 pub(crate) mod error;
 pub(crate) mod graph;
+pub(crate) mod hint;
 pub(crate) mod inventory;
 pub(crate) mod json;
 pub(crate) mod literal;

@@ -178,7 +178,7 @@ impl<'a> Destination<'a> {
 
     /// The command line that plans the extracted code.
     fn next(&self, main: &Path, written: &ExtractedForma) -> Option<String> {
-        let (program, project) = (crate::hint::program(), super::in_project(self.project_id));
+        let (program, project) = (crate::ui::hint::program(), super::in_project(self.project_id));
         let (command, flag) = match self.format {
             ExtractAs::Pkl => (
                 format!("{program} apply {} --mode reconcile --simulate{project}", quoted_path(main)),

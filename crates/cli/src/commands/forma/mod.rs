@@ -34,8 +34,8 @@ use crate::args::{
 use crate::context::context;
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::hint;
 use crate::session::Session;
+use crate::ui::hint;
 use crate::ui::machine::print;
 use crate::ui::text::shell_word;
 use crate::ui::{graph as drawn_graph, json, plan};

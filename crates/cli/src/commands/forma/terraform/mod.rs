@@ -18,8 +18,8 @@ use crate::commands::answer::send_request;
 use crate::commands::project;
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::hint;
 use crate::session::Session;
+use crate::ui::hint;
 use crate::ui::{plan, say, text};
 use formwork_api::view::decode;
 use formwork_api::{

@@ -2,9 +2,9 @@
 //! that prints it, and must not show a value that was passed to that command, since any of them may be secret.
 
 use crate::args::{self, Assignment, ParameterArgs, VarFiles};
-use crate::context::context;
 use crate::ui::text::{lines, shell_word};
 use std::path::Path;
+use std::sync::{Mutex, PoisonError};
 
 /// Stands for a value that the user must fill in.
 const OMITTED: char = '…';
@@ -12,13 +12,22 @@ const OMITTED: char = '…';
 /// The commands that never use a profile.
 const LOCAL: [&str; 8] = ["admin", "agent", "explain", "fmt", "help", "init", "pkl", "provider"];
 
+/// The flag that names this process's profile, after a space; empty if none was passed.
+static PROFILE_FLAG: Mutex<String> = Mutex::new(String::new());
+
+/// Records the profile that was passed.
+pub(crate) fn set_profile(profile: Option<&str>) {
+    *PROFILE_FLAG.lock().unwrap_or_else(PoisonError::into_inner) =
+        profile.map(|name| format!(" --profile {}", shell_word(name))).unwrap_or_default();
+}
+
 /// The start of a command: the program, and the profile if one was passed.
 pub(crate) fn program() -> String {
     format!("{}{}", args::program(), profile_flag())
 }
 
 fn profile_flag() -> String {
-    context().profile.map(|name| format!(" --profile {}", shell_word(&name))).unwrap_or_default()
+    PROFILE_FLAG.lock().unwrap_or_else(PoisonError::into_inner).clone()
 }
 
 /// Adds the profile to the commands in a hint that was written without knowing it, such as a server's.
