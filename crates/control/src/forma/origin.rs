@@ -53,7 +53,7 @@ impl Origin {
         self.project.as_deref()
     }
 
-    /// What the request allows the safety check to pass.
+    /// The exceptions to the safety check that the request allows.
     pub(super) fn consent(&self) -> Consent {
         Consent { take_over: self.take_over, ..Consent::default() }
     }

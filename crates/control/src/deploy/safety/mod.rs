@@ -24,7 +24,7 @@ use formwork_model::{Diagnostic, Observation, Plan, PlanHash, Row, RowId, Secret
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// What the user has explicitly allowed a request to do. The default allows nothing.
+/// The exceptions that the user has allowed for a request. The default allows none.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Consent {
     /// `--take-over`: a target may lead to another place than before.
