@@ -1,7 +1,7 @@
 //! Random sequences of commands, kills and edits over a provider whose record outlives them (`formwork-blackbox`).
 //!
 //! `FORMWORK_SEQUENCES=1000` plays that many; `FORMWORK_SEED` is the first. `cargo xtask blackbox` does the same with
-//! release builds.
+//! optimised builds.
 
 use formwork_blackbox::{Fleet, FormaCase, Report, Sequence, Stage, kept_seeds, run};
 use formwork_plugin::About;
