@@ -17,10 +17,10 @@ pub(crate) struct Dialect {
 }
 
 /// The statements that lead from each format to the next. One that was released never changes.
-const MIGRATIONS: [&[&str]; 6] = [FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6];
+const MIGRATIONS: [&[&str]; 7] = [FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7];
 
 /// The newest format this program knows.
-pub(crate) const KNOWN_FORMAT: u32 = 6;
+pub(crate) const KNOWN_FORMAT: u32 = 7;
 
 const META: &str = "CREATE TABLE IF NOT EXISTS meta (key {text} PRIMARY KEY, value {text} NOT NULL)";
 
@@ -92,6 +92,10 @@ const FORMAT_5: &[&str] =
 /// The tables stay as they are. An older program would ignore what the safety laws keep in rows, plans and journals, and
 /// could then delete an object that a resource still has.
 const FORMAT_6: &[&str] = &[];
+
+/// The tables stay as they are. An older program would accept credentials that have expired or were revoked, and would
+/// start the work that a restore has paused.
+const FORMAT_7: &[&str] = &[];
 
 /// The statements that make the empty tables of a format.
 pub(super) fn creation(format: u32, dialect: Dialect) -> impl Iterator<Item = String> {
