@@ -1,0 +1,149 @@
+//! The operations of sign-on.
+
+use super::call::{collect, understand, within};
+use super::operations::{borrowed, item, page};
+use super::{ApiError, Client, ClientError, HttpMethod, TransportError};
+use crate::{
+    CreateIdentityProvider, CreateSignOnRule, DeviceAuthorization, DevicePoll, ErrorDetail, IdentityProvider,
+    IssuedLogin, OAuthError, Page, SignOnRule, TokenRequest, UpdateIdentityProvider, UpdateSignOnRule,
+};
+use HttpMethod::{Delete, Get, Patch, Post};
+use formwork_model::WireCode;
+use formwork_secret::Secret;
+
+const PROVIDERS: &str = "/identity-providers";
+const RULES: &str = "/sign-on-rules";
+/// The member of `meta` that holds the code of an [`OAuthError`].
+const OAUTH_ERROR: &str = "oauth_error";
+
+/// Identity providers and sign-on rules. Each is named by its id or its name.
+impl Client {
+    /// Creates an identity provider.
+    pub async fn create_identity_provider(
+        &self,
+        body: &CreateIdentityProvider,
+    ) -> Result<IdentityProvider, ClientError> {
+        self.call(Post, PROVIDERS).body(body).decoded().await
+    }
+
+    /// A page of identity providers, oldest first.
+    pub async fn list_identity_providers(
+        &self,
+        limit: Option<u64>,
+        offset: Option<u64>,
+    ) -> Result<Page<IdentityProvider>, ClientError> {
+        let query = page(limit, offset);
+        self.call(Get, PROVIDERS).query(borrowed(&query)).decoded().await
+    }
+
+    /// One identity provider.
+    pub async fn get_identity_provider(&self, id: &str) -> Result<IdentityProvider, ClientError> {
+        self.call(Get, item(PROVIDERS, id)).decoded().await
+    }
+
+    /// Changes an identity provider.
+    pub async fn update_identity_provider(
+        &self,
+        id: &str,
+        body: &UpdateIdentityProvider,
+    ) -> Result<IdentityProvider, ClientError> {
+        self.call(Patch, item(PROVIDERS, id)).body(body).decoded().await
+    }
+
+    /// Deletes an identity provider that has no rules.
+    pub async fn delete_identity_provider(&self, id: &str) -> Result<(), ClientError> {
+        self.call(Delete, item(PROVIDERS, id)).answer().await.map(drop)
+    }
+
+    /// Creates a sign-on rule.
+    pub async fn create_sign_on_rule(&self, body: &CreateSignOnRule) -> Result<SignOnRule, ClientError> {
+        self.call(Post, RULES).body(body).decoded().await
+    }
+
+    /// A page of sign-on rules, oldest first.
+    pub async fn list_sign_on_rules(
+        &self,
+        limit: Option<u64>,
+        offset: Option<u64>,
+    ) -> Result<Page<SignOnRule>, ClientError> {
+        let query = page(limit, offset);
+        self.call(Get, RULES).query(borrowed(&query)).decoded().await
+    }
+
+    /// One sign-on rule.
+    pub async fn get_sign_on_rule(&self, id: &str) -> Result<SignOnRule, ClientError> {
+        self.call(Get, item(RULES, id)).decoded().await
+    }
+
+    /// Changes a sign-on rule. The change applies to the next request of every login.
+    pub async fn update_sign_on_rule(
+        &self,
+        id: &str,
+        body: &UpdateSignOnRule,
+    ) -> Result<SignOnRule, ClientError> {
+        self.call(Patch, item(RULES, id)).body(body).decoded().await
+    }
+
+    /// Deletes a sign-on rule.
+    pub async fn delete_sign_on_rule(&self, id: &str) -> Result<(), ClientError> {
+        self.call(Delete, item(RULES, id)).answer().await.map(drop)
+    }
+}
+
+/// Signing in. A refusal is `UNAUTHORIZED`, with the OAuth code in `meta.oauth_error`.
+impl Client {
+    /// Starts a sign-in that a person finishes in a browser.
+    pub async fn start_device_sign_in(&self) -> Result<DeviceAuthorization, ClientError> {
+        self.call(Post, "/auth/device").decoded().await
+    }
+
+    /// Asks once whether the person has finished. The login is returned only once.
+    pub async fn poll_device_sign_in(&self, device_code: &Secret<String>) -> Result<DevicePoll, ClientError> {
+        let request = TokenRequest {
+            grant_type: TokenRequest::DEVICE_CODE.to_owned(),
+            device_code: Some(device_code.expose().clone()),
+            ..TokenRequest::default()
+        };
+        let error = match self.request_login(&request).await {
+            Ok(login) => return Ok(DevicePoll::Done(login)),
+            Err(error) => error,
+        };
+        match error.api().and_then(|error| error.body.meta.as_ref()?[OAUTH_ERROR].as_str()) {
+            Some("authorization_pending") => Ok(DevicePoll::Pending),
+            Some("slow_down") => Ok(DevicePoll::SlowDown),
+            _ => Err(error),
+        }
+    }
+
+    /// Exchanges the token of a CI job for a login. The token's audience must be the server's public URL.
+    pub async fn exchange_job_token(&self, job_token: &Secret<String>) -> Result<IssuedLogin, ClientError> {
+        let request = TokenRequest {
+            grant_type: TokenRequest::TOKEN_EXCHANGE.to_owned(),
+            subject_token: Some(job_token.expose().clone()),
+            subject_token_type: Some(TokenRequest::SUBJECT_TOKEN_TYPES[0].to_owned()),
+            device_code: None,
+        };
+        self.request_login(&request).await
+    }
+
+    async fn request_login(&self, request: &TokenRequest) -> Result<IssuedLogin, ClientError> {
+        let exchange = async {
+            let response = self.call(Post, "/auth/token").body(request).send().await?;
+            let status = response.status().as_u16();
+            let bytes = collect(response.into_body(), self.max_answer, &self.authority).await?;
+            if let (400, Ok(refusal)) = (status, serde_json::from_slice::<OAuthError>(&bytes)) {
+                return Err(unauthorized(refusal).into());
+            }
+            let body = understand(status, &bytes)?.body.unwrap_or_default();
+            let unexpected = |source| TransportError::Unexpected { status, source: Some(source) };
+            Ok(serde_json::from_value(body).map_err(unexpected)?)
+        };
+        within(self.timeout, exchange).await
+    }
+}
+
+fn unauthorized(OAuthError { error, error_description }: OAuthError) -> ApiError {
+    let meta = Some(serde_json::json!({ OAUTH_ERROR: error }));
+    let code = WireCode::Unauthorized.as_str().to_owned();
+    ApiError { status: 401, body: ErrorDetail { code, message: error_description, meta } }
+}
