@@ -24,6 +24,7 @@ mod project;
 mod purge;
 mod requests;
 mod revision;
+mod sign_on;
 mod state;
 mod terraform;
 mod time;
@@ -70,6 +71,11 @@ pub use requests::{
     OnFailure, PlanFormation, UpdateFormation, UpdateProject, ValidateFormation,
 };
 pub use revision::FormationRevision;
+pub use sign_on::{
+    ClaimConditions, CreateIdentityProvider, CreateSignOnRule, DeviceAuthorization, DevicePoll,
+    IdentityProvider, IssuedLogin, OAuthError, SignOnRule, TokenRequest, UpdateIdentityProvider,
+    UpdateSignOnRule,
+};
 pub use state::{StackOutputs, StateCommand, StateEntry, StateMove};
 pub use terraform::{TerraformExtract, TerraformResource, TerraformTarget};
 pub use time::Time;

@@ -7,6 +7,7 @@ mod endpoint;
 mod error;
 mod located;
 mod operations;
+mod sign_on;
 mod stream;
 mod transport;
 

@@ -12,16 +12,16 @@ use formwork_model::Json;
 
 const DO_NOT_WAIT: [(&str, &str); 1] = [("wait", "false")];
 
-fn item(collection: &str, id: &str) -> String {
+pub(super) fn item(collection: &str, id: &str) -> String {
     format!("{collection}/{}", encode::component(id))
 }
 
-fn page(limit: Option<u64>, offset: Option<u64>) -> Vec<(&'static str, String)> {
+pub(super) fn page(limit: Option<u64>, offset: Option<u64>) -> Vec<(&'static str, String)> {
     let limit = limit.map(|limit| ("limit", limit.to_string()));
     limit.into_iter().chain(offset.map(|offset| ("offset", offset.to_string()))).collect()
 }
 
-fn borrowed<'a>(pairs: &'a [(&'static str, String)]) -> impl Iterator<Item = (&'a str, &'a str)> {
+pub(super) fn borrowed<'a>(pairs: &'a [(&'static str, String)]) -> impl Iterator<Item = (&'a str, &'a str)> {
     pairs.iter().map(|(name, value)| (*name, value.as_str()))
 }
 
