@@ -1,31 +1,39 @@
 //! Turns a bearer token into a principal. The token is a login, a Formwork token or an API key.
 
 use crate::IdentityError::{self, InvalidToken};
-use crate::logins::Logins;
+use crate::attempts::Attempts;
+use crate::chain::{Credential, Limits, ORPHANED, Owner, Rejection, Standing};
+use crate::logins::{self, LoginRecord, Proof};
+use crate::passwords::Passwords;
+use crate::sign_on::{Grant, Rule, SignedOn};
 use crate::tokens::{self, TokenRecord};
 use crate::users::UserRecord;
-use crate::{Principal, Role, jwt};
+use crate::{Principal, Role, Via, jwt};
 use async_trait::async_trait;
 use formwork_iam::{Layer, Policy, PolicyDocument, Subject};
 use formwork_model::{ActorId, Digest, InstanceKey, Json, ProjectId, Secret, Timestamp};
 use formwork_store_core::{Reader, StoreError, StoredObject};
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
-/// How many keys and tokens may have made each other. A key that a formation mints is owned by the
-/// key that deployed it, so each is under the ceiling of the one before.
-const MOST_CREDENTIALS: usize = 8;
+/// How long after an external user's last sign-in their keys and tokens work. The provider does not report that a person
+/// has left, so without this limit they would outlive the employment.
+const SIGN_IN_LASTS_MILLIS: u64 = 30 * 24 * 60 * 60 * 1_000;
+const SUSPENDED: Rejection = Rejection::Dead(Standing::Suspended);
 
 /// An API key, without its plaintext.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ApiKey {
     /// Its id.
     pub id: String,
-    /// Its creator, whose permissions limit it.
+    /// Its creator or service account, whose permissions limit it.
     pub owner: ActorId,
     /// The project that it is confined to.
     pub project: ProjectId,
     /// The policies that limit it further.
     pub policy_ids: Vec<String>,
+    /// When it stops working.
+    pub expires_at: Option<Timestamp>,
 }
 
 /// Reads API keys and policies. They are resources of the platform, which owns their stored format.
@@ -33,6 +41,9 @@ pub struct ApiKey {
 pub trait Directory: Send + Sync {
     /// The API key with this plaintext.
     async fn find_api_key(&self, plaintext: &Secret<String>) -> Result<Option<ApiKey>, StoreError>;
+
+    /// The object type of API keys.
+    fn api_key_type(&self) -> &'static str;
 
     /// The API key in an object, if it is one.
     fn api_key(&self, object: &StoredObject) -> Option<ApiKey>;
@@ -45,46 +56,50 @@ pub trait Directory: Send + Sync {
 pub struct Authenticator {
     pub(crate) reader: Arc<dyn Reader>,
     pub(crate) key: InstanceKey,
-    pub(crate) logins: Logins,
-    directory: Arc<dyn Directory>,
-}
-
-/// A key or token that acts on behalf of its creator.
-enum Credential {
-    Key(ApiKey),
-    Token(TokenRecord),
-}
-
-impl Credential {
-    /// The credential that an object is; `None` if it is none.
-    fn of(object: StoredObject, directory: &dyn Directory) -> Option<Self> {
-        if object.type_name == tokens::TYPE {
-            return Some(Self::Token(object.into()));
-        }
-        directory.api_key(&object).map(Self::Key)
-    }
-}
-
-/// The limits collected while following a credential to its owner.
-struct CredentialLimits {
-    /// The limits of the keys on the way.
-    layers: Vec<Layer>,
-    scope: Option<ProjectId>,
+    pub(crate) passwords: Passwords,
+    pub(crate) limits: Attempts,
+    pub(crate) directory: Arc<dyn Directory>,
+    own_login_key: Secret<Vec<u8>>,
+    /// In place of the own key, where the deployment has one for all its processes.
+    given_login_key: OnceLock<Secret<Vec<u8>>>,
+    accepts_passwords: AtomicBool,
 }
 
 impl Authenticator {
-    /// Tokens are digested with `key`, and logins are signed with a key derived from it.
+    /// Tokens are digested with `key`, and logins with a key derived from it.
     pub fn new(reader: Arc<dyn Reader>, key: InstanceKey, directory: Arc<dyn Directory>) -> Self {
-        Self { reader, logins: Logins::new(&key), key, directory }
+        Self {
+            reader,
+            passwords: Passwords::default(),
+            limits: Attempts::new(&key),
+            directory,
+            own_login_key: Secret::new(key.signing_key(b"login").to_vec()),
+            given_login_key: OnceLock::new(),
+            accepts_passwords: AtomicBool::new(true),
+            key,
+        }
     }
 
-    /// Signs logins with this key instead of the derived one. Only the first call has an effect.
+    /// Checks logins with this key instead of the derived one. Only the first call has an effect.
     pub fn sign_logins_with(&self, key: Secret<Vec<u8>>) {
-        self.logins.sign_with(key);
+        let _ = self.given_login_key.set(key);
+    }
+
+    pub(crate) fn login_key(&self) -> &[u8] {
+        self.given_login_key.get().unwrap_or(&self.own_login_key).expose()
+    }
+
+    /// Rejects passwords from now on, and the logins that were obtained with one.
+    pub fn turn_passwords_off(&self) {
+        self.accepts_passwords.store(false, Ordering::Relaxed);
+    }
+
+    pub(crate) fn accepts_passwords(&self) -> bool {
+        self.accepts_passwords.load(Ordering::Relaxed)
     }
 
     /// The principal of a bearer token. Its permissions are read on every call, so a revocation takes effect at once.
-    /// A Formwork token that is not confined to a project gets `default_project` as its default.
+    /// Unless it is confined to a project or is a password's login, it gets `default_project` as its default.
     ///
     /// # Errors
     /// [`InvalidToken`]; faults of the store.
@@ -95,46 +110,90 @@ impl Authenticator {
         now: Timestamp,
     ) -> Result<Principal, IdentityError> {
         if jwt::looks_like_one(bearer.expose()) {
-            let user = self.logins.verify(bearer.expose(), now);
-            // Who else has the key that logins are signed with must not be able to name a token.
-            let user = user.filter(|user| user.as_str().starts_with("user_")).ok_or(InvalidToken)?;
-            return self.principal(&user, CredentialLimits { layers: Vec::new(), scope: None }).await;
+            return self.signed_login(bearer, now).await;
         }
-        if let Some(token) = self.token_of(bearer).await? {
-            let actor = ActorId::from(token.id.as_str());
-            let (owner, limits) = self.follow(Credential::Token(token)).await?;
-            let principal = self.principal(&owner, limits).await?;
-            let default_project = principal.scope.clone().or_else(|| default_project.cloned());
-            return Ok(Principal { actor, default_project, ..principal });
-        }
-        let key = self.directory.find_api_key(bearer).await?.ok_or(InvalidToken)?;
-        let actor = ActorId::from(key.id.as_str());
-        let (owner, limits) = self.follow(Credential::Key(key)).await?;
-        Ok(Principal { actor, ..self.principal(&owner, limits).await? })
+        let principal = if bearer.expose().starts_with(logins::PREFIX) {
+            let login = self.login_of(bearer).await?.filter(|login| self.is_current(login, now));
+            let principal = self.stored_login(login.ok_or(InvalidToken)?, now).await?;
+            if principal.via.signed_on.is_none() {
+                return Ok(principal);
+            }
+            principal
+        } else if let Some(token) = self.token_of(bearer).await? {
+            self.principal_of(Credential::Token(token), now).await?
+        } else {
+            let key = self.directory.find_api_key(bearer).await?.ok_or(InvalidToken)?;
+            self.principal_of(Credential::Key(key), now).await?
+        };
+        let default_project = principal.scope.clone().or_else(|| default_project.cloned());
+        Ok(Principal { default_project, ..principal })
     }
 
-    /// The principal of a user, token or key by its id, with the permissions that it has now. It is for work that
-    /// was started by an authenticated request and goes on after it.
+    /// The principal of a user, token, key or sign-on rule by its id, with the permissions that it has now. It is for
+    /// work that was started by an authenticated request and goes on after it.
     ///
     /// # Errors
-    /// [`InvalidToken`] if the actor or one of its creators is gone; faults of the store.
-    pub async fn resume(&self, actor: &ActorId) -> Result<Principal, IdentityError> {
+    /// [`InvalidToken`] if the actor or one of its creators is gone or has expired; faults of the store.
+    pub async fn resume(&self, actor: &ActorId, now: Timestamp) -> Result<Principal, IdentityError> {
         let object = self.reader.object(actor.as_str()).await?.ok_or(InvalidToken)?;
-        let (owner, limits) = match Credential::of(object, &*self.directory) {
-            Some(credential) => self.follow(credential).await?,
-            None => (actor.clone(), CredentialLimits { layers: Vec::new(), scope: None }),
+        if let Some(credential) = self.credential(&object) {
+            return Ok(self.principal_of(credential, now).await?);
+        }
+        if let Some(user) = UserRecord::from_object(object.clone()) {
+            return Ok(self.principal_of_user(user, Limits::default(), now).await?);
+        }
+        let grant = self.grant_of_rule(Rule::from_object(object).ok_or(InvalidToken)?).await?;
+        let mut principal = granted(actor, grant, None, Limits::default())?;
+        principal.via.is_job = true;
+        Ok(principal)
+    }
+
+    /// The principal of a signed login, as earlier releases issued them.
+    async fn signed_login(&self, bearer: &Secret<String>, now: Timestamp) -> Result<Principal, IdentityError> {
+        let claims = jwt::verify(self.login_key(), bearer.expose(), now).filter(|_| self.accepts_passwords());
+        let claims = claims.ok_or(InvalidToken)?;
+        let moment = |seconds: i64| Timestamp(seconds.saturating_mul(1_000));
+        // It must name a user: whoever else has the key that signs logins must not be able to name a token.
+        let user = self.user(&claims.sub).await?;
+        if !user.accepts_signed_login(moment(claims.iat)) {
+            return Err(InvalidToken);
+        }
+        let limits = Limits { expires_at: Some(moment(claims.exp)), ..Limits::default() };
+        Ok(self.principal_of_user(user, limits, now).await?)
+    }
+
+    /// The principal of a current login. Sign-on rules are evaluated against the claims that it was issued for.
+    async fn stored_login(&self, login: LoginRecord, now: Timestamp) -> Result<Principal, IdentityError> {
+        let limits = Limits { expires_at: Some(login.expires_at), ..Limits::default() };
+        let actor = &login.actor;
+        let mut principal = match login.proof {
+            Proof::Password => self.principal_of_user(self.user(actor).await?, limits, now).await?,
+            Proof::Person(signed_on) => {
+                self.user(actor).await?;
+                let grant = self.grant(&signed_on).await?.ok_or(InvalidToken)?;
+                granted(actor, grant, Some(signed_on), limits)?
+            }
+            Proof::Job(signed_on) => {
+                let has_its_rule = |grant: &Grant| grant.rules.iter().any(|rule| rule.id.as_str() == actor.as_str());
+                let grant = self.grant(&signed_on).await?.filter(has_its_rule).ok_or(InvalidToken)?;
+                let mut principal = granted(actor, grant, Some(signed_on), limits)?;
+                principal.via.is_job = true;
+                principal
+            }
         };
-        Ok(Principal { actor: actor.clone(), ..self.principal(&owner, limits).await? })
+        principal.via.login_id = Some(login.id);
+        Ok(principal)
+    }
+
+    async fn user(&self, id: &ActorId) -> Result<UserRecord, IdentityError> {
+        self.reader.object(id.as_str()).await?.and_then(UserRecord::from_object).ok_or(InvalidToken)
     }
 
     /// The token record of a plaintext.
     ///
     /// The token is looked up by its digest under the instance key, which an attacker can't
     /// compute, so the lookup's timing tells nothing; the digests are compared in constant time.
-    ///
-    /// # Errors
-    /// Faults of the store.
-    pub async fn token_of(&self, bearer: &Secret<String>) -> Result<Option<TokenRecord>, IdentityError> {
+    async fn token_of(&self, bearer: &Secret<String>) -> Result<Option<TokenRecord>, IdentityError> {
         let (key, digest) = self.token_key(bearer);
         let found = self.reader.find_object(None, tokens::TYPE, &key).await?;
         let known = found.filter(|found| {
@@ -143,63 +202,38 @@ impl Authenticator {
         Ok(known.map(TokenRecord::from))
     }
 
-    /// Follows the creators of a credential to its owner: a user, or the data directory's token.
-    async fn follow(&self, credential: Credential) -> Result<(ActorId, CredentialLimits), IdentityError> {
-        let mut limits = CredentialLimits { layers: Vec::new(), scope: None };
-        let mut credential = credential;
-        for _ in 0..MOST_CREDENTIALS {
-            let maker = match credential {
-                Credential::Key(key) => {
-                    limits.confine(key.project)?;
-                    if !key.policy_ids.is_empty() {
-                        limits.layers.push(Layer::Policies(self.policies(&key.policy_ids).await?));
-                    }
-                    key.owner
-                }
-                Credential::Token(token) => {
-                    token.project_id.clone().map_or(Ok(()), |project| limits.confine(project))?;
-                    if token.is_local_admin() {
-                        return Ok((token.id.as_str().into(), limits));
-                    }
-                    token.made_by.ok_or(InvalidToken)?
-                }
-            };
-            let object = self.reader.object(maker.as_str()).await?.ok_or(InvalidToken)?;
-            match Credential::of(object, &*self.directory) {
-                Some(made_it) => credential = made_it,
-                None => return Ok((maker, limits)),
-            }
-        }
-        Err(InvalidToken)
-    }
-
-    /// The principal of a user or of the data directory's token, within the limits of the credential.
-    async fn principal(&self, id: &ActorId, limits: CredentialLimits) -> Result<Principal, IdentityError> {
-        let object = self.reader.object(id.as_str()).await?.ok_or(InvalidToken)?;
-        let (role, own) = if object.type_name == tokens::TYPE {
-            // Any other token was followed to who made it.
-            (Role::Admin, Layer::Admin)
-        } else {
-            let user = UserRecord::from_object(object).ok_or(InvalidToken)?;
-            match user.doc.role {
-                Role::Admin => (Role::Admin, Layer::Admin),
-                Role::User => (Role::User, Layer::Policies(self.policies(&user.doc.policy_ids).await?)),
+    /// The principal of a key or token. Only a user or a data directory can own one, and never a CI job.
+    pub(crate) async fn principal_of(&self, credential: Credential, now: Timestamp) -> Result<Principal, Rejection> {
+        let actor = ActorId::from(credential.id());
+        let principal = match self.follow(credential, now).await? {
+            (Owner::Directory(id), limits) => principal(&id, Role::Admin, Layer::Admin, limits),
+            (Owner::Other(object), limits) => {
+                let user = UserRecord::from_object(object).ok_or(ORPHANED)?;
+                self.principal_of_user(user, limits, now).await?
             }
         };
-        let subject = limits.layers.into_iter().fold(Subject::new(own), Subject::under);
-        Ok(Principal {
-            actor: id.clone(),
-            owner: id.clone(),
-            role,
-            subject: Arc::new(subject),
-            default_project: limits.scope.clone(),
-            scope: limits.scope,
-            trace: None,
-        })
+        Ok(Principal { actor, ..principal })
+    }
+
+    /// The principal of a user, within the limits of a credential. An external user has the claims of the last sign-in.
+    async fn principal_of_user(&self, user: UserRecord, mut limits: Limits, now: Timestamp) -> Result<Principal, Rejection> {
+        let id = user.id().clone();
+        if let Some(external) = user.doc.external {
+            if !limits.end_by(external.signed_in_at.plus(SIGN_IN_LASTS_MILLIS), now) {
+                return Err(SUSPENDED);
+            }
+            let grant = self.grant(&external.signed_on).await?.ok_or(SUSPENDED)?;
+            return granted(&id, grant, Some(external.signed_on), limits);
+        }
+        let own = match user.doc.role {
+            Role::Admin => Layer::Admin,
+            Role::User => Layer::Policies(self.policies(&user.doc.policy_ids).await?),
+        };
+        Ok(principal(&id, user.doc.role, own, limits))
     }
 
     /// The policies with these ids. One that is gone allows nothing and denies nothing.
-    async fn policies(&self, ids: &[String]) -> Result<Vec<Policy>, IdentityError> {
+    pub(crate) async fn policies(&self, ids: &[String]) -> Result<Vec<Policy>, IdentityError> {
         let mut policies = Vec::with_capacity(ids.len());
         for id in ids {
             let Some(object) = self.reader.object(id).await? else { continue };
@@ -218,15 +252,25 @@ impl Authenticator {
     }
 }
 
-impl CredentialLimits {
-    /// Confines the credential to a project. One that is confined to two is invalid.
-    fn confine(&mut self, project: ProjectId) -> Result<(), IdentityError> {
-        match &self.scope {
-            Some(scope) if *scope != project => Err(InvalidToken),
-            _ => {
-                self.scope = Some(project);
-                Ok(())
-            }
-        }
+/// The principal of an owner whose permissions come from sign-on rules.
+fn granted(owner: &ActorId, grant: Grant, signed_on: Option<SignedOn>, mut limits: Limits) -> Result<Principal, Rejection> {
+    limits.confine(grant.scope).map_err(|_| SUSPENDED)?;
+    let mut principal = principal(owner, grant.role, grant.layer, limits);
+    principal.via.rules = grant.rules.into_iter().map(|rule| rule.doc.name).collect();
+    principal.via.signed_on = signed_on.map(Arc::new);
+    Ok(principal)
+}
+
+/// The principal of an owner with the permissions `own`, within the limits of a credential.
+fn principal(owner: &ActorId, role: Role, own: Layer, limits: Limits) -> Principal {
+    Principal {
+        actor: owner.clone(),
+        owner: owner.clone(),
+        role,
+        subject: Arc::new(limits.layers.into_iter().fold(Subject::new(own), Subject::under)),
+        default_project: limits.scope.clone(),
+        scope: limits.scope,
+        trace: None,
+        via: Via { expires_at: limits.expires_at, ..Via::default() },
     }
 }

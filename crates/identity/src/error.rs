@@ -11,6 +11,9 @@ pub enum IdentityError {
     /// The user does not exist or has another password. The two cases are not told apart.
     #[error("Invalid username or password")]
     InvalidLogin,
+    /// The server accepts no passwords.
+    #[error("Passwords are turned off on this server. To sign in, run `formwork login` without `--username`.")]
+    PasswordsOff,
     /// Too many logins failed.
     #[error("Too many attempts to log in. Try again in {seconds} seconds.")]
     TooManyAttempts {

@@ -1,5 +1,5 @@
-//! JSON Web Tokens for logins, signed with HMAC-SHA-256. A token with another algorithm or other claims is
-//! rejected.
+//! The signed logins that earlier releases issued: JSON Web Tokens with HMAC-SHA-256. They are still accepted, and no
+//! longer issued. A token with another algorithm or other claims is rejected.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as BASE64;
@@ -38,6 +38,7 @@ pub(crate) fn looks_like_one(bearer: &str) -> bool {
 }
 
 /// The token with these claims.
+#[cfg(test)]
 pub(crate) fn sign(key: &[u8], claims: &Claims) -> String {
     let header = Header { alg: "HS256".to_owned(), typ: "JWT".to_owned() };
     let signed = format!("{}.{}", part(&header), part(claims));
@@ -62,12 +63,13 @@ pub(crate) fn verify(key: &[u8], token: &str, now: Timestamp) -> Option<Claims> 
 /// How far the clocks of two processes may be apart, in seconds.
 const LEEWAY: i64 = 60;
 
-fn mac(key: &[u8], signed: &str) -> Hmac<Sha256> {
+pub(crate) fn mac(key: &[u8], signed: &str) -> Hmac<Sha256> {
     let mut mac = Hmac::<Sha256>::new_from_slice(key).expect("HMAC takes a key of any length");
     mac.update(signed.as_bytes());
     mac
 }
 
+#[cfg(test)]
 fn part(value: &impl Serialize) -> String {
     // A header and claims are texts and numbers, which always serialise.
     BASE64.encode(serde_json::to_vec(value).unwrap_or_default())

@@ -4,17 +4,22 @@
 //! **Architecture invariant:** nothing here decides what a caller may do. `formwork-iam` evaluates policies, and the use
 //! cases of `formwork-control` check permissions before they write the records that this crate builds.
 
+pub mod admin_token;
+mod attempts;
 mod authenticate;
+mod chain;
 mod error;
 mod jwt;
-mod logins;
+pub mod logins;
 mod passwords;
 mod principal;
 pub mod tokens;
 pub mod users;
 
 pub use authenticate::{ApiKey, Authenticator, Directory};
+pub use chain::Standing;
 pub use error::IdentityError;
-pub use principal::{Principal, Role};
+pub use logins::{IssuedLogin, LoginRecord, Proof};
+pub use principal::{CREDENTIAL_ACTIONS, Principal, Role, Via};
 pub use tokens::{NewToken, TokenRecord};
-pub use users::{Login, NewUser, UserView};
+pub use users::{Login, NewUser, Person, UserKind, UserView};

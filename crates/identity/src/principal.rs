@@ -1,7 +1,8 @@
 //! The authenticated caller and its role.
 
+use crate::sign_on::SignedOn;
 use formwork_iam::Subject;
-use formwork_model::{ActorId, ProjectId};
+use formwork_model::{ActorId, Json, ProjectId, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -25,12 +26,57 @@ impl Role {
     }
 }
 
+/// The actions that give somebody a way to authenticate later. A CI job is refused them, whatever its rule grants:
+/// its access must end with its login.
+pub const CREDENTIAL_ACTIONS: [&str; 10] = [
+    "api-keys:CreateApiKey",
+    "tokens:CreateToken",
+    "users:CreateUser",
+    "users:CreateServiceAccount",
+    "users:UpdateUser",
+    "users:AttachUserPolicies",
+    "identity-providers:CreateIdentityProvider",
+    "identity-providers:UpdateIdentityProvider",
+    "sign-on-rules:CreateSignOnRule",
+    "sign-on-rules:UpdateSignOnRule",
+];
+
+/// The circumstances of a caller's authentication. The default is a credential that never expires.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Via {
+    /// The stored login that the request bears.
+    pub login_id: Option<String>,
+    /// When the credential stops working: the earliest expiry of it and of its creators.
+    pub expires_at: Option<Timestamp>,
+    /// The claims that the permissions follow from, if the owner came through an identity provider.
+    pub signed_on: Option<Arc<SignedOn>>,
+    /// The names of the sign-on rules that match.
+    pub rules: Vec<String>,
+    /// Whether the caller is a CI job, or work that one started.
+    pub is_job: bool,
+}
+
+impl Via {
+    /// Whether this way of authenticating rules an action out.
+    pub fn forbids(&self, action: &str) -> bool {
+        self.is_job && CREDENTIAL_ACTIONS.contains(&action)
+    }
+
+    /// Adds a CI job's repository, commit and run to the details of an audit entry.
+    pub fn annotate(&self, detail: &mut Json) {
+        let Some(signed_on) = self.signed_on.as_ref().filter(|_| self.is_job) else { return };
+        if let (Json::Object(members), Json::Object(more)) = (detail, serde_json::json!(signed_on.job_details())) {
+            members.extend(more);
+        }
+    }
+}
+
 /// An authenticated caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Principal {
     /// The caller. It is stored on operations, so that recovery runs as the same actor.
     pub actor: ActorId,
-    /// The owner of the credential: the user, or the token that created a key.
+    /// The owner of the credential: a user, a data directory's token, or the sign-on rule of a CI job.
     pub owner: ActorId,
     /// The owner's role.
     pub role: Role,
@@ -42,6 +88,8 @@ pub struct Principal {
     pub default_project: Option<ProjectId>,
     /// The W3C trace context (`traceparent`) of the request, which is passed to plugins.
     pub trace: Option<String>,
+    /// How the caller authenticated.
+    pub via: Via,
 }
 
 impl Principal {

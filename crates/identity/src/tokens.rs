@@ -1,16 +1,12 @@
 //! The records of bearer tokens. A token is stored and looked up as a keyed digest; its plaintext is shown once.
 
 use crate::Authenticator;
+use crate::admin_token::ADMIN;
 use formwork_model::{ActorId, Digest, ProjectId, Secret, Timestamp};
 use formwork_store_core::{DomainError, DomainTx, Link, NewObject, StoredObject, UniqueKey};
 
 /// The object type of the records.
 pub const TYPE: &str = "token";
-/// The id of the token whose plaintext is in the data directory. If several machines share a store, each has such a
-/// token, and the ids after the first have a suffix.
-pub const ADMIN: &str = "token_local_admin";
-/// The field of such a token that identifies its data directory.
-pub const HOME: &str = "home";
 /// The link of a token to the project that it is confined to.
 const SCOPE: &str = "scope";
 /// How many tokens of a project are revoked before it is looked for more.
@@ -23,6 +19,10 @@ pub struct NewToken {
     pub name: String,
     /// The one project it is confined to.
     pub project_id: Option<ProjectId>,
+    /// How long it lasts, such as `90d`; `None` for ever.
+    pub expires_in: Option<String>,
+    /// The service account that it belongs to, in place of its creator.
+    pub service_account: Option<ActorId>,
 }
 
 /// A token, without its plaintext.
@@ -34,11 +34,17 @@ pub struct TokenRecord {
     pub name: String,
     /// The one project it is confined to.
     pub project_id: Option<ProjectId>,
-    /// Who made it (a user, a key, a token): without them it is void, and it can do no more than
+    /// Its service account, or who made it (a user, a key, a token): without them it is void, and it can do no more than
     /// they can. `None` for the data directory's.
     pub made_by: Option<ActorId>,
     /// When it was made.
     pub created_at: Timestamp,
+    /// When it stops working.
+    pub expires_at: Option<Timestamp>,
+    /// For a data directory's token: the machine that last used it.
+    pub host: Option<String>,
+    /// For a data directory's token: the directory's path there.
+    pub directory: Option<String>,
 }
 
 impl TokenRecord {
@@ -55,6 +61,9 @@ impl From<StoredObject> for TokenRecord {
             name: object.doc["name"].as_str().unwrap_or_default().to_owned(),
             project_id: object.doc["project_id"].as_str().map(ProjectId::from),
             made_by: object.doc["made_by"].as_str().map(ActorId::from),
+            expires_at: object.doc["expires_at"].as_i64().map(Timestamp),
+            host: object.doc["host"].as_str().map(str::to_owned),
+            directory: object.doc["directory"].as_str().map(str::to_owned),
             id: object.id,
             created_at: object.created_at,
         }
@@ -67,25 +76,19 @@ impl Authenticator {
         (UniqueKey { key: "digest".to_owned(), value: digest.hex() }, digest)
     }
 
-    /// The record for a new token.
-    pub fn new_token(
-        &self,
-        id: String,
-        name: &str,
-        project_id: Option<&ProjectId>,
-        made_by: Option<&ActorId>,
-        token: &Secret<String>,
-    ) -> NewObject {
+    /// The object that stores a new token.
+    pub fn new_token(&self, record: &TokenRecord, token: &Secret<String>) -> NewObject {
         let (key, digest) = self.token_key(token);
         NewObject {
-            id,
+            id: record.id.clone(),
             type_name: TYPE.to_owned(),
             project: None,
             doc: serde_json::json!({
-                "name": name, "project_id": project_id, "made_by": made_by, "digest": digest,
+                "name": record.name, "project_id": record.project_id, "made_by": record.made_by, "digest": digest,
+                "expires_at": record.expires_at, "host": record.host, "directory": record.directory,
             }),
             keys: vec![key],
-            links: project_id.map(scope_link).into_iter().collect(),
+            links: record.project_id.iter().map(scope_link).collect(),
         }
     }
 }

@@ -1,9 +1,11 @@
-//! The records of users, and logging in.
+//! The records of users: people with a password, people from an identity provider, and service accounts.
 
+use crate::sign_on::SignedOn;
 use crate::{Authenticator, IdentityError, Role, passwords};
 use formwork_model::{ActorId, Secret, Timestamp};
-use formwork_store_core::{NewObject, ObjectChange, StoredObject, UniqueKey};
+use formwork_store_core::{DomainError, DomainTx, NewObject, ObjectChange, StoredObject, UniqueKey};
 use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
 use std::sync::Arc;
 
 /// The object type of the records.
@@ -20,14 +22,32 @@ pub struct NewUser {
     pub role: Role,
 }
 
+/// How a user is identified.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum UserKind {
+    /// A person who logs in with a password.
+    Password,
+    /// A program. It cannot log in, and acts through its keys and tokens.
+    ServiceAccount,
+    /// A person from an identity provider, whose permissions come from the sign-on rules.
+    External {
+        /// The provider's issuer.
+        issuer: String,
+        /// The person's id there.
+        subject: String,
+        /// The time of the last sign-in.
+        signed_in_at: Timestamp,
+    },
+}
+
 /// A user, without the password.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UserView {
     /// The id (`user_…`).
     pub id: ActorId,
-    /// The name to log in with.
+    /// The name to log in with. For an external user it is only a label, and need not be unique.
     pub username: String,
-    /// The role.
+    /// The role. For an external user it is that of the last sign-in.
     pub role: Role,
     /// The policies that say what a user who is no admin may do.
     pub policy_ids: Vec<String>,
@@ -35,9 +55,11 @@ pub struct UserView {
     pub created_at: Timestamp,
     /// When it last changed.
     pub updated_at: Timestamp,
+    /// How the user is identified.
+    pub kind: UserKind,
 }
 
-/// A successful login.
+/// A successful login with a password.
 #[derive(Debug)]
 pub struct Login {
     /// Who it is.
@@ -46,18 +68,77 @@ pub struct Login {
     pub token: Secret<String>,
 }
 
-/// The document of a user's record.
+/// A person whose token from an identity provider has been checked.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Person {
+    /// The provider's issuer.
+    pub issuer: String,
+    /// The person's id there. With the issuer, it identifies the user.
+    pub subject: String,
+    /// A name to show, such as an email address.
+    pub name: String,
+    /// The provider and the claims.
+    pub signed_on: SignedOn,
+    /// The role that the rules grant now. It is only shown.
+    pub role: Role,
+}
+
+/// The hash of a password.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct PasswordHash(Arc<str>);
+
+/// The last sign-in of an external user.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct External {
+    issuer: String,
+    subject: String,
+    pub(crate) signed_on: SignedOn,
+    pub(crate) signed_in_at: Timestamp,
+}
+
+/// The document of a user's record. A service account has neither `password` nor `external`.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct UserDoc {
-    pub(crate) username: String,
+    username: String,
     pub(crate) role: Role,
-    /// Only its hash.
-    password: Arc<str>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    password: Option<PasswordHash>,
     #[serde(default)]
     pub(crate) policy_ids: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) external: Option<External>,
+    /// Signed logins from up to this time are void. They have no record that could be deleted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    signed_logins_ended_at: Option<Timestamp>,
+}
+
+impl UserDoc {
+    fn new(username: String, role: Role) -> Self {
+        Self { username, role, password: None, policy_ids: Vec::new(), external: None, signed_logins_ended_at: None }
+    }
+
+    fn key(&self) -> UniqueKey {
+        match &self.external {
+            Some(external) => identity_key(&external.issuer, &external.subject),
+            None => name_key(&self.username),
+        }
+    }
+
+    fn into_object(self, id: String) -> NewObject {
+        NewObject {
+            id,
+            type_name: TYPE.to_owned(),
+            project: None,
+            keys: vec![self.key()],
+            doc: serde_json::json!(self),
+            links: Vec::new(),
+        }
+    }
 }
 
 /// A stored user.
+#[derive(Clone)]
 pub struct UserRecord {
     pub(crate) doc: UserDoc,
     id: ActorId,
@@ -79,19 +160,69 @@ impl UserRecord {
         })
     }
 
+    /// The user's id.
+    pub fn id(&self) -> &ActorId {
+        &self.id
+    }
+
     /// The user's name.
     pub fn username(&self) -> &str {
         &self.doc.username
     }
 
-    /// The write that replaces the user's policies. It fails if the record has changed since it was read.
-    pub fn with_policies(self, policy_ids: Vec<String>) -> ObjectChange {
-        let doc = UserDoc { policy_ids, ..self.doc };
+    /// The user's role.
+    pub fn role(&self) -> Role {
+        self.doc.role
+    }
+
+    /// How the user is identified.
+    pub fn kind(&self) -> UserKind {
+        match (&self.doc.external, &self.doc.password) {
+            (Some(External { issuer, subject, signed_in_at, .. }), _) => {
+                UserKind::External { issuer: issuer.clone(), subject: subject.clone(), signed_in_at: *signed_in_at }
+            }
+            (None, Some(_)) => UserKind::Password,
+            (None, None) => UserKind::ServiceAccount,
+        }
+    }
+
+    /// Whether the password is still that of an earlier reading of the same user.
+    pub fn has_password_of(&self, earlier: &Self) -> bool {
+        self.doc.password == earlier.doc.password
+    }
+
+    /// Whether a signed login that was issued at this time still counts.
+    pub(crate) fn accepts_signed_login(&self, issued_at: Timestamp) -> bool {
+        self.doc.password.is_some() && self.doc.signed_logins_ended_at.is_none_or(|ended| ended < issued_at)
+    }
+
+    /// Replaces the policies.
+    pub fn set_policies(&mut self, policy_ids: Vec<String>) {
+        self.doc.policy_ids = policy_ids;
+    }
+
+    /// Replaces the role.
+    pub fn set_role(&mut self, role: Role) {
+        self.doc.role = role;
+    }
+
+    /// Replaces the password.
+    pub fn set_password(&mut self, password: PasswordHash) {
+        self.doc.password = Some(password);
+    }
+
+    /// Voids the signed logins that were issued until now.
+    pub fn end_signed_logins(&mut self, now: Timestamp) {
+        self.doc.signed_logins_ended_at = Some(now);
+    }
+
+    /// The write that stores the changes. It fails if the record has changed since it was read.
+    pub fn into_change(self) -> ObjectChange {
         ObjectChange {
             id: self.id.to_string(),
             expected_version: Some(self.version),
-            keys: vec![name_key(&doc.username)],
-            doc: serde_json::to_value(&doc).unwrap_or_default(),
+            keys: vec![self.doc.key()],
+            doc: serde_json::json!(self.doc),
             links: Vec::new(),
         }
     }
@@ -99,6 +230,7 @@ impl UserRecord {
     /// The user without the password hash.
     pub fn view(self) -> UserView {
         UserView {
+            kind: self.kind(),
             id: self.id,
             username: self.doc.username,
             role: self.doc.role,
@@ -109,51 +241,86 @@ impl UserRecord {
     }
 }
 
+/// The record for a new service account.
+pub fn new_service_account(id: String, name: String, role: Role) -> NewObject {
+    UserDoc::new(name, role).into_object(id)
+}
+
+/// Records the sign-in of a person, and returns the user's id. At the first sign-in the user is created with `new_id`.
+///
+/// # Errors
+/// A fault of the store.
+pub fn record_sign_in(
+    tx: &mut dyn DomainTx,
+    person: Person,
+    new_id: String,
+    now: Timestamp,
+) -> Result<ActorId, DomainError> {
+    let Person { issuer, subject, name, signed_on, role } = person;
+    let known = tx.find(None, TYPE, &identity_key(&issuer, &subject))?.and_then(UserRecord::from_object);
+    let external = Some(External { issuer, subject, signed_on, signed_in_at: now });
+    let doc = UserDoc { external, ..UserDoc::new(name, role) };
+    let stored = match known {
+        Some(user) => tx.update(UserRecord { doc, ..user }.into_change())?,
+        None => tx.insert(doc.into_object(new_id))?,
+    };
+    Ok(stored.id.into())
+}
+
 impl Authenticator {
     /// The record for a new user, with the password hashed.
     ///
     /// # Errors
-    /// [`IdentityError::UnacceptablePassword`], [`IdentityError::Hashing`].
+    /// Those of [`hash_password`](Self::hash_password).
     pub async fn new_user(&self, id: String, new: NewUser) -> Result<NewObject, IdentityError> {
-        passwords::check(&new.username, &new.password)?;
-        let password = self.logins.passwords.hash(new.password).await?.into();
-        let doc = UserDoc { username: new.username, role: new.role, password, policy_ids: Vec::new() };
-        Ok(NewObject {
-            id,
-            type_name: TYPE.to_owned(),
-            project: None,
-            keys: vec![name_key(&doc.username)],
-            doc: serde_json::to_value(&doc).unwrap_or_default(),
-            links: Vec::new(),
-        })
+        let password = Some(self.hash_password(&new.username, new.password).await?);
+        Ok(UserDoc { password, ..UserDoc::new(new.username, new.role) }.into_object(id))
     }
 
-    /// Checks a password and issues a login token. Failed attempts are limited for each `source`, such as an address.
+    /// Checks a user's new password against the rules, and hashes it.
     ///
     /// # Errors
-    /// [`IdentityError::InvalidLogin`], which takes as long for an unknown user; [`IdentityError::TooManyAttempts`].
-    pub async fn login(
+    /// [`IdentityError::UnacceptablePassword`], [`IdentityError::Hashing`].
+    pub async fn hash_password(&self, username: &str, password: Secret<String>) -> Result<PasswordHash, IdentityError> {
+        passwords::check(username, &password)?;
+        Ok(PasswordHash(self.passwords.hash(password).await?.into()))
+    }
+
+    /// The user with this name and password. Failed attempts are limited for each `source`, such as an address.
+    ///
+    /// # Errors
+    /// [`IdentityError::InvalidLogin`], which takes as long for an unknown user; [`IdentityError::TooManyAttempts`];
+    /// [`IdentityError::PasswordsOff`].
+    pub async fn verify_password(
         &self,
         username: &str,
         password: Secret<String>,
         source: &str,
         now: Timestamp,
-    ) -> Result<Login, IdentityError> {
-        self.logins.attempt(username, source, now)?;
+    ) -> Result<UserRecord, IdentityError> {
+        if !self.accepts_passwords() {
+            return Err(IdentityError::PasswordsOff);
+        }
+        self.limits.attempt(username, source, now)?;
         let found = self.reader.find_object(None, TYPE, &name_key(username)).await?;
         let user = found.and_then(UserRecord::from_object);
-        let kept = user.as_ref().map(|user| user.doc.password.clone());
-        let same = self.logins.passwords.verify(password, kept).await?;
+        let kept = user.as_ref().and_then(|user| user.doc.password.clone()).map(|hash| hash.0);
+        let same = self.passwords.verify(password, kept).await?;
         let Some(user) = user.filter(|_| same) else {
             tracing::info!(source, "a login was refused");
             return Err(IdentityError::InvalidLogin);
         };
-        self.logins.succeeded(username, source, now);
-        let token = self.logins.token(&user.id, user.doc.role, now);
-        Ok(Login { user: user.view(), token })
+        self.limits.succeeded(username, source, now);
+        Ok(user)
     }
 }
 
 fn name_key(username: &str) -> UniqueKey {
     UniqueKey { key: "username".to_owned(), value: username.to_owned() }
+}
+
+/// It is a hash, so that its length is fixed.
+fn identity_key(issuer: &str, subject: &str) -> UniqueKey {
+    let hash = Sha256::digest(serde_json::json!([issuer, subject]).to_string());
+    UniqueKey { key: "identity".to_owned(), value: formwork_secret::hex(&hash) }
 }
