@@ -8,7 +8,7 @@ use super::endpoints::{Endpoints, NewEndpoint};
 use super::scopes::recorded;
 use super::{Deployer, Places};
 use crate::{ControlError, Principal};
-use formwork_engine::{Endpoint, Share};
+use formwork_engine::{Endpoint, FreshPrivate, Share};
 use formwork_model::{
     Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Observation,
     OperationKind, Path, ProjectId, ResourceDesired, Row, RowId, StackId, TARGET_TYPE, TargetName, WireCode,
@@ -17,6 +17,7 @@ use formwork_model::{
 use formwork_planner::{Imports, KnownStacks, Move, MoveFacts, PlanRequest, possible_moves};
 use formwork_plugin::Scope;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// The maximum number of resources that an error lists.
 const MAX_LISTED: usize = 10;
@@ -59,12 +60,14 @@ struct RelocationCheck<'a> {
     endpoints: Endpoints<'a>,
     may_connect: bool,
     take_over: bool,
+    fresh: &'a Arc<FreshPrivate>,
 }
 
 impl Deployer {
     /// Determines which rows move to another target and which targets only change their address; the latter lose
     /// their [`fixed`](formwork_model::PlanOverrides::fixed) paths. Objects that were read at their new address are
-    /// added to `observed`, because the old one may no longer respond. Then checks where each target leads.
+    /// added to `observed`, because the old one may no longer respond, and their private bytes to `fresh`, because a provider
+    /// that plans from the stored ones would miss their drift. Then checks where each target leads.
     ///
     /// # Errors
     /// `VALIDATION_FAILED` if that cannot be determined, or if a target leads elsewhere; `FORBIDDEN`.
@@ -74,7 +77,7 @@ impl Deployer {
         desired: &mut Desired,
         (rows, known): (&[Row], &KnownStacks),
         state: &mut Relocations,
-        observed: &mut Observations,
+        (observed, fresh): (&mut Observations, &Arc<FreshPrivate>),
     ) -> Result<(), ControlError> {
         let mut in_place = Vec::new();
         let mut is_open = state.may_matter(desired, rows);
@@ -101,8 +104,15 @@ impl Deployer {
                 conventions: self.conventions,
             };
             let (project, may_connect, take_over) = (&desired.project, state.may_connect, state.take_over);
-            let check =
-                RelocationCheck { deployer: self, principal, project, endpoints, may_connect, take_over };
+            let check = RelocationCheck {
+                deployer: self,
+                principal,
+                project,
+                endpoints,
+                may_connect,
+                take_over,
+                fresh,
+            };
             is_open = check.check_target_moves(&mut state.facts, observed).await?;
             if !is_open {
                 in_place =
@@ -374,7 +384,7 @@ impl RelocationCheck<'_> {
     async fn read(&self, endpoint: &Endpoint, rows: &[&Row]) -> Observations {
         let rows = rows.iter().map(|row| (*row).clone()).collect();
         let request = self.deployer.observing(self.principal, self.project, rows, &[], Share::Whole);
-        self.deployer.engine.observe_at(request, endpoint, None).await
+        self.deployer.engine.observe_at(request, endpoint, Some(Arc::clone(self.fresh))).await
     }
 
     fn error(

@@ -382,9 +382,8 @@ impl FormaPlanner {
     /// change, unless it was already read.
     pub(crate) async fn load(&self, p: &Principal, input: &mut FormaPlanInput) -> Result<(), ControlError> {
         let (rows, known) = self.stored_rows(input).await?;
-        self.deployer
-            .relocate(p, &mut input.desired, (&rows, &known), &mut input.relocations, &mut input.observed)
-            .await?;
+        let reads = (&mut input.observed, &input.consultation.fresh);
+        self.deployer.relocate(p, &mut input.desired, (&rows, &known), &mut input.relocations, reads).await?;
         let desired = &input.desired;
         let moved: BTreeSet<&RowId> = input.relocations.moves.iter().map(|it| &it.row).collect();
         let declares: BTreeSet<&StackId> = (desired.stacks.iter())

@@ -97,11 +97,11 @@ impl Formations {
         let may_connect = access::may(p, &record.question("formations:UpdateFormation"));
         let mut relocations =
             Relocations { may_connect, take_over: plan_input.take_over, ..Relocations::default() };
+        let fresh = &consultation.fresh;
         self.deployer
-            .relocate(p, desired, (rows, &KnownStacks::new()), &mut relocations, &mut observed)
+            .relocate(p, desired, (rows, &KnownStacks::new()), &mut relocations, (&mut observed, fresh))
             .await?;
         let unseen = rows.iter().filter(|row| !observed.contains_key(&row.id)).cloned().collect();
-        let fresh = &consultation.fresh;
         observed.extend(
             self.deployer.observe_as_declared(p, (desired, &relocations), (unseen, rows), fresh).await?,
         );

@@ -391,6 +391,23 @@ async fn an_undeclared_change_is_drift_if_the_provider_would_undo_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn drift_is_found_while_a_target_gets_another_label_or_address() {
+    let declared = json!({ "a": { "name": "a", "value": "1" } });
+    let scene = Scene::with(&declared).await;
+    scene.provider.cloud().objects.values_mut().for_each(|object| object["value"] = json!("2"));
+    let (mut relabelled, mut respelled) = (forma(&declared), forma(&declared));
+    relabelled["Targets"][0]["Label"] = json!("there");
+    relabelled["Resources"][0]["Target"] = json!("there");
+    respelled["Targets"][0]["Config"] = json!({ "Host": "another name" });
+    for edited in [relabelled, respelled] {
+        let request =
+            World::reconciling(formwork_forma_model::wire::from_json(edited, &scene.project).unwrap());
+        let refused = scene.control.formae().apply(&scene.admin, request).await.unwrap_err();
+        assert_eq!(refused.code, formwork_model::WireCode::Drifted, "{refused:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_retained_object_is_not_replaced_by_a_namesake_elsewhere() {
     let in_zone = |label: &str, zone: &str| json!({ label: { "name": "x", "value": "named", "zone": zone } });
     let scene = Scene::with(&in_zone("a", "one")).await;

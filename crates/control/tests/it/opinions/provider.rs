@@ -9,7 +9,7 @@ use formwork_model::{
 use formwork_plugin::{
     CallContext, CancelRequest, CreateRequest, DataRequest, DataResult, DeleteRequest, Operation,
     OperationErrorCode, Opinion, PlanChangeRequest, PluginError, Private, ProgressResult, PropertyChange,
-    ReadRequest, ReadResult, ResourcePlugin, StatusRequest, UpdateRequest, WithPrivate,
+    ReadRequest, ReadResult, ResourcePlugin, Scope, ScopeRequest, StatusRequest, UpdateRequest, WithPrivate,
 };
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -113,6 +113,10 @@ impl ResourcePlugin for Provider {
 
     fn token_scope(&self) -> Option<String> {
         Some(self.cloud().scope.clone())
+    }
+
+    async fn scope(&self, _: &CallContext, _: ScopeRequest) -> Result<Scope, PluginError> {
+        Ok(Scope::new("the only account"))
     }
 
     async fn release_receipts(&self, tokens: &[ClientToken]) {
