@@ -23,9 +23,13 @@ pub(crate) fn command(arguments: &[&str]) -> Command {
 
 /// Runs `cargo ARGUMENTS` with this process's stdout and stderr.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
+    run_with(arguments, &[])
+}
+
+fn run_with(arguments: &[&str], variables: &[(&str, &str)]) -> Result<(), TaskError> {
     let shown = format!("cargo {}", arguments.join(" "));
     eprintln!("xtask: {shown}");
-    match command(arguments).status() {
+    match command(arguments).envs(variables.iter().copied()).status() {
         Ok(status) if status.success() => Ok(()),
         Ok(status) => Err(TaskError::Failed { command: shown, stderr: status.to_string() }),
         Err(source) => Err(TaskError::Run { command: shown, source }),
@@ -57,10 +61,11 @@ pub(crate) fn formwork(given: Option<&str>, profile: &str) -> Result<PathBuf, Ta
     path.canonicalize().map_err(|source| TaskError::File { path: path.display().to_string(), source })
 }
 
-/// The `formwork` binary of a build with `profile` and a feature that the product does not have.
-pub(crate) fn formwork_with(feature: &str, profile: &str) -> Result<PathBuf, TaskError> {
-    run(&["build", "--quiet", "--locked", "--profile", profile, "--features", feature, "--bin", "formwork"])?;
-    Ok(programs(Some(&built_in(profile)), profile, &[])?.join("formwork"))
+/// Builds a `formwork` binary in which a safety law can be switched off.
+pub(crate) fn formwork_with_law_switches() -> Result<PathBuf, TaskError> {
+    let build = ["build", "--quiet", "--locked", "--profile", FAST, "--bin", "formwork"];
+    run_with(&build, &[("FORMWORK_TEST_LAW_SWITCHES", "1")])?;
+    Ok(programs(Some(&built_in(FAST)), FAST, &[])?.join("formwork"))
 }
 
 /// The directory in which Cargo puts the programs of a profile.

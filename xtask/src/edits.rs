@@ -29,7 +29,7 @@ struct Options<'a> {
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let options = Options::parse(arguments).ok_or(TaskError::Usage)?;
     let formwork = match (options.without, options.bin) {
-        (Some(_), None) => cargo::formwork_with("law-switches", cargo::FAST)?,
+        (Some(_), None) => cargo::formwork_with_law_switches()?,
         (_, bin) => cargo::formwork(bin, cargo::FAST)?,
     };
     let scratch = tempfile::tempdir().map_err(failed)?;

@@ -27,9 +27,10 @@ impl Law {
         }
     }
 
-    /// Always true, unless the build has the feature `law-switches` and `FORMWORK_TEST_WITHOUT_LAW` names this law.
+    /// Always true, unless `FORMWORK_TEST_LAW_SWITCHES` was set during the build and `FORMWORK_TEST_WITHOUT_LAW` names
+    /// this law. A Cargo feature would reach every build with `--all-features`.
     pub fn is_enforced(self) -> bool {
-        !cfg!(feature = "law-switches")
+        option_env!("FORMWORK_TEST_LAW_SWITCHES").is_none()
             || std::env::var_os("FORMWORK_TEST_WITHOUT_LAW").is_none_or(|name| name != self.name())
     }
 }

@@ -17,7 +17,7 @@ pub struct Campaign<'a> {
     pub servers: Servers<'a>,
     /// An absolute directory for plugins. The AWS provider is installed there unless it is there already.
     pub plugins: &'a Path,
-    /// The law that is switched off, if the binary has the feature `law-switches`.
+    /// The law that is switched off, if the binary was built with `FORMWORK_TEST_LAW_SWITCHES`.
     pub without_law: Option<&'a str>,
     /// How many sequences run at once.
     pub jobs: usize,
