@@ -1,17 +1,17 @@
 //! Fetches a secret of an object from its provider, outside any step's call. A target's configuration can refer to
 //! such a secret.
 
-use crate::Clock;
-use crate::Registry;
 use crate::answer::RawResponse;
 use crate::calls::{bounded, missing_plugin};
 use crate::rate::{Rates, Share};
-use crate::targets::{TargetLocation, target_row};
+use crate::targets::{Config, TargetLocation, target_row};
+use crate::{Clock, Misplaced, Registry, ScopeRecord, Standing};
 use formwork_model::{
     ActorId, Failure, InstanceKey, Json, Object, Path, ProjectId, Ref, RefPath, Row, RowId, Secret, Stored,
     StoredLeaf, TargetRev, WireCode, target_stack,
 };
-use formwork_plugin::{CallContext, OperationErrorCode, ReadRequest};
+use formwork_plugin::{CallContext, OperationErrorCode, ReadRequest, ResourcePlugin};
+use formwork_rules::Law;
 use formwork_store_core::{Store, StoreError};
 
 /// The timeout of one read, in milliseconds.
@@ -82,6 +82,32 @@ impl Providers<'_> {
         Ok(TargetLocation::new(&object.target, target_row(rows.iter(), &row.stack, &object.target.name)))
     }
 
+    /// Fails unless the target of an object that supplies a secret leads to its recorded place. A namesake elsewhere has
+    /// another secret, which must not be sent to this one's recipient.
+    async fn demand_place(
+        &self,
+        plugin: &dyn ResourcePlugin,
+        location: &TargetLocation,
+        config: &Config,
+        reference: &Ref,
+    ) -> Result<(), Failure> {
+        let (TargetLocation::Target(target), true) = (location, Law::Place.is_enforced()) else {
+            return Ok(());
+        };
+        let record = ScopeRecord::read(&*self.store.reader(), &target.row).await;
+        let record = record.map_err(|error| unreadable(&error))?.for_properties(&target.sent);
+        if record.scope.is_none() {
+            return Ok(());
+        }
+        let deadline = self.clock.now().plus(TIMEOUT_MILLIS);
+        let context = CallContext::observing(self.project.clone(), self.actor.clone(), deadline);
+        match record.compare(crate::scope::ask(plugin, &context, config).await) {
+            Standing::Same | Standing::Unrecorded(_) => Ok(()),
+            Standing::Elsewhere(now) => Err(Misplaced::elsewhere(target.name.as_str(), &now).into_failure()),
+            Standing::Unverified(_) => Err(unavailable(reference, "its provider does not respond")),
+        }
+    }
+
     /// Reads an object's properties, including its secrets.
     async fn read_unredacted(
         &self,
@@ -92,6 +118,7 @@ impl Providers<'_> {
         let type_name = &object.type_name;
         let plugin = self.registry.plugin(type_name).ok_or_else(|| missing_plugin(type_name))?;
         let config = location.lenders_config(self).await?;
+        self.demand_place(&*plugin, location, &config, reference).await?;
         let request = ReadRequest {
             resource_type: type_name.clone(),
             native_id: object.native_id.clone(),
