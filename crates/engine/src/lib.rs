@@ -60,7 +60,7 @@ pub use import::{ImportAnswers, ImportQuestion, ImportedObject};
 pub use monitor::Monitor;
 pub use opinions::AskRequest;
 pub use options::EngineOptions;
-pub use owners::OwnerSearch;
+pub use owners::{OwnerSearch, addresses_differ};
 pub use place::Misplaced;
 pub use private::FreshPrivate;
 pub use rate::Share;

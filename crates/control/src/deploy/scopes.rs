@@ -8,7 +8,7 @@ use crate::ControlError;
 use formwork_engine::{Endpoint, Engine, ScopeRecord};
 use formwork_model::{
     Action, Failure, Json, NativeId, Path, Plan, ProjectId, Row, RowId, RowRef, StackId, Step, StepId,
-    TARGET_TYPE, TargetName, TypeName, same, target_stack,
+    TARGET_TYPE, TargetName, TypeName, target_stack,
 };
 use formwork_plugin::Scope;
 use formwork_store_core::{DomainTx, Reader, StoreError};
@@ -101,17 +101,19 @@ impl<'a> Scopes<'a> {
         Ok(!scopes.is_disjoint(&self.scopes(other.project, &second).await?))
     }
 
-    /// Whether the targets of two locations have the same configuration.
+    /// Whether the targets of two locations differ at most in settings and spellings. `plans` says whether their
+    /// provider plans.
     pub(crate) async fn are_configured_alike(
         &mut self,
         one: Location<'_>,
         other: Location<'_>,
+        plans: bool,
     ) -> Result<bool, ControlError> {
         let config = |target: Option<Row>| {
             Some(target?.current?.sent.at(&Path::of(["config"])).map_or(Json::Null, |it| it.comparable()))
         };
         let configs = config(self.target(one).await?).zip(config(self.target(other).await?));
-        Ok(configs.is_some_and(|(one, other)| same(&one, &other)))
+        Ok(configs.is_some_and(|(one, other)| !formwork_engine::addresses_differ(&one, &other, plans)))
     }
 
     /// The recorded scope of a target and, if plugins are asked, its current one. They differ once the server

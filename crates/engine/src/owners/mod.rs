@@ -20,6 +20,7 @@ use formwork_rules::{Backoff, without_id_suffix};
 use formwork_store_core::{OwnedObject, StoreError};
 use futures_util::future::BoxFuture;
 use index::{Index, Key};
+pub use places::addresses_differ;
 use places::{KnownTargets, Relation};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -125,7 +125,7 @@ fn config(target: &Row) -> Json {
 }
 
 /// Whether two configurations set an address to different values. Of a provider that plans, most keys are only settings.
-fn addresses_differ(one: &Json, other: &Json, plans: bool) -> bool {
+pub fn addresses_differ(one: &Json, other: &Json, plans: bool) -> bool {
     let mut keys = one.as_object().into_iter().flatten().filter(|(key, _)| !plans || is_place_key(key));
     keys.any(|(key, value)| {
         spelling(value).zip(spelling(&other[key])).is_some_and(|(one, other)| one != other)
@@ -139,7 +139,20 @@ fn spelling(value: &Json) -> Option<String> {
         Json::Number(number) => number.to_string(),
         _ => return None,
     };
-    Some(text.trim_end_matches(['/', '.']).replace("localhost", "127.0.0.1"))
+    let rest = text.split_once("://").map_or(&*text, |(_, rest)| rest);
+    let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
+    let host = host.strip_suffix(":443").or_else(|| host.strip_suffix(":80")).unwrap_or(host);
+    let host = if host == "::1" { "localhost" } else { host.trim_end_matches('.') };
+    let mut parts = vec![host.replace("[::1]", "localhost").replace("127.0.0.1", "localhost")];
+    for part in path.split('/').filter(|part| !["", "."].contains(part)) {
+        if part == ".." && parts.len() > 1 {
+            parts.pop();
+        } else {
+            parts.push(part.to_owned());
+        }
+    }
+    parts.retain(|part| !part.is_empty());
+    Some(parts.join("/"))
 }
 
 #[cfg(test)]
@@ -154,5 +167,20 @@ mod tests {
         assert!(differs(json!({ "host": "db.example" })));
         assert!(!differs(json!({ "host": "127.0.0.1", "user": "b" })));
         assert!(!differs(json!({ "port": 5432 })));
+    }
+
+    #[test]
+    fn the_spellings_of_one_address_do_not_tell_places_apart() {
+        let differ = |one, other| addresses_differ(&json!({ "at": one }), &json!({ "at": other }), false);
+        for (one, other) in [
+            ("https://Example.org:443/", "http://example.org."),
+            ("http://[::1]:3000", "127.0.0.1:3000"),
+            ("::1", "localhost"),
+            ("/srv/a/../b//c/.", "/srv/b/c"),
+            ("./out", "out"),
+        ] {
+            assert!(!differ(one, other), "{one}");
+        }
+        assert!(differ("localhost:3000", "localhost:3001") && differ("/srv/a", "/srv/b"));
     }
 }

@@ -12,7 +12,7 @@ mod parents;
 use crate::ControlError;
 use crate::deploy::scopes::{Location, ScopeSource, Scopes};
 use crate::deploy::{Deployer, PreparedPlan};
-use formwork_model::{Diagnostics, ProjectId, Row, RowId, StackId, TargetName};
+use formwork_model::{Catalog as _, Diagnostics, ProjectId, Row, RowId, StackId, TargetName};
 use formwork_rules::Law;
 use inventory::{Deletion, Resident};
 use std::collections::{BTreeMap, BTreeSet};
@@ -80,8 +80,12 @@ impl Deployer {
                     SameScope::Unknown => {
                         let (inner, outer) =
                             (loss.resident.location(project), loss.deletion.location(project));
+                        let rules = self.catalog.get(&loss.deletion.object.type_name);
+                        let plans = rules.is_some_and(|it| it.abilities().plans);
                         match compare(&mut reported, inner, outer).await? {
-                            SameScope::Unknown if reported.are_configured_alike(inner, outer).await? => {
+                            SameScope::Unknown
+                                if reported.are_configured_alike(inner, outer, plans).await? =>
+                            {
                                 SameScope::Yes
                             }
                             compared => compared,
