@@ -33,8 +33,11 @@ impl FormaPlanner {
                 let (Some(id), Some(target)) = (&resource.import, &resource.target) else { continue };
                 let managed = managed.get_or_insert_with(|| by_name(&input.rows));
                 let keys = possible_keys(&input.desired.project, &stack.id, resource);
-                let object = keys.iter().find_map(|key| managed.get(key));
-                let Some(object) = object.filter(|it| it.target.name == *target) else { continue };
+                let Some((row, object)) = keys.iter().find_map(|key| managed.get(key)) else { continue };
+                let follows = input.relocations.facts.reachable.get(&((*row).clone(), target.clone()));
+                if object.target.name != *target && follows != Some(&true) {
+                    continue;
+                }
                 // A plugin that imports by itself takes other ids than native ones.
                 let imports = self.catalog.get(&resource.type_name).is_some_and(|it| it.abilities().imports);
                 if imports || object.native_id == *id {
@@ -42,7 +45,7 @@ impl FormaPlanner {
                 } else {
                     let probe = RowId::from(format!("import/{}", probes.len()));
                     let name = (&resource.type_name, &resource.label);
-                    probes.push(stand_in(probe.clone(), &stack.id, name, target, id.clone()));
+                    probes.push(stand_in(probe.clone(), &stack.id, name, &object.target.name, id.clone()));
                     doubtful.push((probe, &mut resource.import));
                 }
             }
@@ -69,10 +72,10 @@ fn possible_keys(project: &ProjectId, stack: &StackId, resource: &ResourceDesire
     keys
 }
 
-/// The current object of each resource that has one.
-fn by_name(rows: &[Row]) -> BTreeMap<ResourceKey, &Object> {
+/// The row and the current object of each resource that has one.
+fn by_name(rows: &[Row]) -> BTreeMap<ResourceKey, (&RowId, &Object)> {
     let key = |row: &Row| (row.stack.clone(), row.type_name.clone(), row.label.clone());
-    rows.iter().filter_map(|row| Some((key(row), row.current.as_ref()?))).collect()
+    rows.iter().filter_map(|row| Some((key(row), (&row.id, row.current.as_ref()?)))).collect()
 }
 
 /// Marks the resources that adopt an instance as imports, and returns the instances. If there are any, every

@@ -180,6 +180,19 @@ async fn a_renamed_target_keeps_its_place_although_nothing_is_called() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_import_id_may_stay_when_its_target_is_renamed() {
+    let world = World::in_place(forma("a", 0)).await;
+    world.put("a0", "declared");
+    let mut declared = forma("a", 1);
+    declared["Resources"][0]["ImportId"] = json!("a0");
+    world.apply(declared.clone()).await.unwrap();
+    declared["Targets"][0]["Label"] = json!("there");
+    declared["Resources"][0]["Target"] = json!("there");
+    world.apply(declared).await.unwrap();
+    assert_eq!((world.provider.created(), world.provider.calls(Operation::Delete)), (0, 0));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_key_that_changes_in_place_may_name_a_copy_but_not_lead_elsewhere() {
     let named = |name: &str| {
         let mut declared = forma("a", 1);
