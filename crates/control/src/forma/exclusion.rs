@@ -185,8 +185,9 @@ fn with_dependents(desired: &Desired, mut keys: BTreeSet<ResourceKey>) -> BTreeS
     keys
 }
 
-/// The rows of the excluded resources, and the dropped rows that these still need or whose target is excluded. The row of
-/// a target stays in view, since the planner never removes one.
+/// The rows of the excluded resources, and the dropped rows that these still need or whose target is excluded. An excluded
+/// resource without a row may be a dropped one of its type under a new label, so those stay too. The row of a target stays
+/// in view, since the planner never removes one.
 fn rows_to_keep<'r>(
     desired: &Desired,
     rows: &'r [Row],
@@ -197,11 +198,16 @@ fn rows_to_keep<'r>(
         let key = |name: &str| (target_stack(&desired.project), TARGET_TYPE.into(), name.into());
         row.target().is_some_and(|name| keys.contains(&key(name.as_str())))
     };
+    let known: BTreeSet<ResourceKey> =
+        owners.values().cloned().chain(dropped.iter().copied().map(key_of_row)).collect();
+    let new_types: BTreeSet<_> = keys.difference(&known).map(|(_, type_name, _)| type_name).collect();
+    let may_be_relabelled = |row: &Row| new_types.contains(&row.type_name);
     let mut dropped: BTreeMap<&RowId, &Row> = dropped.iter().map(|row| (&row.id, *row)).collect();
     let is_excluded = |row: &&Row| match owners.get(&row.id) {
         Some(key) => keys.contains(key),
         None => {
-            dropped.contains_key(&row.id) && (keys.contains(&key_of_row(row)) || is_at_excluded_target(row))
+            dropped.contains_key(&row.id)
+                && (keys.contains(&key_of_row(row)) || is_at_excluded_target(row) || may_be_relabelled(row))
         }
     };
     let mut open: Vec<&Row> = rows.iter().filter(is_excluded).collect();

@@ -173,3 +173,12 @@ async fn an_excluded_resource_keeps_its_old_label_and_what_it_still_needs() {
     assert_eq!(world.cloud().calls, 0, "neither is read");
     assert_eq!(world.listed("stack:a").await, ["a0=a0", "a1=a1"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn excluding_a_new_label_keeps_the_object_of_the_old_one() {
+    let world = World::with(Cloud::default(), forma("a", 1)).await;
+    let mut after = forma("a", 1);
+    after["Resources"][0]["Label"] = "renamed".into();
+    world.apply(selecting(&after, json!({ "Exclude": ["renamed"] }))).await.unwrap();
+    assert_eq!(world.listed("stack:a").await, ["a0=a0"]);
+}
