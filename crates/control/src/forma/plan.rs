@@ -303,7 +303,7 @@ impl FormaPlanner {
         kept.extend(self.stacks.left_by_apply(p, whole, &planning.plan).await?);
         let mut prepared = self.deployer.prepare(planning, rows, observed, &consent).await?;
         kept.extend(self.managed_elsewhere(&prepared.plan).await?);
-        let overwrites = self.deployer.overwrites(&prepared);
+        let overwrites = self.deployer.overwrites(&prepared).await?;
         let unforced = forced.unforced(&prepared.plan, &overwrites, &mut kept);
         let drift = overwrites.into_iter().map(|it| it.drift).collect();
         let cascaded = self.cascaded(&prepared.plan, &named).await?;

@@ -116,3 +116,16 @@ async fn an_unready_create_is_updated_in_place_and_holds_back_its_dependents() {
     assert_eq!((world.provider.created(), world.provider.calls(Operation::Delete)), (2, 0));
     assert!(!world.plans_a_change(&declared).await);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_fix_by_hand_after_a_failed_rollout_is_drift_and_the_rollout_is_not() {
+    let world = World::with(Cloud::default(), valued("one")).await;
+    for value in ["two", "three"] {
+        world.provider.next(Operation::Update, "a0", How::NotReady);
+        assert!(world.fails_to_apply(&valued(value)).await);
+    }
+    world.cloud().objects.values_mut().for_each(|object| object["value"] = json!("by hand"));
+    let refused = world.apply(valued("four")).await.unwrap_err();
+    assert_eq!(refused.code, formwork_model::WireCode::Drifted);
+    world.apply(valued("by hand")).await.unwrap();
+}

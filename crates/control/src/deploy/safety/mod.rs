@@ -6,6 +6,7 @@
 //! **Architecture invariant:** only [`Deployer::check`] creates a [`PreparedPlan`], and only a `PreparedPlan` can be
 //! started. No front end, saved plan, state edit or stack policy can therefore bypass a law.
 
+mod attempts;
 mod contents;
 mod one_owner;
 mod overwrite;

@@ -4,13 +4,15 @@
 //! The first is rejected here. The second is only found here, because a plan is how users see their drift; the front end
 //! that starts the plan rejects it.
 
+use super::attempts::Attempts;
 use crate::deploy::{Consent, Deployer, PreparedPlan};
 use crate::{ControlError, DriftChange, DriftFound, ResourceDrift};
 use formwork_model::{
-    Action, Certainty, DeletionPolicy, Diagnostic, DiagnosticCode, IntentKind, Json, Label, NativeId,
-    Observation, Patch, PatchOp, Path, Plan, Row, RowId, RowRef, StackId, Step, Stored, StoredLeaf, TypeName,
-    Unabsorbed, digest_of, same,
+    Action, Catalog as _, Certainty, DeletionPolicy, Diagnostic, DiagnosticCode, IntentKind, Json, Label,
+    NativeId, Observation, Patch, PatchOp, Path, Plan, Planned, Row, RowId, RowRef, StackId, Step, Stored,
+    StoredLeaf, TypeName, Unabsorbed, digest_of, same,
 };
+use formwork_planner::unabsorbed;
 use formwork_rules::shell_word;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -79,19 +81,27 @@ fn changed_adoption(step: &Step, native_id: &NativeId) -> Diagnostic {
 impl Deployer {
     /// The drift that a plan would overwrite. Drift is left out if nothing of it would be lost: the plan leaves the
     /// object alone, the declaration agrees with the live value, or the change is Formwork's own.
-    pub(crate) fn overwrites(&self, prepared: &PreparedPlan) -> Vec<Overwrite> {
+    pub(crate) async fn overwrites(&self, prepared: &PreparedPlan) -> Result<Vec<Overwrite>, ControlError> {
+        let attempts = self.attempts(prepared).await?;
         let mut effects: BTreeMap<&RowId, Vec<&Step>> = BTreeMap::new();
         for (row, step) in prepared.plan.steps.iter().filter_map(|step| Some((written_row(step)?, step))) {
             effects.entry(row).or_default().push(step);
         }
         let touched = prepared.rows.iter().filter_map(|row| Some((row, effects.get(&row.id)?)));
-        touched
-            .filter_map(|(row, steps)| self.overwrite(row, prepared.observed.get(&row.id)?, steps))
-            .collect()
+        let found = touched.filter_map(|(row, steps)| {
+            self.overwrite(row, prepared.observed.get(&row.id)?, steps, &attempts)
+        });
+        Ok(found.collect())
     }
 
     /// The part of an object's drift that these steps overwrite, if any.
-    fn overwrite(&self, row: &Row, seen: &Observation, steps: &[&Step]) -> Option<Overwrite> {
+    fn overwrite(
+        &self,
+        row: &Row,
+        seen: &Observation,
+        steps: &[&Step],
+        attempts: &Attempts,
+    ) -> Option<Overwrite> {
         // The other steps of a replacement only make room for it.
         let replacing = steps.iter().position(|step| step.action == Action::Replace);
         let steps = replacing.map_or(steps, |at| &steps[at..=at]);
@@ -101,15 +111,16 @@ impl Deployer {
         let mut is_undeclared = false;
         match &mut drift.found {
             DriftFound::Gone if is_expected_to_be_gone(row) => return None,
-            // The difference is our own update, whose rollout failed. The next one is probably the fix.
-            DriftFound::Changed(_) if row.is_unready() => return None,
             DriftFound::Changed(_) if leaves_object_behind(first, !undeclared.is_empty()) => return None,
             DriftFound::Changed(changes) => {
                 let is_reverted =
                     |it: &DriftChange| undeclared.iter().any(|name| Path::of([name]) == it.path);
                 let is_lost =
                     |it: &DriftChange| steps.iter().any(|step| !self.keeps_live_value(step, row, seen, it));
-                changes.retain(|it| !is_own_change(row, seen, &it.path) && (is_reverted(it) || is_lost(it)));
+                let is_own = |it: &DriftChange| {
+                    is_own_change(row, seen, &it.path) || self.is_attempted(row, seen, &it.path, attempts)
+                };
+                changes.retain(|it| !is_own(it) && (is_reverted(it) || is_lost(it)));
                 if changes.is_empty() {
                     return None;
                 }
@@ -118,6 +129,24 @@ impl Deployer {
             DriftFound::Gone | DriftFound::Unreadable(_) => {}
         }
         Some(Overwrite { resource: key_of(first), drift, is_undeclared })
+    }
+
+    /// Whether a live value of an unready object may be that of a write which failed to become ready.
+    fn is_attempted(&self, row: &Row, seen: &Observation, path: &Path, attempts: &Attempts) -> bool {
+        let (true, Some(object), Observation::Present { properties, .. }) =
+            (row.is_unready(), &row.current, seen)
+        else {
+            return false;
+        };
+        let (Some(sent), Some(rules)) = (attempts.get(&row.id), self.catalog.get(&object.type_name)) else {
+            return true;
+        };
+        let explains = |after: &Planned| {
+            let open = unabsorbed(rules.schema(), rules.capabilities(), object, properties, after);
+            after.at(path).is_some_and(|it| it.as_plain().is_none())
+                || open.iter().all(|property| Path::of([&property.name]) != *path)
+        };
+        sent.iter().any(explains)
     }
 
     /// Whether a step keeps a drifted property's live value. False if that cannot be determined, as for a secret.
