@@ -64,7 +64,7 @@ pub(crate) async fn preview_forma(
     decisions: Option<&Decisions>,
 ) -> Result<PlannedForma, ControlError> {
     let run = Run { decisions, starts: !is_idle(&prepared.plan) || planned.changes_anything() };
-    let forecast = deployer.forecast(p, (&prepared.plan, &prepared.rows), run).await?;
+    let forecast = deployer.forecast_prepared(p, prepared, run).await?;
     planned.warnings.extend(forecast.warnings);
     planned.refusals = forecast.refusals;
     Ok(planned)

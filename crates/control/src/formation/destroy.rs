@@ -55,7 +55,7 @@ impl Formations {
                 self.deployer.plan_permissions(p, &existing.project, &prepared, decisions).await?.denied;
             let run = Run { decisions: Some(decisions), starts: true };
             let Forecast { warnings: foreseen, mut refusals } =
-                self.deployer.forecast(p, (&prepared.plan, &prepared.rows), run).await?;
+                self.deployer.forecast_prepared(p, &prepared, run).await?;
             match self.preflight(p, &existing, &prepared.rows).await {
                 Err(blocked) if blocked.code == WireCode::FormationDeleteFailed => {
                     refusals.push(blocked.into());

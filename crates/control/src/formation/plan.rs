@@ -185,7 +185,7 @@ impl Formations {
             self.deployer.plan_permissions(p, &project, &prepared, &nothing_decided).await?.denied;
         let run = Run { decisions: Some(decisions), starts: true };
         let Forecast { warnings: foreseen, mut refusals } =
-            self.deployer.forecast(p, (&prepared.plan, &prepared.rows), run).await?;
+            self.deployer.forecast_prepared(p, &prepared, run).await?;
         let PreparedPlan { plan, hash, secrets, mut warnings, places, .. } = prepared;
         let without_model = self.missing_model_warnings(&project, &plan).await?;
         refusals

@@ -215,6 +215,8 @@ async fn a_scope_that_cannot_be_fetched_allows_only_edits_of_the_state() {
     retained["Stacks"][0]["Retain"] = json!(true);
     let world = World::in_place(retained).await;
     world.hide_scope();
+    let preview = world.control.formae().plan(&world.admin, &world.request(forma("new", 1))).await.unwrap();
+    assert!(preview.refusals[0].message.starts_with("`new0` would fail"), "{:?}", preview.refusals);
     let operation = world.begin_in_place(forma("new", 1), Origin::default()).await.unwrap();
     world.assert_fails(&operation, "no answer").await;
     assert_eq!(world.provider.names(), ["a0", "a1"]);

@@ -11,7 +11,10 @@ use crate::deploy::places::{Finding, Places, Reason};
 use crate::deploy::scopes::is_target_named;
 use crate::deploy::{Consent, Deployer, PreparedPlan};
 use formwork_engine::Misplaced;
-use formwork_model::{Action, Diagnostic, DiagnosticCode, ErrorCode, Path, Plan, Row};
+use formwork_model::{
+    Action, Condition, Diagnostic, DiagnosticCode, ErrorCode, Failure, Path, Plan, Row, Step, TARGET_TYPE,
+    WireCode,
+};
 use formwork_plugin::Scope;
 use formwork_rules::Law;
 
@@ -85,6 +88,25 @@ fn unverified_forgets(places: &Places, plan: &Plan, rows: &[Row]) -> Vec<Diagnos
         Some(error.refined(ErrorCode::CheckFailed))
     });
     errors.collect()
+}
+
+/// The failure that a run would end with at each target that could not be verified. A target that the plan changes may
+/// respond by then.
+pub(super) fn unverified_calls(prepared: &PreparedPlan) -> impl Iterator<Item = Failure> {
+    prepared.places.found.iter().filter_map(|(name, finding)| {
+        let Finding::Unverified(failure) = finding else { return None };
+        let mut steps = prepared.plan.steps.iter().filter(|step| step.when == Condition::Always && step.action.has_effect());
+        let is_changed = |step: &Step| step.type_name.as_str() == TARGET_TYPE && step.label.as_str() == name;
+        if prepared.plan.steps.iter().any(|step| is_changed(step) && step.action.has_effect()) {
+            return None;
+        }
+        let label = &steps.find(|step| step.target.name.as_str() == name)?.label;
+        let message = format!(
+            "`{label}` would fail, because the target `{name}` cannot be checked: {}. Restore access and plan again.",
+            failure.message
+        );
+        Some(Failure::new(WireCode::PluginUnavailable, message))
+    })
 }
 
 fn taken_over(places: &Places) -> impl Iterator<Item = Diagnostic> {

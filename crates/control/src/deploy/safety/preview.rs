@@ -4,13 +4,14 @@
 //!
 //! - another operation holds one of the stacks;
 //! - a create of unknown outcome needs a decision, or a decision cannot be used;
-//! - a type of the platform rejects a change.
+//! - a type of the platform rejects a change;
+//! - a target does not say where it leads.
 //!
 //! A lack of permission is not a reason, because another principal may run the plan. Neither are drift and dependents
 //! in other stacks: the plan is how a user decides whether to allow them, and it says which flag does.
 
 use crate::deploy::decisions::decided_steps;
-use crate::deploy::{Decisions, Deployer};
+use crate::deploy::{Decisions, Deployer, PreparedPlan};
 use crate::{ControlError, Principal};
 use formwork_engine_core::{needs_decision, shortest_name};
 use formwork_model::{
@@ -44,6 +45,21 @@ impl Deployer {
     ///
     /// # Errors
     /// `VALIDATION_FAILED` for a decision that does not name one create of unknown outcome.
+    pub(crate) async fn forecast_prepared(
+        &self,
+        p: &Principal,
+        prepared: &PreparedPlan,
+        run: Run<'_>,
+    ) -> Result<Forecast, ControlError> {
+        let mut forecast = self.forecast(p, (&prepared.plan, &prepared.rows), run).await?;
+        forecast.refusals.extend(super::place::unverified_calls(prepared));
+        Ok(forecast)
+    }
+
+    /// [`forecast_prepared`](Self::forecast_prepared) for a plan whose targets were not contacted.
+    ///
+    /// # Errors
+    /// The same.
     pub(crate) async fn forecast(
         &self,
         p: &Principal,
