@@ -106,7 +106,7 @@ async fn targets_without_scopes_are_one_place_if_they_are_configured_alike() {
         declared
     };
     let alike = world(at("first", "one", "box")).await;
-    alike.apply(at("second", "one", "item")).await.unwrap();
+    alike.apply(at("second", "https://One:443/", "item")).await.unwrap();
     assert_eq!(only_error(&destroy(&alike, "stack:box").await.unwrap_err()).0, "declared-contents");
 
     let unlike = world(at("first", "one", "box")).await;

@@ -5,8 +5,8 @@
 
 use crate::ControlError;
 use crate::deploy::{Deployer, PreparedPlan};
-use formwork_model::{Action, Observation, OperationStatus, Planned, Row, RowId, RowRef, Step};
-use std::collections::BTreeMap;
+use formwork_model::{Action, Condition, Observation, OperationStatus, Planned, Row, RowId, RowRef, Step};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How many of a project's latest operations are searched.
 const MAX_OPERATIONS: usize = 200;
@@ -15,7 +15,8 @@ const MAX_OPERATIONS: usize = 200;
 pub(super) type Attempts = BTreeMap<RowId, Vec<Planned>>;
 
 impl Deployer {
-    /// The attempts for the plan's unready rows. A row has no entry if its operations are no longer found.
+    /// The attempts for the plan's unready rows. A row has no entry if its operations are no longer found, or if its
+    /// create never ended: without a response, the provider's own spellings look like changes.
     pub(super) async fn attempts(&self, prepared: &PreparedPlan) -> Result<Attempts, ControlError> {
         let is_present =
             |row: &Row| matches!(prepared.observed.get(&row.id), Some(Observation::Present { .. }));
@@ -25,6 +26,7 @@ impl Deployer {
         if unready.is_empty() {
             return Ok(attempts);
         }
+        let mut created = BTreeSet::new();
         let latest = self.reader.latest_operations(&prepared.plan.project, None, MAX_OPERATIONS).await?;
         for record in latest.into_iter().filter_map(|(_, record)| record.ok()) {
             let is_related = unready.iter().any(|row| record.stacks.contains(&row.stack));
@@ -36,9 +38,13 @@ impl Deployer {
                 if let (Some(row), Some(after)) = (unready.iter().find(|row| writes(step, row)), &step.after)
                 {
                     attempts.entry(row.id.clone()).or_default().push(after.clone());
+                    created.extend(
+                        (step.action != Action::Update && step.when == Condition::Always).then_some(&row.id),
+                    );
                 }
             }
         }
+        attempts.retain(|row, _| !created.contains(row));
         Ok(attempts)
     }
 }
