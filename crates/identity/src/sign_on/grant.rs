@@ -1,0 +1,80 @@
+//! Turns the rules that match into permissions.
+
+use super::{MOST_RULES, Rule, SignedOn, rules_of};
+use crate::{Authenticator, IdentityError, Role};
+use formwork_iam::{Layer, Policy, PolicyDocument};
+use formwork_model::ProjectId;
+use formwork_store_core::StoreError;
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+/// The permissions that some rules grant together.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Grant {
+    /// The role.
+    pub role: Role,
+    /// The permissions.
+    pub layer: Layer,
+    /// The project, if all the rules name the same one.
+    pub scope: Option<ProjectId>,
+    /// The rules: at least one. The one with the most conditions is first, and among equals the oldest.
+    pub rules: Vec<Rule>,
+}
+
+impl Authenticator {
+    /// Evaluates the present rules against stored claims. Returns `None` if no rule matches.
+    ///
+    /// # Errors
+    /// Faults of the store, including a rule that cannot be read: it might deny something.
+    pub async fn grant(&self, signed_on: &SignedOn) -> Result<Option<Grant>, IdentityError> {
+        let mut rules = Vec::new();
+        for object in self.reader.objects(&rules_of(&signed_on.provider, MOST_RULES)).await?.items {
+            let record = object.id.clone();
+            let unreadable = || StoreError::Unreadable { record, reason: "it is not a rule".to_owned() };
+            rules.push(Rule::from_object(object).ok_or_else(unreadable)?);
+        }
+        rules.retain(|rule| rule.doc.conditions.hold_for(signed_on));
+        if rules.is_empty() {
+            return Ok(None);
+        }
+        rules.sort_by_key(|rule| Reverse(rule.doc.conditions.count()));
+        self.combine(rules).await.map(Some)
+    }
+
+    /// The permissions of one rule, for work that goes on after the login of a CI job has ended.
+    ///
+    /// # Errors
+    /// Faults of the store.
+    pub async fn grant_of_rule(&self, rule: Rule) -> Result<Grant, IdentityError> {
+        self.combine(vec![rule]).await
+    }
+
+    /// A rule with a project counts only there. The admin role is a policy that allows everything if it has to give way
+    /// to another rule's deny, or holds in only one of the caller's projects.
+    async fn combine(&self, rules: Vec<Rule>) -> Result<Grant, IdentityError> {
+        let first = rules.first().and_then(|rule| rule.doc.project.clone());
+        let scope = first.filter(|first| rules.iter().all(|rule| rule.doc.project.as_ref() == Some(first)));
+        let (mut role, mut policies) = (Role::User, Vec::new());
+        for rule in &rules {
+            let mut granted = self.policies(&rule.doc.policy_ids).await?;
+            let confined = rule.doc.project.as_ref().filter(|_| scope.is_none());
+            if rule.doc.role == Role::Admin {
+                let document = Some(Arc::new(PolicyDocument::allowing_all()));
+                granted.push(Policy { id: rule.id.clone(), document });
+                if confined.is_none() {
+                    role = Role::Admin;
+                }
+            }
+            if let Some(project) = confined {
+                for document in granted.iter_mut().filter_map(|policy| policy.document.as_mut()) {
+                    *document = Arc::new(document.within(project));
+                }
+            }
+            policies.extend(granted);
+        }
+        let may_deny = |policy: &Policy| policy.document.as_ref().is_none_or(|document| document.has_deny());
+        let is_unlimited = role == Role::Admin && !policies.iter().any(may_deny);
+        let layer = if is_unlimited { Layer::Admin } else { Layer::Policies(policies) };
+        Ok(Grant { role, layer, scope, rules })
+    }
+}
