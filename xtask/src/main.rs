@@ -14,6 +14,7 @@
 //! - `cargo xtask bench files [--bin DIRECTORY] [--files N] [--write]` measures LOCAL, beside OpenTofu;
 //! - `cargo xtask bench growth [--bin DIRECTORY] [--files N] [--changes N] [--kilobytes N] [--write]` measures the growth
 //!   of the ledger, and the cost of large values;
+//! - `cargo xtask bench safety [--bin DIRECTORY]` measures the share of the safety check in an unchanged plan;
 //! - `cargo xtask bench providers [--bin DIRECTORY] [--files N] [--write]` measures providers, beside OpenTofu;
 //! - `cargo xtask bench agents [--bin DIRECTORY] [--write]` times 200 generations at once, and a deploy beside them;
 //! - `cargo xtask smoke-model --model FILE [--embedding-model FILE] [--chat-template FILE] [--llama-server PATH]
@@ -125,6 +126,8 @@ fn main() -> ExitCode {
         ["bench", "pkl-compare", before, after] => bench::pkl::against(before.as_ref(), after.as_ref()),
         ["bench", "pkl", "--write"] => bench::pkl::run(true),
         ["bench", "growth", rest @ ..] => bench::growth::run(rest),
+        ["bench", "safety"] => bench::safety::run(None),
+        ["bench", "safety", "--bin", bin] => bench::safety::run(Some(*bin)),
         ["bench", "providers", rest @ ..] => bench::providers::run(rest),
         ["bench", "agents", rest @ ..] => bench::agents::run(rest),
         ["smoke-model", rest @ ..] => smoke_model::run(rest),

@@ -15,19 +15,19 @@ const APPLY: [&str; 3] = ["apply", "main.pkl", "--yes"];
 const LARGE_FILES: usize = 40;
 
 /// A project whose files are in its own home directory.
-struct Project<'a> {
+pub(super) struct Project<'a> {
     binary: &'a Path,
-    home: tempfile::TempDir,
+    pub(super) home: tempfile::TempDir,
 }
 
 impl<'a> Project<'a> {
-    fn new(binary: &'a Path) -> Result<Self, TaskError> {
+    pub(super) fn new(binary: &'a Path) -> Result<Self, TaskError> {
         let project = Self { binary, home: home()? };
         project.run(&["project", "init", ".", "--include", "local"])?;
         Ok(project)
     }
 
-    fn run(&self, arguments: &[&str]) -> Result<(), TaskError> {
+    pub(super) fn run(&self, arguments: &[&str]) -> Result<(), TaskError> {
         run_in(self.binary, arguments, self.home.path(), self.home.path()).map(drop)
     }
 
@@ -37,7 +37,7 @@ impl<'a> Project<'a> {
     }
 
     /// Declares `count` files, whose content is this expression of their number `n`.
-    fn declare(&self, count: usize, content: &str) -> Result<(), TaskError> {
+    pub(super) fn declare(&self, count: usize, content: &str) -> Result<(), TaskError> {
         let forma = format!(
             r#"amends "@formae/forma.pkl"
 import "@formae/formae.pkl"

@@ -10,6 +10,7 @@ pub(crate) mod kubernetes;
 pub(crate) mod pkl;
 pub(crate) mod pkl_growth;
 pub(crate) mod providers;
+pub(crate) mod safety;
 #[path = "../../../crates/forma/tests/it/schemas/mod.rs"]
 #[expect(dead_code, reason = "one of the packages is measured")]
 mod schemas;

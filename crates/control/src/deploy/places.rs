@@ -106,6 +106,7 @@ impl Deployer {
         if !Law::Place.is_enforced() {
             return Ok(());
         }
+        let _timer = super::safety::Timer::start();
         let (key, conventions) = (&self.key, self.conventions);
         let endpoints = Endpoints { desired, rows, moves: &state.moves, key, conventions };
         let mut checks = Vec::new();

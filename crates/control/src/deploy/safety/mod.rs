@@ -24,6 +24,7 @@ use crate::state_edit::StateEdit;
 use formwork_model::{Diagnostic, Observation, Plan, PlanHash, Row, RowId, SecretSlots};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Instant;
 
 /// The exceptions that the user has allowed for a request. The default allows none.
 #[derive(Clone, Debug, Default)]
@@ -67,6 +68,21 @@ pub(crate) struct PreparedPlan {
     _checked: (),
 }
 
+/// Logs the time until it is dropped. `cargo xtask bench safety` adds up these lines.
+pub(super) struct Timer(Instant);
+
+impl Timer {
+    pub(super) fn start() -> Self {
+        Self(Instant::now())
+    }
+}
+
+impl Drop for Timer {
+    fn drop(&mut self) {
+        tracing::debug!("a part of the safety check took {} µs", self.0.elapsed().as_micros());
+    }
+}
+
 impl Deployer {
     /// Checks a plan against every law, and adds their warnings to it. Nothing is written.
     ///
@@ -77,6 +93,7 @@ impl Deployer {
         finished: FinishedPlan,
         consent: &Consent,
     ) -> Result<PreparedPlan, ControlError> {
+        let _timer = Timer::start();
         let FinishedPlan { plan, hash, secrets, rows, observed, warnings } = finished;
         let mut prepared = PreparedPlan {
             plan,

@@ -82,6 +82,7 @@ impl Deployer {
     /// The drift that a plan would overwrite. Drift is left out if nothing of it would be lost: the plan leaves the
     /// object alone, the declaration agrees with the live value, or the change is Formwork's own.
     pub(crate) async fn overwrites(&self, prepared: &PreparedPlan) -> Result<Vec<Overwrite>, ControlError> {
+        let _timer = super::Timer::start();
         let attempts = self.attempts(prepared).await?;
         let mut effects: BTreeMap<&RowId, Vec<&Step>> = BTreeMap::new();
         for (row, step) in prepared.plan.steps.iter().filter_map(|step| Some((written_row(step)?, step))) {

@@ -51,6 +51,7 @@ impl Deployer {
         prepared: &PreparedPlan,
         run: Run<'_>,
     ) -> Result<Forecast, ControlError> {
+        let _timer = super::Timer::start();
         let mut forecast = self.forecast(p, (&prepared.plan, &prepared.rows), run).await?;
         forecast.refusals.extend(super::place::unverified_calls(prepared));
         Ok(forecast)
