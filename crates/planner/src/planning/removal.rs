@@ -7,7 +7,7 @@ use super::draft::{CleanupDraft, Draft, blank};
 use super::request_index::Seen;
 use formwork_model::{
     Action, Cause, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard, IntentKind, Object,
-    OpenIntent, OperationKind, Patch, Path, Row, Step, StepId, TargetRev, TypeName,
+    OpenIntent, OperationKind, Patch, Path, Row, Step, StepId, TargetRev, TypeName, is_target_stack,
 };
 use rustc_hash::FxHashMap;
 
@@ -18,7 +18,7 @@ impl Draft<'_, '_> {
         let rows = self.world.request.rows;
         for (at, row) in rows.iter().enumerate() {
             let (Some(intent), Some(_)) = (&row.intent, self.world.row_stacks[at]) else { continue };
-            if self.world.is_reaped_target(&intent.target.name) {
+            if self.world.is_reaped_target(&intent.target.name) || self.is_unrelated_target(at) {
                 continue;
             }
             self.pin_name(&intent.type_name);
@@ -42,7 +42,10 @@ impl Draft<'_, '_> {
     pub(crate) fn queue_undeclared_cleanups(&mut self) {
         let rows = self.world.request.rows;
         for (at, row) in rows.iter().enumerate() {
-            if self.world.row_stacks[at].is_none() || self.world.row_nodes[at].is_some() {
+            if self.world.row_stacks[at].is_none()
+                || self.world.row_nodes[at].is_some()
+                || self.is_unrelated_target(at)
+            {
                 continue;
             }
             self.cleanups.extend(row.deposed.iter().map(|object| CleanupDraft {
@@ -57,6 +60,14 @@ impl Draft<'_, '_> {
                 cause: Cause::of(format!("`{}` was replaced by an earlier operation", row.label), None),
             }));
         }
+    }
+
+    /// Whether a row is a shared target that the plan neither declares nor removes. Another operation may be changing it.
+    fn is_unrelated_target(&self, at: usize) -> bool {
+        let world = self.world;
+        is_target_stack(&world.request.rows[at].stack)
+            && world.row_nodes[at].is_none()
+            && !world.is_removed(at)
     }
 
     /// The rows to remove, in reverse order of declaration.
