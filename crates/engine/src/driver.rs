@@ -189,6 +189,9 @@ impl Driver {
         let mut batch = match self.start_mode {
             StartMode::Start => self.operation.start(now),
             StartMode::Resume { previous_owner } => {
+                // A cancel that was requested while nobody ran the operation must come before its next call.
+                let request = self.shared.store.reader().cancel_request(&self.calls.operation).await?;
+                channels.unsettled.extend(request.map(|force| Input::Cancel { force }));
                 match previous_owner {
                     PreviousOwner::ThisProcess => {}
                     PreviousOwner::Dead => self.operation.note_caller_died(),

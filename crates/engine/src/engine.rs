@@ -23,7 +23,7 @@ use formwork_model::{
 use formwork_plugin::{CallContext, Scope};
 use formwork_secret::random_bytes;
 use formwork_store_core::{
-    Begin, Begun, LeaseGuard, LeaseHolder, OpenOperation, Store, StoreError, TakenOver,
+    Begin, Begun, LeaseGuard, LeaseHolder, Locks, OpenOperation, Store, StoreError, TakenOver,
 };
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
@@ -176,7 +176,7 @@ impl Engine {
         })
     }
 
-    /// Asks an operation to stop.
+    /// Asks an operation of this process to stop. One of any process also obeys [`Store::request_cancel`].
     pub async fn cancel(&self, id: &OperationId, force: bool) -> CancelOutcome {
         match self.handle(id) {
             Some(handle) if handle.send(Input::Cancel { force }).await => CancelOutcome::Requested,
@@ -385,7 +385,7 @@ async fn begin(
     let claims = decisions::claims(&plan, &rows, &minted, &decisions, &elsewhere);
     let decided = decisions::events(&plan, &rows, &decisions, (&id, &actor, now));
     let claiming = minted.clone();
-    let stored_slots = StoredSlots::of(&rows);
+    let (stored_slots, locks) = (StoredSlots::of(&rows), Locks::of(&plan, &rows));
     let spec = OperationSpec {
         id: id.clone(),
         plan: Arc::clone(&plan),
@@ -426,6 +426,7 @@ async fn begin(
     };
     let begin = Begin {
         operation: record,
+        locks,
         owner: shared.options.owner.clone(),
         ttl_millis: shared.options.lease_millis,
         plan: Arc::clone(&plan),
@@ -477,9 +478,13 @@ fn spawn(shared: &Arc<Shared>, run_permit: RunPermit, plan: Arc<Plan>, driver: D
     let (handle, channels) = OperationHandle::new(id.clone(), plan);
     let span = tracing::info_span!("operation", operation = %id);
     let life = supervise(Arc::clone(shared), id, driver, channels);
+    let requests = crate::cancel::relay(shared.store.reader(), handle.clone());
     shared.register_task(handle.clone(), || {
         let task = async move {
-            life.await;
+            tokio::select! {
+                () = life => {}
+                never = requests => match never {},
+            }
             drop(run_permit);
         };
         tokio::spawn(task.instrument(span)).abort_handle()

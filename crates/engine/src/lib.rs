@@ -9,6 +9,7 @@
 
 mod answer;
 mod calls;
+mod cancel;
 mod contents;
 mod decisions;
 mod discover;
@@ -26,6 +27,7 @@ mod observe_by_list;
 mod opinions;
 mod options;
 mod outage;
+mod owner_name;
 mod owners;
 mod patch_document;
 mod place;
@@ -60,6 +62,7 @@ pub use import::{ImportAnswers, ImportQuestion, ImportedObject};
 pub use monitor::Monitor;
 pub use opinions::AskRequest;
 pub use options::EngineOptions;
+pub use owner_name::{owner_id, server_of};
 pub use owners::{OwnerSearch, addresses_differ};
 pub use place::Misplaced;
 pub use private::FreshPrivate;

@@ -48,8 +48,8 @@ pub struct BeginRequest {
 /// Why an operation did not begin. Nothing is stored in that case.
 #[derive(Debug, thiserror::Error)]
 pub enum BeginError {
-    /// Another operation holds one of the stacks.
-    #[error("operation `{}` holds the stack `{}`", .0.operation, .0.stack)]
+    /// Another operation holds one of the locks.
+    #[error("operation `{}` holds the lease `{}`", .0.operation, .0.stack)]
     Held(LeaseHolder),
     /// The ledger changed after the plan was made. Holds the first step whose assumptions no longer hold.
     #[error("the ledger has changed since step {0} was planned")]

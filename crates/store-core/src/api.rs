@@ -1,6 +1,6 @@
 //! The writing side of a store.
 
-use crate::{DomainFailure, DomainJob, ObjectWrite, Reader, StoreError};
+use crate::{DomainFailure, DomainJob, Locks, ObjectWrite, Reader, StoreError};
 use async_trait::async_trait;
 use formwork_model::{
     ClientToken, Event, Failure, Fence, JournalEntry, Json, NativeId, OperationId, OperationRecord,
@@ -19,7 +19,7 @@ pub trait Store: Send + Sync + 'static {
     /// cursor.
     fn event_signal(&self) -> tokio::sync::watch::Receiver<u64>;
 
-    /// Begins an operation: takes the leases of its stacks in id order, checks that the plan's
+    /// Begins an operation: takes the leases of its locks in id order, checks that the plan's
     /// bases still hold, and stores the operation, its plan, its sealed slots, its new rows, its
     /// first entry, events and objects, all in one transaction.
     ///
@@ -54,6 +54,13 @@ pub trait Store: Send + Sync + 'static {
         dead: Option<&OwnerId>,
         ttl_millis: u64,
     ) -> Result<TakenOver, StoreError>;
+
+    /// Asks the process that runs an operation, or the one that recovers it, to cancel it. A forced request stays
+    /// forced. Nothing is stored for an operation that has ended.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    async fn request_cancel(&self, operation: &OperationId, force: bool) -> Result<(), StoreError>;
 
     /// Runs a job over the objects of in-process types, in one transaction. It checks the fence, and returns the stored
     /// outcome if `token` has one. Otherwise it runs the job and stores the outcome under the token. A failed job
@@ -101,6 +108,8 @@ pub trait Store: Send + Sync + 'static {
 pub struct Begin {
     /// The operation, `Running`.
     pub operation: OperationRecord,
+    /// The locks that it holds until it ends.
+    pub locks: Locks,
     /// The process that runs it.
     pub owner: OwnerId,
     /// The duration of the leases.
@@ -153,7 +162,7 @@ pub struct OwnedObject {
 pub enum Begun {
     /// The operation runs, under this guard.
     Running(LeaseGuard),
-    /// Another operation holds one of the stacks.
+    /// Another operation holds one of the locks.
     Held(LeaseHolder),
     /// The ledger changed since the plan was made. Holds the first step that is affected.
     Moved(StepId),
@@ -170,12 +179,12 @@ pub enum TakenOver {
     Nothing,
 }
 
-/// The right to write for an operation: its stacks and the fences of their leases. Only stores create guards.
+/// The right to write for an operation: its leases and their fences. Only stores create guards.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaseGuard {
     /// The operation.
     pub operation: OperationId,
-    /// Its stacks, in id order, with their fences.
+    /// Its leases, in id order, with their fences.
     pub fences: Vec<(StackId, Fence)>,
     /// When the leases run out, by the store's clock, unless renewed.
     pub expires_at: Timestamp,
@@ -188,10 +197,10 @@ impl LeaseGuard {
     }
 }
 
-/// The holder of a stack's lease.
+/// The holder of a lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaseHolder {
-    /// The stack.
+    /// The lease's id: its stack, or that of another [`Lock`](crate::Lock::of_lease).
     pub stack: StackId,
     /// The operation that holds the lease.
     pub operation: OperationId,

@@ -61,6 +61,16 @@ pub struct Link {
     pub to: String,
 }
 
+impl Link {
+    pub(crate) const NEEDS: &str = "needs";
+
+    /// A link that [`Store::begin`](crate::Store::begin) keeps from dangling: its end must exist, and is deleted only
+    /// by an operation that holds every stack whose record links to it.
+    pub fn needs(id: &str) -> Self {
+        Self { field: Self::NEEDS.to_owned(), to: id.to_owned() }
+    }
+}
+
 /// The new document, keys and links of an object.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ObjectChange {

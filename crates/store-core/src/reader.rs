@@ -1,7 +1,9 @@
 //! The reading side of a store: planning, validating, status and diff hold this and nothing else,
 //! so they can't write.
 
-use crate::{AuditRecord, LeaseHolder, Link, OwnedObject, SavedPlan, StoreError, StoredObject, UniqueKey};
+use crate::{
+    AuditRecord, LeaseHolder, Link, Lock, OwnedObject, SavedPlan, StoreError, StoredObject, UniqueKey,
+};
 use async_trait::async_trait;
 use formwork_model::{
     Event, JournalEntry, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Row, RowId, Sealed, SlotId,
@@ -113,6 +115,12 @@ pub trait Reader: Send + Sync + 'static {
 
     /// The holder of a stack's lease.
     async fn lease(&self, stack: &StackId) -> Result<Option<LeaseHolder>, StoreError>;
+
+    /// The holder of a lock that excludes one of these.
+    async fn blocker(&self, wanted: &[Lock]) -> Result<Option<LeaseHolder>, StoreError>;
+
+    /// Whether an unfinished operation is to be canceled by force; `None` if it is not to be canceled.
+    async fn cancel_request(&self, operation: &OperationId) -> Result<Option<bool>, StoreError>;
 
     /// One object.
     async fn object(&self, id: &str) -> Result<Option<StoredObject>, StoreError>;

@@ -2,8 +2,8 @@
 
 use super::Tables;
 use crate::{
-    AuditRecord, LeaseHolder, ListQuery, OpenOperation, OwnedObject, Page, Reader, SavedPlan, StoreError,
-    StoredObject, UniqueKey, rules,
+    AuditRecord, LeaseHolder, ListQuery, Lock, OpenOperation, OwnedObject, Page, Reader, SavedPlan,
+    StoreError, StoredObject, UniqueKey, rules,
 };
 use async_trait::async_trait;
 use formwork_model::{
@@ -123,6 +123,16 @@ impl<S: Snapshots> Reader for S {
     async fn lease(&self, stack: &StackId) -> Result<Option<LeaseHolder>, StoreError> {
         let stack = stack.clone();
         self.read(move |tables| Ok(tables.lease(&stack)?.and_then(rules::holder_of))).await
+    }
+
+    async fn blocker(&self, wanted: &[Lock]) -> Result<Option<LeaseHolder>, StoreError> {
+        let wanted = wanted.to_vec();
+        self.read(move |tables| rules::blocker(tables, &wanted)).await
+    }
+
+    async fn cancel_request(&self, operation: &OperationId) -> Result<Option<bool>, StoreError> {
+        let operation = operation.clone();
+        self.read(move |tables| rules::cancel_request(tables, &operation)).await
     }
 
     async fn object(&self, id: &str) -> Result<Option<StoredObject>, StoreError> {

@@ -14,7 +14,7 @@ use std::sync::Arc;
 /// The result of a table operation.
 pub type Stored<T> = Result<T, StoreError>;
 
-/// The lease of a stack. The fence is kept when the lease is released.
+/// The lease of a stack, or of another [`Lock`](crate::Lock). A stack's fence is kept when the lease is released.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Lease {
     /// The stack.
@@ -97,8 +97,12 @@ pub trait LeaseTables {
     fn lease(&mut self, stack: &StackId) -> Stored<Option<Lease>>;
     /// Returns the leases of an operation, sorted by stack.
     fn leases_of(&mut self, operation: &OperationId) -> Stored<Vec<Lease>>;
+    /// Returns the leases that have a holder, sorted by operation and stack.
+    fn held_leases(&mut self) -> Stored<Vec<Lease>>;
     /// Inserts or replaces a lease.
     fn put_lease(&mut self, lease: &Lease) -> Stored<()>;
+    /// Deletes a lease with its fence.
+    fn delete_lease(&mut self, stack: &StackId) -> Stored<()>;
 }
 
 /// Operations with their plans, journals and encrypted inputs.

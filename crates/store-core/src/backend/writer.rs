@@ -94,6 +94,11 @@ impl<B: Backend> Store for B {
         .await
     }
 
+    async fn request_cancel(&self, operation: &OperationId, force: bool) -> Result<(), StoreError> {
+        let (write, operation) = (Write::new("storing a request to cancel"), operation.clone());
+        self.write(write, move |tables| rules::request_cancel(tables, &operation, force)).await
+    }
+
     async fn domain(
         &self,
         fence: Option<(StackId, Fence)>,

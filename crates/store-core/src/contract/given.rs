@@ -1,8 +1,8 @@
 //! Small records for use in tests.
 
 use crate::{
-    AuditRecord, Begin, Begun, Finish, LeaseGuard, Link, ListQuery, NewObject, ObservationWrite, OwnedObject,
-    Store, UniqueKey, Unit,
+    AuditRecord, Begin, Begun, Finish, LeaseGuard, Link, ListQuery, Locks, NewObject, ObservationWrite,
+    OwnedObject, Store, UniqueKey, Unit,
 };
 use formwork_model::{
     BaseRow, Certainty, ClientToken, DeletionPolicy, Entry, Event, EventAction, EventStatus, Generation,
@@ -60,6 +60,7 @@ pub fn operation(id: &str, stacks: &[&str]) -> OperationRecord {
 pub fn begin(id: &str, stacks: &[&str]) -> Begin {
     Begin {
         operation: operation(id, stacks),
+        locks: Locks::of_stacks(stacks.iter().copied().map(StackId::from)),
         owner: "owner".into(),
         ttl_millis: LONG,
         plan: plan(Vec::new()),

@@ -7,6 +7,7 @@ pub mod begin;
 pub mod commit;
 pub mod given;
 pub mod leases;
+pub mod locks;
 pub mod objects;
 pub mod reading;
 pub mod rows;
@@ -67,6 +68,13 @@ macro_rules! contract_suite {
             leases::a_finished_operation_is_not_taken_over,
             leases::a_finished_operation_cannot_write,
             leases::fences_rise_over_operations,
+            locks::a_lock_on_a_target_covers_only_that_target,
+            locks::a_lease_on_the_stack_of_targets_covers_them_all,
+            locks::a_target_is_written_only_under_its_lock,
+            locks::a_plan_is_outdated_only_by_its_own_targets,
+            locks::only_a_locked_target_does_not_block_a_delete,
+            locks::a_needed_object_stays,
+            locks::a_request_to_cancel_lasts_as_long_as_its_operation,
             objects::a_replayed_token_answers_with_the_first_outcome,
             objects::a_failed_job_leaves_nothing,
             objects::a_panicking_job_leaves_nothing,

@@ -54,6 +54,20 @@ impl LeaseTables for MemTables<'_> {
         Ok(stacks.filter_map(|(stack, ())| self.state.leases.get(stack).cloned()).collect())
     }
 
+    fn held_leases(&mut self) -> Stored<Vec<Lease>> {
+        let held = self.state.leased.iter();
+        Ok(held.filter_map(|((_, stack), ())| self.state.leases.get(stack).cloned()).collect())
+    }
+
+    fn delete_lease(&mut self, stack: &StackId) -> Stored<()> {
+        let state = &mut *self.state;
+        if let Some(Lease { holder: Some(Holder { operation, .. }), .. }) = state.leases.get(stack) {
+            state.leased.remove(&(operation.clone(), stack.clone()));
+        }
+        state.leases.remove(stack);
+        Ok(())
+    }
+
     fn put_lease(&mut self, lease: &Lease) -> Stored<()> {
         let state = &mut *self.state;
         if let Some(Lease { holder: Some(Holder { operation, .. }), .. }) = state.leases.get(&lease.stack) {

@@ -2,15 +2,15 @@
 
 use super::{commit, lease, objects, rows};
 use crate::backend::{RowHead, Stored, Tables};
-use crate::{Begin, Begun, DomainError};
-use formwork_model::RowState;
+use crate::{Begin, Begun, DomainError, Link, Locks, ObjectWrite};
+use formwork_model::{Plan, RowRef, RowState, StackId, StepId, WireCode};
+use std::collections::BTreeSet;
 
 /// [`Store::begin`](crate::Store::begin).
 pub(crate) fn begin(tables: &mut dyn Tables, begin: Begin) -> Stored<Begun> {
-    let leases = match lease::free_leases(tables, &begin.operation.stacks)? {
-        Ok(leases) => leases,
-        Err(holder) => return Ok(Begun::Held(holder)),
-    };
+    if let Some(holder) = lease::blocker(tables, &begin.locks.wanted)? {
+        return Ok(Begun::Held(holder));
+    }
     let states = |stack: &_| {
         let heads = tables.row_heads(stack)?.into_iter();
         Stored::Ok(
@@ -20,12 +20,16 @@ pub(crate) fn begin(tables: &mut dyn Tables, begin: Begin) -> Stored<Begun> {
     if let Some(step) = begin.plan.first_moved(states)? {
         return Ok(Begun::Moved(step));
     }
+    if let Some(step) = moved_target(tables, &begin)? {
+        return Ok(Begun::Moved(step));
+    }
     for id in begin.requires {
         if tables.object(&id)?.is_none() {
             return Err(DomainError::NotFound { id }.into());
         }
     }
     let operation = &begin.operation.id;
+    let leases = lease::leases_for(tables, operation, &begin.locks.wanted)?;
     let guard = lease::grant(tables, leases, operation, &begin.owner, begin.ttl_millis)?;
     tables.insert_operation(&begin.operation, &begin.plan)?;
     for (slot, sealed) in &begin.slots {
@@ -41,9 +45,68 @@ pub(crate) fn begin(tables: &mut dyn Tables, begin: Begin) -> Stored<Begun> {
     for event in &begin.events {
         tables.append_event(event)?;
     }
-    objects::write_all(tables, begin.objects)?;
+    write_objects(tables, begin.objects, &begin.operation.stacks)?;
     for record in &begin.audit {
         tables.append_audit(record)?;
     }
     Ok(Begun::Running(guard))
+}
+
+/// A step whose target has changed since planning, or that deletes a target which has gained a resource.
+fn moved_target(tables: &mut dyn Tables, begin: &Begin) -> Stored<Option<StepId>> {
+    let Locks { used, deleted, .. } = &begin.locks;
+    for (step, target, revision) in used {
+        if tables.row_head(target)?.is_none_or(|head| head.revision != *revision) {
+            return Ok(Some(*step));
+        }
+    }
+    if deleted.is_empty() {
+        return Ok(None);
+    }
+    let planned = rows_of(&begin.plan);
+    for (step, target) in deleted {
+        let Some(target) = tables.row(target)? else { return Ok(Some(*step)) };
+        // The operation holds no stack yet, so none is left out.
+        let referrers = tables.foreign_referrers(&target, &begin.operation.id, usize::MAX)?;
+        if referrers.into_iter().any(|from| !planned.contains(&RowRef::Existing(from.row))) {
+            return Ok(Some(*step));
+        }
+    }
+    Ok(None)
+}
+
+fn rows_of(plan: &Plan) -> BTreeSet<&RowRef> {
+    plan.steps.iter().map(|step| &step.row).collect()
+}
+
+/// Writes the objects of an operation on `stacks`, unless that leaves a [needed](Link::needs) one missing.
+fn write_objects(tables: &mut dyn Tables, writes: Vec<ObjectWrite>, stacks: &[StackId]) -> Stored<()> {
+    let (mut needed, mut deleted) = (Vec::new(), Vec::new());
+    for write in &writes {
+        let links = match write {
+            ObjectWrite::Insert(object) => &object.links,
+            ObjectWrite::Update(change) => &change.links,
+            ObjectWrite::Delete { id } => {
+                deleted.push(id.clone());
+                continue;
+            }
+        };
+        needed.extend(links.iter().filter(|link| link.field == Link::NEEDS).map(|link| link.to.clone()));
+    }
+    objects::write_all(tables, writes)?;
+    for id in needed {
+        if tables.object(&id)?.is_none() {
+            return Err(DomainError::NotFound { id }.into());
+        }
+    }
+    for id in deleted {
+        let is_foreign = |from: &str| stacks.iter().all(|stack| stack.as_str() != from);
+        let links = tables.links_to(&id, usize::MAX)?;
+        if links.iter().any(|(from, _, field)| field == Link::NEEDS && is_foreign(from)) {
+            let code = WireCode::PlanOutdated.as_str().to_owned();
+            let message = "Another stack has begun to use something that the plan deletes. Plan again.";
+            return Err(DomainError::Refused { code, message: message.to_owned(), meta: None }.into());
+        }
+    }
+    Ok(())
 }

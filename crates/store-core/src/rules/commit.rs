@@ -1,6 +1,6 @@
 //! Commits the units of a running operation, and compacts old journals.
 
-use super::{lease, objects, rows};
+use super::{cancel, lease, objects, rows};
 use crate::backend::{Lease, Stored, Tables};
 use crate::{Finish, LeaseGuard, StoreError, Unit};
 use formwork_model::{JournalEntry, OperationId, Timestamp};
@@ -55,6 +55,7 @@ fn close(tables: &mut dyn Tables, operation: &OperationId, leases: Vec<Lease>, f
     record.finished_at = Some(finish.at);
     tables.close_operation(&record)?;
     tables.wipe_slots(operation)?;
+    cancel::forget(tables, operation)?;
     lease::release(tables, leases)
 }
 

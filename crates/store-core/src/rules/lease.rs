@@ -1,7 +1,8 @@
-//! Leases: who may write for a stack, and until when.
+//! Leases: who may write for a stack or a target, and until when.
 
 use crate::backend::{Holder, Lease, Stored, Tables};
-use crate::{LeaseGuard, LeaseHolder, StoreError, TakenOver};
+use crate::locks::{is_temporary, own_lease};
+use crate::{LeaseGuard, LeaseHolder, Lock, StoreError, TakenOver};
 use formwork_model::{Fence, OperationId, OwnerId, StackId, Timestamp};
 use std::collections::BTreeSet;
 
@@ -35,22 +36,26 @@ pub(crate) fn holder_of(lease: Lease) -> Option<LeaseHolder> {
     })
 }
 
-/// The leases of some stacks in id order, or who has one of them. A lease that ran out still
-/// belongs to its operation until that is recovered: two unfinished operations never share a stack.
-pub(super) fn free_leases(
+/// The holder of a lock that excludes one of `wanted`. A lease that ran out still belongs to its operation until that
+/// is recovered: two unfinished operations never share a stack.
+pub(crate) fn blocker(tables: &mut dyn Tables, wanted: &[Lock]) -> Stored<Option<LeaseHolder>> {
+    let held: Vec<(Lock, Lease)> =
+        tables.held_leases()?.into_iter().map(|lease| (Lock::of_lease(&lease.stack), lease)).collect();
+    let in_the_way = wanted.iter().find_map(|lock| held.iter().find(|(other, _)| lock.excludes(other)));
+    Ok(in_the_way.and_then(|(_, lease)| holder_of(lease.clone())))
+}
+
+/// The leases by which an operation would hold some locks, in id order. It has at least one, which fences its writes.
+pub(super) fn leases_for(
     tables: &mut dyn Tables,
-    stacks: &[StackId],
-) -> Stored<Result<Vec<Lease>, LeaseHolder>> {
-    let in_order: BTreeSet<_> = stacks.iter().collect();
-    let mut leases = Vec::with_capacity(in_order.len());
-    for stack in in_order {
-        let lease = tables.lease(stack)?.unwrap_or_else(|| Lease::unheld(stack));
-        match holder_of(lease.clone()) {
-            Some(holder) => return Ok(Err(holder)),
-            None => leases.push(lease),
-        }
+    operation: &OperationId,
+    wanted: &[Lock],
+) -> Stored<Vec<Lease>> {
+    let mut in_order: BTreeSet<_> = wanted.iter().map(|lock| lock.lease_id(operation)).collect();
+    if in_order.is_empty() {
+        in_order.insert(own_lease(operation));
     }
-    Ok(Ok(leases))
+    in_order.iter().map(|id| Ok(tables.lease(id)?.unwrap_or_else(|| Lease::unheld(id)))).collect()
 }
 
 /// Gives leases to an operation under new fences.
@@ -103,10 +108,14 @@ pub(super) fn is_newest(tables: &mut dyn Tables, stack: &StackId, fence: Fence) 
     Ok(tables.lease(stack)?.is_some_and(|lease| lease.fence == fence && lease.is_running(now)))
 }
 
-/// Releases leases; their fences stay.
+/// Releases leases; the fences of stacks stay.
 pub(super) fn release(tables: &mut dyn Tables, leases: Vec<Lease>) -> Stored<()> {
     for lease in leases {
-        tables.put_lease(&Lease { holder: None, ..lease })?;
+        if is_temporary(&lease.stack) {
+            tables.delete_lease(&lease.stack)?;
+        } else {
+            tables.put_lease(&Lease { holder: None, ..lease })?;
+        }
     }
     Ok(())
 }

@@ -2,6 +2,7 @@
 //! backends only store and find records.
 
 mod begin;
+mod cancel;
 mod commit;
 mod digest;
 mod domain;
@@ -11,10 +12,11 @@ mod plans;
 mod rows;
 
 pub(crate) use begin::begin;
+pub(crate) use cancel::{cancel_request, request_cancel};
 pub(crate) use commit::{commit, compact};
 pub(crate) use digest::logical_digest;
 pub(crate) use domain::domain;
-pub(crate) use lease::{holder_of, renew, take_over};
+pub(crate) use lease::{blocker, holder_of, renew, take_over};
 pub(crate) use objects::find as find_object;
 pub(crate) use plans::save_plan;
 pub use rows::objects_of;

@@ -1,8 +1,8 @@
 //! Writes ledger rows, with their revisions, references and observations.
 
 use crate::backend::{RowHead, Standing, Stored, Tables, is_going};
-use crate::{Claim, LeaseGuard, ObservationWrite, OwnedObject, StoreError};
-use formwork_model::{Row, RowId};
+use crate::{Claim, LeaseGuard, Lock, ObservationWrite, OwnedObject, StoreError, TargetAccess};
+use formwork_model::{Label, Row, RowId, StackId};
 
 /// How many rows a refusal names.
 const MOST_REFERRERS: usize = 10;
@@ -19,9 +19,11 @@ pub(super) fn write(tables: &mut dyn Tables, guard: &LeaseGuard, row: Row) -> St
 }
 
 fn put(tables: &mut dyn Tables, guard: &LeaseGuard, mut row: Row, before: Option<RowHead>) -> Stored<()> {
-    let stacks = std::iter::once(&row.stack).chain(before.as_ref().map(|head| &head.stack));
-    if tables.enforces_fences() && stacks.into_iter().any(|stack| guard.fence(stack).is_none()) {
-        // An operation changes the stacks it holds and no others (INV-14).
+    let may_write = |stack, label| access(guard, stack, label) > Some(TargetAccess::Use);
+    let is_held = may_write(&row.stack, &row.label)
+        && before.as_ref().is_none_or(|head| may_write(&head.stack, &head.label));
+    if tables.enforces_fences() && !is_held {
+        // An operation changes the stacks and targets that it holds, and no others (INV-14).
         return Err(StoreError::LeaseLost { operation: guard.operation.clone() });
     }
     if is_going(&row) && !before.as_ref().is_some_and(|head| head.going) {
@@ -45,6 +47,14 @@ fn put(tables: &mut dyn Tables, guard: &LeaseGuard, mut row: Row, before: Option
         tables.set_objects(&row.id, &objects)?;
     }
     Ok(())
+}
+
+/// The access that an operation's locks give it to a row.
+fn access(guard: &LeaseGuard, stack: &StackId, label: &Label) -> Option<TargetAccess> {
+    if guard.fence(stack).is_some() {
+        return Some(TargetAccess::Change);
+    }
+    guard.fences.iter().find_map(|(lease, _)| Lock::of_lease(lease).access_to(stack, label))
 }
 
 /// Returns the provider objects under which a row is indexed, sorted.
@@ -93,9 +103,11 @@ pub(super) fn claim(tables: &mut dyn Tables, claim: Claim) -> Stored<()> {
 
 /// A delete begins with its intent, so that is where references are checked again; once the effect
 /// may have happened, its outcome must always be storable. Writers take turns, so no reference can
-/// be added in between. In all stacks that the operation holds the plan's order decides.
+/// be added in between. In all stacks and targets that the operation holds, the plan's order decides.
 fn refuse_if_referenced(tables: &mut dyn Tables, row: &Row, guard: &LeaseGuard) -> Stored<()> {
-    let by = tables.foreign_referrers(row, &guard.operation, MOST_REFERRERS)?;
+    let mut by = tables.foreign_referrers(row, &guard.operation, MOST_REFERRERS + guard.fences.len())?;
+    by.retain(|from| access(guard, &from.stack, &from.label).is_none());
+    by.truncate(MOST_REFERRERS);
     if by.is_empty() { Ok(()) } else { Err(StoreError::Referenced { row: row.id.clone(), by }) }
 }
 

@@ -52,6 +52,20 @@ impl LeaseTables for SqlTables<'_> {
         )
     }
 
+    fn held_leases(&mut self) -> Stored<Vec<Lease>> {
+        self.all(
+            "SELECT stack, fence, operation, owner, since, expires_at FROM leases \
+             WHERE operation IS NOT NULL ORDER BY operation, stack",
+            &[],
+            lease,
+        )
+    }
+
+    fn delete_lease(&mut self, stack: &StackId) -> Stored<()> {
+        self.execute("DELETE FROM leases WHERE stack = $1", params![stack.as_str()])?;
+        Ok(())
+    }
+
     fn put_lease(&mut self, lease: &Lease) -> Stored<()> {
         let holder = lease.holder.as_ref();
         self.execute(

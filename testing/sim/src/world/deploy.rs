@@ -12,7 +12,7 @@ use formwork_model::{
     PlanHash, Row, RowId, RowRef, RowStatus, SecretSlots, StepId, Stored, canonical,
 };
 use formwork_planner::{PlanOutput, PlanRequest};
-use formwork_store_core::{Begin, Begun, Store as _};
+use formwork_store_core::{Begin, Begun, Locks, Store as _};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -165,6 +165,7 @@ impl World {
         let owner = self.next_owner();
         let begin = Begin {
             operation: self.record(&id, &plan, hash),
+            locks: Locks::of(&plan, &rows),
             owner: owner.clone(),
             ttl_millis: LEASE_MILLIS,
             plan: plan.clone(),
