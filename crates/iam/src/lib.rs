@@ -7,6 +7,7 @@
 //! **Architecture invariant:** nothing here looks anything up, reads a clock or knows of projects,
 //! users or routes beyond their names.
 
+mod confine;
 mod context;
 mod decide;
 mod document;

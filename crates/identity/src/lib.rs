@@ -13,6 +13,7 @@ mod jwt;
 pub mod logins;
 mod passwords;
 mod principal;
+pub mod sign_on;
 pub mod tokens;
 pub mod users;
 

@@ -20,9 +20,10 @@ const ALLOWED: &[(&str, &str)] = &[
     ("config", "diagnostics files libpq plugin"),
     ("plugin-test", "control formation engine store-core iam diagnostics plugin-conformance plugin"),
     ("plugin-scaffold", ""),
-    ("control", "identity forma-model formation platform handler engine engine-core planner store-core \
+    ("control", "identity oidc forma-model formation platform handler engine engine-core planner store-core \
         iam plugin"),
     ("identity", "store-core iam"),
+    ("oidc", "http"),
     ("plugin-host", "forma files plugin pkl-project pkl-core pkl-data pkl-parser"),
     ("forma", "forma-model absorb diagnostics pkl-project pkl-format pkl-core pkl-data pkl-parser"),
     ("plugin-kubernetes", "forma-model plugin pkl-data"),
