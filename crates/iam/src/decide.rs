@@ -1,5 +1,6 @@
 //! Access decisions: an explicit deny wins, and anything that no statement allows is denied.
 
+use crate::document::Statement;
 use crate::fit::Fit;
 use crate::{Context, Effect, PolicyDocument, Srn};
 use std::fmt;
@@ -99,11 +100,24 @@ impl Subject {
 
     /// Whether a decision may depend on a resource's tags.
     pub fn asks_for_tags(&self) -> bool {
-        let policies = self.layers.iter().flat_map(|layer| match layer {
-            Layer::Admin => &[],
-            Layer::Policies(policies) => policies.as_slice(),
-        });
-        policies.filter_map(|policy| policy.document.as_ref()).any(|document| document.asks_for_tags())
+        self.layers.iter().flat_map(Layer::documents).any(PolicyDocument::asks_for_tags)
+    }
+
+    /// Whether a statement allows an action by its name or its module, rather than by `*`.
+    pub fn is_allowed_by_name(&self, action: &str, srn: &Srn, context: &Context) -> bool {
+        self.layers
+            .iter()
+            .flat_map(Layer::allowing)
+            .any(|statement| statement.names(action) && statement.is_about(action, srn, context) == Fit::Yes)
+    }
+
+    /// Whether each layer has a statement that may allow an action on a resource that is not
+    /// [known](Srn::unknown). Denials do not count.
+    pub fn is_allowed_somewhere(&self, action: &str, srn: &Srn, context: &Context) -> bool {
+        let allows = |layer: &Layer| {
+            *layer == Layer::Admin || layer.allowing().any(|it| it.is_about(action, srn, context) != Fit::No)
+        };
+        !self.layers.is_empty() && self.layers.iter().all(allows)
     }
 }
 
@@ -122,6 +136,18 @@ pub fn decide(subject: &Subject, action: &str, srn: &Srn, context: &Context) -> 
 }
 
 impl Layer {
+    fn documents(&self) -> impl Iterator<Item = &PolicyDocument> {
+        let policies = match self {
+            Self::Admin => &[],
+            Self::Policies(policies) => policies.as_slice(),
+        };
+        policies.iter().filter_map(|policy| policy.document.as_deref())
+    }
+
+    fn allowing(&self) -> impl Iterator<Item = &Statement> {
+        self.documents().flat_map(|document| &document.statements).filter(|it| it.effect == Effect::Allow)
+    }
+
     fn decide(&self, action: &str, srn: &Srn, context: &Context) -> Decision {
         let Self::Policies(policies) = self else { return Decision { allowed: true, by: Reason::Admin } };
         let mut decision = Decision { allowed: false, by: Reason::Nothing };

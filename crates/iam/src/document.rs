@@ -59,6 +59,11 @@ impl PolicyDocument {
 }
 
 impl Statement {
+    /// Whether it covers an action other than by `*`.
+    pub(crate) fn names(&self, action: &str) -> bool {
+        self.actions.iter().any(|pattern| *pattern != ActionPattern::All && pattern.matches(action))
+    }
+
     pub(crate) fn is_about(&self, action: &str, srn: &Srn, context: &Context) -> Fit {
         if !self.actions.iter().any(|pattern| pattern.matches(action)) {
             return Fit::No;

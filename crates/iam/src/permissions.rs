@@ -68,7 +68,11 @@ const CATALOGUE: &[(&str, &str)] = &[
     ),
     ("quotas", "ListQuotas CreateQuota GetQuota UpdateQuota DeleteQuota"),
     ("secrets", "ListSecrets CreateSecret GetSecret UpdateSecret DeleteSecret"),
+    // These two and `targets` are not part of `stacks`, so that a policy with `stacks:*` does not grant them.
+    ("stack-policies", "ChangeStackPolicy"),
+    ("stack-secrets", "ReadStackSecrets"),
     ("stacks", "PlanStack ApplyStack DestroyStack ListStacks"),
+    ("targets", "UseTarget ChangeTarget"),
     ("tasks", "CreateTask ListTasks GetTask UpdateTask TransitionTask DeleteTask"),
     ("tools", "CreateTool ListTools GetTool UpdateTool DeleteTool CallTool"),
     ("traces", "ListTraces GetTrace GetTraceTree PurgeTraceContent"),

@@ -34,6 +34,33 @@ fn what_nothing_allows_is_denied() {
 }
 
 #[test]
+fn a_star_allows_an_action_but_does_not_name_it() {
+    for (action, is_named) in
+        [("*", false), ("agents:*", true), ("agents:GetAgent", true), ("tools:*", false)]
+    {
+        let subject = user(json!([{ "effect": "Allow", "action": [action] }]));
+        assert_eq!(subject.is_allowed_by_name("agents:GetAgent", &agent("a"), &Context::new()), is_named);
+    }
+}
+
+#[test]
+fn an_action_is_allowed_somewhere_only_if_every_layer_allows_it_in_that_project() {
+    let some =
+        user(json!([{ "effect": "Allow", "action": ["agents:*"], "resource": ["srn:proj_1:agent:a*"] }]));
+    let is_allowed = |subject: &Subject, project: &str| {
+        subject.is_allowed_somewhere(
+            "agents:GetAgent",
+            &Srn::unknown(&project.into(), "agent"),
+            &Context::new(),
+        )
+    };
+    assert!(is_allowed(&some, "proj_1"));
+    assert!(!is_allowed(&some, "proj_2"));
+    assert!(!is_allowed(&some.under(Layer::Policies(Vec::new())), "proj_1"));
+    assert!(!is_allowed(&Subject::default(), "proj_1"));
+}
+
+#[test]
 fn actions_and_resources_must_both_fit() {
     let allow = |action: &str, resource: &str| {
         user(json!([{ "effect": "Allow", "action": [action], "resource": [resource] }]))

@@ -1,4 +1,4 @@
-//! The safety laws that a test build can switch off, to show that `cargo xtask edits` finds their faults.
+//! The laws that a test build can switch off, to show that the random tests find their faults.
 
 /// A safety law of `docs/concepts/guarantees.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -11,10 +11,12 @@ pub enum Law {
     Place,
     /// An object that could not be read, or is not ready, is not reported as unchanged.
     Unread,
+    /// A request is authorised for everything that it reads, connects to, changes or schedules.
+    Effects,
 }
 
 impl Law {
-    /// Every law that can be switched off.
+    /// The laws of the safety check, which `cargo xtask edits` tests.
     pub const ALL: [Self; 4] = [Self::OneOwner, Self::Contents, Self::Place, Self::Unread];
 
     /// The law's name in `FORMWORK_TEST_WITHOUT_LAW`.
@@ -24,6 +26,7 @@ impl Law {
             Self::Contents => "contents",
             Self::Place => "place",
             Self::Unread => "unread",
+            Self::Effects => "effects",
         }
     }
 
