@@ -19,7 +19,7 @@ pub struct Opinions {
     /// The answers.
     pub answers: FxHashMap<QuestionKey, Opinion>,
     /// Whether the caller may plan but not apply. If so, no question uses a new or changed target
-    /// configuration, and a data source is read only with inputs that were already applied.
+    /// configuration or a new reference to another stack's secret, and a data source is read only with inputs that were already applied.
     pub restricted: bool,
 }
 

@@ -10,10 +10,10 @@ use super::links::for_each_ref;
 use super::request_index::Referent;
 use super::resolve::{Resolver, SecretSource, Sources};
 use crate::change::{Bag, Subject, Verdict, grown, provider};
-use crate::opinion::{Opinion, Opinions, Question, QuestionKey, QuestionTarget, QuestionValue};
+use crate::opinion::{Opinion, Opinions, Piece, Question, QuestionKey, QuestionTarget, QuestionValue};
 use formwork_model::{
     Action, Certainty, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, NativeId, Ownership, Path,
-    Planned, PlannedLeaf, RefPath, Segment, Stored, TargetName, TypeName,
+    Planned, PlannedLeaf, RefPath, Row, Segment, StackId, Stored, TargetName, TypeName,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::sync::Arc;
@@ -198,13 +198,17 @@ impl<'w, 'a> Draft<'w, 'a> {
         if let Some(opinion) = self.consultation.opinions.answers.get(&key) {
             return QuestionState::Answered(opinion);
         }
+        let properties = self.question_value(case.index, planned, previous, values);
+        if self.consultation.opinions.restricted && borrows_anew(&properties, stack, case.row) {
+            return QuestionState::Impossible;
+        }
         let question = Question {
             key,
             stack: stack.clone(),
             label: resource.label.clone(),
             type_name: resource.type_name.clone(),
             target,
-            properties: self.question_value(case.index, planned, previous, values),
+            properties,
             object: object.map(|(native_id, properties)| (native_id.clone(), properties.clone())),
             pending_dependencies,
         };
@@ -374,4 +378,13 @@ impl<'w, 'a> Draft<'w, 'a> {
             self.found.push(diagnostic);
         }
     }
+}
+
+/// Whether a value has a secret from a resource of another stack that the row does not refer to yet.
+fn borrows_anew(value: &QuestionValue, stack: &StackId, row: Option<&Row>) -> bool {
+    value.secrets.iter().flat_map(|(_, pieces)| pieces).any(|piece| {
+        let Piece::Lent(lender) = piece else { return false };
+        let is_applied = row.zip(lender.row.as_ref()).is_some_and(|(row, id)| row.references.contains(id));
+        lender.stack != *stack && !is_applied
+    })
 }
