@@ -11,7 +11,7 @@ const FORMATION_ID_PREFIX: &str = "form_";
 #[derive(Debug, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "flags of a command line")]
 pub(crate) struct Drift {
-    /// A stack's name, or a formation's name or id [default: the whole project]
+    /// A stack's name, a formation's name or id, or a forma's file [default: the whole project]
     #[arg(value_name = "STACK")]
     name: Option<String>,
     /// The formation's name or id (`form_…`)
@@ -29,7 +29,7 @@ pub(crate) struct Drift {
     /// Show changed values in full, line by line
     #[arg(long, conflicts_with = "absorb")]
     pub(crate) diff: bool,
-    /// The forma or template; each change is shown with its line in this file
+    /// The forma or template. Only its resources are checked, unless a stack is named; changes are shown with their lines
     #[arg(long, short, alias = "template-file", value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
     /// Write the changes into the source file: `--file`, or `main.pkl` by default
@@ -54,6 +54,15 @@ pub(crate) struct Drift {
 }
 
 impl Drift {
+    /// Takes a name that is a Pkl file as `--file`.
+    pub(crate) fn take_file(&mut self) {
+        let is_forma = |path: &PathBuf| path.extension().is_some_and(|it| it == "pkl") && path.is_file();
+        if self.file.is_none() {
+            self.file = self.name.as_ref().map(PathBuf::from).filter(is_forma);
+            self.name.take_if(|_| self.file.is_some());
+        }
+    }
+
     /// The name that was given without a flag, which may be a stack's or a formation's.
     pub(crate) fn positional(&self) -> Option<&str> {
         self.name.as_deref()

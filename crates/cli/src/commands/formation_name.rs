@@ -84,6 +84,7 @@ pub(super) async fn resolve(session: &Session, command: &mut Static) -> Result<(
 
 /// Resolves `drift NAME`. A stack wins over a formation of the same name, unless `--file` is a template.
 async fn resolve_drift(session: &Session, drift: &mut Drift) -> Result<(), CommandError> {
+    drift.take_file();
     let project = drift.project_id.as_deref();
     let is_forma = drift.file.as_ref().map(|file| file.extension().is_some_and(|it| it == "pkl"));
     let id = if let Some(name) = &drift.formation_name {

@@ -1,6 +1,7 @@
 //! `drift`: reports out-of-band changes, or writes them into the source.
 
 mod absorb;
+mod declared;
 mod sharing;
 mod source;
 
@@ -11,7 +12,7 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{drift, json};
 use formwork_api::view::{DriftReport, decode};
-use formwork_api::{Client, HttpMethod, SourcePlace};
+use formwork_api::{Client, ClientError, HttpMethod, SourcePlace};
 use serde_json::Value;
 use source::Source;
 use std::io::IsTerminal as _;
@@ -21,14 +22,15 @@ pub(crate) async fn run(session: &Session, arguments: &Drift) -> Result<Exit, Co
     if let Some(source) = source.as_ref().filter(|_| arguments.absorb) {
         return absorb::run(session, arguments, source).await;
     }
-    let path = match (arguments.stack(), arguments.formation()) {
-        (Some(stack), _) => format!("/stacks/{}/drift", Client::segment(stack)),
-        (_, Some(formation)) => format!("/formations/{}/drift", Client::segment(formation)),
-        (None, None) => "/drift".to_owned(),
+    let mut found = match (arguments.stack(), arguments.formation(), source.as_ref().and_then(Source::forma))
+    {
+        (Some(stack), ..) => fetch(session, arguments, &stack_path(stack)).await?,
+        (_, Some(formation), _) => {
+            fetch(session, arguments, &format!("/formations/{}/drift", Client::segment(formation))).await?
+        }
+        (None, None, Some(forma)) => declared::report(session, arguments, forma).await?,
+        (None, None, None) => fetch(session, arguments, "/drift").await?,
     };
-    let query: Vec<_> = arguments.project_id.iter().map(|id| ("project_id", id.as_str())).collect();
-    let client = session.client().clone().with_timeout(None);
-    let mut found = client.request(HttpMethod::Get, &path, &query, None).await?.body.unwrap_or_default();
     if let Some(source) = &source {
         locate(&decode(&found)?, &mut found, source);
     }
@@ -39,6 +41,17 @@ pub(crate) async fn run(session: &Session, arguments: &Drift) -> Result<Exit, Co
     gaps.report("drift check");
     let found = if arguments.detailed_exitcode && report.drifted { Exit::Changes } else { Exit::Done };
     Ok(gaps.exit().unwrap_or(found))
+}
+
+fn stack_path(stack: &str) -> String {
+    format!("/stacks/{}/drift", Client::segment(stack))
+}
+
+/// Requests a report, however long its reads take.
+async fn fetch(session: &Session, arguments: &Drift, path: &str) -> Result<Value, ClientError> {
+    let query: Vec<_> = arguments.project_id.iter().map(|id| ("project_id", id.as_str())).collect();
+    let client = session.client().clone().with_timeout(None);
+    Ok(client.request(HttpMethod::Get, path, &query, None).await?.body.unwrap_or_default())
 }
 
 /// Prints the JSON document, unless stdout is a terminal, where it would bury the readable report.

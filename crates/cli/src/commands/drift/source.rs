@@ -12,6 +12,7 @@ use crate::ui::text::shell_word;
 use formwork_absorb::{Absorbed, Drifted, Guard};
 use formwork_api::{Client, HttpMethod};
 use formwork_client::forma::{Evaluated, FormaHost, FormaInput, Neighbours, evaluate, reevaluate};
+use formwork_forma::Forma;
 use formwork_formation::{Document, Limits};
 use formwork_model::Place;
 use serde_json::Value;
@@ -71,6 +72,11 @@ impl Source {
     pub(super) fn has_stack(&self, stack: Option<&str>) -> bool {
         let Language::Forma(_, evaluated) = &self.language else { return true };
         evaluated.forma.resources.iter().any(|it| Some(&*it.stack) == stack)
+    }
+
+    /// The evaluated source, if it is a forma.
+    pub(super) fn forma(&self) -> Option<&Forma> {
+        if let Language::Forma(_, evaluated) = &self.language { Some(&evaluated.forma) } else { None }
     }
 
     /// The source's text, if it is a template.

@@ -1,0 +1,87 @@
+//! The drift of the resources that one forma declares. No other stack is read.
+
+use super::{fetch, items, stack_path};
+use crate::args::Drift;
+use crate::error::CommandError;
+use crate::session::Session;
+use crate::ui::notice::warn;
+use formwork_api::{ClientError, HttpMethod};
+use formwork_forma::Forma;
+use formwork_model::WireCode;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+/// The labels that a stack's declared resources have or had, each with its type.
+type Declared<'f> = BTreeSet<(&'f str, &'f str)>;
+
+/// A report in the form of a project's.
+pub(super) async fn report(
+    session: &Session,
+    arguments: &Drift,
+    forma: &Forma,
+) -> Result<Value, CommandError> {
+    let names: BTreeSet<&str> = forma.resources.iter().map(|resource| &*resource.stack).collect();
+    let (mut stacks, mut busy) = (Vec::new(), Vec::new());
+    for name in names {
+        let alias =
+            forma.stacks.iter().find(|stack| *stack.label == *name).and_then(|it| it.alias.as_deref());
+        let mut answer = fetch(session, arguments, &stack_path(name)).await;
+        let has_failed = |answer: &Result<_, ClientError>, code: WireCode| {
+            answer.as_ref().is_err_and(|error| error.api().is_some_and(|it| it.body.code == code.as_str()))
+        };
+        // Until the rename is applied, the stack has its old name.
+        if let Some(alias) = alias.filter(|_| has_failed(&answer, WireCode::ResourceNotFound)) {
+            answer = fetch(session, arguments, &stack_path(alias)).await;
+        }
+        if has_failed(&answer, WireCode::OperationInProgress) {
+            busy.push(name);
+        } else if has_failed(&answer, WireCode::ResourceNotFound) {
+            // A mistyped project has no stacks either, and must not pass as free of drift.
+            if let Some(project) = arguments.project_id.as_deref().filter(|_| stacks.is_empty()) {
+                session
+                    .client()
+                    .request(HttpMethod::Get, "/stacks", &[("project_id", project)], None)
+                    .await?;
+            }
+            warn(&format!("the stack `{name}` was not checked, because it has not been applied"));
+        } else {
+            stacks.push(narrowed(answer?, &declared_in(forma, name)));
+        }
+    }
+    let any = |member: &str| stacks.iter().any(|stack| stack[member] == true);
+    let mut report = json!({ "drifted": any("drifted"), "stacks": stacks });
+    if any("incomplete") || !busy.is_empty() {
+        report["incomplete"] = true.into();
+    }
+    if !busy.is_empty() {
+        report["busy"] = json!(busy);
+    }
+    Ok(report)
+}
+
+fn declared_in<'f>(forma: &'f Forma, stack: &str) -> Declared<'f> {
+    let mut declared = Declared::new();
+    for resource in forma.resources.iter().filter(|resource| *resource.stack == *stack) {
+        let labels = std::iter::once(&resource.label).chain(&resource.alias);
+        declared.extend(labels.map(|label| (resource.type_name.as_str(), label.as_str())));
+    }
+    declared
+}
+
+/// A stack's report without the resources that the forma does not declare, such as those of a patch.
+fn narrowed(mut report: Value, declared: &Declared<'_>) -> Value {
+    let is_declared = |resource: &Value| {
+        let [type_name, label] = ["resource_type", "logical_id"].map(|member| resource[member].as_str());
+        type_name.zip(label).is_some_and(|key| declared.contains(&key))
+    };
+    let resources: Vec<Value> =
+        items(&mut report, "resources").map(Value::take).filter(is_declared).collect();
+    if let Some(members) = report.as_object_mut() {
+        if resources.iter().all(|resource| resource["status"] != "unreadable") {
+            members.shift_remove("incomplete");
+        }
+        members.insert("drifted".to_owned(), (!resources.is_empty()).into());
+        members.insert("resources".to_owned(), resources.into());
+    }
+    report
+}
