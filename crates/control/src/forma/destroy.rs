@@ -8,7 +8,7 @@ use super::start::{StartForma, preview_forma, start_forma};
 use super::{FormaPlanner, FormaStacks, Formae};
 use crate::access::actors::EXPIRER;
 use crate::access::stacks::DESTROY;
-use crate::deploy::{Consent, PreparedPlan};
+use crate::deploy::{Consent, PreparedPlan, retry_if_outdated};
 use crate::query::{DESTROYABLE, Query, SearchableRow};
 use crate::{AppliedForma, ControlError, Decisions, Principal};
 use formwork_forma_model::{Forma, stack_id};
@@ -203,6 +203,15 @@ impl Formae {
         request: &'a DestroyForma,
         decisions: &'a Decisions,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
+        Box::pin(retry_if_outdated(request.plan_hash, move || self.destroy_once(p, request, decisions)))
+    }
+
+    fn destroy_once<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a DestroyForma,
+        decisions: &'a Decisions,
+    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
         Box::pin(async move {
             let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
             let all = self.stacks.stack_rows(&project).await?;
@@ -237,11 +246,13 @@ impl Formae {
             }
             let RecordChanges { writes: records, settings } = match &request.what {
                 DestroySelector::Declared(forma) => {
-                    // A stack survives if it has resources that the forma does not declare.
-                    let has_more =
-                        |rows: &[Row]| rows.iter().any(|row| row.is_live() && !doomed.contains(&row.id));
+                    // A stack whose first apply has only just begun has no resources yet, and survives too.
+                    let is_emptied = |rows: &[Row]| {
+                        let mut live = rows.iter().filter(|row| row.is_live()).peekable();
+                        live.peek().is_some() && live.all(|row| doomed.contains(&row.id))
+                    };
                     let remains =
-                        |label: &str| all.iter().any(|(other, rows)| other == label && has_more(rows));
+                        |label: &str| !all.iter().any(|(other, rows)| other == label && is_emptied(rows));
                     self.stacks.policy_deletions(&project, forma, remains).await?
                 }
                 DestroySelector::Found(_) | DestroySelector::Stack(_) => RecordChanges::default(),

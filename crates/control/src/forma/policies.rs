@@ -44,6 +44,7 @@ impl FormaStacks {
         let mut shared = self.named_policies(project).await?;
         shared.extend(forma.policies.iter().map(|policy| (policy.label.to_string(), policy.config.clone())));
         let mut records = self.record_writes(project, request, plan, stacks, &shared)?;
+        records.writes.iter_mut().for_each(|write| link_to_policies(write, project, &shared));
         let RecordChanges { writes, settings } = self.policy_writes(project, forma).await?;
         records.writes.extend(writes);
         records.settings.extend(settings);
@@ -139,6 +140,20 @@ impl FormaStacks {
         let docs = records.iter().map(PolicyDoc::read).collect::<Result<Vec<_>, _>>()?;
         Ok(docs.into_iter().map(|doc| (doc.label, doc.policy)).collect())
     }
+}
+
+/// Links a stack's record to the named policies that it uses, so that no concurrent destroy deletes them.
+fn link_to_policies(write: &mut ObjectWrite, project: &ProjectId, shared: &BTreeMap<String, Json>) {
+    let (ObjectWrite::Insert(NewObject { doc, links, .. })
+    | ObjectWrite::Update(ObjectChange { doc, links, .. })) = write
+    else {
+        return;
+    };
+    let policies = doc["policies"].as_array().into_iter().flatten();
+    let labels = policies.filter_map(|policy| policy["$ref"].as_str()?.strip_prefix("policy://"));
+    links.extend(
+        labels.filter(|label| shared.contains_key(*label)).map(|label| Link::needs(&id_of(project, label))),
+    );
 }
 
 /// The link that lists a project's policies.

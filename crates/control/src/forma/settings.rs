@@ -118,7 +118,8 @@ impl SettingChange {
 /// Writes changes into a plan. A stack whose settings alone change joins the plan, and so is locked with the others.
 pub(super) fn attach(plan: &mut Plan, changes: Vec<SettingChange>) {
     let mut by_stack: BTreeMap<String, Vec<SettingChange>> = BTreeMap::new();
-    // A shared policy has no stack, so its change is attached to one that is in the plan anyway, if any.
+    // A shared policy has no stack, so its change is attached to one that is in the plan anyway, if any. It needs no
+    // lock: its record is written when the operation begins, if it is still as it was planned.
     let any_stack = changes.iter().find_map(|change| change.stack.clone());
     let any_stack = any_stack.or_else(|| plan.stacks.first().map(|stack| stack.key.name.to_string()));
     for change in changes {
