@@ -4,7 +4,7 @@ use formwork_forma_model::is_forma_stack;
 use formwork_identity::IdentityError;
 use formwork_model::{Diagnostic, Diagnostics, ErrorCode, Failure, Json, ReleasedCode, StepId, WireCode};
 use formwork_platform::PlatformError;
-use formwork_store_core::{DomainError, DomainFailure, LeaseHolder, StoreError, Unavailable};
+use formwork_store_core::{DomainError, DomainFailure, StoreError, Unavailable};
 
 /// A rejected request or an internal failure, as the API reports it.
 #[derive(Debug)]
@@ -72,22 +72,6 @@ impl ControlError {
     pub(crate) fn with_diagnostics(mut self, diagnostics: impl IntoIterator<Item = Diagnostic>) -> Self {
         self.diagnostics = diagnostics.into_iter().collect();
         self
-    }
-
-    /// Another operation holds the stack.
-    pub(crate) fn held(holder: &LeaseHolder) -> Self {
-        let on = if is_forma_stack(&holder.stack) { "one of the stacks" } else { "this formation" };
-        Self::new(
-            WireCode::OperationInProgress,
-            format!("Operation '{}' is in progress on {on}. Wait for it or cancel it.", holder.operation),
-        )
-        .with_meta(serde_json::json!({
-            "operation_id": holder.operation,
-            "formation_id": holder.stack,
-            "owner": holder.owner,
-            "since_ms": holder.since,
-            "lease_expires_ms": holder.expires_at,
-        }))
     }
 
     /// The state has changed since the plan was made.

@@ -48,7 +48,12 @@ impl Holder {
     /// The owner id of its leases, which is unique to this process. A process id alone is not: two containers that
     /// share a database can have the same one.
     pub(super) fn owner(&self) -> OwnerId {
-        OwnerId::from(format!("{}/{}@{}", self.directory, self.pid, self.since))
+        let system = rustix::system::uname();
+        formwork_engine::owner_id(
+            &self.directory,
+            (self.pid, self.since),
+            &system.nodename().to_string_lossy(),
+        )
     }
 
     /// Whether an owner is an earlier holder of this data directory, and therefore dead, since this process has the

@@ -5,6 +5,7 @@ pub(crate) mod actors;
 mod audit_log;
 mod authenticate;
 pub(crate) mod authorise;
+pub(crate) mod operations;
 pub(crate) mod projects;
 pub(crate) mod stacks;
 mod tokens;

@@ -11,7 +11,7 @@
 //! | check the finished plan against the safety laws | `safety/` |
 //! | list the changes, with drift and plugin reviews | `changes.rs`, `drift.rs`, `reverted.rs`, `review.rs` |
 //! | authorise every step | `authorise.rs` |
-//! | start the operation | `start.rs` |
+//! | start the operation | `start.rs`, `locks.rs` |
 //!
 //! **Architecture invariant:** nothing here knows a front end or can reach a use case. Where stacks
 //! differ by front end, the pipeline asks [`StackConventions`].
@@ -27,6 +27,7 @@ mod endpoints;
 mod handler_limits;
 pub(crate) mod import;
 pub(crate) mod import_calls;
+mod locks;
 mod observe;
 mod place_reads;
 mod place_records;

@@ -84,18 +84,18 @@ impl Deployer {
             }
             // Another operation started between our read of a record and our write.
             Err(BeginError::Store(StoreError::Object(error @ DomainError::VersionConflict { .. }))) => {
-                self.demand_idle(&stack).await?;
+                self.demand_idle(principal, &stack).await?;
                 Err(on_conflict(error))
             }
             Err(BeginError::Store(StoreError::Object(error))) => Err(on_conflict(error)),
-            Err(error) => Err(self.not_begun(error, &plan)),
+            Err(error) => Err(self.not_begun(principal, error, &plan).await),
         }
     }
 
     /// The error for a plan that the engine does not begin.
-    pub(super) fn not_begun(&self, error: BeginError, plan: &Plan) -> ControlError {
+    pub(super) async fn not_begun(&self, p: &Principal, error: BeginError, plan: &Plan) -> ControlError {
         match error {
-            BeginError::Held(holder) => ControlError::held(&holder),
+            BeginError::Held(holder) => self.held(p, &holder).await,
             BeginError::MayLand { step, until } => {
                 ControlError::may_land(step, plan, until.since(self.clock.now()))
             }
@@ -112,17 +112,6 @@ impl Deployer {
                 "The server is shutting down; nothing was started. Try again later.",
             ),
             BeginError::Store(error) => error.into(),
-        }
-    }
-
-    /// Fails if an operation holds the stack. Callers use it to fail before they read anything from providers.
-    ///
-    /// # Errors
-    /// `OPERATION_IN_PROGRESS`.
-    pub(crate) async fn demand_idle(&self, stack: &StackId) -> Result<(), ControlError> {
-        match self.reader.lease(stack).await? {
-            Some(holder) => Err(ControlError::held(&holder)),
-            None => Ok(()),
         }
     }
 }

@@ -85,7 +85,7 @@ impl Formae {
         self.projects.demand_project(&project).await?;
         let made = self.planner.prepare_forma(p, &project, request).await?;
         demand_asked_for(&made.cascaded, request.cascade)?;
-        self.planner.demand_no_concurrent_operation(&made).await?;
+        self.planner.demand_no_concurrent_operation(p, &made).await?;
         demand_no_drift(&request.forma, &made)?;
         let PreparedForma { prepared, records, drift, .. } = made;
         // Cascades reach other stacks, and moves take rows out of them.

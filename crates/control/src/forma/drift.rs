@@ -4,9 +4,11 @@ use super::FormaPlanner;
 use super::forced::Unforced;
 use super::plan::PreparedForma;
 use crate::deploy::outdated;
-use crate::{ControlError, DriftChange, DriftFound, ResourceDrift};
+use crate::{ControlError, DriftChange, DriftFound, Principal, ResourceDrift};
 use formwork_forma_model::{Forma, stack_id};
-use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Json, Path, Plan, Row, WireCode, as_text};
+use formwork_model::{
+    Diagnostic, DiagnosticCode, Diagnostics, Json, Path, Plan, Row, WireCode, as_text, is_target_stack,
+};
 use std::collections::BTreeMap;
 
 /// The most resources for which the message spells out `--force`.
@@ -19,6 +21,7 @@ impl FormaPlanner {
     /// `OPERATION_IN_PROGRESS` if it still runs, `PLAN_OUTDATED` if it has ended.
     pub(super) async fn demand_no_concurrent_operation(
         &self,
+        p: &Principal,
         made: &PreparedForma,
     ) -> Result<(), ControlError> {
         if made.unforced.is_empty() {
@@ -26,8 +29,8 @@ impl FormaPlanner {
         }
         let planned: BTreeMap<_, _> =
             made.prepared.rows.iter().map(|row| (&row.id, row.generation)).collect();
-        for stack in &made.prepared.plan.stacks {
-            self.deployer.demand_idle(&stack.id).await?;
+        self.deployer.demand_unlocked(p, &made.prepared.plan, &made.prepared.rows).await?;
+        for stack in made.prepared.plan.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
             let rows = self.reader.rows(&stack.id).await?;
             if rows.iter().any(|row| planned.get(&row.id).is_some_and(|before| *before != row.generation)) {
                 return Err(outdated("A stack"));

@@ -212,8 +212,8 @@ impl FormaPlanner {
         })
     }
 
-    /// Reads the live state and plans. The targets' stack is part of the plan only if a target changes, so that formae
-    /// which share targets do not wait for each other.
+    /// Reads the live state and plans. The targets' stack is part of the plan only if a target changes, so that
+    /// targets which a forma only declares are not locked.
     pub(super) async fn prepare_forma(
         &self,
         p: &Principal,
@@ -277,7 +277,7 @@ impl FormaPlanner {
         }
         let mut planning = self.plan_adopting_found(p, &mut input).await?;
         self.demand_portable(&request.forma, &replacements, &planning.plan, &input.rows).await?;
-        // If the full plan changes no target after all, plan without their stack, so that it is not locked.
+        // If the full plan changes no target after all, plan without their stack.
         if input.desired.stacks.iter().any(|stack| is_target_stack(&stack.id))
             && !changes_targets(&planning.plan)
         {

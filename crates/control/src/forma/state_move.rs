@@ -67,9 +67,7 @@ impl State {
                 if stack.record.is_none() {
                     self.demand_no_formation(p, &project, &format!("{}/", stack.label)).await?;
                 }
-                if let Some(holder) = self.reader.lease(&stack.id).await? {
-                    return Err(ControlError::held(&holder));
-                }
+                self.deployer.demand_idle(p, &stack.id).await?;
             }
             let warnings = request.origin.check(Mode::Reconcile, &NamedStack::docs(&known)?, None)?;
             let (mut prepared, records) = self.planned_move(&project, source, to, &request.origin).await?;

@@ -164,7 +164,7 @@ impl Formations {
         let permit =
             self.authoriser.permit(p, &existing.question("formations:UpdateFormation"), id.as_str()).await?;
         check_metadata(request.metadata.as_ref().and_then(Option::as_ref))?;
-        self.deployer.demand_idle(&existing.id).await?;
+        self.deployer.demand_idle(p, &existing.id).await?;
         let input =
             self.formation_records.template_of(request.template, request.revision, Some(&existing)).await?;
         let mut checked = self.templates.prepare(&input).await?;

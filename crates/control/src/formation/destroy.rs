@@ -86,7 +86,7 @@ impl Formations {
                 .authoriser
                 .permit(p, &existing.question("formations:DeleteFormation"), id.as_str())
                 .await?;
-            self.deployer.demand_idle(&existing.id).await?;
+            self.deployer.demand_idle(p, &existing.id).await?;
             let prepared = self.prepare_deletion(&existing, take_over).await?;
             // Check permissions first, so that a denial is reported before a temporary blocker.
             let permitted = self

@@ -162,7 +162,7 @@ impl Formations {
         request: &ApplyInputs,
     ) -> Result<FormationRecord, ControlError> {
         let existing = self.formation_records.get(p, stack).await?;
-        self.deployer.demand_idle(&existing.id).await?;
+        self.deployer.demand_idle(p, &existing.id).await?;
         if let Some(base) = request.base
             && base != self.template_digest(&existing)?
         {

@@ -147,7 +147,7 @@ impl DriftReports {
         Box::pin(async move {
             let record = self.formation_records.get(p, id).await?;
             access::demand(p, &record.question("formations:PlanFormation"))?;
-            self.deployer.demand_idle(&record.id).await?;
+            self.deployer.demand_idle(p, &record.id).await?;
             let found = self.drift_of(p, &record.project, id, &record.doc.name).await?;
             Ok(FormationDrift { formation: id.clone(), checked: found.checked, resources: found.resources })
         })
@@ -191,7 +191,7 @@ impl DriftReports {
         id: &StackId,
         name: &str,
     ) -> Result<StackDrift, ControlError> {
-        let mut rows = self.idle_rows(id).await?;
+        let mut rows = self.idle_rows(p, id).await?;
         let revision = |row: &Row| (row.id.clone(), row.revision);
         let revisions: Vec<_> = rows.iter().map(revision).collect();
         let reaped = self.stacks.reaped(project).await?;
@@ -212,7 +212,7 @@ impl DriftReports {
         let mut drift =
             self.deployer.drift_of_rows(p, project, (&rows, &all), &observed, Share::Whole).await?;
         // Formwork's own changes are not drift. A concurrent sync does not raise revisions, so it passes.
-        if !self.idle_rows(id).await?.iter().map(revision).eq(revisions) {
+        if !self.idle_rows(p, id).await?.iter().map(revision).eq(revisions) {
             let message = format!("'{name}' was changed during the drift check. Try again.");
             return Err(ControlError::new(WireCode::OperationInProgress, message));
         }
@@ -225,8 +225,8 @@ impl DriftReports {
         Ok(StackDrift { stack: name.to_owned(), formation, checked: observed.len(), resources })
     }
 
-    async fn idle_rows(&self, stack: &StackId) -> Result<Vec<Row>, ControlError> {
-        self.deployer.demand_idle(stack).await?;
+    async fn idle_rows(&self, p: &Principal, stack: &StackId) -> Result<Vec<Row>, ControlError> {
+        self.deployer.demand_idle(p, stack).await?;
         Ok(self.reader.rows(stack).await?)
     }
 

@@ -260,12 +260,16 @@ impl Operations {
         })
     }
 
-    /// The state of a command. Only the journal shows whether a running one was asked to stop.
+    /// The state of a command. A running one's record does not show whether it was asked to stop.
     async fn command_state(&self, record: &OperationRecord) -> Result<CommandState, ControlError> {
         let state = CommandState::of(record);
         if state != CommandState::InProgress {
             return Ok(state);
         }
+        if self.reader.cancel_request(&record.id).await?.is_some() {
+            return Ok(CommandState::Canceling);
+        }
+        // An older version wrote the request only into the journal.
         let journal = self.reader.journal(&record.id).await?;
         let asked = journal.iter().any(|it| matches!(it.entry, Entry::CancelRequested { .. }));
         Ok(if asked { CommandState::Canceling } else { state })

@@ -7,17 +7,12 @@ pub use commands::{
 };
 
 use crate::access::Authoriser;
-use crate::access::authorise::AccessRequest;
-use crate::access::stacks::{APPLY, DESTROY, FORMATION_SRN_TYPE, stack_request};
+use crate::access::operations::{Intent, access_requests, follows, stacks_of};
 use crate::engine::RunningOperations;
 use crate::services::Services;
-use crate::{ControlError, Principal, access};
-use formwork_engine::{CancelOutcome, Waiting};
-use formwork_forma_model::is_forma_stack;
-use formwork_iam::Srn;
-use formwork_model::{
-    ErrorCode, Event, OperationId, OperationKind, OperationRecord, Plan, StackId, TARGET_STACK,
-};
+use crate::{ControlError, Principal};
+use formwork_engine::Waiting;
+use formwork_model::{Event, OperationId, OperationRecord, Plan, StackId};
 use formwork_store_core::{Reader, Store};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
@@ -146,11 +141,11 @@ impl Operations {
         })
     }
 
-    /// Asks an operation to stop; `force` also skips its rollback. Requires the permission to start it, on each of
+    /// Asks an operation to stop, whichever process runs it; `force` also skips its rollback. Requires the permission to start it, on each of
     /// its stacks.
     ///
     /// # Errors
-    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and `OPERATION_IN_PROGRESS` if another process runs it.
+    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
     pub fn cancel<'a>(
         &'a self,
         p: &'a Principal,
@@ -171,15 +166,10 @@ impl Operations {
             for permit in permits {
                 self.store.audit(permit.record(id.as_str(), detail.clone())).await?;
             }
-            match self.runs.cancel(id, force).await {
-                // It may have ended meanwhile.
-                CancelOutcome::NotRunning if self.record(p, id).await?.status.is_final() => Ok(()),
-                CancelOutcome::NotRunning => Err(ControlError::of(
-                    ErrorCode::OperationRunsElsewhere,
-                    format!("Operation '{id}' runs in another process; cancel it there."),
-                )),
-                CancelOutcome::Requested => Ok(()),
-            }
+            self.store.request_cancel(id, force).await?;
+            // If this process runs it, it need not wait until it finds the stored request.
+            self.runs.cancel(id, force).await;
+            Ok(())
         })
     }
 
@@ -197,59 +187,6 @@ pub(crate) async fn operation_view(
     let plan = reader.plan_outline(&record.id).await?;
     let formation = record.stacks.first().cloned().unwrap_or_else(|| "".into());
     Ok(OperationView { record, events, plan, formation })
-}
-
-/// Whether a principal may follow an operation: it started it, could have started it, or may read its stacks.
-pub(crate) fn follows(p: &Principal, record: &OperationRecord) -> bool {
-    let may = |asked| access_requests(record, asked).iter().all(|question| access::may(p, question));
-    access::sees(p, &record.project) && (p.actor == record.actor || may(Intent::Follow) || may(Intent::Start))
-}
-
-/// A caller's intended use of an operation.
-#[derive(Clone, Copy, Debug)]
-enum Intent {
-    Follow,
-    Start,
-}
-
-/// Whether an operation is on forma stacks rather than a formation.
-pub(crate) fn is_of_formae(record: &OperationRecord) -> bool {
-    record.stacks.first().is_some_and(is_forma_stack)
-}
-
-/// The action that is required to start an operation on a formation.
-pub(crate) fn starting(kind: OperationKind) -> &'static str {
-    match kind {
-        OperationKind::Create => "formations:CreateFormation",
-        OperationKind::Update => "formations:UpdateFormation",
-        OperationKind::Delete => "formations:DeleteFormation",
-    }
-}
-
-/// The access requests for an operation's formation, or for each of its stacks. All must be allowed.
-fn access_requests(record: &OperationRecord, asked: Intent) -> Vec<AccessRequest<'_>> {
-    if is_of_formae(record) {
-        let action = match (asked, record.kind) {
-            (Intent::Follow, _) => "stacks:ListStacks",
-            (Intent::Start, OperationKind::Delete) => DESTROY,
-            (Intent::Start, OperationKind::Create | OperationKind::Update) => APPLY,
-        };
-        let of = |label: &str| stack_request(action, &record.project, label);
-        let named: Vec<_> = stacks_of(record).map(of).collect();
-        return if named.is_empty() { vec![of("*")] } else { named };
-    }
-    let action = match asked {
-        Intent::Follow => "formations:ListFormationEvents",
-        Intent::Start => starting(record.kind),
-    };
-    let formation = record.stacks.first().map_or("*", StackId::as_str);
-    let srn = Srn::new(&record.project, FORMATION_SRN_TYPE, formation);
-    vec![AccessRequest::new(action, &record.project, srn)]
-}
-
-/// The names of an operation's stacks, except the internal stack that holds targets.
-pub(crate) fn stacks_of(record: &OperationRecord) -> impl Iterator<Item = &str> {
-    record.names.iter().map(|name| &**name).filter(|name| *name != TARGET_STACK)
 }
 
 /// Summarises failed deletions: "2 resource(s) could not be removed: Bot (agent), Kb (memory)".

@@ -2,7 +2,7 @@
 //!
 //! Most reasons make planning itself fail. The ones here leave a plan that is worth reading, so they are returned with it:
 //!
-//! - another operation holds one of the stacks;
+//! - another operation holds one of the locks;
 //! - a create of unknown outcome needs a decision, or a decision cannot be used;
 //! - a type of the platform rejects a change;
 //! - a target does not say where it leads.
@@ -19,7 +19,6 @@ use formwork_model::{
     Path, Plan, Row, RowId, RowRef, Step, WireCode,
 };
 use formwork_rules::shell_word;
-use formwork_store_core::LeaseHolder;
 use serde_json::json;
 use std::collections::HashMap;
 
@@ -70,18 +69,16 @@ impl Deployer {
         let none = Decisions::new();
         let decided = decided_steps(plan, rows, run.decisions.unwrap_or(&none))?;
         let mut forecast = Forecast::default();
-        for stack in &plan.stacks {
-            if let Some(holder) = self.reader.lease(&stack.id).await? {
-                forecast.note_holder(&holder, self.engine.is_alive(&holder), run);
-                // The rest would judge the calls that this operation has yet to finish.
-                return Ok(forecast);
-            }
+        if let Some(holder) = self.blocker(plan, rows).await? {
+            forecast.note_holder(self.held(p, &holder).await, self.engine.is_alive(&holder), run);
+            // The rest would judge the calls that this operation has yet to finish.
+            return Ok(forecast);
         }
         for (step, row) in unknown_creates(plan, rows).filter(|(step, _)| !decided.contains_key(&step.id)) {
             forecast.note_unknown_create(plan, step, row, run);
         }
         if let Err(error) = self.engine.check_decisions(plan, rows, &p.actor, decided).await {
-            forecast.refusals.push(self.not_begun(error, plan).into());
+            forecast.refusals.push(self.not_begun(p, error, plan).await.into());
         }
         let of_platform =
             |step: &&Step| step.action == Action::Update && !self.catalog.is_outside(&step.type_name);
@@ -93,19 +90,21 @@ impl Deployer {
 }
 
 impl Forecast {
-    fn note_holder(&mut self, holder: &LeaseHolder, is_alive: bool, run: Run<'_>) {
-        let operation = &holder.operation;
+    fn note_holder(&mut self, held: ControlError, is_alive: bool, run: Run<'_>) {
+        // The error has the id only if the caller may know it.
+        let id = held.meta.as_ref().and_then(|meta| meta["operation_id"].as_str());
+        let operation =
+            id.map_or_else(|| "Another operation".to_owned(), |id| format!("The operation `{id}`"));
         let (state, hint) = if is_alive {
             ("is in progress", "plan again when it has ended")
         } else {
             ("was interrupted", "the next command that changes something finishes it first")
         };
-        let message =
-            format!("The operation `{operation}` {state}, so this plan may show its unfinished work");
+        let message = format!("{operation} {state}, so this plan may show its unfinished work");
         let warning = Diagnostic::warning(DiagnosticCode::PlanOutdated, Path::root(), message);
         self.warnings.push(warning.refined(ErrorCode::UnfinishedOperation).hint(hint));
         if is_alive && run.starts {
-            self.refusals.push(ControlError::held(holder).into());
+            self.refusals.push(held.into());
         }
     }
 

@@ -1,0 +1,70 @@
+//! Who may see an operation, and who may start or cancel it.
+
+use super::authorise::AccessRequest;
+use super::stacks::{APPLY, DESTROY, FORMATION_SRN_TYPE, PLAN, stack_request};
+use crate::Principal;
+use formwork_forma_model::is_forma_stack;
+use formwork_iam::Srn;
+use formwork_model::{OperationKind, OperationRecord, StackId, TARGET_STACK};
+
+/// Whether a principal may follow an operation: it started it, could have started it, or may read its stacks.
+pub(crate) fn follows(p: &Principal, record: &OperationRecord) -> bool {
+    let may = |asked| access_requests(record, asked).iter().all(|question| super::may(p, question));
+    super::sees(p, &record.project) && (p.actor == record.actor || may(Intent::Follow) || may(Intent::Start))
+}
+
+/// Whether a principal may learn who runs an operation, and where: it may follow the operation, or plan all of its stacks.
+pub(crate) fn may_know(p: &Principal, record: &OperationRecord) -> bool {
+    let may_plan = || access_requests(record, Intent::Plan).iter().all(|question| super::may(p, question));
+    follows(p, record) || super::sees(p, &record.project) && may_plan()
+}
+
+/// A caller's intended use of an operation.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Intent {
+    Follow,
+    Plan,
+    Start,
+}
+
+/// Whether an operation is on forma stacks rather than a formation.
+pub(crate) fn is_of_formae(record: &OperationRecord) -> bool {
+    record.stacks.first().is_some_and(is_forma_stack)
+}
+
+/// The action that is required to start an operation on a formation.
+fn starting(kind: OperationKind) -> &'static str {
+    match kind {
+        OperationKind::Create => "formations:CreateFormation",
+        OperationKind::Update => "formations:UpdateFormation",
+        OperationKind::Delete => "formations:DeleteFormation",
+    }
+}
+
+/// The access requests for an operation's formation, or for each of its stacks. All must be allowed.
+pub(crate) fn access_requests(record: &OperationRecord, asked: Intent) -> Vec<AccessRequest<'_>> {
+    if is_of_formae(record) {
+        let action = match (asked, record.kind) {
+            (Intent::Follow, _) => "stacks:ListStacks",
+            (Intent::Plan, _) => PLAN,
+            (Intent::Start, OperationKind::Delete) => DESTROY,
+            (Intent::Start, OperationKind::Create | OperationKind::Update) => APPLY,
+        };
+        let of = |label: &str| stack_request(action, &record.project, label);
+        let named: Vec<_> = stacks_of(record).map(of).collect();
+        return if named.is_empty() { vec![of("*")] } else { named };
+    }
+    let action = match asked {
+        Intent::Follow => "formations:ListFormationEvents",
+        Intent::Plan => "formations:PlanFormation",
+        Intent::Start => starting(record.kind),
+    };
+    let formation = record.stacks.first().map_or("*", StackId::as_str);
+    let srn = Srn::new(&record.project, FORMATION_SRN_TYPE, formation);
+    vec![AccessRequest::new(action, &record.project, srn)]
+}
+
+/// The names of an operation's stacks, except the internal stack that holds targets.
+pub(crate) fn stacks_of(record: &OperationRecord) -> impl Iterator<Item = &str> {
+    record.names.iter().map(|name| &**name).filter(|name| *name != TARGET_STACK)
+}

@@ -1,0 +1,117 @@
+//! The error for a lock that another operation holds. It names the holder only to a caller who may see that operation.
+
+use super::Deployer;
+use crate::access::operations::{is_of_formae, may_know};
+use crate::{ControlError, Principal};
+use formwork_engine::server_of;
+use formwork_model::{
+    ActorId, Json, OperationKind, OperationRecord, Plan, Row, StackId, WireCode, target_stack,
+};
+use formwork_platform::records::iso;
+use formwork_store_core::{LeaseHolder, Lock, Locks, TargetAccess};
+use serde_json::json;
+
+impl Deployer {
+    /// Fails if an operation holds the stack. Callers use it to fail before they read anything from providers.
+    ///
+    /// # Errors
+    /// `OPERATION_IN_PROGRESS`.
+    pub(crate) async fn demand_idle(&self, p: &Principal, stack: &StackId) -> Result<(), ControlError> {
+        match self.reader.lease(stack).await? {
+            Some(holder) => Err(self.held(p, &holder).await),
+            None => Ok(()),
+        }
+    }
+
+    /// Fails if an operation holds a lock that a plan needs.
+    ///
+    /// # Errors
+    /// `OPERATION_IN_PROGRESS`.
+    pub(crate) async fn demand_unlocked(
+        &self,
+        p: &Principal,
+        plan: &Plan,
+        rows: &[Row],
+    ) -> Result<(), ControlError> {
+        match self.blocker(plan, rows).await? {
+            Some(holder) => Err(self.held(p, &holder).await),
+            None => Ok(()),
+        }
+    }
+
+    /// The holder of a lock that a plan needs.
+    pub(super) async fn blocker(
+        &self,
+        plan: &Plan,
+        rows: &[Row],
+    ) -> Result<Option<LeaseHolder>, ControlError> {
+        Ok(self.reader.blocker(&Locks::of(plan, rows).wanted).await?)
+    }
+
+    /// The error for a lock that the caller needs and another operation holds.
+    pub(super) async fn held(&self, p: &Principal, holder: &LeaseHolder) -> ControlError {
+        // A damaged record must not hide the lock.
+        let record = self.reader.operation(&holder.operation).await.ok().flatten();
+        let Subject { sentence, stack, lock } = Subject::of(holder, record.as_ref());
+        let mut meta = json!({ "formation_id": stack, "lock": lock });
+        if !record.as_ref().map_or_else(|| p.is_admin() && p.is_unlimited(), |record| may_know(p, record)) {
+            let message = format!("{sentence} another operation. Try again when it has ended.");
+            return ControlError::new(WireCode::OperationInProgress, message).with_meta(meta);
+        }
+        let server = server_of(&holder.owner);
+        let mut details = String::new();
+        if let Some(record) = &record {
+            let what = if record.kind == OperationKind::Delete { "a destroy" } else { "an apply" };
+            let (who, since) = (self.name_of(&record.actor).await, iso(record.started_at));
+            details = format!(": {what} that {who} started at {since} on {server}");
+            meta["actor"] = json!(record.actor);
+        }
+        meta["operation_id"] = json!(holder.operation);
+        meta["owner"] = json!(holder.owner);
+        meta["server"] = server.into();
+        meta["since_ms"] = json!(holder.since);
+        meta["lease_expires_ms"] = json!(holder.expires_at);
+        let message =
+            format!("{sentence} operation '{}'{details}. Wait for it or cancel it.", holder.operation);
+        ControlError::new(WireCode::OperationInProgress, message).with_meta(meta)
+    }
+
+    /// An actor's id, after the name of its user, key or token if it has one.
+    async fn name_of(&self, actor: &ActorId) -> String {
+        let found = self.reader.object(actor.as_str()).await.ok().flatten();
+        let name = found.as_ref().and_then(|it| it.doc["username"].as_str().or(it.doc["name"].as_str()));
+        name.map_or_else(|| format!("`{actor}`"), |name| format!("`{name}` ({actor})"))
+    }
+}
+
+/// The thing that is locked.
+struct Subject {
+    /// The start of a sentence that ends with the holder.
+    sentence: String,
+    /// The stack that it is, or is in.
+    stack: StackId,
+    /// Its kind and name, for programs.
+    lock: Json,
+}
+
+impl Subject {
+    fn of(holder: &LeaseHolder, record: Option<&OperationRecord>) -> Self {
+        let (kind, name, state, stack) = match Lock::of_lease(&holder.stack) {
+            Lock::Target { project, label, access } => {
+                let state = match access {
+                    TargetAccess::Use => "in use",
+                    TargetAccess::Create => "being created",
+                    TargetAccess::Change => "being changed",
+                };
+                ("target", label.to_string(), state, target_stack(&project))
+            }
+            Lock::Stack(stack) => {
+                let name = record.and_then(|it| it.names.get(it.stacks.iter().position(|id| *id == stack)?));
+                let kind = if record.is_none_or(is_of_formae) { "stack" } else { "formation" };
+                (kind, name.map_or_else(|| stack.to_string(), ToString::to_string), "locked", stack)
+            }
+        };
+        let sentence = format!("The {kind} `{name}` is {state} by");
+        Self { sentence, stack, lock: json!({ "kind": kind, "name": name }) }
+    }
+}
