@@ -4,6 +4,7 @@ use crate::args::{self, Global};
 use crate::context::context;
 use crate::exit::Exit;
 use crate::interrupt::Interrupts;
+use crate::lock_wait::LockWait;
 use formwork_api::Client;
 use formwork_client::error::SessionError;
 use formwork_client::session::{self, Need};
@@ -14,6 +15,7 @@ pub(crate) struct Session {
     inner: session::Session,
     progress: args::Progress,
     interrupts: Cell<u32>,
+    lock_wait: LockWait,
 }
 
 impl Session {
@@ -23,7 +25,12 @@ impl Session {
     /// The configuration cannot be used, or this process cannot serve the data directory.
     pub(crate) async fn connect(global: &Global, need: Need) -> Result<Self, SessionError> {
         let inner = session::Session::connect(&context(), need).await?;
-        Ok(Self { inner, progress: global.progress, interrupts: Cell::new(0) })
+        Ok(Self {
+            inner,
+            progress: global.progress,
+            interrupts: Cell::new(0),
+            lock_wait: LockWait::new(global.lock_timeout),
+        })
     }
 
     pub(crate) fn client(&self) -> &Client {
@@ -32,6 +39,16 @@ impl Session {
 
     pub(crate) fn progress(&self) -> args::Progress {
         self.progress
+    }
+
+    /// The time that the command may still spend on waiting for locks.
+    pub(crate) fn lock_wait(&self) -> &LockWait {
+        &self.lock_wait
+    }
+
+    /// Resumes the operations whose process has died, if no other process would.
+    pub(crate) async fn recover(&self) -> Result<(), SessionError> {
+        self.inner.recover().await
     }
 
     /// Whether there is no store, so that a plan of this session cannot be applied by another.

@@ -13,6 +13,7 @@ mod graph;
 mod help;
 mod import;
 mod import_terraform;
+mod lock_timeout;
 mod only_pkl;
 mod operator;
 mod other_tools;
@@ -136,6 +137,8 @@ pub(crate) struct Global {
     pub(crate) color: When,
     #[arg(skip)]
     pub(crate) eval_limits: formwork_config::EvalLimits,
+    #[arg(skip)]
+    pub(crate) lock_timeout: std::time::Duration,
     /// The name of the command, without its arguments.
     #[arg(skip)]
     pub(crate) command: String,
@@ -354,7 +357,7 @@ pub(crate) struct Completions {
 
 /// The whole command tree.
 pub(crate) fn command_tree() -> clap::Command {
-    resource::add_commands(eval_limits::add_flags(Cli::command()))
+    resource::add_commands(lock_timeout::add_flag(eval_limits::add_flags(Cli::command())))
 }
 
 /// The name that the binary was called by, for use in suggested commands.
@@ -410,6 +413,7 @@ pub(crate) fn parse(
     }
     let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut tree))?;
     cli.global.eval_limits = eval_limits::parsed(&matches);
+    cli.global.lock_timeout = lock_timeout::parsed(&matches);
     matches.subcommand_name().unwrap_or_default().clone_into(&mut cli.global.command);
     properties::take(&mut cli.command, &matches, &parameters);
     if let Static::Status(Status::Agent(output)) = cli.command {

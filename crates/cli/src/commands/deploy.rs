@@ -8,6 +8,7 @@ use crate::args::{
 };
 use crate::error::CommandError;
 use crate::exit::Exit;
+use crate::lock_wait::{self, NEVER, OUTDATED};
 use crate::session::Session;
 use crate::ui::hint;
 use crate::ui::progress::{Ending, Next, Progress};
@@ -16,7 +17,7 @@ use crate::ui::{json, say};
 use formwork_api::view::{Outcome, decode};
 use formwork_api::{ApiError, Client, DeleteResult, ErrorDetail, HttpMethod, OperationAccepted, StreamItem};
 use formwork_diagnostics::clean;
-use formwork_model::OperationStatus;
+use formwork_model::{OperationStatus, WireCode};
 use serde_json::{Value, json};
 
 const DO_NOT_WAIT: &[(&str, &str)] = &[("wait", "false")];
@@ -34,12 +35,10 @@ pub(crate) async fn create(session: &Session, arguments: &CreateFormation) -> Re
         .with("plan_hash", arguments.plan_hash.as_deref())
         .with("on_failure", arguments.on_failure.get())
         .build();
-    let client = session.client().clone().with_timeout(None);
-    let begun = client.request(HttpMethod::Post, "/formations", DO_NOT_WAIT, Some(&body)).await;
-    let begun = begun.map_err(|error| CommandError::from(error).in_source(Some(source)))?;
+    let begun = start(session, (HttpMethod::Post, "/formations", DO_NOT_WAIT), Some(&body), NEVER).await;
+    let begun = begun.map_err(|error| error.in_source(Some(source)))?;
     let given = retry_flags(&arguments.template, &arguments.parameters);
-    follow_deploy(session, "create-formation", begun.body.unwrap_or_default(), arguments.no_wait, &given)
-        .await
+    follow_deploy(session, "create-formation", begun, arguments.no_wait, &given).await
 }
 
 pub(crate) async fn update(session: &Session, arguments: &UpdateFormation) -> Result<Exit, CommandError> {
@@ -54,23 +53,34 @@ pub(crate) async fn update(session: &Session, arguments: &UpdateFormation) -> Re
         .with("revision", arguments.revision)
         .with("unknown_outcomes", outcomes(&arguments.decisions)?)
         .build();
-    let client = session.client().clone().with_timeout(None);
     let query = [DO_NOT_WAIT, taking_over(arguments.take_over)].concat();
-    let begun = client.request(HttpMethod::Put, &path(&arguments.formation), &query, Some(&body)).await;
-    let begun = begun.map_err(|error| CommandError::from(error).in_source(source))?;
+    let replans = if arguments.plan_hash.is_some() { NEVER } else { OUTDATED };
+    let begun =
+        start(session, (HttpMethod::Put, &path(&arguments.formation), &query), Some(&body), replans).await;
+    let begun = begun.map_err(|error| error.in_source(source))?;
     let given = retry_flags(&arguments.template, &arguments.parameters);
-    follow_deploy(session, "update-formation", begun.body.unwrap_or_default(), arguments.no_wait, &given)
-        .await
+    follow_deploy(session, "update-formation", begun, arguments.no_wait, &given).await
 }
 
 pub(crate) async fn apply_plan(session: &Session, arguments: &ApplyPlan) -> Result<Exit, CommandError> {
     let path = format!("/plans/{}/apply", Client::segment(&arguments.plan.plan_hash));
     let body = Body::default().with("name", arguments.name.as_deref()).build();
-    let client = session.client().clone().with_timeout(None);
-    let begun = client.request(HttpMethod::Post, &path, DO_NOT_WAIT, Some(&body)).await?;
+    let begun = start(session, (HttpMethod::Post, &path, DO_NOT_WAIT), Some(&body), NEVER).await?;
     // The plan's file and parameters are not known here.
     let given = " --template-file … --parameter …";
-    follow_deploy(session, "apply-plan", begun.body.unwrap_or_default(), arguments.no_wait, given).await
+    follow_deploy(session, "apply-plan", begun, arguments.no_wait, given).await
+}
+
+/// Sends a request that starts an operation, waiting for its locks. `replans` is as in [`lock_wait::retry`].
+async fn start(
+    session: &Session,
+    (method, path, query): (HttpMethod, &str, &[(&str, &str)]),
+    body: Option<&Value>,
+    replans: &[WireCode],
+) -> Result<Value, CommandError> {
+    let client = session.client().clone().with_timeout(None);
+    let send = async || Ok(client.request(method, path, query, body).await?.body.unwrap_or_default());
+    lock_wait::retry(session, replans, send).await
 }
 
 /// Follows a deploy and prints the formation. If the deploy failed, the formation is still printed on stdout; the
@@ -164,7 +174,6 @@ pub(super) fn unknown_outcomes(
 }
 
 pub(crate) async fn delete(session: &Session, arguments: &DeleteFormation) -> Result<Exit, CommandError> {
-    let client = session.client().clone().with_timeout(None);
     // Only validates the flags: this route takes them as query parameters.
     outcomes(&arguments.decisions)?;
     let adopt = arguments.decisions.adopt.join(",");
@@ -175,8 +184,8 @@ pub(crate) async fn delete(session: &Session, arguments: &DeleteFormation) -> Re
             .into_iter()
             .filter(|(_, list)| !list.is_empty()),
     );
-    let begun = client.request(HttpMethod::Delete, &path(&arguments.formation), &query, None).await?;
-    let begun = begun.body.unwrap_or_default();
+    let begun =
+        start(session, (HttpMethod::Delete, &path(&arguments.formation), &query), None, OUTDATED).await?;
     if arguments.no_wait {
         json::print(&begun)?;
         return Ok(Exit::Done);

@@ -221,13 +221,16 @@ fn connection_hint(reason: &io::Error) -> &'static str {
     }
 }
 
+const WAIT_FOR_LOCK: &str = "to wait for it, pass `--lock-timeout DURATION`";
+
 /// The hint for an error response to a command on a forma, where it differs from [`response_hint`].
 fn forma_hint(error: &ApiError) -> Option<String> {
     let program = crate::args::program();
     match (error.body.code.as_str(), error.body.known_meta().operation_id) {
         ("OPERATION_IN_PROGRESS", Some(operation)) => {
-            Some(format!("to follow it, run `{program} command status {operation} --watch`"))
+            Some(format!("{WAIT_FOR_LOCK}; to follow it, run `{program} command status {operation} --watch`"))
         }
+        ("OPERATION_IN_PROGRESS", None) => Some(WAIT_FOR_LOCK.to_owned()),
         ("PLAN_OUTDATED", _) => Some("to see the current plan, pass `--simulate`".to_owned()),
         _ => None,
     }

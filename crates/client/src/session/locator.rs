@@ -76,6 +76,14 @@ impl LocalServer {
         Ok(())
     }
 
+    /// Resumes interrupted operations, if this process is the server and may write.
+    pub(super) async fn recover(&self) -> Result<(), SessionError> {
+        match self.host().filter(|_| self.need.recovers()) {
+            Some(host) => host.recover(false).await,
+            None => Ok(()),
+        }
+    }
+
     async fn client(&self) -> Result<Client, SessionError> {
         for tries in 0..MAX_TRIES {
             if let Some(host) = self.host() {

@@ -105,6 +105,20 @@ impl Session {
         SessionError::GivenUp { operation: operation.to_owned() }
     }
 
+    /// If this process is the server, resumes the operations whose process has died since the session began. An agent
+    /// does that by itself.
+    ///
+    /// # Errors
+    /// The store can't be read or written.
+    pub fn recover(&self) -> BoxFuture<'_, Result<(), SessionError>> {
+        Box::pin(async move {
+            match &self.location {
+                Server::Remote => Ok(()),
+                Server::Local(server) => server.recover().await,
+            }
+        })
+    }
+
     /// Ends the session. If this process is the server, it first finishes its operations and those of other clients.
     pub async fn leave(&self) {
         if let Some(host) = self.host() {

@@ -13,6 +13,7 @@ use crate::commands::request::{Body, required_template};
 use crate::commands::template_values;
 use crate::error::{CommandError, SourceText};
 use crate::exit::Exit;
+use crate::lock_wait::{self, NEVER, OUTDATED};
 use crate::session::Session;
 use crate::ui::hint;
 use crate::ui::plan;
@@ -81,24 +82,29 @@ pub(super) async fn apply(
     let name = required_name(&arguments.template)?;
     let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
     let parameters = template_values::template_parameters(&template, given, &arguments.template.parameters)?;
-    let existing = formation_name::find(session, name, arguments.project_id.as_deref()).await?;
-    let drawn = drawn(&template);
-    let deploy = Deploy {
-        template,
-        parameters,
-        existing,
-        variables: hint::variables(given.0, given.1) + &hint::parameters(&arguments.template.parameters),
-        project_id: arguments.project_id.clone(),
-        on_failure: arguments.chosen_on_failure(),
+    let attempt = async || {
+        let existing = formation_name::find(session, name, arguments.project_id.as_deref()).await?;
+        let drawn = drawn(&template);
+        let deploy = Deploy {
+            template: template.clone(),
+            parameters: parameters.clone(),
+            existing,
+            variables: hint::variables(given.0, given.1) + &hint::parameters(&arguments.template.parameters),
+            project_id: arguments.project_id.clone(),
+            on_failure: arguments.chosen_on_failure(),
+        };
+        let change = FormationChange {
+            name: name.to_owned(),
+            force: arguments.forces_all(),
+            forced: arguments.forced().to_vec(),
+            take_over: arguments.take_over,
+            action: Action::Deploy(Box::new(deploy)),
+        };
+        Box::pin(run_apply(session, arguments, change, drawn, None)).await
     };
-    let change = FormationChange {
-        name: name.to_owned(),
-        force: arguments.forces_all(),
-        forced: arguments.forced().to_vec(),
-        take_over: arguments.take_over,
-        action: Action::Deploy(Box::new(deploy)),
-    };
-    run_apply(session, arguments, change, drawn, None).await
+    // With `--yes` nobody has seen the plan, so one that lost a race is made again, also for a formation that exists now.
+    let replans = if arguments.yes { &[WireCode::PlanOutdated, WireCode::NameConflict] } else { NEVER };
+    lock_wait::retry(session, replans, attempt).await
 }
 
 /// Shows or applies a saved plan of a template.
@@ -193,7 +199,9 @@ pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         confirm: None,
         again: None,
     };
-    let exit = work.run(session, request(FormaCommandKind::Destroy, None), Arc::default()).await?;
+    let attempt =
+        async || Box::pin(work.run(session, request(FormaCommandKind::Destroy, None), Arc::default())).await;
+    let exit = lock_wait::retry(session, if arguments.yes { OUTDATED } else { NEVER }, attempt).await?;
     Ok(if exit == Exit::Changes { Exit::Done } else { exit })
 }
 

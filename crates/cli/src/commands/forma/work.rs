@@ -9,13 +9,14 @@ use crate::commands::deploy::{follow, unknown_outcomes};
 use crate::commands::refusals;
 use crate::error::CommandError;
 use crate::exit::Exit;
+use crate::lock_wait::{self, NEVER, OUTDATED};
 use crate::session::Session;
 use crate::ui::hint;
 use crate::ui::machine::print;
 use crate::ui::progress::Next;
 use crate::ui::{error, inventory as shown, plan, plan_report, say};
-use formwork_api::FormaCommand;
 use formwork_api::view::{FormaResult, decode};
+use formwork_api::{ErrorDetail, FormaCommand};
 use formwork_client::project::id::Source;
 use formwork_model::{OperationStatus, Severity, SourceMap, WireCode};
 use serde_json::Value;
@@ -251,8 +252,31 @@ impl Work<'_> {
         Ok(exit_code(session, operation.status == OperationStatus::Succeeded, failure))
     }
 
-    /// Sends the request with the user's decisions and its project.
+    /// Sends the request, and again after each wait for a lock that it needs. A plan that was shown or saved is named by
+    /// its hash, so waiting never applies another.
     async fn submit(
+        &self,
+        session: &Session,
+        request: &FormaCommand,
+        parked: Option<&Parked>,
+        drawn: &Arc<SourceMap>,
+    ) -> Result<Value, CommandError> {
+        let is_fixed = request.simulate || request.plan_hash.is_some() || request.plan.is_some();
+        let replans = if is_fixed || matches!(self.route, Route::Formation(_)) { NEVER } else { OUTDATED };
+        loop {
+            let send = async || Box::pin(self.send(session, request, parked, drawn)).await;
+            let response = lock_wait::retry(session, replans, send).await?;
+            // A preview reports a lock among its refusals, and may show the holder's unfinished work.
+            let refusal = response.pointer("/plan/refusals/0").and_then(|it| decode::<ErrorDetail>(it).ok());
+            match refusal {
+                Some(refusal) if lock_wait::outwait(session, &refusal).await? => {}
+                _ => return Ok(response),
+            }
+        }
+    }
+
+    /// Sends the request with the user's decisions and its project.
+    async fn send(
         &self,
         session: &Session,
         request: &FormaCommand,

@@ -1,0 +1,91 @@
+//! `--lock-timeout`, on every command that takes a lock or previews one that does.
+
+use clap::{Arg, ArgMatches, Command};
+use std::time::Duration;
+
+const FLAG: &str = "lock-timeout";
+
+/// The commands, each by its path.
+const COMMANDS: [&[&str]; 10] = [
+    &["apply"],
+    &["plan"],
+    &["destroy"],
+    &["state", "mv"],
+    &["state", "rm"],
+    &["import", "terraform"],
+    &["create-formation"],
+    &["update-formation"],
+    &["delete-formation"],
+    &["apply-plan"],
+];
+
+/// Adds the flag to its commands.
+pub(super) fn add_flag(tree: Command) -> Command {
+    add_below(tree, &[])
+}
+
+fn add_below(command: Command, path: &[&str]) -> Command {
+    if COMMANDS.iter().any(|known| *known == path) {
+        let flag = Arg::new(FLAG)
+            .long(FLAG)
+            .value_name("DURATION")
+            .value_parser(parse)
+            .help("Wait this long for other operations to release their locks [default: 0s]");
+        return command.arg(flag);
+    }
+    if !COMMANDS.iter().any(|known| known.starts_with(path)) {
+        return command;
+    }
+    command.mut_subcommands(|below| {
+        let name = below.get_name().to_owned();
+        add_below(below, &[path, &[name.as_str()]].concat())
+    })
+}
+
+fn parse(text: &str) -> Result<Duration, &'static str> {
+    let zero = (text == "0").then_some(Duration::ZERO);
+    zero.or_else(|| formwork_rules::parse_duration(text))
+        .ok_or("expected a duration such as `90s`, `10m` or `2h`")
+}
+
+/// The flag's value on a parsed command line; zero without it.
+pub(super) fn parsed(matches: &ArgMatches) -> Duration {
+    let levels = std::iter::successors(Some(matches), |matches| Some(matches.subcommand()?.1));
+    levels.last().and_then(|matches| matches.try_get_one(FLAG).ok().flatten().copied()).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_client::forma::Parameter;
+
+    fn timeout(line: &str, properties: Vec<Parameter>) -> Result<Duration, clap::Error> {
+        let words = std::iter::once("formwork").chain(line.split(' ')).map(Into::into);
+        Ok(crate::args::parse(words, |_| properties)?.global.lock_timeout)
+    }
+
+    #[test]
+    fn every_command_of_the_list_has_the_flag() {
+        let tree = crate::args::command_tree();
+        for path in COMMANDS {
+            let command = path.iter().fold(&tree, |command, name| command.find_subcommand(name).expect(name));
+            assert!(command.get_arguments().any(|flag| flag.get_long() == Some(FLAG)), "{path:?}");
+        }
+        assert_eq!(timeout("state rm a --lock-timeout 2m", Vec::new()).expect("valid").as_secs(), 120);
+        assert_eq!(timeout("state rm a", Vec::new()).expect("valid"), Duration::ZERO);
+        assert!(timeout("state rm a --lock-timeout soon", Vec::new()).is_err());
+    }
+
+    #[test]
+    fn a_property_of_the_same_name_wins() {
+        let file = tempfile::Builder::new().suffix(".pkl").tempfile().expect("a file");
+        let property = Parameter {
+            flag: "lockTimeout".to_owned(),
+            type_name: "String".to_owned(),
+            doc: None,
+            default: None,
+        };
+        let line = format!("apply {} --lock-timeout 9h --formwork-lock-timeout 5s", file.path().display());
+        assert_eq!(timeout(&line, vec![property]).expect("valid").as_secs(), 5);
+    }
+}
