@@ -10,8 +10,8 @@ use crate::{ControlError, Principal, access};
 use formwork_engine_core::shown_by;
 use formwork_forma_model::{Forma, Output, stack_id, wire};
 use formwork_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Part, ProjectId, Ref, RefTarget, Row,
-    Tree, Visibility, as_text,
+    Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Part, Path, ProjectId, Ref, RefTarget,
+    Row, Tree, Visibility, as_text,
 };
 use futures_util::future::BoxFuture;
 use indexmap::IndexMap;
@@ -171,7 +171,8 @@ impl FormaStacks {
     /// Checks the outputs of a forma. Returns a warning for each one that is left out because it is secret.
     ///
     /// # Errors
-    /// `VALIDATION_FAILED` for a reference to a resource that is neither declared nor in the state.
+    /// `VALIDATION_FAILED` for a reference to a resource that is neither declared nor in the state. In a top-level
+    /// output that is a warning.
     pub(super) async fn check_outputs(
         &self,
         p: &Principal,
@@ -201,7 +202,14 @@ impl FormaStacks {
             }
             if let Some(missing) = elsewhere.iter().find(|it| row_of(&rows, it).is_none()) {
                 let message = format!("The output `{name}` refers to `{missing}`, which does not exist");
-                found.push(Diagnostic::error(DiagnosticCode::UnknownReference, path, message).at(place));
+                // A top-level `outputs` may be a helper value of a forma that is older than outputs.
+                let report: fn(DiagnosticCode, Path, String) -> Diagnostic =
+                    if Path::of(["Outputs"]).contains(&path) {
+                        Diagnostic::warning
+                    } else {
+                        Diagnostic::error
+                    };
+                found.push(report(DiagnosticCode::UnknownReference, path, message).at(place));
             }
         }
         if found.has_errors() {

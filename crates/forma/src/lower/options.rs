@@ -3,6 +3,7 @@
 use super::values::{At, Lowered, object};
 use super::{Stop, Walk, children, node};
 use crate::{Forma, Safeguards};
+use formwork_forma_model::wire;
 use formwork_model::{Diagnostic, DiagnosticCode, NativeId, Path, Segment, SourceNode, Span, Suggest};
 use pkl_core::{Handle, Key, View};
 
@@ -71,12 +72,40 @@ impl Walk<'_, '_, '_> {
             let others = others.filter_map(|key| Some((key, own.child(&Segment::Key(key.into()))?.clone())));
             own.children = children(others.chain([("Outputs", outputs.node)]));
         }
-        let Some(outputs) = self.outputs_block(self.contents, self.session.module())? else {
-            return Ok(false);
-        };
+        let Some(outputs) = self.top_level_outputs()? else { return Ok(false) };
         forma.outputs = outputs.value.members().unwrap_or_default().into_iter().collect();
         self.nodes.outputs = outputs.node;
         Ok(true)
+    }
+
+    /// The module's `outputs`. If any part of it cannot be stored, all of it is ignored with a warning: it may be a
+    /// helper value of a forma that is older than outputs.
+    fn top_level_outputs(&mut self) -> Result<Option<Lowered>, Stop> {
+        let outer = (std::mem::take(&mut self.found), self.reported.clone());
+        let lowered = self.outputs_block(self.contents, self.session.module());
+        let lowered = self.recovered(lowered, Span::default());
+        let found = std::mem::replace(&mut self.found, outer.0);
+        let lowered = lowered?.flatten();
+        let problem = found.errors().next().map(|error| match &error.place {
+            Some(place) => format!("{} ({place})", error.message),
+            None => error.message.clone(),
+        });
+        let problem = problem.or_else(|| {
+            let mut members = lowered.as_ref()?.value.members()?.into_iter();
+            let (name, _) =
+                members.find(|(_, it)| wire::read_value(wire::write_value(it), self.project).is_err())?;
+            Some(format!("`{name}` has a key that is reserved for references and secrets"))
+        });
+        let Some(problem) = problem else {
+            self.found.extend(found.iter().cloned());
+            return Ok(lowered);
+        };
+        self.reported = outer.1;
+        // No excerpt is shown, since the secrets of an ignored value are not masked.
+        let message = "The top-level `outputs` is ignored, because it cannot be stored";
+        let warning = Diagnostic::warning(DiagnosticCode::WrongType, Path::root(), message).note(problem);
+        self.push(warning.hint("correct it; or, if it is a helper value, mark it `local` or `hidden`"));
+        Ok(Some(object(Vec::new(), Span::default())))
     }
 
     /// The property `outputs` of `holder`, which the forma writes in `owner`; `None` if it is null or missing.
