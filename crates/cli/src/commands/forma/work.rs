@@ -137,7 +137,12 @@ impl Work<'_> {
         if let Route::Formation(change) = &self.route {
             change.reject_drift(&planned)?;
         }
-        if changed && !self.ask_confirmation()? {
+        if !self.yes && matches!(self.route, Route::Commands) && changes_only_descriptions(&planned) {
+            // Scripts of the first release do this, and no object is at stake.
+            crate::ui::notice::warn(
+                "only a description changes, so it is stored without confirmation; any other change needs `--yes`",
+            );
+        } else if changed && !self.ask_confirmation()? {
             say(format_args!("{}: nothing was done", self.verb));
             return Ok(Exit::Failed);
         }
@@ -339,6 +344,13 @@ impl Work<'_> {
         let confirms = self.confirm.is_some_and(|description| description.confirm);
         Ok((!confirms || answers_yes("Do you accept the description above?")?) && answers_yes(self.question)?)
     }
+}
+
+fn changes_only_descriptions(planned: &FormaResult) -> bool {
+    let (settings, changes) = (&planned.plan.settings, &planned.plan.changes);
+    !settings.is_empty()
+        && settings.iter().all(|setting| setting.kind == "description")
+        && changes.iter().all(|change| change.action == "no-op" && change.details.settings.is_empty())
 }
 
 fn has_only(request: &FormaCommand) -> bool {

@@ -239,6 +239,55 @@ fn a_top_level_outputs_with_a_type_or_a_modifier_is_the_formas_own() {
 }
 
 #[test]
+fn a_top_level_outputs_that_cannot_be_stored_is_ignored_with_a_warning() {
+    let (home, cloud) = project();
+    let uses = forma(&bucket("one", "size = outputs.size"));
+    home.write("main.pkl", format!("{uses}outputs {{ size = 2; wait = 5.s }}"));
+    crate::golden!("outputs_are_ignored", home.run(&["eval", "main.pkl"]).ok().stderr);
+    apply(&home, &[]).ok();
+    assert_eq!(names(&cloud), ["one"]);
+    for own in [
+        "later = throw(\"not read\")",
+        "[1] = 2",
+        "mixed { a = 1; 2 }",
+        "data { [\"$res\"] = true }",
+        "secret = formae.value(\"canary\").opaque; twice = (it) -> it * 2",
+    ] {
+        home.write("main.pkl", format!("{uses}outputs {{ size = 2; {own} }}"));
+        let planned = apply(&home, &["--simulate", "--detailed-exitcode"]).ok();
+        says(&planned, "The top-level `outputs` is ignored");
+        assert!(!planned.stderr.contains("canary"), "{}", planned.stderr);
+    }
+    home.write(
+        "main.pkl",
+        format!(
+            "{uses}outputs {{ size = 2; name = {} }}",
+            name_of("gone").replace(" }", "; stack = \"other\" }")
+        ),
+    );
+    says(&apply(&home, &[]).ok(), "which does not exist");
+}
+
+#[test]
+fn only_a_description_is_changed_without_confirmation() {
+    let (home, _cloud) = project();
+    applied(&home, &bucket("one", ""), &[]).ok();
+    let unconfirmed = |stack: &str, resource: &str| {
+        let stack = format!("label = \"site\"; {stack}");
+        home.write("main.pkl", forma(&bucket("one", resource)).replace("label = \"site\"", &stack));
+        home.run(&["apply", "main.pkl", "--mode", "reconcile"])
+    };
+    says(&unconfirmed("description = \"New\"", "").ok(), "warning: only a description changes");
+    apply(&home, &["--simulate", "--detailed-exitcode"]).ok();
+    let ttl = "description = \"Newer\"; policies { new formae.TTLPolicy { ttl = 1.h } }";
+    for (stack, resource) in
+        [(ttl, ""), ("description = \"Newer\"", "size = 2"), ("description = \"Newer\"", PROTECT)]
+    {
+        says(&unconfirmed(stack, resource).exits(2), "cannot ask for confirmation");
+    }
+}
+
+#[test]
 fn the_state_of_a_formation_is_not_edited() {
     let (home, _cloud) = project();
     applied(&home, &bucket("one", ""), &[]).ok();
