@@ -86,6 +86,7 @@ impl Runtime {
         let reader = store.reader();
         let directory = Arc::new(PlatformDirectory(Platform::new(store.clone(), key.clone())));
         let allowed = variables(egress::ALLOWED_HOSTS).map(Secret::into_exposed).unwrap_or_default();
+        let egress = egress::Egress::new(http, &allowed, control.clone());
         Arc::new_cyclic(|this| Self {
             authenticator: Authenticator::new(reader.clone(), key.clone(), directory),
             control,
@@ -95,7 +96,7 @@ impl Runtime {
             owner,
             stopping: Shutdown::new(),
             wake: Notify::new(),
-            egress: egress::Egress::new(http, &allowed),
+            egress,
             models: models::State::default(),
             generations: generation::State::default(),
             jobs: jobs::State::default(),

@@ -21,6 +21,9 @@ const MAX_TOKEN: usize = 4096;
 /// Why a server with a retired instance key is not ready.
 pub(crate) const KEY_ROTATED: &str = "The instance key was rotated; restart the server with the new key";
 
+/// The routes that a server with a retired instance key still answers.
+const PROBES: [&str; 3] = ["/health", "/api/v1/health", "/ready"];
+
 /// How a route shares the server with others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Pace {
@@ -57,6 +60,11 @@ fn needs_token(app: &App, request: &Request) -> bool {
 
 /// Authenticates a request that needs a token, and asks each extension to admit the caller.
 pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, next: Next) -> Response {
+    if !PROBES.contains(&request.uri().path())
+        && let Err(failure) = require_current_key(&app).await
+    {
+        return failure.into_response();
+    }
     // Only `dispatch` in this process can give a request its caller beforehand.
     let is_known = request.extensions().get::<Caller>().is_some();
     if !is_known && needs_token(&app, &request) {
@@ -64,11 +72,6 @@ pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, n
             Ok(caller) => caller,
             Err(failure) => return failure.into_response(),
         };
-        if !request.method().is_safe()
-            && let Err(failure) = require_current_key(&app).await
-        {
-            return failure.into_response();
-        }
         for extension in app.options.extensions.iter() {
             if let Err(refusal) = extension.admit(&caller.0).await {
                 return ApiFailure::from(refusal).into_response();
@@ -79,7 +82,7 @@ pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, n
     next.run(request).await
 }
 
-/// Fails on a server that was left running during a rotation: it would encrypt new secrets for the retired key.
+/// Fails on a server that was left running during a rotation: it would accept, sign and encrypt with the retired key.
 async fn require_current_key(app: &App) -> Result<(), ApiFailure> {
     if app.control.instance().probe_store().await? {
         return Ok(());

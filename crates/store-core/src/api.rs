@@ -19,6 +19,10 @@ pub trait Store: Send + Sync + 'static {
     /// cursor.
     fn event_signal(&self) -> tokio::sync::watch::Receiver<u64>;
 
+    /// Makes every later write fail unless the store still belongs to the instance key with this id. The check is part
+    /// of the write's transaction, so a process that outlives a rotation stores nothing.
+    fn bind_to_key(&self, key_id: String);
+
     /// Begins an operation: takes the leases of its locks in id order, checks that the plan's
     /// bases still hold, and stores the operation, its plan, its sealed slots, its new rows, its
     /// first entry, events and objects, all in one transaction.

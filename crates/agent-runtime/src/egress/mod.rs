@@ -7,13 +7,15 @@ pub(crate) use events::Events;
 
 use crate::{Error, Result};
 use bytes::Bytes;
+use formwork_control::Control;
 use formwork_http::header::{self, HeaderMap};
 use formwork_http::{Body, Client, Method, Request, StatusCode, Url};
-use formwork_model::Json;
+use formwork_model::{Json, WireCode};
 use formwork_secret::Redactor;
 use http_body_util::BodyExt as _;
 use rule::Rule;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The variable that lists the exceptions.
@@ -165,15 +167,16 @@ impl Arriving {
 }
 
 /// Sends requests under the rule.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Egress {
     client: Client,
-    rule: std::sync::Arc<Rule>,
+    rule: Arc<Rule>,
+    control: Arc<Control>,
 }
 
 impl Egress {
-    pub(crate) fn new(client: Client, allowed: &str) -> Self {
-        Self { client, rule: Rule::parse(allowed).into() }
+    pub(crate) fn new(client: Client, allowed: &str, control: Arc<Control>) -> Self {
+        Self { client, rule: Rule::parse(allowed).into(), control }
     }
 
     /// Sends a request once and reads the whole answer.
@@ -186,6 +189,13 @@ impl Egress {
 
     /// Sends a request once and returns when the headers of the answer arrive.
     pub async fn open(&self, request: Outbound) -> Result<Arriving> {
+        // Work that was running during a rotation can store no result, and the next process repeats it.
+        if matches!(self.control.instance().probe_store().await, Ok(false)) {
+            return Err(Error::wire(
+                WireCode::ShuttingDown,
+                "The instance key was rotated, so the request was not sent.",
+            ));
+        }
         let (timeout, deadline) = (request.timeout, tokio::time::Instant::now() + request.timeout);
         let followed = Box::pin(self.follow(request, deadline));
         tokio::time::timeout_at(deadline, followed).await.map_err(|_| timed_out(timeout))?

@@ -62,7 +62,9 @@ impl JobLeases {
         ttl_millis: u64,
     ) -> BoxFuture<'a, Result<BTreeSet<String>, ControlError>> {
         Box::pin(async move {
-            let wanted = if self.instance.probe_store().await? { wanted } else { BTreeSet::new() };
+            if !self.instance.probe_store().await? {
+                return Ok(BTreeSet::new());
+            }
             let claimant = owner.clone();
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 let now = tx.now()?;

@@ -40,6 +40,9 @@ pub trait Backend: Send + Sync + 'static {
     /// Returns a channel that holds the number of the newest stored event.
     fn signal(&self) -> watch::Receiver<u64>;
 
+    /// Implements [`Store::bind_to_key`]. A database whose key cannot be rotated has nothing to check.
+    fn expect_key(&self, _key_id: String) {}
+
     /// Runs a job in a transaction of its own. The changes are durable when this returns `Ok`, and are rolled
     /// back if the job fails.
     fn write<T, E>(
@@ -60,6 +63,10 @@ impl<B: Backend> Store for B {
 
     fn event_signal(&self) -> watch::Receiver<u64> {
         self.signal()
+    }
+
+    fn bind_to_key(&self, key_id: String) {
+        self.expect_key(key_id);
     }
 
     async fn begin(&self, begin: Begin) -> Result<Begun, StoreError> {

@@ -2,11 +2,11 @@
 
 use super::worker::{Connection, Lost, Ran, Readers, Writer};
 use super::{Control, SqlTables};
-use crate::StoreError;
+use crate::{InstanceRecord, StoreError};
 use formwork_store_core::backend::{Backend, Snapshots, Stored, Tables, Write};
 use std::fmt;
 use std::marker::PhantomData;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use tokio::sync::{oneshot, watch};
 
 /// A store in a SQL database: [`SqliteStore`](crate::SqliteStore) or
@@ -17,6 +17,8 @@ pub struct SqlStore<Database> {
     writer: Writer,
     reader: Arc<SqlReader>,
     signal: watch::Sender<u64>,
+    /// The id of the instance key that this process uses.
+    key_id: OnceLock<Arc<str>>,
     database: PhantomData<fn() -> Database>,
 }
 
@@ -40,12 +42,27 @@ impl<Database> SqlStore<Database> {
         let signal = watch::Sender::new(newest);
         let writer = Writer::start(writer, signal.clone()).map_err(no_thread)?;
         let reader = Arc::new(SqlReader { readers: Readers::start(reading).map_err(no_thread)? });
-        Ok(Self { writer, reader, signal, database: PhantomData })
+        Ok(Self { writer, reader, signal, key_id: OnceLock::new(), database: PhantomData })
     }
 }
 
 fn no_thread(error: std::io::Error) -> StoreError {
     StoreError::Fault { doing: "starting a thread", source: Box::new(error) }
+}
+
+/// A write of a process that was left running during a rotation.
+#[derive(Debug, thiserror::Error)]
+#[error("the instance key was rotated; restart this process with the new key")]
+struct KeyRotated;
+
+/// Fails if the store belongs to another key than the expected one.
+fn require_key(tables: &mut dyn Tables, expected: Option<&str>, doing: &'static str) -> Stored<()> {
+    let Some(expected) = expected else { return Ok(()) };
+    let record = tables.object(InstanceRecord::ID)?.as_ref().and_then(InstanceRecord::of);
+    if record.is_some_and(|record| record.key_id != expected) {
+        return Err(StoreError::Fault { doing, source: Box::new(KeyRotated) });
+    }
+    Ok(())
 }
 
 impl<Database: 'static> Backend for SqlStore<Database> {
@@ -59,6 +76,10 @@ impl<Database: 'static> Backend for SqlStore<Database> {
         self.signal.subscribe()
     }
 
+    fn expect_key(&self, key_id: String) {
+        self.key_id.get_or_init(|| key_id.into());
+    }
+
     async fn write<T, E>(
         &self,
         write: Write,
@@ -69,10 +90,14 @@ impl<Database: 'static> Backend for SqlStore<Database> {
         E: From<StoreError> + Send + 'static,
     {
         let Write { doing, .. } = write;
+        let key_id = self.key_id.get().cloned();
         let (answer, answered) = oneshot::channel();
         let job = Box::new(move |tables: Result<&mut SqlTables<'_>, Lost>| {
             let done = match tables {
-                Ok(tables) => job(tables),
+                Ok(tables) => match require_key(tables, key_id.as_deref(), doing) {
+                    Ok(()) => job(tables),
+                    Err(error) => Err(error.into()),
+                },
                 Err(lost) => Err(lost.while_(doing).into()),
             };
             let keep = done.is_ok();
