@@ -2,7 +2,8 @@
 
 use crate::access::{AuditLog, Authentication, Authoriser, PlatformDirectory, ProjectRecords, Tokens, Users};
 use crate::background::{
-    Discovery, HealthMonitor, JobLeases, Reaper, Redeclarer, StackPolicies, Syncer, WatchedStacks,
+    Discovery, HealthMonitor, JobLeases, Reaper, Redeclarer, RestoredWork, StackPolicies, Syncer,
+    WatchedStacks, pause_restored,
 };
 use crate::catalog::ResourceTypes;
 use crate::conventions::{FormationNames, FrontEndConventions};
@@ -58,6 +59,7 @@ pub struct Control {
     stack_policies: StackPolicies,
     reaper: Reaper,
     job_leases: JobLeases,
+    restored_work: RestoredWork,
     inventory: Inventory,
     drift_reports: DriftReports,
     forma_graphs: FormaGraphs,
@@ -97,8 +99,10 @@ impl Control {
         Box::pin(async move {
             let OutsideTypes { custom, plugins } = outside;
             instance::claim(&*store, &key).await?;
+            store.bind_to_key(key.id().to_string());
             let reader = store.reader();
             let key = instance::with_inheritance(&*reader, key).await?;
+            pause_restored(&*store, &key).await?;
             let platform = Platform::new(store.clone(), key.clone());
             let PluginTypes { catalog: declared, served, namespaces, schemas, writer, installed } = plugins;
             let registry = Arc::new(registry(&platform, &custom, served, &clock, &options.engine)?);
@@ -184,6 +188,7 @@ impl Control {
             ),
             reaper: Reaper::new(services, &projects, &authoriser, &stacks, &health, &redeclarer, deployer),
             job_leases: JobLeases::new(services, &instance),
+            restored_work: RestoredWork::new(services, &authoriser),
             inventory: Inventory::new(services, &formation_views, &stacks, &health, deployer),
             drift_reports: DriftReports::new(
                 services,
@@ -300,6 +305,11 @@ impl Control {
     /// Assigns each background job to one of the agents that share a store.
     pub fn job_leases(&self) -> &JobLeases {
         &self.job_leases
+    }
+
+    /// Lists, resumes and discards the work that a restore has paused.
+    pub fn restored_work(&self) -> &RestoredWork {
+        &self.restored_work
     }
 
     /// Lists and counts the stacks, resources, targets and policies of a project.

@@ -10,7 +10,7 @@
 //! | `operations/` | [`Operations`] | |
 //! | `formation/` | [`Templates`], [`Formations`], [`FormationViews`] | `FormationRecords` |
 //! | `forma/` | [`Formae`], [`State`] | `FormaPlanner`, `FormaStacks` |
-//! | `background/` | [`Syncer`], [`Discovery`], [`StackPolicies`], [`Reaper`], [`JobLeases`] | `HealthMonitor`, `Redeclarer`, `WatchedStacks` |
+//! | `background/` | [`Syncer`], [`Discovery`], [`StackPolicies`], [`Reaper`], [`JobLeases`], [`RestoredWork`] | `HealthMonitor`, `Redeclarer`, `WatchedStacks` |
 //! | `inventory/` | [`Inventory`], [`DriftReports`], [`FormaGraphs`], [`Extractor`], [`Monitoring`] | |
 //! | `objects/` | [`Projects`], [`Resources`] | |
 //! | top level | [`Instance`], [`ResourceTypes`], [`Gatekeeper`] | `FormationNames` |
@@ -58,9 +58,9 @@ mod target_type;
 
 pub use access::{AuditEntry, AuditLog, Authentication, PlatformDirectory, Project, Tokens, Users};
 pub use background::{
-    Cadence, Discovery, DiscoveryReport, DiscoveryTimers, FoundResource, HealthState, JobLeases,
-    PolicyAction, PolicyTimers, ReapReport, Reaper, SkipScope, SkippedObjects, StackPolicies, SyncTimers,
-    Syncer, Synchronize, Synchronized, TargetHealth,
+    Cadence, Discovery, DiscoveryReport, DiscoveryTimers, FoundResource, HealthState, JobLeases, PausedWork,
+    PolicyAction, PolicyTimers, ReapReport, Reaper, RestoredWork, SkipScope, SkippedObjects, StackPolicies,
+    SyncTimers, Syncer, Synchronize, Synchronized, TargetHealth, Verdict, pause_restored,
 };
 pub use control::{Control, ControlOptions};
 pub use deploy::{

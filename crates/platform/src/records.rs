@@ -39,7 +39,7 @@ pub fn marked(type_name: &str, member: &str, limit: usize) -> ListQuery {
     }
 }
 
-fn entry(type_name: &str) -> Result<&'static TypeEntry, DomainError> {
+pub(crate) fn entry(type_name: &str) -> Result<&'static TypeEntry, DomainError> {
     let found = PlatformCatalog::shared().entry(type_name).map(|entry| &**entry);
     found.ok_or_else(|| DomainError::Fault(format!("`{type_name}` is not a type of the platform").into()))
 }

@@ -32,4 +32,4 @@ pub use instance::InstanceRecord;
 pub use locks::{Lock, Locks, TargetAccess};
 pub use mem::{Durability, Fault, MemOptions, MemStore};
 pub use reader::{ListQuery, OpenOperation, Page, Reader};
-pub use restored::{is_restored, mark_restored};
+pub use restored::{RestoreRecord, RestoreStage, is_restored, mark_restored};

@@ -7,6 +7,7 @@ use crate::{Error, Permit, Record, Result, Runtime, Tx};
 use formwork_http::Method;
 use formwork_model::{ActorId, Json, ProjectId, Timestamp};
 use formwork_platform::records::{PAUSED, iso, marked};
+use formwork_platform::work::restored;
 use serde_json::json;
 use std::sync::Arc;
 
@@ -158,7 +159,7 @@ async fn expire(runtime: &Runtime, approval: Record) -> Result<Record> {
     Resolution { approval, status: "expired", more: Json::Null, permit: None }.refuse(runtime, told).await
 }
 
-/// Expires the pending approvals whose time is over at `now`.
+/// Expires the pending approvals whose time is over at `now`, except those that a restore has paused.
 pub async fn expire_approvals(runtime: &Runtime, now: Timestamp) -> Result<()> {
     let mut query = marked(APPROVAL, PAUSED, 50);
     loop {
@@ -168,7 +169,8 @@ pub async fn expire_approvals(runtime: &Runtime, now: Timestamp) -> Result<()> {
         }
         for approval in page.into_iter().filter_map(Record::of).collect::<Vec<_>>() {
             // One that expires leaves the list. Another process may have been first.
-            if !is_expired(&approval, now) || expire(runtime, approval).await.is_err() {
+            let waits = !is_expired(&approval, now) || restored::is_marked(&approval);
+            if waits || expire(runtime, approval).await.is_err() {
                 query.offset += 1;
             }
         }

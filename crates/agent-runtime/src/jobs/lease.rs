@@ -34,13 +34,14 @@ pub(super) struct Lease {
 }
 
 impl Lease {
-    /// Claims a record that is due. `None` if it is not, or if its project has no room for another run.
+    /// Claims a record that is due. `None` if it is not, if it is paused, or if its project has no room for another run.
     pub(super) async fn claim(runtime: &Runtime, id: &str) -> Result<Option<(Self, Record)>> {
         let (id, claim) = (id.to_owned(), format!("{} {}", runtime.owner, records::new_id("claim")));
         runtime
             .write(move |tx| {
                 let now = tx.now()?;
-                let Some(Entry { kind, .. }) = queue::get(tx.raw, &id)?.filter(|entry| entry.due <= now)
+                let Some(Entry { kind, .. }) =
+                    queue::get(tx.raw, &id)?.filter(|entry| entry.due <= now && !entry.paused)
                 else {
                     return Ok(None);
                 };
@@ -55,7 +56,14 @@ impl Lease {
                     return Ok(None);
                 }
                 let (due, counts_in) = (after(now, LEASE), counts.then(|| record.project.clone()));
-                let entry = Entry { kind, record: id.clone(), due, claim: Some(claim.clone()), counts_in };
+                let entry = Entry {
+                    kind,
+                    record: id.clone(),
+                    due,
+                    claim: Some(claim.clone()),
+                    counts_in,
+                    paused: false,
+                };
                 queue::write(tx.raw, &entry)?;
                 Ok(Some((Self { kind, id, claim }, record)))
             })

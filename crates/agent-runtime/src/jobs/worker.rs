@@ -1,6 +1,6 @@
 //! Who takes work from the queue: an agent process takes all that is due, and a waiting request takes its own.
 
-use super::lease::{LOST, Lease, until};
+use super::lease::{LOST, Lease, after, until};
 use super::{deliveries, evals, runs, triggers};
 use crate::{Record, Result, Runtime};
 use formwork_model::Timestamp;
@@ -15,6 +15,8 @@ use tokio::sync::Semaphore;
 const POLL: Duration = Duration::from_secs(1);
 /// The shortest pause between two readings.
 const GLANCE: Duration = Duration::from_millis(20);
+/// How long a run sleeps before it looks again at a child that a restore has paused.
+const PAUSED: Duration = Duration::from_secs(10);
 /// How many records of one kind an agent process works on at once.
 const AT_ONCE: usize = 32;
 
@@ -91,7 +93,7 @@ pub(super) struct Attended {
 }
 
 /// Waits until a record ends or needs input, and does its work unless another process does. It returns earlier if the
-/// record sleeps for longer than `patience`, or if this process stops.
+/// record sleeps for longer than `patience`, if a restore has paused it, or if this process stops.
 pub(super) async fn attend(runtime: &Runtime, record: &Record, patience: Duration) -> Result<Attended> {
     let read = || runtime.get(&record.project, &record.type_name, &record.id);
     let mut pause = GLANCE;
@@ -99,6 +101,9 @@ pub(super) async fn attend(runtime: &Runtime, record: &Record, patience: Duratio
         let Some(entry) = queue::read(&*runtime.reader, &record.id).await? else {
             return Ok(Attended { record: read().await?, goes_on: None });
         };
+        if entry.paused {
+            return Ok(Attended { record: read().await?, goes_on: Some(after(runtime.now(), PAUSED)) });
+        }
         let wait = until(runtime.now(), entry.due);
         let is_stopping = runtime.stopping.is_triggered();
         if is_stopping || (entry.claim.is_none() && !wait.is_zero()) {

@@ -193,3 +193,22 @@ async fn an_agent_that_reacts_to_expiry_by_asking_again_comes_to_an_end() {
     ]);
     assert_eq!((totals, sent(&world)), (json!([3, 2]), json!([])));
 }
+
+#[tokio::test]
+async fn a_restored_approval_expires_only_after_it_is_resumed() {
+    let world = World::new().await;
+    let (agent, _) = refunds(&world, json!({ "on_approval_expiry": "react" })).await;
+    let paths = [pending(&world, &agent).await, pending(&world, &agent).await];
+    let world = world.restored().await;
+    let sweep = async || {
+        expire_approvals(&world.runtime, world.runtime.now().plus(48 * 3_600_000)).await.expect("swept");
+        world.runtime.idle().await;
+        world.get("/generations").await["total"].clone()
+    };
+    assert_eq!(sweep().await, 2);
+    let first = world.get(&paths[0]).await;
+    world.post("/automation/discard", json!({ "ids": [first["id"]] })).await.ok();
+    world.post("/automation/resume", json!({})).await.ok();
+    assert_eq!(sweep().await, 3, "the agent reacts only to the one that was resumed");
+    assert_eq!(world.get("/approvals?status=expired").await["total"], 2);
+}

@@ -9,7 +9,9 @@ use formwork_engine::{EngineOptions, SystemClock};
 use formwork_model::{InstanceKey, Json, Secret};
 use formwork_scripted_provider::Provider;
 use formwork_store::testing::TestPostgres;
-use formwork_store::{MemOptions, MemStore, PostgresOptions, PostgresStore, Store};
+use formwork_store::{
+    MemOptions, MemStore, NewObject, PostgresOptions, PostgresStore, RestoreRecord, RestoreStage, Store,
+};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -95,6 +97,25 @@ impl World {
         });
         let router = formwork_server::local_router(control, runtime.server_options());
         Self { runtime, provider, router, token: ADMIN.to_owned() }
+    }
+
+    /// A new process over the same store, which is marked as a restore marks it.
+    pub(crate) async fn restored(&self) -> Self {
+        let marked = self.runtime.write(|tx| {
+            let now = tx.now()?;
+            let doc = json!(RestoreRecord { taken_at: now, restored_at: now, stage: RestoreStage::Unpaused });
+            let (id, type_name) = (RestoreRecord::ID.to_owned(), RestoreRecord::ID.to_owned());
+            Ok(tx.raw.insert(NewObject {
+                id,
+                type_name,
+                project: None,
+                doc,
+                keys: Vec::new(),
+                links: Vec::new(),
+            })?)
+        });
+        marked.await.expect("written");
+        Self::over(self.runtime.store.clone(), self.provider.clone(), &[]).await
     }
 
     /// The same server, spoken to with another token.

@@ -10,11 +10,14 @@ use std::path::PathBuf;
 pub(crate) enum Admin {
     /// Write a consistent backup of the ledger, also while servers run; the instance key is not in it
     Backup {
-        /// The file to write, or `-` for standard output; an earlier backup is replaced
+        /// The file to write, or `-` for standard output; an earlier backup of the same ledger is replaced
         file: PathBuf,
         /// Back up a SQLite ledger even though it is reported as an incomplete or outdated copy
         #[arg(long)]
         as_is: bool,
+        /// Replace a backup even if it is of another ledger, or has changes that this ledger lacks
+        #[arg(long)]
+        force: bool,
     },
     /// Check that a backup is complete and undamaged
     Verify {

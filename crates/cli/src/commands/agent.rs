@@ -7,7 +7,7 @@ use crate::exit::Exit;
 use crate::interrupt::StopRequest;
 use crate::ui::{machine, say};
 use formwork_client::error::SessionError;
-use formwork_client::session::{Holder, Host, current};
+use formwork_client::session::{Holder, Host, current, restored};
 use formwork_config::{Environment, Settings};
 use formwork_server::Tls;
 use rustix::process::{Pid, Signal, kill_process};
@@ -23,7 +23,7 @@ pub(crate) async fn run(_: &Global, command: Agent) -> Result<Exit, CommandError
     let settings = Settings::from_environment(&Environment::from_process())?;
     match command {
         Agent::Start(arguments) => start(settings, &arguments).await,
-        Agent::Status(output) => status(&settings, &output),
+        Agent::Status(output) => status(&settings, &output).await,
         Agent::Stop => stop(&settings).await,
     }
 }
@@ -92,21 +92,25 @@ fn holder(settings: &Settings) -> Result<Option<Holder>, CommandError> {
     current(&path).map_err(|source| SessionError::Lock { path, source }.into())
 }
 
-fn status(settings: &Settings, output: &FormaOutput) -> Result<Exit, CommandError> {
+async fn status(settings: &Settings, output: &FormaOutput) -> Result<Exit, CommandError> {
     // Human and machine output are the same document.
     let print = |document| machine::print(&document, output.output_schema);
     let Some(holder) = holder(settings)? else {
         print(json!({ "running": false }))?;
         return Ok(Exit::Failed);
     };
-    print(json!({
+    let mut status = json!({
         "running": true,
         "resident": holder.resident,
         "pid": holder.pid,
         "since_ms": holder.since,
         "version": holder.version,
         "socket": settings.data_dir.agent_socket(),
-    }))?;
+    });
+    if let Some(count) = restored::count_of_agent(settings).await {
+        status["paused_since_restore"] = count.into();
+    }
+    print(status)?;
     Ok(Exit::Done)
 }
 

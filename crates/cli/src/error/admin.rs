@@ -20,6 +20,9 @@ pub(crate) enum OperatorError {
     File { doing: &'static str, path: PathBuf, source: io::Error },
     #[error("`{}` exists and is not a backup, so it is not overwritten", path.display())]
     Occupied { path: PathBuf },
+    /// `problem` continues "the backup".
+    #[error("the backup `{}` {problem}, so it is not overwritten", path.display())]
+    Irreplaceable { path: PathBuf, problem: &'static str },
     #[error("`{}` is a directory, and a backup is one file", path.display())]
     Directory { path: PathBuf },
     #[error("a backup is binary, and is not written to a terminal")]
@@ -52,6 +55,9 @@ impl OperatorError {
                 "stop the agent with `formwork agent stop`, or wait for the running command"
             }
             Self::Occupied { .. } => "choose another name, or delete the file",
+            Self::Irreplaceable { .. } => {
+                "if the ledger was lost, restore that backup; otherwise choose another name, or pass `--force`"
+            }
             Self::Directory { path } => {
                 return Some(format!(
                     "name a file in it, such as `{}`",

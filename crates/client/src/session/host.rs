@@ -7,7 +7,7 @@ use super::lock::{DataLock, Holder};
 use super::need::Need;
 use super::recovery::WaitReporter;
 use super::schema_source::InstalledSchemas;
-use super::{plugins, stores, telemetry};
+use super::{plugins, restored, stores, telemetry};
 use crate::context::{BoxFuture, Context, Notice};
 use crate::error::SessionError;
 use formwork_api::Client;
@@ -90,6 +90,7 @@ impl Host {
                 return Ok(None);
             };
             host.recover(false).await?;
+            restored::announce(context, settings, &host.control).await?;
             Ok(Some(host))
         })
     }
@@ -260,20 +261,34 @@ impl Host {
     async fn run(self, settings: &Settings, stop: BoxFuture<'_, ()>) {
         let owner = self.holder().filter(|_| is_shared(settings)).map(Holder::owner);
         let jobs = Jobs::new(&self.control, owner);
+        let work = async {
+            tokio::select! {
+                () = self.keep_recovering() => {}
+                () = Box::pin(run_periodic_jobs(&self.control, settings, &jobs)) => {}
+                () = Box::pin(self.agents.serve(&self.context)) => {}
+            }
+            // It stays up, so that its clients and its readiness probe learn why.
+            tracing::error!(
+                "the instance key was rotated, so this agent has stopped all work; restart it with the new key"
+            );
+            std::future::pending::<()>().await;
+        };
         tokio::select! {
             () = stop => {}
-            () = self.keep_recovering() => {}
-            () = Box::pin(run_periodic_jobs(&self.control, settings, &jobs)) => {}
-            () = Box::pin(self.agents.serve(&self.context)) => {}
+            () = work => {}
         }
         jobs.release().await;
         self.stop().await;
     }
 
+    /// Returns only if the instance key was rotated.
     async fn keep_recovering(&self) {
         let mut was_unreachable = false;
         loop {
             tokio::time::sleep(RECOVERY_INTERVAL).await;
+            if matches!(self.control.instance().probe_store().await, Ok(false)) {
+                return;
+            }
             // Leases expire while the database is unreachable. Their owners get one round to renew them.
             if was_unreachable {
                 was_unreachable = !self.control.job_leases().reaches_store().await;

@@ -12,6 +12,7 @@ mod need;
 pub mod plugins;
 mod recovery;
 pub mod remote;
+pub mod restored;
 mod schema_source;
 pub mod stores;
 pub mod telemetry;

@@ -8,7 +8,9 @@ use crate::deploy::Deployer;
 use crate::services::Services;
 use formwork_engine::{Clock, Reachability};
 use formwork_model::{Generation, Json, Path, ProjectId, Row, RowId, Timestamp};
-use formwork_store_core::{DomainTx, NewObject, ObjectWrite, Reader, Store, StoreError, StoredObject};
+use formwork_store_core::{
+    DomainError, DomainTx, ListQuery, NewObject, ObjectWrite, Reader, Store, StoreError, StoredObject,
+};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -139,6 +141,24 @@ fn record_id(target: &RowId) -> String {
 /// The write that deletes a target's health record.
 pub(crate) fn forgotten(target: &RowId) -> ObjectWrite {
     ObjectWrite::Delete { id: record_id(target) }
+}
+
+/// Forgets the outages of all targets, so that none is reaped for the time before a restore.
+pub(super) fn forget_outages(tx: &mut dyn DomainTx) -> Result<(), DomainError> {
+    let query = ListQuery {
+        type_name: HEALTH.to_owned(),
+        projects: Vec::new(),
+        linked: None,
+        limit: usize::MAX,
+        offset: 0,
+    };
+    for record in tx.list(&query)?.items {
+        let id = record.id.clone();
+        if Samples::read(record).is_some_and(|samples| samples.outage.is_some()) {
+            tx.delete(&id)?;
+        }
+    }
+    Ok(())
 }
 
 /// Whether a target was unreachable when it was last sampled.

@@ -8,6 +8,7 @@ use crate::access::{Authoriser, ProjectRecords};
 use crate::deploy::{Consent, Deployer};
 use crate::forma::cascade::{RequestScope, demand_asked_for};
 use crate::forma::expiry::end;
+use crate::forma::paused::demand_resumed;
 use crate::forma::plan::FormaPlanInput;
 use crate::forma::policies::effective;
 use crate::forma::stacks::StackRecord;
@@ -71,7 +72,7 @@ impl StackPolicies {
     }
 
     /// Starts the operations of all policies that are due. Failures are retried with back-off; a stack that an
-    /// operation holds is skipped until the next call.
+    /// operation holds is skipped until the next call, and so is one whose policies a restore has paused.
     ///
     /// # Errors
     /// The store fails.
@@ -86,7 +87,7 @@ impl StackPolicies {
                 let mut named = None;
                 for stack in self.stacks.stack_records(&project, &Query::default(), "stack").await? {
                     there.insert(stack.id.clone());
-                    if stack.doc.policies.is_empty() {
+                    if stack.doc.policies.is_empty() || stack.doc.policies_paused {
                         continue;
                     }
                     if named.is_none() {
@@ -221,6 +222,7 @@ impl StackPolicies {
         stack: &StackRecord,
         cascade: bool,
     ) -> Result<Option<OperationId>, ControlError> {
+        demand_resumed(stack)?;
         let request = DestroyForma {
             project_id: Some(project.clone()),
             what: DestroySelector::Stack(stack.doc.label.clone()),
@@ -241,6 +243,7 @@ impl StackPolicies {
         project: &ProjectId,
         stack: &StackRecord,
     ) -> Result<Option<OperationId>, ControlError> {
+        demand_resumed(stack)?;
         let labels = BTreeSet::from([stack.doc.label.clone()]);
         let permits = self.authoriser.permit_stacks(p, APPLY, project, &labels).await?;
         let reaped = self.stacks.reaped(project).await?;

@@ -19,6 +19,7 @@ mod moves;
 mod origin;
 pub(crate) mod outputs;
 mod patch;
+pub(crate) mod paused;
 pub(crate) mod plan;
 mod plan_file;
 pub(crate) mod policies;

@@ -298,6 +298,7 @@ impl FormaPlanner {
         self.stacks.follow_renames(p, &renames, (&stacks, &planning.plan), &mut changes).await?;
         let RecordChanges { writes: records, settings } = changes;
         kept.extend(self.stacks.overdue_stacks(project, &request.forma, &stacks, &settings).await?);
+        kept.extend(super::paused::warnings(&request.forma, &stacks));
         settings::attach(&mut planning.plan, settings);
         kept.extend(self.stacks.emptied_stacks(request, &stacks, &planning.plan).await?);
         kept.extend(self.stacks.left_by_apply(p, whole, &planning.plan).await?);

@@ -34,6 +34,9 @@ pub(crate) struct StackDoc {
     /// Its own policies, and references to those that it shares.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) policies: Vec<Json>,
+    /// Whether its policies were restored from a backup, and wait for an operator.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) policies_paused: bool,
     /// The id of the project of formae that owns it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) source_project: Option<String>,
@@ -67,13 +70,15 @@ impl StackDoc {
         let before = before.cloned().unwrap_or_default();
         let Some(stack) = declared else { return Self { label: label.to_owned(), ..before } };
         let own = stack.policies.clone().unwrap_or_default();
+        let policies = match mode {
+            Mode::Reconcile => own,
+            Mode::Patch => attached(before.policies, own),
+        };
         Self {
             label: label.to_owned(),
             description: stack.description.clone().or(before.description),
-            policies: match mode {
-                Mode::Reconcile => own,
-                Mode::Patch => attached(before.policies, own),
-            },
+            policies_paused: before.policies_paused && !policies.is_empty(),
+            policies,
             source_project: before.source_project,
             source_file: before.source_file,
             source_inputs: before.source_inputs,

@@ -12,6 +12,7 @@ mod places;
 mod plans;
 mod previews;
 mod renames;
+mod restored;
 mod state;
 mod unread;
 mod world;

@@ -3,6 +3,7 @@
 
 mod events;
 pub mod queue;
+pub mod restored;
 
 pub use crate::types::NewFiring;
 pub use crate::versions::{find_version, restore_version};
@@ -47,6 +48,7 @@ pub fn is_paused(object: &StoredObject) -> bool {
 pub fn resume(tx: &mut dyn DomainTx, key: &InstanceKey, object: &StoredObject) -> Result<(), DomainError> {
     let marked = rewrite(tx, key, object, |document| {
         document.system.insert(LIVE.to_owned(), json!(true));
+        document.system.shift_remove(restored::MARK);
     })?;
     if marked.type_name == "trigger" { reschedule(tx, key, &marked) } else { Ok(()) }
 }

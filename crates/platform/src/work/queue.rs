@@ -4,15 +4,20 @@
 //! An entry's id begins with the time at which it is due, and all entries link to one name. Following that link in
 //! id order gives the earliest entries without reading their documents. Claiming an entry makes it due when its lease
 //! ends: if the process dies, the entry comes up again by itself.
+//!
+//! A paused entry links to another name, which no process takes work from. It stays paused whatever else is written to
+//! it, until it is removed or resumed.
 
 use formwork_model::{Json, ProjectId, Timestamp};
 use formwork_store_core::{
-    DomainError, DomainTx, Link, NewObject, Reader, StoreError, StoredObject, UniqueKey,
+    DomainError, DomainTx, Link, ListQuery, NewObject, Reader, StoreError, StoredObject, UniqueKey,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 const TYPE: &str = "queue_entry";
+/// The name that paused entries link to.
+const PAUSED: &str = "queue:paused";
 
 /// What an entry is for. Each kind is read separately, so that a backlog of one does not delay the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,6 +63,9 @@ pub struct Entry {
     pub claim: Option<String>,
     /// The project whose `max_concurrent_runs` the claim counts against.
     pub counts_in: Option<ProjectId>,
+    /// Whether it was restored from a backup, and waits for an operator. No process may claim it then.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub paused: bool,
 }
 
 fn key_of(record: &str) -> UniqueKey {
@@ -94,7 +102,8 @@ pub async fn read(reader: &dyn Reader, record: &str) -> Result<Option<Entry>, St
 /// Writes an entry in place of the one that its record has.
 pub fn write(tx: &mut dyn DomainTx, entry: &Entry) -> Result<(), DomainError> {
     remove(tx, &entry.record)?;
-    let lanes = [entry.kind.lane().to_owned()].into_iter().chain(entry.counts_in.as_ref().map(running_in));
+    let lane = if entry.paused { PAUSED } else { entry.kind.lane() };
+    let lanes = [lane.to_owned()].into_iter().chain(entry.counts_in.as_ref().map(running_in));
     let doc: Json = json!(entry);
     let object = NewObject {
         id: id_of(entry.due, &entry.record),
@@ -109,7 +118,24 @@ pub fn write(tx: &mut dyn DomainTx, entry: &Entry) -> Result<(), DomainError> {
 
 /// Makes a record due at a time. Any claim on it ends.
 pub fn put(tx: &mut dyn DomainTx, kind: Kind, record: &str, due: Timestamp) -> Result<(), DomainError> {
-    write(tx, &Entry { kind, record: record.to_owned(), due, claim: None, counts_in: None })
+    let paused = get(tx, record)?.is_some_and(|entry| entry.paused);
+    write(tx, &Entry { kind, record: record.to_owned(), due, claim: None, counts_in: None, paused })
+}
+
+/// All entries, oldest first.
+pub(super) fn all(tx: &mut dyn DomainTx) -> Result<Vec<Entry>, DomainError> {
+    listed(tx, None)
+}
+
+/// The paused entries, oldest first.
+pub(super) fn paused(tx: &mut dyn DomainTx) -> Result<Vec<Entry>, DomainError> {
+    listed(tx, Some(Link { field: "queue".to_owned(), to: PAUSED.to_owned() }))
+}
+
+fn listed(tx: &mut dyn DomainTx, linked: Option<Link>) -> Result<Vec<Entry>, DomainError> {
+    let query =
+        ListQuery { type_name: TYPE.to_owned(), projects: Vec::new(), linked, limit: usize::MAX, offset: 0 };
+    tx.list(&query)?.items.iter().map(entry_of).collect()
 }
 
 /// Makes a record due now.

@@ -8,8 +8,8 @@ use formwork_store::admin::{Access, AdminError, Ledger, Prune, Pruned, verify};
 use formwork_store::contract::given;
 use formwork_store::testing::TestPostgres;
 use formwork_store::{
-    Begin, DomainTx, Incomplete, InstanceRecord, NewObject, PostgresOptions, PostgresStore, RowSlot,
-    SavedPlan, SqliteOptions, SqliteStore, Store, TakenOver, Unit, is_restored,
+    Begin, DomainTx, Incomplete, InstanceRecord, NewObject, PostgresOptions, PostgresStore, RestoreRecord,
+    RestoreStage, RowSlot, SavedPlan, SqliteOptions, SqliteStore, Store, TakenOver, Unit, is_restored,
 };
 use rusqlite::types::Value;
 use serde_json::json;
@@ -130,15 +130,17 @@ fn every_table_survives_a_trip_through_postgresql() {
     for (table, before) in contents(&place.path("first")) {
         assert!(!before.is_empty(), "`fill` leaves the table `{table}` empty");
         let after = after.remove(&table).unwrap();
-        // A restore adds an audit record, and marks the running operation and its lease.
+        // A restore adds an audit record and its own, and marks the running operation and its lease.
         let changed = usize::from(matches!(table.as_str(), "operations" | "leases"));
         assert_eq!(before.iter().filter(|record| !after.contains(record)).count(), changed, "{table}");
-        assert!(after.len() == before.len() || table == "audit", "{table}");
+        assert!(after.len() == before.len() + usize::from(table == "objects") || table == "audit", "{table}");
     }
     let store = place.open("second");
     place.runtime.block_on(async {
         let id = given::id("running");
         assert!(is_restored(&store.reader().operation(&id).await.unwrap().unwrap()));
+        let record = store.reader().object(RestoreRecord::ID).await.unwrap().unwrap();
+        assert_eq!(RestoreRecord::of(&record).unwrap().stage, RestoreStage::Unpaused);
         let taken = store.take_over(&id, &"next".into(), None, given::LONG).await.unwrap();
         assert!(matches!(taken, TakenOver::Taken(_)), "{taken:?}");
     });
@@ -262,6 +264,40 @@ fn rotation_leaves_no_value_under_the_old_key() {
     let newest = key(3).inherit(&record.inheritance.unwrap()).unwrap();
     let slots = place.runtime.block_on(place.open("second").reader().row_slots(&"a".into())).unwrap();
     assert_eq!(newest.open(b"record", &slots[0].1).unwrap().expose(), b"row");
+}
+
+#[test]
+fn a_process_that_outlives_a_rotation_stores_nothing() {
+    let place = Place::new();
+    drop(place.filled("first"));
+    let bytes = place.backup("first");
+    place.ledger("second").restore(bytes.as_slice()).unwrap();
+    let mut pairs: Vec<(Arc<dyn Store>, Ledger)> =
+        vec![(Arc::new(place.open("second")), place.ledger("second"))];
+    if let Some(server) = TestPostgres::shared() {
+        let url = server.fresh_database();
+        let mut ledger = Ledger::postgres(&url, Access::Write).unwrap();
+        ledger.restore(bytes.as_slice()).unwrap();
+        let store = place.runtime.block_on(PostgresStore::open(&url, &PostgresOptions::default())).unwrap();
+        pairs.push((Arc::new(store), ledger));
+    }
+    for (store, mut ledger) in pairs {
+        store.bind_to_key(key(1).id().to_string());
+        place.runtime.block_on(store.audit(given::audit("before", None))).unwrap();
+        ledger.rotate_key(&key(1), &key(2)).unwrap();
+        place.runtime.block_on(async {
+            let refusals = [
+                format!("{:?}", store.audit(given::audit("after", None)).await),
+                format!("{:?}", store.domain(None, None, Box::new(|_| Ok(Json::Null))).await),
+                format!("{:?}", store.begin(given::begin("late", &["u"])).await),
+                format!(
+                    "{:?}",
+                    store.take_over(&given::id("running"), &"late".into(), None, given::LONG).await
+                ),
+            ];
+            assert!(refusals.iter().all(|refusal| refusal.contains("KeyRotated")), "{refusals:?}");
+        });
+    }
 }
 
 #[test]

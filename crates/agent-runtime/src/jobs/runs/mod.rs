@@ -10,7 +10,7 @@ pub(super) use driver::advance;
 use super::worker::attend;
 use super::{one_deeper, schema, set};
 use crate::route::{Call, Reply, Route};
-use crate::{Caller, Error, Permit, Record, Result, Runtime};
+use crate::{Caller, Error, Permit, Record, Result, Runtime, Tx};
 use formwork_http::Method;
 use formwork_json_schema::{Faults, JsonSchema, Verdict};
 use formwork_model::{Json, WireCode};
@@ -220,6 +220,18 @@ fn not_waiting(run: &Record) -> Error {
     Error::new(409, "ORCHESTRATION_RUN_NOT_AWAITING_INPUT", message)
 }
 
+/// Fails for a run that a restore has paused, since it would not go on.
+fn demand_resumed(tx: &mut Tx<'_>, run: &Record) -> Result<()> {
+    if queue::get(tx.raw, &run.id)?.is_none_or(|entry| !entry.paused) {
+        return Ok(());
+    }
+    let message = format!(
+        "Run '{}' is paused since a restore. An admin resumes it with `formwork resume-automation`.",
+        run.id
+    );
+    Err(Error::new(409, "ORCHESTRATION_RUN_PAUSED", message))
+}
+
 /// The run goes on as whoever started it, not as whoever answers.
 async fn submit_input(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
@@ -230,6 +242,7 @@ async fn submit_input(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let graph = graph_of(&runtime, &run).await?;
     let answered = runtime.write(move |tx| {
         let run = tx.get(&run.project, TYPE, &run.id)?;
+        demand_resumed(tx, &run)?;
         let waiting = progress_of(&run)?.filter(|_| run.system("status") == "awaiting_input");
         let mut progress = waiting.ok_or_else(|| not_waiting(&run))?;
         let awaited = progress.awaited_nodes();
@@ -264,6 +277,7 @@ async fn resume(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         if matches!(run.system("status").as_str(), Some("succeeded" | "failed" | "cancelled")) {
             return Err(not_waiting(&run));
         }
+        demand_resumed(tx, &run)?;
         tx.audit(permit)?;
         let Some(members) = adoption.filter(|_| run.system("caller").is_null()) else { return Ok(run) };
         queue::push(tx.raw, Kind::Run, &run.id)?;

@@ -3,6 +3,7 @@
 mod durability;
 mod evals;
 mod orchestrations;
+mod restored;
 mod triggers;
 mod webhooks;
 

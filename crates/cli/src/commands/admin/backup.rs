@@ -1,34 +1,40 @@
-//! `admin backup`, `admin verify` and `admin restore`.
+//! `admin backup` and `admin verify`.
 
-use super::{counted, lock, open, place, print};
+use super::{counted, open, place, print};
 use crate::context::context;
 use crate::error::OperatorError;
 use formwork_api::Time;
-use formwork_client::error::SessionError;
 use formwork_client::session::{keys, stores};
 use formwork_config::Settings;
 use formwork_files::{Draft, Flush, Mode};
-use formwork_model::InstanceKey;
-use formwork_store::admin::{self, Access, AdminError, BackupSummary};
+use formwork_store::admin::{self, Access, AdminError, BackupHeader, BackupSummary, Ledger, Loss};
 use std::fs::File;
 use std::io::{self, IsTerminal as _, Seek as _};
 use std::path::Path;
 
 /// The name of standard input or output.
-const STANDARD: &str = "-";
+pub(super) const STANDARD: &str = "-";
 
-pub(super) fn backup(settings: &Settings, path: &Path, as_is: bool) -> Result<(), OperatorError> {
-    match stores::check_files(&context(), settings) {
+pub(super) fn backup(
+    settings: &Settings,
+    path: &Path,
+    as_is: bool,
+    force: bool,
+) -> Result<(), OperatorError> {
+    let is_partial = match stores::check_files(&context(), settings) {
         Err(problem) if as_is => {
             print(&format!("warning: {problem}. The backup will lack recent changes, and may be empty."));
+            true
         }
-        checked => checked?,
-    }
+        checked => checked.map(|()| false)?,
+    };
     let failed = OperatorError::ledger(format!("back up {}", place(settings)));
     let mut ledger = open(settings, Access::Read).map_err(&failed)?;
     let report = |summary: &BackupSummary, to: &str| {
         let key = key_note(settings, summary.header.key_id.as_deref());
-        format!("Backed up {} to {to}.\n{}\n{key}", place(settings), format_summary(summary))
+        let is_unused = ["rows", "operations", "audit"].iter().all(|it| summary.tables.get(*it) == Some(&0));
+        let unused = if is_unused { "\nwarning: nothing has been stored in this ledger yet" } else { "" };
+        format!("Backed up {} to {to}.\n{}\n{key}{unused}", place(settings), format_summary(summary))
     };
     if path == Path::new(STANDARD) {
         if io::stdout().is_terminal() {
@@ -41,8 +47,15 @@ pub(super) fn backup(settings: &Settings, path: &Path, as_is: bool) -> Result<()
     if path.is_dir() {
         return Err(OperatorError::Directory { path: path.to_owned() });
     }
-    if !may_replace(path) {
-        return Err(OperatorError::Occupied { path: path.to_owned() });
+    if let Some(earlier) = earlier_backup(path)?.filter(|_| !force) {
+        let problem = if is_partial {
+            Some("may have the changes that this copy lacks")
+        } else {
+            loss_by_replacing(&mut ledger, &earlier).map_err(&failed)?
+        };
+        if let Some(problem) = problem {
+            return Err(OperatorError::Irreplaceable { path: path.to_owned(), problem });
+        }
     }
     let unwritable = OperatorError::file("write", path);
     let draft = Draft::beside(path, Mode::Private).map_err(&unwritable)?;
@@ -67,13 +80,42 @@ fn key_note(settings: &Settings, needed: Option<&str>) -> String {
     }
 }
 
-/// Whether a path is unused, or holds an empty file or an earlier backup. A typo must not overwrite the ledger or its
-/// key.
-fn may_replace(path: &Path) -> bool {
-    let Ok(found) = path.metadata() else { return true };
-    // Checked first, since opening a named pipe would block.
-    found.is_file()
-        && (found.len() == 0 || File::open(path).is_ok_and(|file| admin::read_header(file).is_ok()))
+/// The backup at a path, with its header; `None` if the path is unused or holds an empty file. Any other file is an
+/// error: a typo must not overwrite the ledger or its key.
+fn earlier_backup(path: &Path) -> Result<Option<(File, BackupHeader)>, OperatorError> {
+    let unreadable = OperatorError::file("read", path);
+    let occupied = || OperatorError::Occupied { path: path.to_owned() };
+    match path.metadata() {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(unreadable(error)),
+        // Checked first, since opening a named pipe would block.
+        Ok(found) if !found.is_file() => Err(occupied()),
+        Ok(found) if found.len() == 0 => Ok(None),
+        Ok(_) => {
+            let mut file = File::open(path).map_err(&unreadable)?;
+            let header = admin::read_header(&file).map_err(|_| occupied())?;
+            file.rewind().map_err(unreadable)?;
+            Ok(Some((file, header)))
+        }
+    }
+}
+
+/// The reason why the ledger's backup must not replace an earlier one, if there is any.
+fn loss_by_replacing(
+    ledger: &mut Ledger,
+    (file, header): &(File, BackupHeader),
+) -> Result<Option<&'static str>, AdminError> {
+    Ok(match ledger.loss_by_replacing(file) {
+        Ok(None) => None,
+        Ok(Some(Loss::OtherLedger)) => Some("is of another ledger"),
+        Ok(Some(Loss::LaterChanges)) => Some("may have changes that this ledger lacks"),
+        // It cannot be restored, and only its header says whose it is.
+        Err(AdminError::Damaged(_)) => {
+            let is_ours = ledger.instance()?.map(|record| record.key_id) == header.key_id;
+            (!is_ours).then_some("is damaged, and has another instance key")
+        }
+        Err(error) => return Err(error),
+    })
 }
 
 pub(super) fn verify(path: &Path) -> Result<(), OperatorError> {
@@ -87,74 +129,7 @@ pub(super) fn verify(path: &Path) -> Result<(), OperatorError> {
     Ok(())
 }
 
-/// Restores a backup into an empty ledger. Returns whether the backup has operations that were running.
-pub(super) fn restore(
-    settings: &Settings,
-    path: &Path,
-    key_file: Option<&Path>,
-) -> Result<bool, OperatorError> {
-    let failed = OperatorError::ledger(format!("restore `{}` into {}", path.display(), place(settings)));
-    let unreadable = OperatorError::file("read", path);
-    let mut file = open_seekable(path).map_err(&unreadable)?;
-    // Check the backup, the ledger and the key before writing anything.
-    let header = admin::verify(&file).map_err(&failed)?.header;
-    file.rewind().map_err(unreadable)?;
-    match open(settings, Access::Read).and_then(|mut ledger| ledger.require_empty()) {
-        Ok(()) | Err(AdminError::NoLedger) => {}
-        Err(error) => return Err(failed(error)),
-    }
-    let missing_key = header.key_id.map(|id| key_to_install(settings, id, key_file)).transpose()?.flatten();
-    let _lock = lock(settings)?;
-    if let Some(key) = missing_key {
-        let path = settings.data_dir.instance_key();
-        keys::write(&path, &key).map_err(OperatorError::file("write", &path))?;
-    }
-    let restored =
-        open(settings, Access::Write).and_then(|mut ledger| ledger.restore(&file)).map_err(failed)?;
-    print(&format!("Restored into {}.\n{}", place(settings), format_summary(&restored.summary)));
-    Ok(!restored.unfinished.is_empty())
-}
-
-/// Opens the backup so that it can be read twice. Piped input is copied to a temporary file.
-fn open_seekable(path: &Path) -> io::Result<File> {
-    let mut input: Box<dyn io::Read> = if path == Path::new(STANDARD) {
-        Box::new(io::stdin())
-    } else {
-        let file = File::open(path)?;
-        if file.metadata()?.is_file() {
-            return Ok(file);
-        }
-        Box::new(file)
-    };
-    let mut copy = tempfile::tempfile()?;
-    io::copy(&mut input, &mut copy)?;
-    copy.rewind().map(|()| copy)
-}
-
-/// Checks that the backup's key is available. Returns the key if it must be written to the data directory.
-fn key_to_install(
-    settings: &Settings,
-    id: String,
-    key_file: Option<&Path>,
-) -> Result<Option<InstanceKey>, OperatorError> {
-    let own = keys::configured(settings)?;
-    let given = key_file.map(|path| match InstanceKey::load(path).map_err(SessionError::Key)? {
-        Some(key) => Ok((key, format!("`{}`", path.display()))),
-        None => Err(OperatorError::file("read", path)(io::ErrorKind::NotFound.into())),
-    });
-    let given = given.transpose()?;
-    let found = own.clone().map(|key| (key, keys::place(settings))).into_iter().chain(given.clone());
-    let problem = match found.map(|(key, place)| (key.id(), place)).find(|(found, _)| found.to_string() != id)
-    {
-        Some((found, place)) => format!("but {place} holds the key {found}"),
-        None if own.is_some() => return Ok(None),
-        None if given.is_some() => return Ok(given.map(|(key, _)| key)),
-        None => format!("which is not in {}", keys::place(settings)),
-    };
-    Err(OperatorError::BackupKey { id, problem })
-}
-
-fn format_summary(BackupSummary { header, tables }: &BackupSummary) -> String {
+pub(super) fn format_summary(BackupSummary { header, tables }: &BackupSummary) -> String {
     let count = |table: &str| tables.get(table).copied().unwrap_or_default();
     let running = match header.running {
         0 => String::new(),

@@ -2,6 +2,7 @@
 
 mod backup;
 mod prune;
+mod restore;
 mod rotate;
 
 use super::basics::show;
@@ -19,21 +20,12 @@ use formwork_store::admin::{Access, AdminError, Ledger};
 
 pub(crate) async fn run(global: &Global, command: Admin) -> Result<Exit, CommandError> {
     match command {
-        Admin::Backup { file, as_is } => {
+        Admin::Backup { file, as_is, force } => {
             let settings = local_settings(global)?;
-            blocking(move || backup::backup(&settings, &file, as_is)).await?;
+            blocking(move || backup::backup(&settings, &file, as_is, force)).await?;
         }
         Admin::Verify { file } => blocking(move || backup::verify(&file)).await?,
-        Admin::Restore { file, key_file } => {
-            let settings = local_settings(global)?;
-            if blocking(move || backup::restore(&settings, &file, key_file.as_deref())).await? {
-                // Connecting starts recovery, which settles the unfinished operations by reading their resources.
-                Session::connect(global, Need::Write).await?.leave().await;
-                print(
-                    "Running operations were settled by reading, and not continued. Plan again to see what is left.",
-                );
-            }
-        }
+        Admin::Restore { file, key_file } => restore::run(global, file, key_file).await?,
         Admin::RotateKey { new_key_file } => {
             let settings = local_settings(global)?;
             blocking(move || rotate::rotate(&settings, new_key_file.as_deref())).await?;

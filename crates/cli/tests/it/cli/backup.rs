@@ -174,6 +174,35 @@ fn a_bad_backup_or_a_missing_key_is_rejected_before_anything_is_written() {
 }
 
 #[test]
+fn a_backup_replaces_only_an_earlier_backup_of_its_own_ledger() {
+    let (home, mut empty, older) = (Home::new(), Home::new(), Home::new());
+    let nightly = path_in(home.path(), "nightly.backup");
+    let backup = ["admin", "backup", nightly.as_str()];
+    home.run(&["create-secret", "--name", "s", "--value", "v"]).ok();
+    home.run(&backup).ok();
+    home.run(&["admin", "rotate-key"]).ok();
+    home.run(&["admin", "backup", "ledger.backup"]).ok();
+    home.run(&["create-secret", "--name", "later", "--value", "v"]).ok();
+    home.run(&backup).ok();
+    let good = fs::read(&nightly).expect("a backup");
+
+    // The disk was lost, and the service has started again with the same key.
+    empty.set(
+        "FORMWORK_INSTANCE_KEY",
+        fs::read_to_string(home.data().join("instance.key")).expect("a key").trim(),
+    );
+    empty.agent().kill();
+    let mut shown = empty.run(&backup).exits(1).shown();
+    restore(&older, &home).ok();
+    shown += &older.run(&backup).exits(1).shown();
+    assert!(fs::read(&nightly).expect("a backup") == good);
+    crate::golden!("backup_is_not_replaced", shown);
+    older.run(&["admin", "backup", &path_in(home.path(), "ledger.backup")]).ok();
+    older.run(&["admin", "backup", "--force", &nightly]).ok();
+    older.run(&backup).ok();
+}
+
+#[test]
 fn a_data_directory_that_loses_its_database_url_warns() {
     let Some(server) = TestPostgres::shared() else { return };
     let mut home = home_on(Some(server));
@@ -187,7 +216,7 @@ fn a_data_directory_that_loses_its_database_url_warns() {
 }
 
 #[test]
-fn an_agent_that_missed_a_rotation_is_not_ready_and_rejects_writes() {
+fn an_agent_that_missed_a_rotation_is_not_ready_and_rejects_requests() {
     let Some(server) = TestPostgres::shared() else { return };
     let (mut rotating, mut missed, url) = (Home::new(), Home::new(), server.fresh_url());
     for home in [&mut rotating, &mut missed] {
@@ -205,7 +234,10 @@ fn an_agent_that_missed_a_rotation_is_not_ready_and_rejects_writes() {
     let answer = readiness();
     assert!(answer.starts_with("HTTP/1.1 503") && answer.contains("key was rotated"), "{answer}");
     assert_fails(missed.run(&["create-secret", "--name", "late", "--value", "v"]), "key was rotated");
-    assert!(!missed.run(&["list-secrets"]).ok().stdout.contains("late"));
+    assert_fails(missed.run(&["list-secrets"]), "key was rotated");
+    let new = fs::read_to_string(rotating.path().join("new.key")).expect("a key");
+    let listed = rotating.run_with(&["list-secrets"], &[("FORMWORK_INSTANCE_KEY", new.trim())]).ok();
+    assert!(!listed.stdout.contains("late"));
     let backup = missed.run(&["admin", "backup", "ledger.backup"]).ok().stderr;
     assert!(backup.contains("warning: a restore needs the instance key"), "{backup}");
 }
@@ -226,6 +258,12 @@ fn a_partial_or_outdated_copy_of_the_data_directory_is_not_opened() {
     assert_fails(copy.run(&["admin", "backup", "b"]), "is missing its write-ahead log");
     let partial = copy.run(&["admin", "backup", "--as-is", "b"]).ok();
     assert!(partial.stderr.contains("The backup will lack recent changes"), "{}", partial.shown());
+    home.run(&["admin", "backup", "whole.backup"]).ok();
+    let whole = path_in(home.path(), "whole.backup");
+    assert_fails(
+        copy.run(&["admin", "backup", "--as-is", &whole]),
+        "may have the changes that this copy lacks",
+    );
     agent.kill();
 
     let (ledger, earlier) = (home.data().join("formwork.db"), home.path().join("earlier.db"));

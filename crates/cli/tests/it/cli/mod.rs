@@ -34,6 +34,8 @@ mod pkl_test;
 mod plan;
 mod postgres;
 mod records;
+#[cfg(feature = "agents")]
+mod restored;
 mod revisions;
 mod secrets;
 mod shell_scripts;

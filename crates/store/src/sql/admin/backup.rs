@@ -3,11 +3,11 @@
 use super::file::{LAYOUT, Reader, Writer};
 use super::layout::tables_of;
 use super::{AdminError, BackupHeader, BackupSummary, Ledger};
-use crate::mark_restored;
 use crate::sql::schema::creation;
 use crate::sql::{SqlTables, migrate};
-use formwork_model::OperationId;
-use formwork_store_core::backend::{LeaseTables as _, OperationTables as _, Stored};
+use crate::{RestoreRecord, RestoreStage, StoredObject, mark_restored};
+use formwork_model::{OperationId, Timestamp};
+use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, OperationTables as _, Stored};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
@@ -67,7 +67,8 @@ impl Ledger {
         self.transaction(require_empty)
     }
 
-    /// Fills an empty ledger from a backup and brings it to the newest format, all in one transaction.
+    /// Fills an empty ledger from a backup and brings it to the newest format, all in one transaction. The ledger gets
+    /// a [`RestoreRecord`], which makes the first process that opens it pause its work.
     ///
     /// # Errors
     /// The ledger is not empty, the backup is damaged, or the store fails.
@@ -98,6 +99,7 @@ impl Ledger {
             })?;
             migrate(tables.tx, dialect)?;
             let unfinished = tables.mark_unfinished()?;
+            tables.record_restore(summary.header.created_at)?;
             let detail = json!({ "taken_at": summary.header.created_at, "unfinished": unfinished });
             tables.audit_admin("Restore", detail)?;
             Ok(Restored { summary, unfinished })
@@ -116,6 +118,21 @@ fn require_empty(tables: &mut SqlTables<'_>, format: u32) -> Result<(), AdminErr
 }
 
 impl SqlTables<'_> {
+    /// Records this restore, in place of any that the backup records.
+    fn record_restore(&mut self, taken_at: Timestamp) -> Stored<()> {
+        let now = self.now()?;
+        self.delete_object(RestoreRecord::ID)?;
+        self.insert_object(&StoredObject {
+            id: RestoreRecord::ID.to_owned(),
+            type_name: RestoreRecord::ID.to_owned(),
+            project: None,
+            doc: json!(RestoreRecord { taken_at, restored_at: now, stage: RestoreStage::Unpaused }),
+            version: 1,
+            created_at: now,
+            updated_at: now,
+        })
+    }
+
     /// Marks the open operations as restored and ends their leases, whose owners belong to the original ledger.
     fn mark_unfinished(&mut self) -> Stored<Vec<OperationId>> {
         self.execute(

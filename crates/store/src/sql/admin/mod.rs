@@ -6,12 +6,14 @@
 mod backup;
 mod file;
 mod layout;
+mod lineage;
 mod prune;
 mod rotate;
 mod sweep;
 
 pub use backup::Restored;
 pub use file::{BackupHeader, BackupSummary, read_header, verify};
+pub use lineage::Loss;
 pub use prune::{Prune, Pruned};
 
 use super::schema::require_known_format;

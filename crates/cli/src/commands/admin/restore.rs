@@ -1,0 +1,128 @@
+//! `admin restore`.
+
+use super::backup::{STANDARD, format_summary};
+use super::{blocking, local_settings, lock, open, place, print};
+use crate::args::Global;
+use crate::context::context;
+use crate::error::{CommandError, OperatorError};
+use crate::session::Session;
+use formwork_client::error::SessionError;
+use formwork_client::session::restored::{self, PausedWork};
+use formwork_client::session::{DataLock, Need, keys};
+use formwork_config::Settings;
+use formwork_model::InstanceKey;
+use formwork_store::admin::{self, Access, AdminError, Restored};
+use std::fmt::Write as _;
+use std::fs::File;
+use std::io::{self, Seek as _};
+use std::path::{Path, PathBuf};
+
+/// The most paused work that is named.
+const LISTED: usize = 20;
+
+pub(super) async fn run(
+    global: &Global,
+    file: PathBuf,
+    key_file: Option<PathBuf>,
+) -> Result<(), CommandError> {
+    let settings = local_settings(global)?;
+    let (done, held) = blocking(move || fill(&settings, &file, key_file.as_deref())).await?;
+    print(
+        "warning: users, tokens, API keys and passwords are as in the backup. Those that were revoked or changed since \
+         work again: revoke them again.",
+    );
+    let paused = restored::pause(&context(), &local_settings(global)?).await?;
+    drop(held);
+    if !paused.is_empty() {
+        print(&format_paused(&paused));
+    }
+    if !done.unfinished.is_empty() {
+        // Connecting starts recovery, which settles the unfinished operations by reading their resources.
+        Session::connect(global, Need::Write).await?.leave().await;
+        print(
+            "Running operations were settled by reading, and not continued. Plan again to see what is left.",
+        );
+    }
+    Ok(())
+}
+
+fn format_paused(paused: &[PausedWork]) -> String {
+    let mut text = format!("Paused until an admin decides: {}.\n", restored::summary(paused));
+    for work in paused.iter().take(LISTED) {
+        let name = work.details.get("name").and_then(|name| name.as_str());
+        let name = name.map(|name| format!("  {}", formwork_diagnostics::clean(name))).unwrap_or_default();
+        let _ = writeln!(text, "  {:<17}  {}{name}", work.kind, work.id);
+    }
+    if paused.len() > LISTED {
+        let _ = writeln!(text, "  and {} more", paused.len() - LISTED);
+    }
+    text + "They may have changed or ended since the backup. Apply your current source and check `formwork \
+            list-paused-automation`,\nthen run `formwork resume-automation` or `formwork discard-automation`."
+}
+
+/// Restores a backup into an empty ledger. Returns the data directory's lock too.
+fn fill(
+    settings: &Settings,
+    path: &Path,
+    key_file: Option<&Path>,
+) -> Result<(Restored, DataLock), OperatorError> {
+    let failed = OperatorError::ledger(format!("restore `{}` into {}", path.display(), place(settings)));
+    let unreadable = OperatorError::file("read", path);
+    let mut file = open_seekable(path).map_err(&unreadable)?;
+    // Check the backup, the ledger and the key before writing anything.
+    let header = admin::verify(&file).map_err(&failed)?.header;
+    file.rewind().map_err(unreadable)?;
+    match open(settings, Access::Read).and_then(|mut ledger| ledger.require_empty()) {
+        Ok(()) | Err(AdminError::NoLedger) => {}
+        Err(error) => return Err(failed(error)),
+    }
+    let missing_key = header.key_id.map(|id| key_to_install(settings, id, key_file)).transpose()?.flatten();
+    let held = lock(settings)?;
+    if let Some(key) = missing_key {
+        let path = settings.data_dir.instance_key();
+        keys::write(&path, &key).map_err(OperatorError::file("write", &path))?;
+    }
+    let restored =
+        open(settings, Access::Write).and_then(|mut ledger| ledger.restore(&file)).map_err(failed)?;
+    print(&format!("Restored into {}.\n{}", place(settings), format_summary(&restored.summary)));
+    Ok((restored, held))
+}
+
+/// Opens the backup so that it can be read twice. Piped input is copied to a temporary file.
+fn open_seekable(path: &Path) -> io::Result<File> {
+    let mut input: Box<dyn io::Read> = if path == Path::new(STANDARD) {
+        Box::new(io::stdin())
+    } else {
+        let file = File::open(path)?;
+        if file.metadata()?.is_file() {
+            return Ok(file);
+        }
+        Box::new(file)
+    };
+    let mut copy = tempfile::tempfile()?;
+    io::copy(&mut input, &mut copy)?;
+    copy.rewind().map(|()| copy)
+}
+
+/// Checks that the backup's key is available. Returns the key if it must be written to the data directory.
+fn key_to_install(
+    settings: &Settings,
+    id: String,
+    key_file: Option<&Path>,
+) -> Result<Option<InstanceKey>, OperatorError> {
+    let own = keys::configured(settings)?;
+    let given = key_file.map(|path| match InstanceKey::load(path).map_err(SessionError::Key)? {
+        Some(key) => Ok((key, format!("`{}`", path.display()))),
+        None => Err(OperatorError::file("read", path)(io::ErrorKind::NotFound.into())),
+    });
+    let given = given.transpose()?;
+    let found = own.clone().map(|key| (key, keys::place(settings))).into_iter().chain(given.clone());
+    let problem = match found.map(|(key, place)| (key.id(), place)).find(|(found, _)| found.to_string() != id)
+    {
+        Some((found, place)) => format!("but {place} holds the key {found}"),
+        None if own.is_some() => return Ok(None),
+        None if given.is_some() => return Ok(given.map(|(key, _)| key)),
+        None => format!("which is not in {}", keys::place(settings)),
+    };
+    Err(OperatorError::BackupKey { id, problem })
+}

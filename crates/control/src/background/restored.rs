@@ -1,0 +1,234 @@
+//! Pauses the work that a restored backup holds, until an operator resumes or discards it.
+//!
+//! A restore only records that it took place. [`pause_restored`] runs before any use case exists, so no process acts on
+//! a restored store before its work is paused.
+
+use super::health::forget_outages;
+use crate::access::Authoriser;
+use crate::access::authorise::AccessRequest;
+use crate::forma::paused as stacks;
+use crate::forma::stacks::StackDoc;
+use crate::services::Services;
+use crate::{ControlError, Principal};
+use formwork_iam::Srn;
+use formwork_model::{ActorId, InstanceKey, Json, ProjectId, WireCode};
+use formwork_platform::work::restored as records;
+use formwork_store_core::{
+    DomainError, DomainTx, ObjectChange, RestoreRecord, RestoreStage, Store, StoredObject,
+};
+use futures_util::future::BoxFuture;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, json};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The members of a platform record that show an operator what it would do.
+const SHOWN: [&str; 12] = [
+    "name",
+    "status",
+    "cron",
+    "target_type",
+    "target_id",
+    "orchestration_id",
+    "eval_id",
+    "trigger_id",
+    "webhook_id",
+    "event_type",
+    "agent_id",
+    "expires_at",
+];
+
+/// A stack's policies, a schedule, a run, a firing, a delivery or an approval that a restore has paused.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PausedWork {
+    /// `stack_policy`, or the type of the platform's record.
+    #[serde(rename = "type")]
+    pub kind: String,
+    /// The id of the stack or record.
+    pub id: String,
+    /// Its project.
+    pub project_id: Option<ProjectId>,
+    /// The facts that describe it, such as its `name`.
+    #[serde(flatten)]
+    pub details: Map<String, Json>,
+}
+
+impl PausedWork {
+    /// The kind of a stack's policies.
+    pub const STACK_POLICY: &str = "stack_policy";
+
+    fn of_stack((object, doc): (StoredObject, StackDoc)) -> Self {
+        let details = [("name".to_owned(), json!(doc.label)), ("policies".to_owned(), json!(doc.policies))];
+        Self {
+            kind: Self::STACK_POLICY.to_owned(),
+            id: object.id,
+            project_id: object.project,
+            details: Map::from_iter(details),
+        }
+    }
+
+    fn of_record(object: StoredObject) -> Self {
+        let shown = formwork_platform::records::shown(&object).unwrap_or_default();
+        let member =
+            |name: &&str| Some(((*name).to_owned(), shown.get(name).filter(|it| !it.is_null())?.clone()));
+        let details = SHOWN.iter().filter_map(member).collect();
+        Self { kind: object.type_name, id: object.id, project_id: object.project, details }
+    }
+}
+
+/// An operator's decision on paused work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// It goes on.
+    Resume,
+    /// It ends without running. A stack loses its policies, and a schedule becomes inactive.
+    Discard,
+}
+
+/// Lists, resumes and discards the work that a restore has paused.
+pub struct RestoredWork {
+    authoriser: Arc<Authoriser>,
+    store: Arc<dyn Store>,
+    key: InstanceKey,
+}
+
+impl RestoredWork {
+    pub(crate) fn new(services: &Services, authoriser: &Arc<Authoriser>) -> Self {
+        Self { authoriser: authoriser.clone(), store: services.store.clone(), key: services.key.clone() }
+    }
+
+    /// The paused work of all projects. No permission is checked, so show it only to an admin.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn paused(&self) -> BoxFuture<'_, Result<Vec<PausedWork>, ControlError>> {
+        pause_restored(&*self.store, &self.key)
+    }
+
+    /// Resumes or discards the paused work with these ids, or else all of it, in one transaction. Admins only.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`; `RESOURCE_NOT_FOUND` if an id is not that of paused work.
+    pub fn decide<'a>(
+        &'a self,
+        p: &'a Principal,
+        verdict: Verdict,
+        ids: Option<BTreeSet<String>>,
+    ) -> BoxFuture<'a, Result<Vec<PausedWork>, ControlError>> {
+        Box::pin(async move {
+            let action = match verdict {
+                Verdict::Resume => "admin:ResumeAutomation",
+                Verdict::Discard => "admin:DiscardAutomation",
+            };
+            let request = AccessRequest::global(action, Srn::any_global("automation"));
+            let permit = self.authoriser.permit(p, &request, "").await?;
+            let (key, actor) = (self.key.clone(), p.actor.clone());
+            let job = Box::new(move |tx: &mut dyn DomainTx| {
+                let chosen = chosen(paused(tx)?, ids.as_ref())?;
+                let audited = permit.record("", json!({}));
+                for work in &chosen {
+                    carry_out(tx, &key, (verdict, &actor), work)?;
+                    let mut record = audited.clone();
+                    record.subject.clone_from(&work.id);
+                    record.project.clone_from(&work.project_id);
+                    tx.audit(record)?;
+                }
+                if paused(tx)?.is_empty() {
+                    advance(tx, RestoreStage::Paused, RestoreStage::Settled)?;
+                }
+                Ok(json!(chosen))
+            });
+            decoded(self.store.domain(None, None, job).await?)
+        })
+    }
+}
+
+/// Pauses the work of a store that has just been restored. Returns all work that is paused.
+///
+/// # Errors
+/// The store fails.
+pub fn pause_restored<'a>(
+    store: &'a dyn Store,
+    key: &'a InstanceKey,
+) -> BoxFuture<'a, Result<Vec<PausedWork>, ControlError>> {
+    Box::pin(async move {
+        let record = store.reader().object(RestoreRecord::ID).await?.as_ref().and_then(RestoreRecord::of);
+        if record.is_none_or(|record| record.stage == RestoreStage::Settled) {
+            return Ok(Vec::new());
+        }
+        let key = key.clone();
+        let job = Box::new(move |tx: &mut dyn DomainTx| {
+            if advance(tx, RestoreStage::Unpaused, RestoreStage::Paused)? {
+                for (stack, _) in stacks::with_policies(tx)? {
+                    stacks::change(tx, &stack.id, |doc| doc.policies_paused = true)?;
+                }
+                records::pause(tx, &key)?;
+                forget_outages(tx)?;
+            }
+            let all = paused(tx)?;
+            if all.is_empty() {
+                advance(tx, RestoreStage::Paused, RestoreStage::Settled)?;
+            }
+            Ok(json!(all))
+        });
+        decoded(store.domain(None, None, job).await?)
+    })
+}
+
+/// Moves the store's restore from one stage to the next. Returns whether it was at the first.
+fn advance(tx: &mut dyn DomainTx, from: RestoreStage, to: RestoreStage) -> Result<bool, DomainError> {
+    let record = tx.get(RestoreRecord::ID)?.as_ref().and_then(RestoreRecord::of);
+    let Some(record) = record.filter(|record| record.stage == from) else { return Ok(false) };
+    tx.update(ObjectChange {
+        id: RestoreRecord::ID.to_owned(),
+        expected_version: None,
+        doc: json!(RestoreRecord { stage: to, ..record }),
+        keys: Vec::new(),
+        links: Vec::new(),
+    })?;
+    Ok(true)
+}
+
+fn paused(tx: &mut dyn DomainTx) -> Result<Vec<PausedWork>, DomainError> {
+    let mut stacks = stacks::with_policies(tx)?;
+    stacks.retain(|(_, doc)| doc.policies_paused);
+    let records = records::paused(tx)?.into_iter().map(PausedWork::of_record);
+    Ok(stacks.into_iter().map(PausedWork::of_stack).chain(records).collect())
+}
+
+fn chosen(mut all: Vec<PausedWork>, ids: Option<&BTreeSet<String>>) -> Result<Vec<PausedWork>, DomainError> {
+    let Some(ids) = ids else { return Ok(all) };
+    all.retain(|work| ids.contains(&work.id));
+    let found: BTreeSet<&String> = all.iter().map(|work| &work.id).collect();
+    let Some(unknown) = ids.iter().find(|id| !found.contains(id)) else { return Ok(all) };
+    Err(DomainError::Refused {
+        code: WireCode::ResourceNotFound.as_str().to_owned(),
+        message: format!(
+            "'{unknown:.128}' is not paused since a restore, so nothing was changed. Run `formwork \
+             list-paused-automation` for the ids."
+        ),
+        meta: None,
+    })
+}
+
+fn carry_out(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    (verdict, actor): (Verdict, &ActorId),
+    work: &PausedWork,
+) -> Result<(), DomainError> {
+    match verdict {
+        _ if work.kind == PausedWork::STACK_POLICY => stacks::change(tx, &work.id, |doc| {
+            doc.policies_paused = false;
+            if verdict == Verdict::Discard {
+                doc.policies.clear();
+            }
+        }),
+        Verdict::Resume => records::resume(tx, key, &work.id),
+        Verdict::Discard => records::discard(tx, key, &work.id, actor),
+    }
+}
+
+fn decoded(list: Json) -> Result<Vec<PausedWork>, ControlError> {
+    serde_json::from_value(list).map_err(|error| DomainError::Fault(Box::new(error)).into())
+}

@@ -1,0 +1,147 @@
+//! Pauses the work that a restored backup holds, and resumes or discards it.
+//!
+//! The original may have finished or cancelled that work after the backup. The pause is part of each record or of its
+//! queue entry, so it ends when the record is cancelled or deleted.
+
+use super::queue::{self, Entry, Kind};
+use super::{LIVE, resume as resume_schedule};
+use crate::records::{self, PAUSED, RUNNING, marked};
+use crate::rewrite::{clear, rewrite};
+use crate::view::iso;
+use crate::{Act, CallerKind};
+use formwork_model::{ActorId, InstanceKey, Json, WireCode};
+use formwork_store_core::{DomainError, DomainTx, ListQuery, StoredObject};
+use serde_json::{Map, json};
+
+/// Marks, in the system part, a schedule or an approval that a restore has paused.
+pub(super) const MARK: &str = "restored";
+const DISCARDED: &str = "An operator discarded it after a restore.";
+
+/// Whether an object is a schedule or an approval that a restore has paused.
+pub fn is_marked(object: &StoredObject) -> bool {
+    object.doc["system"].get(MARK).is_some()
+}
+
+/// Pauses all queued work and schedules, and the expiry of approvals. It causes no event.
+pub fn pause(tx: &mut dyn DomainTx, key: &InstanceKey) -> Result<(), DomainError> {
+    for entry in queue::all(tx)? {
+        if entry.kind != Kind::Schedule {
+            queue::write(tx, &Entry { claim: None, counts_in: None, paused: true, ..entry })?;
+            continue;
+        }
+        queue::remove(tx, &entry.record)?;
+        if let Some(trigger) = tx.get(&entry.record)? {
+            rewrite(tx, key, &trigger, |document| {
+                document.system.shift_remove(LIVE);
+                document.system.insert(MARK.to_owned(), json!(true));
+            })?;
+        }
+    }
+    for approval in tx.list(&marked("approval", PAUSED, usize::MAX))?.items {
+        rewrite(tx, key, &approval, |document| drop(document.system.insert(MARK.to_owned(), json!(true))))?;
+    }
+    // No process continues a generation. Failing it later would tell webhooks of a failure that may not have happened.
+    let now = iso(tx.now()?);
+    for generation in tx.list(&marked("generation", RUNNING, usize::MAX))?.items {
+        rewrite(tx, key, &generation, |document| {
+            document.properties["status"] = json!("failed");
+            if !document.system.contains_key(records::PURGED) {
+                let message = "The generation was running when the backup was taken. Its outcome is unknown.";
+                document.properties["error"] =
+                    json!({ "code": "GENERATION_INTERRUPTED", "message": message });
+            }
+            document.system.shift_remove(RUNNING);
+            document.system.insert("completed_at".to_owned(), json!(now));
+        })?;
+    }
+    Ok(())
+}
+
+/// The records that are paused: schedules, then queued work, then approvals.
+pub fn paused(tx: &mut dyn DomainTx) -> Result<Vec<StoredObject>, DomainError> {
+    let triggers = ListQuery {
+        type_name: "trigger".to_owned(),
+        projects: Vec::new(),
+        linked: None,
+        limit: usize::MAX,
+        offset: 0,
+    };
+    let mut all = tx.list(&triggers)?.items;
+    all.retain(is_marked);
+    for entry in queue::paused(tx)? {
+        all.extend(tx.get(&entry.record)?);
+    }
+    all.extend(tx.list(&marked("approval", PAUSED, usize::MAX))?.items.into_iter().filter(is_marked));
+    Ok(all)
+}
+
+/// Lets a paused record go on. A schedule does not make up for the times that it has missed.
+pub fn resume(tx: &mut dyn DomainTx, key: &InstanceKey, id: &str) -> Result<(), DomainError> {
+    if let Some(entry) = queue::get(tx, id)? {
+        return queue::write(tx, &Entry { paused: false, ..entry });
+    }
+    match tx.get(id)?.filter(is_marked) {
+        Some(trigger) if trigger.type_name == "trigger" => resume_schedule(tx, key, &trigger),
+        Some(approval) => {
+            rewrite(tx, key, &approval, |document| drop(document.system.shift_remove(MARK))).map(drop)
+        }
+        None => Ok(()),
+    }
+}
+
+/// Ends a paused record without running it, and without an event. A schedule becomes inactive.
+pub fn discard(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    id: &str,
+    actor: &ActorId,
+) -> Result<(), DomainError> {
+    let Some(object) = tx.get(id)? else { return Ok(()) };
+    let Some(Entry { kind, .. }) = queue::get(tx, id)? else {
+        // A run has neither an entry nor the mark if it was cancelled with its parent.
+        return if is_marked(&object) { discard_marked(tx, key, &object) } else { Ok(()) };
+    };
+    if matches!(kind, Kind::Run | Kind::EvalRun) {
+        let (entry, body) = (records::entry(&object.type_name)?, &Map::new());
+        let cancel =
+            Act { operation: "CancelRun", entry, key, object, actor, actor_kind: CallerKind::User, body };
+        return entry.kind().act(tx, cancel).map(drop);
+    }
+    queue::remove(tx, id)?;
+    let now = iso(tx.now()?);
+    rewrite(tx, key, &object, |document| {
+        let ending = if kind == Kind::Delivery {
+            [
+                ("status", json!("failed")),
+                ("next_attempt_at", Json::Null),
+                ("response_body", json!(DISCARDED)),
+            ]
+        } else {
+            document.properties["status"] = json!("failed");
+            let error = json!({ "code": WireCode::Canceled.as_str(), "message": DISCARDED });
+            [("error", error), ("result", Json::Null), ("completed_at", json!(now))]
+        };
+        document.system.extend(ending.map(|(name, value)| (name.to_owned(), value)));
+    })
+    .map(drop)
+}
+
+fn discard_marked(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    object: &StoredObject,
+) -> Result<(), DomainError> {
+    if object.type_name == "trigger" {
+        let inactive = rewrite(tx, key, object, |document| {
+            clear(document, "active");
+            document.properties["active"] = json!(false);
+        })?;
+        return resume_schedule(tx, key, &inactive);
+    }
+    rewrite(tx, key, object, |document| {
+        document.properties["status"] = json!("expired");
+        document.properties["resolution_reason"] = json!(DISCARDED);
+        document.system.retain(|name, _| name != MARK && name != PAUSED);
+    })
+    .map(drop)
+}
