@@ -170,7 +170,7 @@ impl Runtime {
                 format!("'{}', who started this work, no longer exists or has no access", stored.actor);
             Error::wire(WireCode::Unauthorized, message)
         };
-        let mut principal = match self.authenticator.resume(&stored.actor).await {
+        let mut principal = match self.authenticator.resume(&stored.actor, self.now()).await {
             Err(formwork_identity::IdentityError::InvalidToken) => return Err(gone()),
             other => other?,
         };
@@ -235,7 +235,7 @@ impl Runtime {
         context: &Context,
     ) -> Result<Permit> {
         let decision = decide(&caller.principal.subject, action, srn, context);
-        let record = AuditRecord {
+        let mut record = AuditRecord {
             at: self.now(),
             actor: caller.actor().to_string(),
             project: Some(caller.principal.scope.as_ref().unwrap_or(project).clone()),
@@ -244,6 +244,7 @@ impl Runtime {
             allowed: decision.allowed && caller.sees(project),
             detail: json!({ "srn": srn.to_string(), "by": decision.by.to_string() }),
         };
+        caller.principal.via.annotate(&mut record.detail);
         if record.allowed {
             return Ok(Permit(record));
         }

@@ -7,6 +7,7 @@
 
 mod client;
 mod command;
+mod credentials;
 mod drift;
 mod error;
 mod event;
@@ -34,11 +35,15 @@ mod validation;
 pub mod view;
 
 pub use client::{
-    Answer, ApiError, Client, ClientError, Endpoint, EndpointError, Events, HttpMethod, Locate, Located,
-    OperationStream, ServerUrl, StreamItem, TransportError,
+    Answer, ApiError, Bearer, BearerFuture, Client, ClientError, Endpoint, EndpointError, Events, HttpMethod,
+    Locate, Located, OperationStream, ServerUrl, StreamItem, TransportError,
 };
 pub use command::{
     CancelCommands, CanceledCommands, CommandDetails, CommandStatus, CommandStatuses, CommandUpdate,
+};
+pub use credentials::{
+    ChangePassword, CreateServiceAccount, Identity, IssueToken, LoginEntry, TokenDetails, UpdateUser,
+    UserDetails,
 };
 pub use drift::{
     Coverage, DriftChange, DriftStatus, FormationDrift, PolicyActed, ProjectDrift, ResourceDrift, StackDrift,

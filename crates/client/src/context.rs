@@ -84,6 +84,10 @@ pub enum Notice<'a> {
         /// The file that records the earlier use.
         marker: &'a Path,
     },
+    /// The data directory's admin token had been revoked. This file now has a new one.
+    AdminTokenRenewed(&'a Path),
+    /// The data directory has a new admin token, so the earlier one with this id was revoked.
+    AdminTokenRevoked(&'a str),
     /// The output of Pkl's `trace`.
     Trace(&'a str),
     /// The built-in package is used in place of the local dependency with this name.

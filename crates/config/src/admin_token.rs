@@ -37,6 +37,16 @@ impl DataDir {
         })
     }
 
+    /// Replaces the admin token with a new one. The caller must hold the directory's lock.
+    ///
+    /// # Errors
+    /// As [`admin_token`](Self::admin_token).
+    pub fn renew_admin_token(&self) -> Result<Secret<String>, ConfigError> {
+        let path = self.admin_token_file();
+        std::fs::remove_file(&path).map_err(|source| ConfigError::Io { action: "remove", path, source })?;
+        self.admin_token()
+    }
+
     /// The admin token, if there is one; creates nothing.
     ///
     /// # Errors

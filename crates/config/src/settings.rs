@@ -36,6 +36,8 @@ pub struct Settings {
     pub first_admin: Option<(String, Secret<String>)>,
     /// What logins are signed with, where it is not drawn from the instance key.
     pub jwt_secret: Option<Secret<String>>,
+    /// Whether it accepts passwords.
+    pub password_login: bool,
     /// The file that registers custom resource types.
     pub resource_types: Option<PathBuf>,
     /// How often it looks at objects, as an agent.
@@ -107,6 +109,7 @@ impl Settings {
             trusted_proxies: trusted_proxies(environment)?,
             first_admin: first_admin(environment)?,
             jwt_secret: jwt_secret(environment)?,
+            password_login: environment.text(name::PASSWORD_LOGIN)?.map_or(Ok(true), parse_password_login)?,
             resource_types: environment.path(name::RESOURCE_TYPES),
             sync: environment
                 .text(name::SYNC_INTERVAL)?
@@ -183,6 +186,18 @@ fn jwt_secret(environment: &Environment) -> Result<Option<Secret<String>>, Confi
             Err(ConfigError::TooShort { name: name::JWT_SECRET, least: LEAST_KEY })
         }
         secret => Ok(secret.map(|secret| Secret::new(secret.to_owned()))),
+    }
+}
+
+fn parse_password_login(text: &str) -> Result<bool, ConfigError> {
+    match text {
+        "on" => Ok(true),
+        "off" => Ok(false),
+        _ => Err(ConfigError::InvalidVariable {
+            name: name::PASSWORD_LOGIN,
+            value: text.to_owned(),
+            expected: "`on` or `off`",
+        }),
     }
 }
 

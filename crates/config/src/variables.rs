@@ -68,6 +68,12 @@ variables! {
         "The server's URL: `http://…`, `https://…` or `unix:/path`. Overrides `SOAT_BASE_URL`.";
     TOKEN = "FORMWORK_TOKEN", default "the admin token of the data directory", Secret,
         "The bearer token to send. Overrides `SOAT_TOKEN`.";
+    ID_TOKEN = "FORMWORK_ID_TOKEN", default "none", Secret,
+        "A CI job's OIDC token, whose audience is the server's URL. Without a bearer token, the CLI [exchanges it for a login](../how-to/manage-credentials.md#ci-jobs).";
+    ACTIONS_TOKEN_URL = "ACTIONS_ID_TOKEN_REQUEST_URL", default "none", Public,
+        "Set by GitHub Actions in a job with `id-token: write`. Without a bearer token or `FORMWORK_ID_TOKEN`, the CLI requests the job's token there.";
+    ACTIONS_TOKEN = "ACTIONS_ID_TOKEN_REQUEST_TOKEN", default "none", Secret,
+        "Set by GitHub Actions: the bearer token for that request.";
     CA_CERT = "FORMWORK_CA_CERT", default "the profile's `caCert`, else the system's authorities", Public,
         "A PEM file of the certificate authorities to trust for the server. It affects no other connection.";
     PROFILE = "FORMWORK_PROFILE", default "`default`", Public,
@@ -83,7 +89,9 @@ variables! {
     ADMIN_PASSWORD = "SOAT_ADMIN_PASSWORD", default "no user is created", Secret,
         "The password of that admin: at least 8 characters.";
     JWT_SECRET = "JWT_SECRET", default "a key derived from the instance key", Secret,
-        "The key that signs login tokens, at least 32 bytes. It must be the same for all processes that share users.";
+        "The key that login tokens are checked with, at least 32 bytes. It must be the same for all processes that share users. Changing it ends all logins.";
+    PASSWORD_LOGIN = "FORMWORK_PASSWORD_LOGIN", default "`on`", Public,
+        "Whether the agent accepts passwords and the logins obtained with them: `on` or `off`. Keys, tokens and [sign-on](../how-to/sign-on.md) are not affected.";
     RESOURCE_TYPES = "FORMATION_RESOURCE_TYPES_CONFIG", default "the built-in types only", Public,
         "The path of a JSON file that registers custom resource types, read once at startup. Formwork does not start if the file is invalid.";
     PLUGIN_DIR = "FORMWORK_PLUGIN_DIR", default "`plugins` in the data directory", Public,
@@ -176,6 +184,11 @@ pub const FILES: &[FileEntry] = &[
         path: "$FORMWORK_DATA_DIR/admin.token",
         mode: Some(0o600),
         doc: "The administrator's bearer token, generated randomly for a new data directory.",
+    },
+    FileEntry {
+        path: "$FORMWORK_DATA_DIR/directory.id",
+        mode: Some(0o600),
+        doc: "The directory's random id, by which a new `admin.token` revokes the one before it.",
     },
     FileEntry {
         path: "$FORMWORK_DATA_DIR/formwork.db",

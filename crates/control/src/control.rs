@@ -1,6 +1,8 @@
 //! The composition root: builds the engine, the deploy pipeline and every use case, and hands the use cases out.
 
-use crate::access::{AuditLog, Authentication, Authoriser, PlatformDirectory, ProjectRecords, Tokens, Users};
+use crate::access::{
+    AuditLog, Authentication, Authoriser, Logins, PlatformDirectory, ProjectRecords, Tokens, Users,
+};
 use crate::background::{
     Discovery, HealthMonitor, JobLeases, Reaper, Redeclarer, RestoredWork, StackPolicies, Syncer,
     WatchedStacks, pause_restored,
@@ -46,6 +48,7 @@ pub struct Control {
     audit_log: AuditLog,
     users: Arc<Users>,
     tokens: Arc<Tokens>,
+    logins: Arc<Logins>,
     instance: Arc<Instance>,
     types: ResourceTypes,
     operations: Operations,
@@ -149,6 +152,7 @@ impl Control {
         let authoriser = Arc::new(Authoriser::new(services, &projects));
         let users = Arc::new(Users::new(services, &authoriser));
         let tokens = Arc::new(Tokens::new(services, &authoriser));
+        let logins = Arc::new(Logins::new(services, &authoriser));
         let instance = Arc::new(Instance::new(services));
         let formation_records = Arc::new(FormationRecords::new(services));
         let templates = Arc::new(Templates::new(services, &authoriser, deployer));
@@ -213,6 +217,7 @@ impl Control {
             ),
             users,
             tokens,
+            logins,
             instance,
             templates,
             formation_views,
@@ -240,6 +245,11 @@ impl Control {
     /// Creates, lists and deletes access tokens.
     pub fn tokens(&self) -> &Tokens {
         &self.tokens
+    }
+
+    /// Lists and ends logins, and describes the caller.
+    pub fn logins(&self) -> &Logins {
+        &self.logins
     }
 
     /// Checks the store's instance key, recovers unfinished operations and shuts the engine down.

@@ -198,6 +198,7 @@ impl From<IdentityError> for ControlError {
                 }))
             }
             IdentityError::InvalidLogin => Self::new(WireCode::Unauthorized, message),
+            IdentityError::PasswordsOff => Self::new(WireCode::Forbidden, message),
             IdentityError::TooManyAttempts { seconds } => Self::new(WireCode::RateLimited, message)
                 .with_meta(serde_json::json!({ "retry_after_seconds": seconds })),
             IdentityError::UnacceptablePassword { .. } => Self::validation(message),

@@ -56,7 +56,10 @@ mod tally;
 mod target_config;
 mod target_type;
 
-pub use access::{AuditEntry, AuditLog, Authentication, PlatformDirectory, Project, Tokens, Users};
+pub use access::{
+    AuditEntry, AuditLog, Authentication, Identity, Logins, PlatformDirectory, Project, Tokens, UserChange,
+    Users,
+};
 pub use background::{
     Cadence, Discovery, DiscoveryReport, DiscoveryTimers, FoundResource, HealthState, JobLeases, PausedWork,
     PolicyAction, PolicyTimers, ReapReport, Reaper, RestoredWork, SkipScope, SkippedObjects, StackPolicies,
@@ -102,5 +105,9 @@ pub use catalog::{InstalledPlugin, OutsideTypes, PluginTypes, ResourceTypes};
 
 pub use formwork_engine::{Clock, Discovered, Discoveries, Undiscovered};
 pub use formwork_handler::{CustomTypes, RegistrationError, Surroundings};
-pub use formwork_identity::{Login, NewToken, NewUser, Principal, Role, TokenRecord, UserView};
+pub use formwork_identity::admin_token::{Home, Registration};
+pub use formwork_identity::{
+    Login, LoginRecord, NewToken, NewUser, Principal, Proof, Role, Standing, TokenRecord, UserKind, UserView,
+    Via,
+};
 pub use formwork_platform::{Made, UpdateMode};

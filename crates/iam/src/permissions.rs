@@ -48,6 +48,7 @@ const CATALOGUE: &[(&str, &str)] = &[
         "ListIngestionRules CreateIngestionRule GetIngestionRule UpdateIngestionRule DeleteIngestionRule",
     ),
     ("knowledge", "SearchKnowledge"),
+    ("logins", "ListLogins DeleteLogin"),
     (
         "memories",
         "ListMemories CreateMemory GetMemory UpdateMemory DeleteMemory ListMemoryEntries CreateMemoryEntry \
@@ -85,7 +86,10 @@ const CATALOGUE: &[(&str, &str)] = &[
         "usage",
         "ListUsageMeters GetReceipt GetUsage ListThresholds ManageThresholds GetPriceBook ManagePriceBook",
     ),
-    ("users", "ListUsers CreateUser GetUser DeleteUser AttachUserPolicies"),
+    (
+        "users",
+        "ListUsers CreateUser GetUser DeleteUser AttachUserPolicies UpdateUser CreateServiceAccount UseServiceAccount",
+    ),
     (
         "webhooks",
         "ListWebhooks CreateWebhook GetWebhook UpdateWebhook DeleteWebhook RotateWebhookSecret \

@@ -61,7 +61,11 @@ impl Authenticator {
     ///
     /// # Errors
     /// Faults of the store.
-    pub async fn admin_token(&self, token: &Secret<String>, home: &Home) -> Result<Option<AdminToken>, IdentityError> {
+    pub async fn admin_token(
+        &self,
+        token: &Secret<String>,
+        home: &Home,
+    ) -> Result<Option<AdminToken>, IdentityError> {
         let record = TokenRecord {
             id: ADMIN.to_owned(),
             name: "local admin".to_owned(),
@@ -116,7 +120,8 @@ impl AdminToken {
             revoke(tx, &earlier.id)?;
         }
         let id = tx.insert(object)?.id;
-        let replaced = replaced.iter().map(|earlier| earlier.id.clone()).filter(|earlier| *earlier != id).collect();
+        let replaced =
+            replaced.iter().map(|earlier| earlier.id.clone()).filter(|earlier| *earlier != id).collect();
         Ok(Registration::Accepted { id, replaced })
     }
 }

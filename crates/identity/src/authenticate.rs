@@ -149,7 +149,11 @@ impl Authenticator {
     }
 
     /// The principal of a signed login, as earlier releases issued them.
-    async fn signed_login(&self, bearer: &Secret<String>, now: Timestamp) -> Result<Principal, IdentityError> {
+    async fn signed_login(
+        &self,
+        bearer: &Secret<String>,
+        now: Timestamp,
+    ) -> Result<Principal, IdentityError> {
         let claims = jwt::verify(self.login_key(), bearer.expose(), now).filter(|_| self.accepts_passwords());
         let claims = claims.ok_or(InvalidToken)?;
         let moment = |seconds: i64| Timestamp(seconds.saturating_mul(1_000));
@@ -174,7 +178,8 @@ impl Authenticator {
                 granted(actor, grant, Some(signed_on), limits)?
             }
             Proof::Job(signed_on) => {
-                let has_its_rule = |grant: &Grant| grant.rules.iter().any(|rule| rule.id.as_str() == actor.as_str());
+                let has_its_rule =
+                    |grant: &Grant| grant.rules.iter().any(|rule| rule.id.as_str() == actor.as_str());
                 let grant = self.grant(&signed_on).await?.filter(has_its_rule).ok_or(InvalidToken)?;
                 let mut principal = granted(actor, grant, Some(signed_on), limits)?;
                 principal.via.is_job = true;
@@ -203,7 +208,11 @@ impl Authenticator {
     }
 
     /// The principal of a key or token. Only a user or a data directory can own one, and never a CI job.
-    pub(crate) async fn principal_of(&self, credential: Credential, now: Timestamp) -> Result<Principal, Rejection> {
+    pub(crate) async fn principal_of(
+        &self,
+        credential: Credential,
+        now: Timestamp,
+    ) -> Result<Principal, Rejection> {
         let actor = ActorId::from(credential.id());
         let principal = match self.follow(credential, now).await? {
             (Owner::Directory(id), limits) => principal(&id, Role::Admin, Layer::Admin, limits),
@@ -216,7 +225,12 @@ impl Authenticator {
     }
 
     /// The principal of a user, within the limits of a credential. An external user has the claims of the last sign-in.
-    async fn principal_of_user(&self, user: UserRecord, mut limits: Limits, now: Timestamp) -> Result<Principal, Rejection> {
+    async fn principal_of_user(
+        &self,
+        user: UserRecord,
+        mut limits: Limits,
+        now: Timestamp,
+    ) -> Result<Principal, Rejection> {
         let id = user.id().clone();
         if let Some(external) = user.doc.external {
             if !limits.end_by(external.signed_in_at.plus(SIGN_IN_LASTS_MILLIS), now) {
@@ -253,7 +267,12 @@ impl Authenticator {
 }
 
 /// The principal of an owner whose permissions come from sign-on rules.
-fn granted(owner: &ActorId, grant: Grant, signed_on: Option<SignedOn>, mut limits: Limits) -> Result<Principal, Rejection> {
+fn granted(
+    owner: &ActorId,
+    grant: Grant,
+    signed_on: Option<SignedOn>,
+    mut limits: Limits,
+) -> Result<Principal, Rejection> {
     limits.confine(grant.scope).map_err(|_| SUSPENDED)?;
     let mut principal = principal(owner, grant.role, grant.layer, limits);
     principal.via.rules = grant.rules.into_iter().map(|rule| rule.doc.name).collect();

@@ -143,7 +143,11 @@ impl Authenticator {
     }
 
     /// Follows the creators of a credential to its owner.
-    pub(crate) async fn follow(&self, mut credential: Credential, now: Timestamp) -> Result<(Owner, Limits), Rejection> {
+    pub(crate) async fn follow(
+        &self,
+        mut credential: Credential,
+        now: Timestamp,
+    ) -> Result<(Owner, Limits), Rejection> {
         let mut limits = Limits::default();
         for _ in 0..MOST_CREDENTIALS {
             if credential.expires_at().is_some_and(|end| !limits.end_by(end, now)) {
@@ -195,8 +199,13 @@ impl Authenticator {
     pub async fn dependents(&self, id: &str, now: Timestamp) -> Result<Vec<String>, IdentityError> {
         let mut by_creator: HashMap<String, Vec<String>> = HashMap::new();
         for type_name in [self.directory.api_key_type(), tokens::TYPE] {
-            let mut query =
-                ListQuery { type_name: type_name.to_owned(), projects: Vec::new(), linked: None, limit: BATCH, offset: 0 };
+            let mut query = ListQuery {
+                type_name: type_name.to_owned(),
+                projects: Vec::new(),
+                linked: None,
+                limit: BATCH,
+                offset: 0,
+            };
             loop {
                 let page = self.reader.objects(&query).await?.items;
                 let unexpired = |credential: &Credential| credential.expires_at().is_none_or(|end| now < end);

@@ -12,7 +12,9 @@ pub enum IdentityError {
     #[error("Invalid username or password")]
     InvalidLogin,
     /// The server accepts no passwords.
-    #[error("Passwords are turned off on this server. To sign in, run `formwork login` without `--username`.")]
+    #[error(
+        "Passwords are turned off on this server. To sign in, run `formwork login` without `--username`."
+    )]
     PasswordsOff,
     /// Too many logins failed.
     #[error("Too many attempts to log in. Try again in {seconds} seconds.")]

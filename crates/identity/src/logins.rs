@@ -93,7 +93,12 @@ impl PendingLogin {
     ///
     /// # Errors
     /// A fault of the store.
-    pub fn store(self, tx: &mut dyn DomainTx, actor: ActorId, proof: Proof) -> Result<LoginRecord, DomainError> {
+    pub fn store(
+        self,
+        tx: &mut dyn DomainTx,
+        actor: ActorId,
+        proof: Proof,
+    ) -> Result<LoginRecord, DomainError> {
         let Self { id, digest, key, source, now } = self;
         prune(tx, now, PRUNED_BY_EACH, 0)?;
         let held = tx.list(&query(Some(&actor), 1, 0))?;
@@ -130,14 +135,20 @@ impl Authenticator {
     }
 
     /// The record of a login's token. An attacker cannot compute the digest, so the lookup's timing tells nothing.
-    pub(crate) async fn login_of(&self, bearer: &Secret<String>) -> Result<Option<LoginRecord>, IdentityError> {
+    pub(crate) async fn login_of(
+        &self,
+        bearer: &Secret<String>,
+    ) -> Result<Option<LoginRecord>, IdentityError> {
         let found = self.reader.find_object(None, TYPE, &self.login_digest(bearer.expose())).await?;
         Ok(found.and_then(LoginRecord::from_object))
     }
 
     /// Unlike the digests of tokens and keys, this changes with the instance key, so a rotation ends all logins.
     fn login_digest(&self, token: &str) -> UniqueKey {
-        UniqueKey { key: "digest".to_owned(), value: hex(&jwt::mac(self.login_key(), token).finalize().into_bytes()) }
+        UniqueKey {
+            key: "digest".to_owned(),
+            value: hex(&jwt::mac(self.login_key(), token).finalize().into_bytes()),
+        }
     }
 
     fn login_key_id(&self) -> String {
@@ -147,24 +158,31 @@ impl Authenticator {
 
 /// A page of the logins of one user or rule, or of all, oldest first.
 pub fn query(holder: Option<&ActorId>, limit: usize, offset: usize) -> ListQuery {
-    ListQuery { type_name: TYPE.to_owned(), projects: Vec::new(), linked: holder.map(holder_link), limit, offset }
+    ListQuery {
+        type_name: TYPE.to_owned(),
+        projects: Vec::new(),
+        linked: holder.map(holder_link),
+        limit,
+        offset,
+    }
 }
 
 fn holder_link(holder: &ActorId) -> Link {
     Link { field: HOLDER.to_owned(), to: holder.to_string() }
 }
 
-/// Deletes the expired logins of one page. Returns how many of that page stay; `None` if it was empty.
+/// Deletes the expired logins of one page. Returns how many of that page stay.
 ///
 /// # Errors
 /// A fault of the store.
-pub fn prune(tx: &mut dyn DomainTx, now: Timestamp, limit: usize, offset: usize) -> Result<Option<usize>, DomainError> {
-    let page = tx.list(&query(None, limit, offset))?.items;
-    if page.is_empty() {
-        return Ok(None);
-    }
+pub fn prune(
+    tx: &mut dyn DomainTx,
+    now: Timestamp,
+    limit: usize,
+    offset: usize,
+) -> Result<usize, DomainError> {
     let mut kept = 0;
-    for object in page {
+    for object in tx.list(&query(None, limit, offset))?.items {
         let id = object.id.clone();
         if LoginRecord::from_object(object).is_some_and(|login| now < login.expires_at) {
             kept += 1;
@@ -172,7 +190,7 @@ pub fn prune(tx: &mut dyn DomainTx, now: Timestamp, limit: usize, offset: usize)
             tx.delete(&id)?;
         }
     }
-    Ok(Some(kept))
+    Ok(kept)
 }
 
 /// Deletes all logins of a user or rule.

@@ -65,7 +65,9 @@ impl Via {
     /// Adds a CI job's repository, commit and run to the details of an audit entry.
     pub fn annotate(&self, detail: &mut Json) {
         let Some(signed_on) = self.signed_on.as_ref().filter(|_| self.is_job) else { return };
-        if let (Json::Object(members), Json::Object(more)) = (detail, serde_json::json!(signed_on.job_details())) {
+        if let (Json::Object(members), Json::Object(more)) =
+            (detail, serde_json::json!(signed_on.job_details()))
+        {
             members.extend(more);
         }
     }

@@ -115,7 +115,14 @@ pub(crate) struct UserDoc {
 
 impl UserDoc {
     fn new(username: String, role: Role) -> Self {
-        Self { username, role, password: None, policy_ids: Vec::new(), external: None, signed_logins_ended_at: None }
+        Self {
+            username,
+            role,
+            password: None,
+            policy_ids: Vec::new(),
+            external: None,
+            signed_logins_ended_at: None,
+        }
     }
 
     fn key(&self) -> UniqueKey {
@@ -178,9 +185,11 @@ impl UserRecord {
     /// How the user is identified.
     pub fn kind(&self) -> UserKind {
         match (&self.doc.external, &self.doc.password) {
-            (Some(External { issuer, subject, signed_in_at, .. }), _) => {
-                UserKind::External { issuer: issuer.clone(), subject: subject.clone(), signed_in_at: *signed_in_at }
-            }
+            (Some(External { issuer, subject, signed_in_at, .. }), _) => UserKind::External {
+                issuer: issuer.clone(),
+                subject: subject.clone(),
+                signed_in_at: *signed_in_at,
+            },
             (None, Some(_)) => UserKind::Password,
             (None, None) => UserKind::ServiceAccount,
         }
@@ -281,7 +290,11 @@ impl Authenticator {
     ///
     /// # Errors
     /// [`IdentityError::UnacceptablePassword`], [`IdentityError::Hashing`].
-    pub async fn hash_password(&self, username: &str, password: Secret<String>) -> Result<PasswordHash, IdentityError> {
+    pub async fn hash_password(
+        &self,
+        username: &str,
+        password: Secret<String>,
+    ) -> Result<PasswordHash, IdentityError> {
         passwords::check(username, &password)?;
         Ok(PasswordHash(self.passwords.hash(password).await?.into()))
     }

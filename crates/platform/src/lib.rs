@@ -50,7 +50,9 @@ pub use rest::{
     UpdateMode, openapi_schemas, page_where, rest_routes, rest_schema,
 };
 pub use tags::tags_body;
-pub use types::{ApiKeyRecord, append_message, builtin_actions, demand_open_session, glob_matches};
+pub use types::{
+    ApiKeyRecord, append_message, builtin_actions, credential_lifetime, demand_open_session, glob_matches,
+};
 
 pub(crate) use bag::{Completeness, check_bag};
 pub(crate) use definition::{

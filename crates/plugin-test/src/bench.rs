@@ -73,6 +73,7 @@ impl Bench {
             scope: None,
             default_project: None,
             trace: None,
+            via: formwork_control::Via::default(),
         };
         let project = control.projects().create(&principal, NAME).await.map_err(BenchError::Control)?;
         let principal = Principal { default_project: Some(project.id), ..principal };

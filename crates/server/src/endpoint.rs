@@ -121,6 +121,7 @@ pub(crate) fn table() -> Vec<Endpoint> {
     all.extend(routes::projects::endpoints());
     all.extend(routes::tokens::endpoints());
     all.extend(routes::users::endpoints());
+    all.extend(routes::logins::endpoints());
     all.extend(routes::audit::endpoints());
     all.extend(routes::prices::endpoints());
     all.extend(routes::orchestrations::endpoints());

@@ -8,6 +8,7 @@
 
 mod body;
 mod context;
+mod credential_views;
 mod endpoint;
 mod extension;
 mod extensions;

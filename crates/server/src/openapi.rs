@@ -247,10 +247,18 @@ fn schemas() -> Map<String, Json> {
     add::<wire::Login>(&mut all);
     add::<wire::CreateUser>(&mut all);
     add::<wire::AttachPolicies>(&mut all);
+    add::<wire::UpdateUser>(&mut all);
+    add::<wire::ChangePassword>(&mut all);
+    add::<wire::CreateServiceAccount>(&mut all);
+    add::<wire::LoginEntry>(&mut all);
+    add::<wire::Identity>(&mut all);
     add::<wire::AuditEntry>(&mut all);
     // Last, because adding a type adds the schemas that it refers to again.
     extend::<wire::PlanDetails>(&mut all, "PlanResult");
     extend::<wire::ChangeDetails>(&mut all, "PlanChange");
+    extend::<wire::UserDetails>(&mut all, "User");
+    extend::<wire::TokenDetails>(&mut all, "Token");
+    extend::<wire::IssueToken>(&mut all, "CreateToken");
     extend::<wire::CommandDetails>(&mut all, "CommandStatus");
     let refusals = all["PlanResult"]["properties"]["refusals"].clone();
     all["SavedPlan"]["properties"]["refusals"] = refusals;

@@ -7,7 +7,7 @@ use formwork_control as control;
 use formwork_engine_core::{Waiting, WaitsFor};
 use formwork_model::{
     Cause, Condition, Event, EventAction, EventStatus, Guard, Json, NativeId, OnFailure, Plan, PlanHash, Row,
-    Secret, StackId, Step, Timestamp,
+    StackId, Step, Timestamp,
 };
 use formwork_platform::TraceContentMode;
 use std::sync::Arc;
@@ -416,7 +416,7 @@ pub(crate) fn login(login: control::Login) -> wire::Login {
     }
 }
 
-fn role(role: control::Role) -> wire::UserRole {
+pub(crate) fn role(role: control::Role) -> wire::UserRole {
     match role {
         control::Role::Admin => wire::UserRole::Admin,
         control::Role::User => wire::UserRole::User,
@@ -449,8 +449,4 @@ pub(crate) fn token(record: control::TokenRecord) -> wire::Token {
         project_id: record.project_id.map(|id| id.to_string()),
         created_at: record.created_at.into(),
     }
-}
-
-pub(crate) fn new_token(record: control::TokenRecord, plaintext: &Secret<String>) -> wire::NewToken {
-    wire::NewToken { record: token(record), token: plaintext.expose().clone() }
 }

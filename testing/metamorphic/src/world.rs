@@ -132,6 +132,7 @@ impl<'s> World<'s> {
             scope: None,
             default_project: None,
             trace: None,
+            via: formwork_control::Via::default(),
         };
         if self.project.as_str().is_empty() {
             let project = runtime.block_on(control.projects().create(&principal, "random"));

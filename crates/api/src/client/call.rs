@@ -5,7 +5,7 @@ use crate::{ErrorBody, LargeAnswer, WARNING, json};
 use bytes::{Bytes, BytesMut};
 use formwork_model::Json;
 use http_body_util::{BodyExt, Full};
-use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, HeaderName, HeaderValue, USER_AGENT};
+use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, HeaderName, USER_AGENT};
 use hyper::{Method, Request, Response};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -212,7 +212,10 @@ impl Call<'_> {
     pub(super) async fn send(self) -> Result<Response<AnswerBody>, ClientError> {
         let client = self.client;
         let request = self.into_request().map_err(|source| TransportError::Unsendable { source })?;
-        Ok(client.transport.clone().oneshot(request).await?)
+        match &client.renewing {
+            Some(bearer) => super::bearer::send(&client.transport, &**bearer, request).await,
+            None => Ok(client.transport.clone().oneshot(request).await?),
+        }
     }
 
     fn into_request(self) -> Result<Request<Full<Bytes>>, hyper::http::Error> {
@@ -224,9 +227,7 @@ impl Call<'_> {
             .header(HOST, &self.client.authority)
             .header(USER_AGENT, concat!("formwork/", env!("CARGO_PKG_VERSION")));
         if let Some(token) = &self.client.bearer {
-            let mut value = HeaderValue::try_from(format!("Bearer {}", token.expose()))?;
-            value.set_sensitive(true);
-            request = request.header(AUTHORIZATION, value);
+            request = request.header(AUTHORIZATION, super::bearer::header(token)?);
         }
         if let Some(traceparent) = &self.client.traceparent {
             request = request.header("traceparent", traceparent);

@@ -1,7 +1,9 @@
 //! The typed client: one method per operation, over TCP, a Unix socket, or a service in this
 //! process. The connections are those of `formwork-http`.
 
+mod bearer;
 mod call;
+mod credentials;
 mod encode;
 mod endpoint;
 mod error;
@@ -11,6 +13,7 @@ mod sign_on;
 mod stream;
 mod transport;
 
+pub use bearer::{Bearer, BearerFuture};
 pub use call::{Answer, HttpMethod};
 pub use endpoint::{Endpoint, EndpointError, ServerUrl};
 pub use error::{ApiError, ClientError, TransportError};
@@ -41,7 +44,7 @@ const MAX_ANSWER: usize = 256 << 20;
 
 /// A client of the server's API.
 ///
-/// It sends each request once, but for a read whose connection breaks: whether any other repetition
+/// It sends each request once, but for a read whose connection breaks and a renewed [`Bearer`]: whether any other repetition
 /// is safe is the caller's to know. It follows no redirect, so that a bearer token goes only where it was meant to.
 #[derive(Clone)]
 pub struct Client {
@@ -51,6 +54,8 @@ pub struct Client {
     /// What comes before `/api/v1` in paths.
     prefix: String,
     bearer: Option<Secret<String>>,
+    /// Supplies the token in place of `bearer`.
+    renewing: Option<std::sync::Arc<dyn Bearer>>,
     traceparent: Option<HeaderValue>,
     timeout: Option<Duration>,
     max_answer: usize,
@@ -93,6 +98,7 @@ impl Client {
             authority,
             prefix,
             bearer: None,
+            renewing: None,
             traceparent: None,
             timeout: Some(TIMEOUT),
             max_answer: MAX_ANSWER,
@@ -103,6 +109,7 @@ impl Client {
     #[must_use]
     pub fn with_bearer(mut self, token: Option<Secret<String>>) -> Self {
         self.bearer = token;
+        self.renewing = None;
         self
     }
 

@@ -23,6 +23,15 @@ pub(crate) fn print(notice: Notice<'_>) {
             ledger.display(),
             marker.display()
         ),
+        Notice::AdminTokenRenewed(file) => {
+            return warn(&format!("the admin token was revoked, so `{}` now has a new one", file.display()));
+        }
+        Notice::AdminTokenRevoked(id) => {
+            return warn(&format!(
+                "this data directory has a new admin token, so `{id}` is revoked, with the keys and tokens that it \
+                 created; `formwork list-api-keys` and `formwork list-tokens` show them as `orphaned`"
+            ));
+        }
         Notice::Trace(line) => format!("pkl: {}", text::lines(line)),
         Notice::MirroredDependency(name) => {
             format!("pkl: the local dependency `{}` is served from a mirror", text::lines(name))

@@ -107,6 +107,9 @@ async fn reap(control: &Control, settings: &Settings) {
 async fn purge_regularly(control: &Control) {
     loop {
         purge(control).await;
+        if let Err(error) = control.logins().prune().await {
+            warn(&error, "cannot delete expired logins");
+        }
         sleep(PURGE_INTERVAL).await;
     }
 }

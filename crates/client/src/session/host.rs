@@ -139,8 +139,7 @@ impl Host {
         let mut options = options(lock.holder.owner());
         options.engine.shares_store = matches!(settings.database, Database::Postgres(_));
         let (control, agents) = open_with(store, key, options, types).await?;
-        let token = settings.data_dir.admin_token().map_err(SessionError::Config)?;
-        control.tokens().admin_token(&token, &data_dir_identity(settings)).await?;
+        let token = super::admin_token::register(context, &control, settings).await?;
         prepare_users(&control, settings, lock.holder.resident).await?;
         let socket = settings.data_dir.agent_socket();
         let mut listeners = Listeners::new();
@@ -359,20 +358,13 @@ fn is_shared(settings: &Settings) -> bool {
     !matches!(&settings.database, Database::Sqlite(path) if *path == settings.data_dir.database())
 }
 
-/// A name that distinguishes the data directory from others that share its store, on any machine.
-fn data_dir_identity(settings: &Settings) -> String {
-    if matches!(settings.database, Database::Sqlite(_)) {
-        return "alone".to_owned();
-    }
-    let path = settings.data_dir.path();
-    let path = std::fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
-    format!("{} {}", rustix::system::uname().nodename().to_string_lossy(), path.display())
-}
-
-/// Sets the secret that signs logins and creates the first administrator, if the settings have them.
+/// Applies the settings for logins, and creates the first administrator if the settings have one.
 async fn prepare_users(control: &Control, settings: &Settings, resident: bool) -> Result<(), SessionError> {
     if let Some(secret) = &settings.jwt_secret {
         control.users().sign_logins_with(Secret::new(secret.expose().as_bytes().to_vec()));
+    }
+    if !settings.password_login {
+        control.users().turn_passwords_off();
     }
     // Only the agent creates the user. A command must not create anything that it was not asked for.
     let Some((username, password)) = settings.first_admin.as_ref().filter(|_| resident) else {

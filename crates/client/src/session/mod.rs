@@ -1,6 +1,7 @@
 //! Routes a command's requests: to a remote server, to the agent of the data directory, or to this process, which
 //! serves the directory for as long as it is needed.
 
+mod admin_token;
 mod agents;
 mod background;
 mod host;

@@ -1,6 +1,6 @@
 //! The actors that background work runs as.
 
-use crate::{Principal, Role};
+use crate::{Principal, Role, Via};
 use formwork_iam::{Layer, Subject};
 use formwork_model::{ActorId, ProjectId};
 use std::sync::Arc;
@@ -32,5 +32,6 @@ pub(crate) fn system_principal(actor: &str, project: &ProjectId) -> Principal {
         scope: Some(project.clone()),
         default_project: Some(project.clone()),
         trace: None,
+        via: Via::default(),
     }
 }

@@ -4,7 +4,7 @@ use crate::services::Services;
 use crate::{ControlError, Principal};
 use async_trait::async_trait;
 use formwork_engine::Clock;
-use formwork_identity::{ApiKey, Authenticator, Directory};
+use formwork_identity::{ApiKey, Authenticator, Directory, Standing};
 use formwork_model::{Json, ProjectId, Secret};
 use formwork_platform::{ApiKeyRecord, Platform, policy_document};
 use formwork_store_core::{StoreError, StoredObject};
@@ -39,6 +39,14 @@ impl Authentication {
             Ok(self.authenticator.authenticate(bearer, Some(&self.default_project), self.clock.now()).await?)
         })
     }
+
+    /// Whether the key or token with this id works. Call it only for one that the caller may see.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn standing<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<Standing, ControlError>> {
+        Box::pin(async move { Ok(self.authenticator.standing(id, self.clock.now()).await?) })
+    }
 }
 
 /// The API keys and policies that the platform stores.
@@ -50,6 +58,10 @@ impl Directory for PlatformDirectory {
         Ok(self.0.find_api_key(plaintext).await?.map(api_key))
     }
 
+    fn api_key_type(&self) -> &'static str {
+        ApiKeyRecord::TYPE
+    }
+
     fn api_key(&self, object: &StoredObject) -> Option<ApiKey> {
         ApiKeyRecord::of(object).map(api_key)
     }
@@ -59,6 +71,6 @@ impl Directory for PlatformDirectory {
     }
 }
 
-fn api_key(ApiKeyRecord { id, owner, project, policy_ids }: ApiKeyRecord) -> ApiKey {
-    ApiKey { id, owner, project, policy_ids }
+fn api_key(ApiKeyRecord { id, owner, project, policy_ids, expires_at }: ApiKeyRecord) -> ApiKey {
+    ApiKey { id, owner, project, policy_ids, expires_at }
 }

@@ -166,13 +166,16 @@ impl Authoriser {
             return Ok(Permit(record));
         }
         self.store.audit(record).await?;
+        if p.via.forbids(&question.action) {
+            return Err(super::logins::forbidden_to_jobs(&question.action));
+        }
         Err(forbidden())
     }
 
     /// Decides a request and returns the decision as an audit record, without storing it.
     pub(crate) fn judged(&self, p: &Principal, question: &AccessRequest<'_>, subject: &str) -> AuditRecord {
         let decision = decision(p, question);
-        AuditRecord {
+        let mut record = AuditRecord {
             at: self.clock.now(),
             actor: p.actor.to_string(),
             project: question.project.map(|project| truncated(project.as_str()).into()),
@@ -180,7 +183,9 @@ impl Authoriser {
             subject: truncated(subject),
             allowed: decision.allowed,
             detail: serde_json::json!({ "srn": truncated(&question.srn.to_string()), "by": decision.by.to_string() }),
-        }
+        };
+        p.via.annotate(&mut record.detail);
+        record
     }
 
     /// The projects in which the principal may perform a read action on a type; `None` means all.
@@ -247,6 +252,7 @@ fn decision(p: &Principal, question: &AccessRequest<'_>) -> Decision {
     let mut decision = decide(&p.subject, &question.action, &question.srn, &question.context);
     let in_reach = question.project.is_none_or(|project| sees(p, project));
     decision.allowed &= in_reach && (!question.admin_only || p.is_admin());
+    decision.allowed &= !p.via.forbids(&question.action);
     decision
 }
 

@@ -5,19 +5,24 @@ pub(crate) mod actors;
 mod audit_log;
 mod authenticate;
 pub(crate) mod authorise;
+mod logins;
 pub(crate) mod operations;
 pub(crate) mod projects;
+mod service_accounts;
 pub(crate) mod stacks;
 mod tokens;
+mod user_changes;
 mod users;
 pub(crate) mod write_check;
 
 pub use audit_log::{AuditEntry, AuditLog};
 pub use authenticate::{Authentication, PlatformDirectory};
 pub(crate) use authorise::{demand, may, project_of, refuse, sees};
+pub use logins::{Identity, Logins};
 pub use projects::Project;
 pub(crate) use projects::ProjectRecords;
 pub use tokens::Tokens;
+pub use user_changes::UserChange;
 pub use users::Users;
 
 use crate::services::Services;

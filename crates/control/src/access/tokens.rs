@@ -5,11 +5,13 @@ use super::authorise::{AccessRequest, Permit, demand_project};
 use crate::input::check_name;
 use crate::services::Services;
 use crate::{ControlError, Principal, ids};
+use formwork_engine::Clock;
 use formwork_iam::Srn;
 use formwork_identity::Authenticator;
-use formwork_identity::tokens::{ADMIN, HOME, NewToken, TYPE, TokenRecord, scope_link};
-use formwork_model::{InstanceKey, Json, ProjectId, Secret};
-use formwork_store_core::{DomainTx, ListQuery, Page, Reader, Store};
+use formwork_identity::admin_token::{Home, Registration, revoke};
+use formwork_identity::tokens::{NewToken, TYPE, TokenRecord, scope_link};
+use formwork_model::{Json, ProjectId, Secret, WireCode};
+use formwork_store_core::{AuditRecord, DomainTx, ListQuery, Page, Reader, Store};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
@@ -18,7 +20,7 @@ pub struct Tokens {
     authoriser: Arc<Authoriser>,
     store: Arc<dyn Store>,
     reader: Arc<dyn Reader>,
-    key: InstanceKey,
+    clock: Arc<dyn Clock>,
     authenticator: Arc<Authenticator>,
 }
 
@@ -28,41 +30,70 @@ impl Tokens {
             authoriser: authoriser.clone(),
             store: services.store.clone(),
             reader: services.reader.clone(),
-            key: services.key.clone(),
+            clock: services.clock.clone(),
             authenticator: services.authenticator.clone(),
         }
     }
 
-    /// Registers a data directory's token as an admin token. Repeating this with the same token changes
-    /// nothing; a different token replaces the directory's old one. `home` distinguishes the directory from
-    /// those of other machines that share the store.
+    /// Registers an admin token for a store that has no data directory. `name` stands for the directory.
     ///
     /// # Errors
-    /// The store fails.
+    /// `UNAUTHORIZED` if the token was revoked; the store fails.
     pub fn admin_token<'a>(
         &'a self,
         token: &'a Secret<String>,
-        home: &'a str,
+        name: &'a str,
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
-            let home = self.key.digest(home.as_bytes()).short();
-            let mut object = self.authenticator.new_token(ADMIN.to_owned(), "local admin", None, None, token);
-            object.doc[HOME] = home.as_str().into();
-            let other = format!("{ADMIN}_{}", &home[..16]);
-            if self.authenticator.token_of(token).await?.is_some_and(|known| known.is_local_admin()) {
-                return Ok(());
-            }
-            let job = Box::new(move |tx: &mut dyn DomainTx| {
-                // The first directory gets the id `ADMIN`. Any other gets an id derived from its home.
-                let first = tx.get(ADMIN)?;
-                if first.is_some_and(|first| first.doc[HOME] != object.doc[HOME]) {
-                    object.id = other;
+            let home = Home { id: name.to_owned(), place: name.to_owned(), ..Home::default() };
+            match self.register(token, &home).await? {
+                Some(Registration::Revoked) => {
+                    Err(ControlError::new(WireCode::Unauthorized, "The token was revoked."))
                 }
-                tx.delete(&object.id)?;
-                tx.insert(object).map(|_| Json::Null)
+                _ => Ok(()),
+            }
+        })
+    }
+
+    /// Registers a data directory's token as an admin token, and revokes that directory's earlier one. Returns `None`,
+    /// and normally writes nothing, if the token is already registered.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn register<'a>(
+        &'a self,
+        token: &'a Secret<String>,
+        home: &'a Home,
+    ) -> BoxFuture<'a, Result<Option<Registration>, ControlError>> {
+        Box::pin(async move {
+            let Some(pending) = self.authenticator.admin_token(token, home).await? else { return Ok(None) };
+            let (is_known, at) = (pending.is_known, self.clock.now());
+            let job = Box::new(move |tx: &mut dyn DomainTx| {
+                let registration = pending.register(tx)?;
+                if let Registration::Accepted { id, replaced } = &registration {
+                    for earlier in replaced {
+                        tx.audit(AuditRecord {
+                            at,
+                            actor: id.clone(),
+                            project: None,
+                            action: "tokens:DeleteToken".to_owned(),
+                            subject: earlier.clone(),
+                            allowed: true,
+                            detail: serde_json::json!({ "by": "a new token in the same data directory" }),
+                        })?;
+                    }
+                }
+                Ok(serde_json::json!(registration))
             });
-            self.store.domain(None, None, job).await?;
-            Ok(())
+            match self.store.domain(None, None, job).await {
+                Ok(registration) => Ok(serde_json::from_value(registration).ok()),
+                // The token works, so a store that can only be read must not stop a command that only reads.
+                Err(error) if is_known => {
+                    tracing::warn!(%error, "cannot record the data directory of the admin token");
+                    Ok(None)
+                }
+                Err(error) => Err(error.into()),
+            }
         })
     }
 
@@ -105,12 +136,28 @@ impl Tokens {
             let project = self.token_project(p, new.project_id.as_ref()).await?;
             let permit = self.permit_token(p, "tokens:CreateToken", "").await?;
             check_name(&new.name)?;
+            let lifetime = new.expires_in.as_deref().map(formwork_platform::credential_lifetime);
+            let lifetime = lifetime.transpose().map_err(ControlError::validation)?;
+            let mut detail = serde_json::json!({ "project_id": project });
+            if let Some(account) = &new.service_account {
+                self.authoriser.demand_service_account(p, account.as_str()).await?;
+                detail["service_account_id"] = account.as_str().into();
+            }
             let token =
                 Secret::new(format!("fw_{}", formwork_secret::hex(&formwork_secret::random_bytes::<32>())));
-            let id = ids::mint("token");
-            let object =
-                self.authenticator.new_token(id.clone(), &new.name, project.as_ref(), Some(&p.actor), &token);
-            let record = permit.record(&id, serde_json::json!({ "project_id": project }));
+            let (id, now) = (ids::mint("token"), self.clock.now());
+            let made = TokenRecord {
+                id: id.clone(),
+                name: new.name,
+                project_id: project.clone(),
+                made_by: Some(new.service_account.unwrap_or_else(|| p.actor.clone())),
+                created_at: now,
+                expires_at: lifetime.map(|millis| now.plus(millis)),
+                host: None,
+                directory: None,
+            };
+            let object = self.authenticator.new_token(&made, &token);
+            let record = permit.record(&id, detail);
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 project.as_ref().map_or(Ok(()), |project| demand_project(tx, project))?;
                 tx.insert(object)?;
@@ -143,12 +190,16 @@ impl Tokens {
         })
     }
 
-    /// Revokes a token.
+    /// Revokes a token for good. Returns the ids of the keys and tokens that were created with it, which end too.
     ///
     /// # Errors
-    /// `RESOURCE_NOT_FOUND`, also if the principal may not see it; `FORBIDDEN`; `VALIDATION_FAILED` for the
-    /// data directory's own token.
-    pub fn delete<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<(), ControlError>> {
+    /// `RESOURCE_NOT_FOUND`, also if the principal may not see it; `FORBIDDEN`; `VALIDATION_FAILED` for a
+    /// data directory's token that the request itself bears.
+    pub fn delete<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<Vec<String>, ControlError>> {
         Box::pin(async move {
             let permit = self.permit_token(p, "tokens:DeleteToken", id).await?;
             let found = self
@@ -159,21 +210,23 @@ impl Tokens {
                 .map(TokenRecord::from);
             let found = found.filter(|token| p.scope.is_none() || token.project_id == p.scope);
             let token = found.ok_or_else(|| ControlError::not_found("Token", id))?;
-            if token.is_local_admin() && (id == ADMIN || id == p.actor.as_str()) {
+            if token.is_local_admin() && id == p.actor.as_str() {
                 return Err(ControlError::validation(
-                    "The data directory's own token cannot be revoked: local commands would be locked out \
+                    "The data directory's own token cannot revoke itself: local commands would be locked out \
                      until the agent restarts. To replace it, delete the file `admin.token` and restart the \
                      agent.",
                 ));
             }
-            let record = permit.record(id, serde_json::json!({ "project_id": token.project_id }));
-            let doomed = id.to_owned();
+            let ended = self.authenticator.dependents(id, self.clock.now()).await?;
+            let detail =
+                serde_json::json!({ "project_id": token.project_id, "credentials_ended": ended.len() });
+            let record = permit.record(id, detail);
             let job = Box::new(move |tx: &mut dyn DomainTx| {
-                tx.delete(&doomed)?;
+                revoke(tx, &token.id)?;
                 tx.audit(record).map(|()| Json::Null)
             });
             self.store.domain(None, None, job).await?;
-            Ok(())
+            Ok(ended)
         })
     }
 }

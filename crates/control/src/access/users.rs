@@ -1,31 +1,32 @@
-//! Creating, listing and deleting users, attaching their policies, and logging in.
+//! Creating and listing users, attaching their policies, and logging in with a password.
 
 use super::Authoriser;
 use super::authorise::AccessRequest;
+use super::user_changes::demand_local;
 use crate::input::check_text;
 use crate::services::Services;
 use crate::{ControlError, Principal, Role, access, ids};
 use formwork_engine::Clock;
 use formwork_iam::Srn;
-use formwork_identity::Authenticator;
 use formwork_identity::users::{Login, NewUser, TYPE, UserRecord, UserView};
+use formwork_identity::{Authenticator, IdentityError, Proof};
 use formwork_model::{Json, Secret, WireCode};
 use formwork_store_core::{AuditRecord, DomainError, DomainTx, ListQuery, NewObject, Page, Reader, Store};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
 /// The maximum length of a username, in characters.
-const MAX_USERNAME_CHARS: usize = 64;
+pub(super) const MAX_USERNAME_CHARS: usize = 64;
 /// The maximum number of policies per user. Every request evaluates all of them.
 const MAX_POLICIES: usize = 100;
 
 /// Manages users, their policies and their logins.
 pub struct Users {
-    authoriser: Arc<Authoriser>,
-    store: Arc<dyn Store>,
-    reader: Arc<dyn Reader>,
-    clock: Arc<dyn Clock>,
-    authenticator: Arc<Authenticator>,
+    pub(super) authoriser: Arc<Authoriser>,
+    pub(super) store: Arc<dyn Store>,
+    pub(super) reader: Arc<dyn Reader>,
+    pub(super) clock: Arc<dyn Clock>,
+    pub(super) authenticator: Arc<Authenticator>,
 }
 
 impl Users {
@@ -39,10 +40,15 @@ impl Users {
         }
     }
 
-    /// Signs logins with this key instead of one derived from the instance key, to match the other processes
+    /// Checks logins with this key instead of one derived from the instance key, to match the other processes
     /// of the deployment (`JWT_SECRET`).
     pub fn sign_logins_with(&self, key: Secret<Vec<u8>>) {
         self.authenticator.sign_logins_with(key);
+    }
+
+    /// Rejects passwords in this process, and the logins that were obtained with one.
+    pub fn turn_passwords_off(&self) {
+        self.authenticator.turn_passwords_off();
     }
 
     /// Whether there are users.
@@ -143,30 +149,6 @@ impl Users {
         Box::pin(async move { Ok(self.user(p.owner.as_str()).await?.view()) })
     }
 
-    /// Deletes a user. Their logins and their keys stop working at once. Admins only.
-    ///
-    /// # Errors
-    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
-    pub fn delete<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<(), ControlError>> {
-        Box::pin(async move {
-            let permit = self
-                .authoriser
-                .permit(p, &AccessRequest::global("users:DeleteUser", Srn::global(TYPE, id)), id)
-                .await?;
-            let user = self.user(id).await?;
-            let record = permit.record(id, serde_json::json!({ "username": user.username() }));
-            let doomed = id.to_owned();
-            let job = Box::new(move |tx: &mut dyn DomainTx| {
-                if !tx.delete(&doomed)? {
-                    return Err(missing(&doomed));
-                }
-                tx.audit(record).map(|()| Json::Null)
-            });
-            self.store.domain(None, None, job).await?;
-            Ok(())
-        })
-    }
-
     /// Replaces a user's policies. Admins only.
     ///
     /// # Errors
@@ -184,11 +166,13 @@ impl Users {
                 return Err(ControlError::validation(message));
             }
             let user = self.user(id).await?;
+            demand_local(&user)?;
             let record = permit.record(id, serde_json::json!({ "policy_ids": policy_ids }));
-            let change = user.with_policies(policy_ids.clone());
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 policy_ids.iter().try_for_each(|policy| demand_policy(tx, policy))?;
-                tx.update(change)?;
+                let mut user = stored_user(tx, user.id().as_str())?;
+                user.set_policies(policy_ids);
+                tx.update(user.into_change())?;
                 tx.audit(record).map(|()| Json::Null)
             });
             self.store.domain(None, None, job).await?;
@@ -199,16 +183,30 @@ impl Users {
     /// Logs a user in. `source` identifies the client, for rate limiting.
     ///
     /// # Errors
-    /// `UNAUTHORIZED`, with the same message and timing whether or not the user exists; `RATE_LIMITED`.
+    /// `UNAUTHORIZED`, with the same message and timing whether or not the user exists; `RATE_LIMITED`;
+    /// `FORBIDDEN` if passwords are turned off.
     pub fn login<'a>(
         &'a self,
         username: &'a str,
         password: Secret<String>,
         source: &'a str,
     ) -> BoxFuture<'a, Result<Login, ControlError>> {
-        Box::pin(
-            async move { Ok(self.authenticator.login(username, password, source, self.clock.now()).await?) },
-        )
+        Box::pin(async move {
+            let now = self.clock.now();
+            let user = self.authenticator.verify_password(username, password, source, now).await?;
+            let (pending, token) = self.authenticator.new_login(ids::mint("login"), source, now);
+            let seen = user.clone();
+            let job = Box::new(move |tx: &mut dyn DomainTx| {
+                // The password may have changed during the check, and this login would outlive that change.
+                let user = tx.get(seen.id().as_str())?.and_then(UserRecord::from_object);
+                if !user.is_some_and(|user| user.has_password_of(&seen)) {
+                    return Err(refused(WireCode::Unauthorized, IdentityError::InvalidLogin.to_string()));
+                }
+                pending.store(tx, seen.id().clone(), Proof::Password).map(|_| Json::Null)
+            });
+            self.store.domain(None, None, job).await?;
+            Ok(Login { user: user.view(), token })
+        })
     }
 
     /// The access request for attaching policies to a user.
@@ -226,7 +224,7 @@ impl Users {
         Ok(self.authenticator.new_user(ids::mint("user"), new).await?)
     }
 
-    async fn insert_user(
+    pub(super) async fn insert_user(
         &self,
         object: NewObject,
         record: AuditRecord,
@@ -243,12 +241,14 @@ impl Users {
     }
 }
 
-fn all(limit: usize, offset: usize) -> ListQuery {
+pub(super) fn all(limit: usize, offset: usize) -> ListQuery {
     ListQuery { type_name: TYPE.to_owned(), projects: Vec::new(), linked: None, limit, offset }
 }
 
-fn missing(id: &str) -> DomainError {
-    refused(WireCode::ResourceNotFound, format!("User '{id}' not found."))
+/// A user as a transaction sees it.
+pub(super) fn stored_user(tx: &mut dyn DomainTx, id: &str) -> Result<UserRecord, DomainError> {
+    let found = tx.get(id)?.and_then(UserRecord::from_object);
+    found.ok_or_else(|| refused(WireCode::ResourceNotFound, format!("User '{id}' not found.")))
 }
 
 fn already_completed() -> DomainError {
@@ -262,6 +262,6 @@ fn demand_policy(tx: &mut dyn DomainTx, id: &str) -> Result<(), DomainError> {
     }
 }
 
-fn refused(code: WireCode, message: String) -> DomainError {
+pub(super) fn refused(code: WireCode, message: String) -> DomainError {
     DomainError::Refused { code: code.as_str().to_owned(), message, meta: None }
 }

@@ -150,6 +150,7 @@ mod tests {
             scope: None,
             default_project: None,
             trace: None,
+            via: crate::Via::default(),
         };
         let catalog =
             Arc::new(TypeCatalog::new(Platform::catalog(), CustomTypes::default(), None, Vec::new()));

@@ -49,7 +49,8 @@ impl Resources {
             if let Some(project) = &project {
                 self.projects.demand_project(project).await?;
             }
-            let record = permit.record("", Json::Null);
+            let owner = self.authoriser.owner_of_new_key(p, type_name, &body).await?;
+            let record = permit.record("", owner);
             let decided = WriteCheck { record, made_in: project.clone(), about: None };
             let platform = self.platform.accompanied(Arc::new(decided));
             let made = platform.rest_create(&caller(p), type_name, project.as_ref(), body, None).await?;

@@ -107,6 +107,7 @@ pub(crate) async fn open(
         scope: None,
         default_project: None,
         trace: None,
+        via: formwork_control::Via::default(),
     };
     let project = control.projects().create(&admin, name).await.expect("it is made").id;
     admin.default_project = Some(project.clone());

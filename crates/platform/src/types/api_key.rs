@@ -4,10 +4,11 @@
 use super::check_texts;
 use crate::{
     Definition, Extra, Findings, Node, Platform, PlatformType, Refusal, RestRoute, UpdateMode,
-    document::Document, scene::Scene,
+    document::Document, scene::Scene, view::iso,
 };
 use formwork_model::{
-    ActorId, Digest, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema, WireCode,
+    ActorId, DiagnosticCode, Digest, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema,
+    Timestamp, WireCode,
 };
 use formwork_secret::{Secret, hex, random_bytes};
 use formwork_store_core::{DomainError, DomainTx, NewObject, StoreError, StoredObject, UniqueKey};
@@ -19,6 +20,10 @@ const NAME: &str = "api_key";
 const KEY: &str = "key";
 const USER_ID: &str = "user_id";
 const KEY_PREFIX: &str = "key_prefix";
+const EXPIRES_IN: &str = "expires_in";
+const EXPIRES_AT: &str = "expires_at";
+/// The longest lifetime, in seconds: ten years.
+const MAX_LIFETIME: u64 = 3_650 * 86_400;
 /// How much of a key is shown.
 const SHOWN: usize = 8;
 
@@ -40,7 +45,7 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-static EXTRAS: [Extra; 2] = [
+static EXTRAS: [Extra; 4] = [
     Extra { name: USER_ID, kind: "string", nullable: false, value: |system| of_system(system, USER_ID) },
     Extra {
         name: KEY_PREFIX,
@@ -48,10 +53,34 @@ static EXTRAS: [Extra; 2] = [
         nullable: false,
         value: |system| of_system(system, KEY_PREFIX),
     },
+    Extra {
+        name: EXPIRES_AT,
+        kind: "string",
+        nullable: true,
+        value: |system| json!(expires_at(system).map(iso)),
+    },
+    // It depends on the key's owner, so the server fills it in.
+    Extra { name: "status", kind: "string", nullable: true, value: |_| Json::Null },
 ];
 
 fn of_system(system: &Map<String, Json>, name: &str) -> Json {
     system.get(name).cloned().unwrap_or_default()
+}
+
+fn expires_at(system: &Map<String, Json>) -> Option<Timestamp> {
+    system.get(EXPIRES_AT)?.as_i64().map(Timestamp)
+}
+
+/// Parses the `expires_in` of a key or token, and returns milliseconds.
+///
+/// # Errors
+/// The message for a text that is not a duration, or is out of range.
+pub fn credential_lifetime(text: &str) -> Result<u64, &'static str> {
+    let seconds = formwork_rules::parse_duration(text).map(|lifetime| lifetime.as_secs());
+    let seconds = seconds.filter(|seconds| (1..=MAX_LIFETIME).contains(seconds));
+    seconds
+        .map(|seconds| seconds * 1_000)
+        .ok_or("`expires_in` must be a duration from `1s` to `3650d`, such as `12h` or `90d`")
 }
 
 impl PlatformType for ApiKey {
@@ -75,7 +104,7 @@ impl PlatformType for ApiKey {
                     .default(json!([])),
                 ),
             ],
-            // Nothing of it is fixed, so the rule never applies.
+            // Nothing that a template declares is fixed, so the rule never applies.
             on_immutable: ImmutableRule::Replace,
             srn_type: "api_key",
             dependents: &[],
@@ -83,8 +112,26 @@ impl PlatformType for ApiKey {
         }
     }
 
+    /// Both are fixed, so a key can neither extend its life nor change its owner. The caller's right to use the
+    /// service account is checked before the request gets here.
+    fn rest_properties(&self) -> Vec<(&'static str, PropertySchema)> {
+        let fixed = |doc: &str| PropertySchema::new(Kind::String, doc).nullable().create_only();
+        vec![
+            (EXPIRES_IN, fixed("How long it lasts, such as `12h` or `90d`. By default it never expires.")),
+            (
+                ApiKeyRecord::SERVICE_ACCOUNT,
+                fixed("The service account that it belongs to, in place of its creator."),
+            ),
+        ]
+    }
+
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         check_texts(properties.member("policy_ids"), &Path::of(["policy_ids"]), findings);
+        if let Some(Err(message)) =
+            properties.member(EXPIRES_IN).and_then(Node::text).map(credential_lifetime)
+        {
+            findings.error(DiagnosticCode::InvalidValue, Path::of([EXPIRES_IN]), message);
+        }
     }
 
     fn public(&self) -> &'static [&'static str] {
@@ -95,16 +142,26 @@ impl PlatformType for ApiKey {
     /// A new key is minted under whoever asks for it: what they may do is the most it can. Nobody
     /// else may change what it may do: a limited key could lift its own limits.
     fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
+        let account = scene.after[ApiKeyRecord::SERVICE_ACCOUNT].as_str();
         if scene.before.is_some() {
             let is_maker = scene.system.get(USER_ID) == Some(&json!(scene.actor));
             if scene.changes("policy_ids") && !is_maker {
-                let message = "Only who made an API key may change what it may do.";
+                let message = match account {
+                    Some(_) => {
+                        "The policies of a service account's key cannot be changed. Change the account's \
+                                policies, or create a new key."
+                    }
+                    None => "Only who made an API key may change what it may do.",
+                };
                 return Err(Refusal::new(WireCode::Forbidden, message).into());
             }
             return Ok(());
         }
         let key = Secret::new(format!("sk_{}", hex(&random_bytes::<32>())));
-        scene.system.insert(USER_ID.to_owned(), json!(scene.actor));
+        scene.system.insert(USER_ID.to_owned(), json!(account.unwrap_or(scene.actor.as_str())));
+        if let Some(Ok(millis)) = scene.after[EXPIRES_IN].as_str().map(credential_lifetime) {
+            scene.system.insert(EXPIRES_AT.to_owned(), json!(tx.now()?.plus(millis)));
+        }
         scene.system.insert(KEY_PREFIX.to_owned(), json!(&key.expose()[..SHOWN]));
         tx.insert(digest_record(scene.key, scene.id, &key))?;
         scene.reveal(KEY, key);
@@ -150,16 +207,23 @@ fn digest_record(key: &InstanceKey, id: &str, plain: &Secret<String>) -> NewObje
 pub struct ApiKeyRecord {
     /// Its id.
     pub id: String,
-    /// Who made it; what they may do is the most it may.
+    /// Its service account, or who made it; what they may do is the most it may.
     pub owner: ActorId,
     /// The one project it is confined to.
     pub project: ProjectId,
     /// The policies that narrow it further; none is no narrowing. One that no longer exists allows
     /// nothing.
     pub policy_ids: Vec<String>,
+    /// When it stops working.
+    pub expires_at: Option<Timestamp>,
 }
 
 impl ApiKeyRecord {
+    /// The object type of API keys.
+    pub const TYPE: &str = NAME;
+    /// The member of a request that names the service account of a new key.
+    pub const SERVICE_ACCOUNT: &str = "service_account_id";
+
     /// What an API key's object says; `None` if it is none, or names no owner or project.
     pub fn of(object: &StoredObject) -> Option<Self> {
         if object.type_name != NAME {
@@ -175,6 +239,7 @@ impl ApiKeyRecord {
             owner: owner.into(),
             project: object.project.clone()?,
             policy_ids: ids.collect(),
+            expires_at: expires_at(&document.system),
         })
     }
 }

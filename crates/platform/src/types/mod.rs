@@ -37,7 +37,7 @@ mod webhook;
 mod webhook_delivery;
 mod workflow;
 
-pub use api_key::ApiKeyRecord;
+pub use api_key::{ApiKeyRecord, credential_lifetime};
 pub use memory::glob_matches;
 pub use message::{append_message, demand_open_session};
 pub use trigger_firing::NewFiring;

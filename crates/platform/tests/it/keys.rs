@@ -37,6 +37,7 @@ async fn a_key_is_told_once_and_found_by_its_digest() {
         owner: "user_1".into(),
         project: world.project.clone(),
         policy_ids: vec![policy],
+        expires_at: None,
     };
     assert_eq!(find(&world, key).await, Some(expected));
     assert_eq!(find(&world, &format!("{key}0")).await, None);

@@ -9,6 +9,7 @@ pub(crate) mod formae;
 pub(crate) mod formations;
 pub(crate) mod inventory;
 mod large_answer;
+pub(crate) mod logins;
 mod marks;
 pub(crate) mod operations;
 pub(crate) mod orchestrations;

@@ -18,8 +18,8 @@ use formwork_api::DeleteResult;
 use formwork_control::{Gate, Principal, UpdateMode};
 use formwork_model::{Json, ProjectId, TypeName, WireCode};
 use formwork_platform::{
-    ActionBody, ActionField, ActionMethod, DeleteStatus, Listed, RestAction, RestRoute, rest_routes,
-    tags_body,
+    ActionBody, ActionField, ActionMethod, ApiKeyRecord, DeleteStatus, Listed, RestAction, RestRoute,
+    rest_routes, tags_body,
 };
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -242,8 +242,9 @@ async fn create(app: App, principal: Principal, route: &RestRoute, ids: Ids, req
         parent.complete(&mut body)?;
     }
     let control = app.control.clone();
-    let made =
+    let mut made =
         detached(async move { control.resources().create(&principal, &type_name, body).await }).await?;
+    add_key_status(&app, route, &mut made.shown).await?;
     let status = if made.existed { 200 } else { route.create_status };
     json(StatusCode::from_u16(status).unwrap_or(StatusCode::CREATED), &made.shown)
 }
@@ -297,6 +298,15 @@ async fn complete(app: &App, route: &RestRoute, shown: &mut Json) -> Result<(), 
     for extension in app.options.extensions.iter() {
         extension.complete(route.type_name, shown).await?;
     }
+    add_key_status(app, route, shown).await
+}
+
+/// Says of an API key whether it works.
+async fn add_key_status(app: &App, route: &RestRoute, shown: &mut Json) -> Result<(), ApiFailure> {
+    if let (ApiKeyRecord::TYPE, Some(id)) = (route.type_name, shown["id"].as_str()) {
+        let standing = app.control.authentication().standing(id).await?;
+        shown["status"] = standing.as_str().into();
+    }
     Ok(())
 }
 
@@ -307,8 +317,9 @@ async fn update(app: App, principal: Principal, route: &RestRoute, ids: Ids, req
     let body = Reading::new(gate, app.options.body).read_any(&app, &principal, request).await?;
     let (owner, of) = (owner(&app, &type_name, &id).await?, id.clone());
     let control = app.control.clone();
-    let changed =
+    let mut changed =
         detached(async move { control.resources().update(&principal, &type_name, &id, body).await }).await?;
+    add_key_status(&app, route, &mut changed).await?;
     marked(Done::Changed, &of, owner.as_ref(), StatusCode::OK, changed)
 }
 

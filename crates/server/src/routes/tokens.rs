@@ -1,17 +1,17 @@
 //! `/tokens`: bearer tokens. Creating one is the only answer with its plaintext (INV-9).
 
 use super::{Answer, Id, Reading, json, page};
+use crate::credential_views::{token, warn_of_ended};
 use crate::endpoint::{Endpoint, PAGING};
 use crate::guard::Caller;
 use crate::openapi::{page_of, reference};
 use crate::query::Query;
 use crate::router::App;
-use crate::views;
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::response::IntoResponse;
 use axum::routing::{delete, get, post};
-use formwork_api::CreateToken;
+use formwork_api::IssueToken;
 use formwork_control::{Gate, NewToken};
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
@@ -39,25 +39,38 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             delete(destroy),
         )
         .answers_nothing()
-        .refuses(&[403, 404]),
+        .refuses(&[400, 403, 404]),
     ]
 }
 
 async fn create(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
     let reading = Reading::in_project(Gate::CreateToken, app.options.body);
-    let body: CreateToken = reading.read(&app, &principal, request).await?;
-    let new = NewToken { name: body.name, project_id: body.project_id.map(Into::into) };
-    let (record, token) = app.control.tokens().create(&principal, new).await?;
-    json(StatusCode::CREATED, &views::new_token(record, &token))
+    let body: IssueToken = reading.read(&app, &principal, request).await?;
+    let new = NewToken {
+        name: body.name,
+        project_id: body.project_id.map(Into::into),
+        expires_in: body.expires_in,
+        service_account: body.service_account_id.map(Into::into),
+    };
+    let (record, plaintext) = app.control.tokens().create(&principal, new).await?;
+    let standing = app.control.authentication().standing(&record.id).await?;
+    let mut shown = token(record, standing);
+    shown["token"] = plaintext.expose().as_str().into();
+    json(StatusCode::CREATED, &shown)
 }
 
 async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
     let slice = query.slice()?;
     let found = app.control.tokens().list(&principal, slice.limit, slice.offset).await?;
-    page(found.items, found.total, slice, views::token)
+    let mut shown = Vec::with_capacity(found.items.len());
+    for record in found.items {
+        let standing = app.control.authentication().standing(&record.id).await?;
+        shown.push(token(record, standing));
+    }
+    page(shown, found.total, slice, |item| item)
 }
 
 async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
-    app.control.tokens().delete(&principal, &id).await?;
-    Ok(StatusCode::NO_CONTENT.into_response())
+    let ended = app.control.tokens().delete(&principal, &id).await?;
+    Ok(warn_of_ended(StatusCode::NO_CONTENT.into_response(), &ended))
 }

@@ -1,6 +1,7 @@
-//! `/users`. Only the response to a login contains its token (INV-9).
+//! `/users` and `/service-accounts`. Only the response to a login contains its token (INV-9).
 
 use super::{Answer, Id, Reading, json, page};
+use crate::credential_views::{user as shown, warn_of_ended, warn_of_kept};
 use crate::endpoint::{Endpoint, PAGING};
 use crate::guard::Caller;
 use crate::openapi::{page_of, reference};
@@ -11,9 +12,11 @@ use crate::{guard, views};
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::response::IntoResponse;
-use axum::routing::{delete, get, post, put};
-use formwork_api::{AttachPolicies, CreateUser, Credentials};
-use formwork_control::{Gate, NewUser, Role};
+use axum::routing::{delete, get, patch, post, put};
+use formwork_api::{
+    AttachPolicies, ChangePassword, CreateServiceAccount, CreateUser, Credentials, UpdateUser,
+};
+use formwork_control::{Gate, NewUser, Role, UserChange};
 use formwork_secret::Secret;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
@@ -23,6 +26,19 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .tag("users")
             .answers(200, reference("User"))
             .refuses(&[401, 404]),
+    );
+    all.push(
+        Endpoint::new(
+            Method::PUT,
+            "/users/me/password",
+            "changePassword",
+            "Change your own password, and end your logins",
+            put(change_password),
+        )
+        .tag("users")
+        .body(reference("ChangePassword"))
+        .answers_nothing()
+        .refuses(&[400, 401, 403, 409, 413, 429]),
     );
     all.extend(administration());
     all
@@ -47,7 +63,7 @@ fn public() -> Vec<Endpoint> {
             .tag("users")
             .body(reference("Credentials"))
             .answers(200, reference("Login"))
-            .refuses(&[400, 401, 413, 429])
+            .refuses(&[400, 401, 403, 413, 429])
             .open(),
     ]
 }
@@ -74,7 +90,29 @@ fn administration() -> Vec<Endpoint> {
             .refuses(&[404]),
         route(Method::DELETE, item, "deleteUser", "DeleteUser", "Delete a user", delete(destroy))
             .answers_nothing()
-            .refuses(&[404]),
+            .refuses(&[400, 404]),
+        route(
+            Method::PATCH,
+            item,
+            "updateUser",
+            "UpdateUser",
+            "Set a user's role or password",
+            patch(update),
+        )
+        .body(reference("UpdateUser"))
+        .answers(200, reference("User"))
+        .refuses(&[400, 404, 409, 413]),
+        route(
+            Method::POST,
+            "/service-accounts",
+            "createServiceAccount",
+            "CreateServiceAccount",
+            "Create a service account: a user that only has keys and tokens",
+            post(create_service_account),
+        )
+        .body(reference("CreateServiceAccount"))
+        .answers(201, reference("User"))
+        .refuses(&[400, 409, 413]),
         route(
             Method::PUT,
             "/users/{user_id}/policies",
@@ -102,7 +140,7 @@ async fn bootstrap(State(app): State<App>, peer: Peer, request: Request) -> Answ
     }
     let body: Credentials = Reading::open(CREDENTIALS_BODY).read_open(&app, request).await?;
     let user = app.control.users().bootstrap(&body.username, Secret::new(body.password)).await?;
-    json(StatusCode::CREATED, &views::user(user))
+    json(StatusCode::CREATED, &shown(user))
 }
 
 async fn login(State(app): State<App>, Source(source): Source, request: Request) -> Answer {
@@ -112,7 +150,7 @@ async fn login(State(app): State<App>, Source(source): Source, request: Request)
 }
 
 async fn me(State(app): State<App>, Caller(principal): Caller) -> Answer {
-    json(StatusCode::OK, &views::user(app.control.users().current(&principal).await?))
+    json(StatusCode::OK, &shown(app.control.users().current(&principal).await?))
 }
 
 async fn create(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
@@ -123,22 +161,55 @@ async fn create(State(app): State<App>, Caller(principal): Caller, request: Requ
         password: Secret::new(body.password),
         role: body.role.map_or(Role::User, views::role_of),
     };
-    json(StatusCode::CREATED, &views::user(app.control.users().create(&principal, new).await?))
+    json(StatusCode::CREATED, &shown(app.control.users().create(&principal, new).await?))
 }
 
 async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
     let slice = query.slice()?;
     let found = app.control.users().list(&principal, slice.limit, slice.offset).await?;
-    page(found.items, found.total, slice, views::user)
+    page(found.items, found.total, slice, shown)
 }
 
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
-    json(StatusCode::OK, &views::user(app.control.users().get(&principal, &id).await?))
+    json(StatusCode::OK, &shown(app.control.users().get(&principal, &id).await?))
 }
 
 async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
-    app.control.users().delete(&principal, &id).await?;
-    Ok(StatusCode::NO_CONTENT.into_response())
+    let ended = app.control.users().delete(&principal, &id).await?;
+    Ok(warn_of_ended(StatusCode::NO_CONTENT.into_response(), &ended))
+}
+
+async fn update(State(app): State<App>, Caller(principal): Caller, Id(id): Id, request: Request) -> Answer {
+    let gate = Gate::Admin { action: "users:UpdateUser", srn_type: "user" };
+    let body: UpdateUser = Reading::new(gate, CREDENTIALS_BODY).read(&app, &principal, request).await?;
+    let change = UserChange { role: body.role.map(views::role_of), password: body.password.map(Secret::new) };
+    let (user, kept) = app.control.users().update(&principal, &id, change).await?;
+    Ok(warn_of_kept(json(StatusCode::OK, &shown(user))?, &kept))
+}
+
+async fn change_password(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    Source(source): Source,
+    request: Request,
+) -> Answer {
+    let body: ChangePassword = Reading::open(CREDENTIALS_BODY).read(&app, &principal, request).await?;
+    let passwords = (Secret::new(body.current_password), Secret::new(body.password));
+    let kept = app.control.users().change_password(&principal, passwords, &source).await?;
+    Ok(warn_of_kept(StatusCode::NO_CONTENT.into_response(), &kept))
+}
+
+async fn create_service_account(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    request: Request,
+) -> Answer {
+    let gate = Gate::Admin { action: "users:CreateServiceAccount", srn_type: "user" };
+    let body: CreateServiceAccount =
+        Reading::new(gate, CREDENTIALS_BODY).read(&app, &principal, request).await?;
+    let role = body.role.map_or(Role::User, views::role_of);
+    let account = app.control.users().create_service_account(&principal, body.name, role).await?;
+    json(StatusCode::CREATED, &shown(account))
 }
 
 async fn attach(State(app): State<App>, Caller(principal): Caller, Id(id): Id, request: Request) -> Answer {

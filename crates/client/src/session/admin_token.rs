@@ -1,0 +1,42 @@
+//! Registers the admin token of the data directory that this process serves.
+
+use crate::context::{Context, Notice};
+use crate::error::SessionError;
+use formwork_config::{Database, Settings};
+use formwork_control::{Control, Home, Registration};
+use formwork_model::Secret;
+
+/// Returns the directory's admin token once the store accepts it. A revoked one is replaced, so whoever has the
+/// directory is never locked out. The caller must hold the directory's lock.
+pub(super) async fn register(
+    context: &Context,
+    control: &Control,
+    settings: &Settings,
+) -> Result<Secret<String>, SessionError> {
+    let directory = &settings.data_dir;
+    let id = directory.id()?;
+    let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
+    let path = std::fs::canonicalize(directory.path()).unwrap_or_else(|_| directory.path().to_owned());
+    let path = path.display().to_string();
+    let place = match settings.database {
+        Database::Sqlite(_) => "alone".to_owned(),
+        Database::Postgres(_) => format!("{host} {path}"),
+    };
+    let home = Home { id: id.text.clone(), is_new: id.is_new, place, host: Some(host), path: Some(path) };
+    let mut token = directory.admin_token()?;
+    let mut registration = control.tokens().register(&token, &home).await?;
+    if registration == Some(Registration::Revoked) {
+        token = directory.renew_admin_token()?;
+        // The directory's own record is gone, so any record in the same place is another directory's.
+        registration = control.tokens().register(&token, &Home { is_new: false, ..home }).await?;
+        context.notify(Notice::AdminTokenRenewed(&directory.admin_token_file()));
+    }
+    if let Some(Registration::Accepted { replaced, .. }) = &registration {
+        for earlier in replaced {
+            context.notify(Notice::AdminTokenRevoked(earlier));
+        }
+    }
+    // Last, so that a crash before the registration leaves the directory as new as it was.
+    directory.save_id(&id)?;
+    Ok(token)
+}

@@ -1,0 +1,243 @@
+//! Issuing the logins of sign-on, listing and ending all logins, and describing the caller.
+
+use super::Authoriser;
+use super::authorise::{AccessRequest, may};
+use crate::services::Services;
+use crate::{ControlError, Principal, UserView, ids};
+use formwork_engine::Clock;
+use formwork_iam::Srn;
+use formwork_identity::logins::{self, BATCH, TYPE};
+use formwork_identity::sign_on::SignedOn;
+use formwork_identity::users::{UserRecord, record_sign_in};
+use formwork_identity::{Authenticator, IssuedLogin, LoginRecord, Person, Proof};
+use formwork_model::{ActorId, Json, Timestamp, WireCode};
+use formwork_store_core::{AuditRecord, DomainError, DomainTx, Page, Reader, Store};
+use futures_util::future::BoxFuture;
+use std::sync::Arc;
+
+/// Stands for the id of the login that a request bears.
+const CURRENT: &str = "current";
+const DELETE: &str = "logins:DeleteLogin";
+
+/// The caller of a request, as `whoami` shows it.
+#[derive(Clone, Debug)]
+pub struct Identity {
+    /// `login`, `job`, `api_key` or `token`.
+    pub credential: &'static str,
+    /// The user who owns the credential, if one does.
+    pub user: Option<UserView>,
+    /// The groups that the identity provider reported.
+    pub groups: Vec<String>,
+}
+
+/// Lists and ends logins, and describes the caller.
+pub struct Logins {
+    authoriser: Arc<Authoriser>,
+    store: Arc<dyn Store>,
+    reader: Arc<dyn Reader>,
+    clock: Arc<dyn Clock>,
+    authenticator: Arc<Authenticator>,
+}
+
+impl Logins {
+    pub(crate) fn new(services: &Services, authoriser: &Arc<Authoriser>) -> Self {
+        Self {
+            authoriser: authoriser.clone(),
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            clock: services.clock.clone(),
+            authenticator: services.authenticator.clone(),
+        }
+    }
+
+    /// Issues a login to a person for whom a rule matches. The user is created at the first sign-in.
+    pub(crate) async fn sign_in_person(
+        &self,
+        person: Person,
+        source: &str,
+    ) -> Result<IssuedLogin, ControlError> {
+        let detail = serde_json::json!({ "username": person.name, "provider_id": person.signed_on.provider });
+        self.issue(source, detail, move |tx, now| {
+            let proof = Proof::Person(person.signed_on.clone());
+            Ok((record_sign_in(tx, person, ids::mint("user"), now)?, proof))
+        })
+        .await
+    }
+
+    /// Issues a login to a CI job, which then acts as a rule that matches it.
+    pub(crate) async fn sign_in_job(
+        &self,
+        rule: &ActorId,
+        signed_on: SignedOn,
+        source: &str,
+    ) -> Result<IssuedLogin, ControlError> {
+        let mut detail = serde_json::json!(signed_on.job_details());
+        detail["provider_id"] = signed_on.provider.as_str().into();
+        let rule = rule.clone();
+        self.issue(source, detail, move |_, _| Ok((rule, Proof::Job(signed_on)))).await
+    }
+
+    /// Stores and audits a login in one transaction with `holder`, which says whose it is.
+    async fn issue(
+        &self,
+        source: &str,
+        mut detail: Json,
+        holder: impl FnOnce(&mut dyn DomainTx, Timestamp) -> Result<(ActorId, Proof), DomainError>
+        + Send
+        + 'static,
+    ) -> Result<IssuedLogin, ControlError> {
+        let (id, at) = (ids::mint("login"), self.clock.now());
+        let (pending, token) = self.authenticator.new_login(id.clone(), source, at);
+        detail["source"] = source.into();
+        let job = Box::new(move |tx: &mut dyn DomainTx| {
+            let (actor, proof) = holder(tx, at)?;
+            let login = pending.store(tx, actor, proof)?;
+            let (actor, subject, action) =
+                (login.actor.to_string(), login.id.clone(), "logins:SignIn".to_owned());
+            tx.audit(AuditRecord { at, actor, project: None, action, subject, allowed: true, detail })?;
+            Ok(serde_json::json!(login))
+        });
+        let stored = self.store.domain(None, None, job).await?;
+        let record = serde_json::from_value(stored).map_err(|_| ControlError::not_found("Login", &id))?;
+        Ok(IssuedLogin { record, token })
+    }
+
+    /// The current logins, oldest first: all for an admin, and otherwise the caller's own. `holder` selects those of one
+    /// user or rule.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn list<'a>(
+        &'a self,
+        p: &'a Principal,
+        holder: Option<&'a ActorId>,
+        limit: usize,
+        offset: usize,
+    ) -> BoxFuture<'a, Result<Page<LoginRecord>, ControlError>> {
+        Box::pin(async move {
+            let sees_all = may(p, &AccessRequest::global("logins:ListLogins", Srn::any_global(TYPE)));
+            let holder = holder.or((!sees_all).then_some(&p.actor));
+            let (now, mut found) = (self.clock.now(), Page { items: Vec::new(), total: 0 });
+            for start in (0..).step_by(BATCH) {
+                let page = self.reader.objects(&logins::query(holder, BATCH, start)).await?.items;
+                let is_last = page.len() < BATCH;
+                for login in page.into_iter().filter_map(LoginRecord::from_object) {
+                    if self.authenticator.is_current(&login, now) && (sees_all || is_own(p, &login)) {
+                        if found.total >= offset && found.items.len() < limit {
+                            found.items.push(login);
+                        }
+                        found.total += 1;
+                    }
+                }
+                if is_last {
+                    break;
+                }
+            }
+            Ok(found)
+        })
+    }
+
+    /// Ends a login: one of the caller's own, or as an admin any. The id `current` means the one that the request bears.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`; `VALIDATION_FAILED` for `current` with a key or token.
+    pub fn delete<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            let id = match (id, &p.via.login_id) {
+                (CURRENT, Some(own)) => own.as_str(),
+                (CURRENT, None) => return self.end_signed_logins(p).await,
+                _ => id,
+            };
+            let found = self.reader.object(id).await?.and_then(LoginRecord::from_object);
+            let record = if found.as_ref().is_some_and(|login| is_own(p, login)) {
+                own_decision(p, self.clock.now(), DELETE, id)
+            } else {
+                let question = AccessRequest::global(DELETE, Srn::global(TYPE, id));
+                let permit = self.authoriser.permit(p, &question, id).await?;
+                let login = found.ok_or_else(|| ControlError::not_found("Login", id))?;
+                permit.record(id, serde_json::json!({ "holder": login.actor }))
+            };
+            let id = id.to_owned();
+            let job = Box::new(move |tx: &mut dyn DomainTx| {
+                tx.delete(&id)?;
+                tx.audit(record).map(|()| Json::Null)
+            });
+            self.store.domain(None, None, job).await?;
+            Ok(())
+        })
+    }
+
+    /// Logs out a signed login of an earlier release. Those have no records, so all of the user's end together.
+    async fn end_signed_logins(&self, p: &Principal) -> Result<(), ControlError> {
+        let (id, record) = (p.actor.clone(), own_decision(p, self.clock.now(), DELETE, CURRENT));
+        let job = Box::new(move |tx: &mut dyn DomainTx| {
+            let Some(mut user) = tx.get(id.as_str())?.and_then(UserRecord::from_object) else {
+                let message = "The credential is not a login. Revoke it with `formwork delete-token` or `formwork delete-api-key`.";
+                return Err(super::users::refused(WireCode::ValidationFailed, message.to_owned()));
+            };
+            user.end_signed_logins(record.at);
+            tx.update(user.into_change())?;
+            tx.audit(record).map(|()| Json::Null)
+        });
+        self.store.domain(None, None, job).await?;
+        Ok(())
+    }
+
+    /// Describes the caller.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn identity<'a>(&'a self, p: &'a Principal) -> BoxFuture<'a, Result<Identity, ControlError>> {
+        Box::pin(async move {
+            let user = self.reader.object(p.owner.as_str()).await?.and_then(UserRecord::from_object);
+            let actor = self.reader.object(p.actor.as_str()).await?;
+            let credential = match actor.as_ref().map(|actor| actor.type_name.as_str()) {
+                _ if p.via.is_job => "job",
+                Some(formwork_platform::ApiKeyRecord::TYPE) => "api_key",
+                Some(formwork_identity::tokens::TYPE) => "token",
+                _ => "login",
+            };
+            let groups =
+                p.via.signed_on.as_ref().map(|signed_on| signed_on.groups.clone()).unwrap_or_default();
+            Ok(Identity { credential, user: user.map(UserRecord::view), groups })
+        })
+    }
+
+    /// Deletes the expired logins, with the claims that they hold.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn prune(&self) -> BoxFuture<'_, Result<(), ControlError>> {
+        Box::pin(async move {
+            let (now, mut offset) = (self.clock.now(), 0);
+            while self.reader.objects(&logins::query(None, 1, offset)).await?.total > offset {
+                let job =
+                    Box::new(move |tx: &mut dyn DomainTx| Ok(logins::prune(tx, now, BATCH, offset)?.into()));
+                let kept = self.store.domain(None, None, job).await?;
+                offset += serde_json::from_value::<usize>(kept).unwrap_or(BATCH);
+            }
+            Ok(())
+        })
+    }
+}
+
+/// Whether a login is the caller's. A person has all of theirs, but not through a key or token. A CI job has only the
+/// one that it bears, since other repositories may act as the same rule.
+fn is_own(p: &Principal, login: &LoginRecord) -> bool {
+    p.via.login_id.as_ref() == Some(&login.id) || (login.actor == p.actor && !p.via.is_job)
+}
+
+/// The audit record of a write to the caller's own credentials, which requires no permission.
+pub(super) fn own_decision(p: &Principal, at: Timestamp, action: &str, subject: &str) -> AuditRecord {
+    let mut detail = serde_json::json!({ "by": "the caller's own credential" });
+    p.via.annotate(&mut detail);
+    let (actor, action, subject) = (p.actor.to_string(), action.to_owned(), subject.to_owned());
+    AuditRecord { at, actor, project: None, action, subject, allowed: true, detail }
+}
+
+/// The error for a CI job that tries to create a credential.
+pub(super) fn forbidden_to_jobs(action: &str) -> ControlError {
+    let message =
+        format!("A CI job's login cannot create credentials ({action}). Ask an admin to run this command.");
+    ControlError::new(WireCode::Forbidden, message)
+}

@@ -1,0 +1,68 @@
+//! Service accounts: users that cannot log in. Their keys and tokens depend on no person, so they go on working when
+//! the person who created them leaves.
+
+use super::authorise::AccessRequest;
+use super::users::MAX_USERNAME_CHARS;
+use super::{Authoriser, Users};
+use crate::input::check_text;
+use crate::{ControlError, Principal, Role, UserKind, UserView, ids};
+use formwork_iam::Srn;
+use formwork_identity::users::{TYPE, UserRecord, new_service_account};
+use formwork_model::{Json, TypeName};
+use formwork_platform::ApiKeyRecord;
+use futures_util::future::BoxFuture;
+
+impl Users {
+    /// Creates a service account. Admins only.
+    ///
+    /// # Errors
+    /// `NAME_CONFLICT`, `FORBIDDEN`, `VALIDATION_FAILED`.
+    pub fn create_service_account<'a>(
+        &'a self,
+        p: &'a Principal,
+        name: String,
+        role: Role,
+    ) -> BoxFuture<'a, Result<UserView, ControlError>> {
+        Box::pin(async move {
+            let question = AccessRequest::global("users:CreateServiceAccount", Srn::any_global(TYPE));
+            let permit = self.authoriser.permit(p, &question, &name).await?;
+            check_text("name", &name, MAX_USERNAME_CHARS)?;
+            let id = ids::mint("user");
+            let record = permit.record(&id, serde_json::json!({ "username": name, "role": role }));
+            self.insert_user(new_service_account(id, name, role), record, |_| Ok(())).await
+        })
+    }
+}
+
+impl Authoriser {
+    /// Requires permission to create a key or token that belongs to a service account. Admins only, since the
+    /// credential is not limited by its creator's permissions. The creation's own audit entry names the account.
+    pub(crate) async fn demand_service_account(&self, p: &Principal, id: &str) -> Result<(), ControlError> {
+        let question = AccessRequest::global("users:UseServiceAccount", Srn::global(TYPE, id));
+        let _ = self.permit(p, &question, id).await?;
+        let found = self.store.reader().object(id).await?.and_then(UserRecord::from_object);
+        match found.map(|user| user.kind()) {
+            Some(UserKind::ServiceAccount) => Ok(()),
+            Some(_) => Err(ControlError::validation(format!(
+                "User '{id}' is a person, not a service account. Create one with `formwork create-service-account`."
+            ))),
+            None => Err(ControlError::not_found("Service account", id)),
+        }
+    }
+
+    /// Checks the service account in the body of a new API key, and returns it as details for the audit entry. For any
+    /// other body it returns null.
+    pub(crate) async fn owner_of_new_key(
+        &self,
+        p: &Principal,
+        type_name: &TypeName,
+        body: &Json,
+    ) -> Result<Json, ControlError> {
+        let named = body[ApiKeyRecord::SERVICE_ACCOUNT].as_str();
+        let Some(id) = named.filter(|_| type_name.as_str() == ApiKeyRecord::TYPE) else {
+            return Ok(Json::Null);
+        };
+        self.demand_service_account(p, id).await?;
+        Ok(serde_json::json!({ "service_account_id": id }))
+    }
+}

@@ -1,0 +1,237 @@
+//! Changing a user's password or role, and deleting a user. Each ends the user's logins in the same transaction, and none
+//! may remove the last admin.
+
+use super::Users;
+use super::authorise::AccessRequest;
+use super::logins::own_decision;
+use super::users::{all, refused, stored_user};
+use crate::{ControlError, Principal, Role, UserKind, UserView};
+use formwork_iam::Srn;
+use formwork_identity::users::{PasswordHash, TYPE, UserRecord};
+use formwork_identity::{IdentityError, logins};
+use formwork_model::{ActorId, Json, Secret, WireCode};
+use formwork_store_core::{AuditRecord, DomainError, DomainTx};
+use futures_util::future::BoxFuture;
+
+/// How many users are read at a time.
+const BATCH: usize = 500;
+
+/// The changes to a user. `None` leaves a value as it is.
+#[derive(Clone, Debug, Default)]
+pub struct UserChange {
+    /// The new role.
+    pub role: Option<Role>,
+    /// The new password.
+    pub password: Option<Secret<String>>,
+}
+
+/// A checked change, with the password hashed.
+struct CheckedChange {
+    /// The user as the checks saw it.
+    seen: UserRecord,
+    role: Option<Role>,
+    password: Option<PasswordHash>,
+}
+
+impl Users {
+    /// Sets a user's role or password, and ends their logins. Admins only.
+    ///
+    /// After a new password it also returns the ids of the user's keys and tokens, which go on working.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, `VALIDATION_FAILED`.
+    pub fn update<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a str,
+        change: UserChange,
+    ) -> BoxFuture<'a, Result<(UserView, Vec<String>), ControlError>> {
+        Box::pin(async move {
+            let question = AccessRequest::global("users:UpdateUser", Srn::global(TYPE, id));
+            let permit = self.authoriser.permit(p, &question, id).await?;
+            let UserChange { role, password } = change;
+            if role.is_none() && password.is_none() {
+                return Err(ControlError::validation("Nothing to change: pass `role` or `password`"));
+            }
+            let seen = self.user(id).await?;
+            demand_local(&seen)?;
+            let password = match password {
+                Some(password) => Some(self.hash_for(&seen, password).await?),
+                None => None,
+            };
+            let record = permit
+                .record(id, serde_json::json!({ "role": role, "password_changed": password.is_some() }));
+            let kept = self.store_change(p, CheckedChange { seen, role, password }, record).await?;
+            Ok((self.user(id).await?.view(), kept))
+        })
+    }
+
+    /// Changes the password of the user who is logged in, and ends all their logins. Returns the ids of the user's keys
+    /// and tokens, which go on working. Wrong passwords are limited for each `source`, as at a login.
+    ///
+    /// # Errors
+    /// `FORBIDDEN` for a wrong password, a key or a token; `VALIDATION_FAILED`; `RATE_LIMITED`.
+    pub fn change_password<'a>(
+        &'a self,
+        p: &'a Principal,
+        (current, new): (Secret<String>, Secret<String>),
+        source: &'a str,
+    ) -> BoxFuture<'a, Result<Vec<String>, ControlError>> {
+        Box::pin(async move {
+            let mut record = own_decision(p, self.clock.now(), "users:ChangePassword", p.owner.as_str());
+            let user = self.reader.object(p.actor.as_str()).await?.and_then(UserRecord::from_object);
+            let refusal = if let Some(user) = user {
+                demand_local(&user)?;
+                match self.authenticator.verify_password(user.username(), current, source, record.at).await {
+                    Ok(seen) if seen.id() == user.id() => {
+                        let password = Some(self.hash_for(&seen, new).await?);
+                        return self
+                            .store_change(p, CheckedChange { seen, role: None, password }, record)
+                            .await;
+                    }
+                    Ok(_) | Err(IdentityError::InvalidLogin) => "The current password is wrong.",
+                    Err(error) => return Err(error.into()),
+                }
+            } else {
+                "Only a login can change its user's password. Run `formwork login`, or as an admin `formwork update-user`."
+            };
+            record.allowed = false;
+            self.store.audit(record).await?;
+            Err(ControlError::new(WireCode::Forbidden, refusal))
+        })
+    }
+
+    /// Deletes a user. Their logins, keys and tokens stop working at once. Returns the ids of those keys and tokens.
+    /// Admins only.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`; `VALIDATION_FAILED` for the last admin.
+    pub fn delete<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<Vec<String>, ControlError>> {
+        Box::pin(async move {
+            let question = AccessRequest::global("users:DeleteUser", Srn::global(TYPE, id));
+            let permit = self.authoriser.permit(p, &question, id).await?;
+            let user = self.user(id).await?;
+            let ended = self.authenticator.dependents(id, self.clock.now()).await?;
+            let detail = serde_json::json!({ "username": user.username(), "credentials_ended": ended.len() });
+            let (record, caller) = (permit.record(id, detail), Caller::of(p));
+            let job = Box::new(move |tx: &mut dyn DomainTx| {
+                let user = stored_user(tx, user.id().as_str())?;
+                tx.delete(user.id().as_str())?;
+                logins::end_all_of(tx, user.id())?;
+                caller.demand_an_admin_left(tx, &user)?;
+                tx.audit(record).map(|()| Json::Null)
+            });
+            self.store.domain(None, None, job).await?;
+            Ok(ended)
+        })
+    }
+
+    async fn hash_for(
+        &self,
+        user: &UserRecord,
+        password: Secret<String>,
+    ) -> Result<PasswordHash, ControlError> {
+        if user.kind() == UserKind::ServiceAccount {
+            return Err(ControlError::validation(
+                "A service account has no password. Give it a key with `formwork create-api-key --service-account-id`.",
+            ));
+        }
+        Ok(self.authenticator.hash_password(user.username(), password).await?)
+    }
+
+    /// Stores a change. If it has a password, returns the ids of the user's keys and tokens.
+    async fn store_change(
+        &self,
+        p: &Principal,
+        change: CheckedChange,
+        record: AuditRecord,
+    ) -> Result<Vec<String>, ControlError> {
+        let CheckedChange { seen, role, password } = change;
+        let (id, now, caller) = (seen.id().clone(), self.clock.now(), Caller::of(p));
+        let sets_password = password.is_some();
+        let job = Box::new(move |tx: &mut dyn DomainTx| {
+            let before = stored_user(tx, seen.id().as_str())?;
+            // Whoever knew the old password must not overwrite the reset that shuts them out.
+            if sets_password && !before.has_password_of(&seen) {
+                let message = "Another request has just changed the password. Nothing was changed.";
+                return Err(refused(WireCode::VersionConflict, message.to_owned()));
+            }
+            let role = role.filter(|role| *role != before.role());
+            if role.is_some() || sets_password {
+                let mut user = before.clone();
+                user.set_role(role.unwrap_or(before.role()));
+                if let Some(password) = password {
+                    user.set_password(password);
+                }
+                user.end_signed_logins(now);
+                tx.update(user.into_change())?;
+                logins::end_all_of(tx, before.id())?;
+                caller.demand_an_admin_left(tx, &before)?;
+            }
+            tx.audit(record).map(|()| Json::Null)
+        });
+        self.store.domain(None, None, job).await?;
+        if sets_password {
+            Ok(self.authenticator.dependents(id.as_str(), now).await?)
+        } else {
+            Ok(Vec::new())
+        }
+    }
+}
+
+/// Rejects a change to a user from an identity provider. It would have no effect.
+pub(super) fn demand_local(user: &UserRecord) -> Result<(), ControlError> {
+    if !matches!(user.kind(), UserKind::External { .. }) {
+        return Ok(());
+    }
+    Err(ControlError::validation(format!(
+        "User '{}' signs in through an identity provider, and has no password, role or policies here. To change their \
+         permissions, see `formwork list-sign-on-rules`.",
+        user.id()
+    )))
+}
+
+/// The admin who changes a user.
+struct Caller {
+    owner: ActorId,
+    /// Whether a sign-on rule grants the role. No change to a user takes it away then.
+    is_admin_by_rule: bool,
+}
+
+impl Caller {
+    fn of(p: &Principal) -> Self {
+        Self { owner: p.owner.clone(), is_admin_by_rule: p.is_admin() && !p.via.rules.is_empty() }
+    }
+
+    /// Fails if a write to a user has left no admin: neither the caller, nor anybody who can log in. It runs after the
+    /// write, in its transaction, so two admins cannot remove each other.
+    fn demand_an_admin_left(&self, tx: &mut dyn DomainTx, before: &UserRecord) -> Result<(), DomainError> {
+        if before.role() != Role::Admin || self.is_admin_by_rule {
+            return Ok(());
+        }
+        // An owner that is not a user is a data directory's token.
+        let owner = tx.get(self.owner.as_str())?.map(UserRecord::from_object);
+        if owner.is_some_and(|user| user.is_none_or(|user| user.role() == Role::Admin)) {
+            return Ok(());
+        }
+        for offset in (0..).step_by(BATCH) {
+            let page = tx.list(&all(BATCH, offset))?.items;
+            if page.is_empty() {
+                break;
+            }
+            let mut users = page.into_iter().filter_map(UserRecord::from_object);
+            if users.any(|user| user.role() == Role::Admin && user.kind() == UserKind::Password) {
+                return Ok(());
+            }
+        }
+        let message = format!(
+            "'{}' is the last admin. Make another user an admin first, or use the data directory's `admin.token`.",
+            before.username()
+        );
+        Err(refused(WireCode::ValidationFailed, message))
+    }
+}

@@ -1,0 +1,73 @@
+//! `/logins` and `/whoami`. No response here contains a token (INV-9).
+
+use super::{Answer, Id, json, page};
+use crate::credential_views as views;
+use crate::endpoint::{Endpoint, PAGING, Parameter};
+use crate::guard::Caller;
+use crate::openapi::{page_of, reference};
+use crate::query::Query;
+use crate::router::App;
+use axum::extract::State;
+use axum::http::{Method, StatusCode};
+use axum::response::IntoResponse;
+use axum::routing::{delete, get};
+use formwork_model::ActorId;
+
+const ACTOR: Parameter =
+    Parameter { name: "actor", kind: "string", doc: "Only the logins of this user or sign-on rule." };
+
+pub(crate) fn endpoints() -> Vec<Endpoint> {
+    vec![
+        Endpoint::new(
+            Method::GET,
+            "/whoami",
+            "whoami",
+            "Describe the credential of the request",
+            get(whoami),
+        )
+        .tag("logins")
+        .answers(200, reference("Identity"))
+        .refuses(&[401]),
+        Endpoint::new(
+            Method::GET,
+            "/logins",
+            "listLogins",
+            "List your own logins, or as an admin all",
+            get(list),
+        )
+        .tag("logins")
+        .permission("logins:ListLogins")
+        .query([ACTOR])
+        .query(PAGING)
+        .answers(200, page_of("LoginEntry"))
+        .refuses(&[400, 401]),
+        Endpoint::new(
+            Method::DELETE,
+            "/logins/{login_id}",
+            "deleteLogin",
+            "End one of your own logins, or as an admin any; the id `current` logs out",
+            delete(destroy),
+        )
+        .tag("logins")
+        .permission("logins:DeleteLogin")
+        .answers_nothing()
+        .refuses(&[400, 401, 403, 404]),
+    ]
+}
+
+async fn whoami(State(app): State<App>, Caller(principal): Caller) -> Answer {
+    let identity = app.control.logins().identity(&principal).await?;
+    json(StatusCode::OK, &views::identity(principal, identity))
+}
+
+async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+    let slice = query.slice()?;
+    let actor = query.text(ACTOR.name).map(ActorId::from);
+    let found = app.control.logins().list(&principal, actor.as_ref(), slice.limit, slice.offset).await?;
+    page(found.items, found.total, slice, |login| views::login(login, &principal))
+}
+
+async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+    app.control.logins().delete(&principal, &id).await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
