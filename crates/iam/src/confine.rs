@@ -9,7 +9,9 @@ impl PolicyDocument {
     /// A document that allows every action on every resource.
     pub fn allowing_all() -> Self {
         let (actions, resources) = (vec![ActionPattern::All], vec![SrnPattern::All]);
-        Self { statements: vec![Statement { effect: Effect::Allow, actions, resources, conditions: Vec::new() }] }
+        Self {
+            statements: vec![Statement { effect: Effect::Allow, actions, resources, conditions: Vec::new() }],
+        }
     }
 
     /// Whether any statement denies.
@@ -23,9 +25,9 @@ impl PolicyDocument {
         let confined = |pattern: &SrnPattern| {
             let (type_name, id) = match pattern {
                 SrnPattern::All => ("*".to_owned(), "*".to_owned()),
-                SrnPattern::Segments { project, type_name, id } => {
-                    StarAndQuestionMark.matches(project, only.as_str()).then(|| (type_name.clone(), id.clone()))?
-                }
+                SrnPattern::Segments { project, type_name, id } => StarAndQuestionMark
+                    .matches(project, only.as_str())
+                    .then(|| (type_name.clone(), id.clone()))?,
             };
             Some(SrnPattern::Segments { project: only.to_string(), type_name, id })
         };
@@ -52,7 +54,8 @@ mod tests {
     fn a_confined_document_counts_in_its_project_only() {
         let tool = |project: &str| Srn::new(&project.into(), "tool", "tool_1");
         for (resource, in_own) in [("*", true), ("srn:proj_?:tool:*", true), ("srn:proj_2:*:*", false)] {
-            let written = json!({ "statement": [{ "effect": "Allow", "action": ["*"], "resource": [resource] }] });
+            let written =
+                json!({ "statement": [{ "effect": "Allow", "action": ["*"], "resource": [resource] }] });
             let document = PolicyDocument::parse(&written).expect("valid").within(&"proj_1".into());
             assert_eq!(allows(document.clone(), &tool("proj_1")), in_own, "{resource}");
             assert!(!allows(document.clone(), &tool("proj_2")), "{resource}");

@@ -67,7 +67,9 @@ mod tests {
 
     #[test]
     fn an_issuer_uses_tls_or_loopback() {
-        for text in ["https://id.example/realms/a", "http://127.0.0.1:9", "http://localhost/", "http://[::1]:9"] {
+        for text in
+            ["https://id.example/realms/a", "http://127.0.0.1:9", "http://localhost/", "http://[::1]:9"]
+        {
             assert!(is_acceptable_issuer(text), "{text}");
         }
         for text in [

@@ -40,7 +40,9 @@ impl Discovery {
             .map_err(|_| "its discovery document is not JSON with `issuer` and `jwks_uri`".to_owned())?;
         if document.issuer != issuer {
             let named = crate::token::excerpt(&document.issuer);
-            return Err(format!("its discovery document names the issuer `{named}`, which must match exactly"));
+            return Err(format!(
+                "its discovery document names the issuer `{named}`, which must match exactly"
+            ));
         }
         let endpoint = |text: &str| {
             endpoint_of(issuer, text).ok_or("its discovery document names an address that does not use HTTPS")

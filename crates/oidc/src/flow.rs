@@ -83,7 +83,8 @@ impl Registration {
                 form.extend(secret.map(|secret| ("client_secret", secret)));
             }
         }
-        let pairs: Vec<_> = form.into_iter().map(|(name, value)| format!("{name}={}", escaped(value))).collect();
+        let pairs: Vec<_> =
+            form.into_iter().map(|(name, value)| format!("{name}={}", escaped(value))).collect();
         request.body = pairs.join("&").into();
         Some(request)
     }

@@ -58,7 +58,9 @@ impl Key {
             }
             "EC" => DecodingKey::from_ec_components(key["x"].as_str()?, key["y"].as_str()?).ok()?,
             // The library panics on a shorter key.
-            "OKP" if key["crv"] == "Ed25519" => DecodingKey::from_ed_der(&bytes("x").filter(|x| x.len() == 32)?),
+            "OKP" if key["crv"] == "Ed25519" => {
+                DecodingKey::from_ed_der(&bytes("x").filter(|x| x.len() == 32)?)
+            }
             _ => return None,
         };
         let algorithm = key["alg"].as_str().map(str::parse).transpose().ok()?;

@@ -116,7 +116,8 @@ impl RelyingParty {
             }
             let token = id_token_of(answer.status().is_success(), answer.body());
             let token = token.map_err(OidcError::CodeRejected)?;
-            let expected = Expected { issuer, audience: &registration.client_id, nonce: Some(&attempt.nonce) };
+            let expected =
+                Expected { issuer, audience: &registration.client_id, nonce: Some(&attempt.nonce) };
             self.verify(Unverified::parse(token.expose())?, &expected, now).await
         })
     }
@@ -129,7 +130,8 @@ impl RelyingParty {
         now: Timestamp,
     ) -> BoxFuture<'a, Result<TokenClaims, OidcError>> {
         Box::pin(async move {
-            self.verify(token, &Expected { issuer, audience: &self.public_url.join(""), nonce: None }, now).await
+            self.verify(token, &Expected { issuer, audience: &self.public_url.join(""), nonce: None }, now)
+                .await
         })
     }
 
@@ -188,7 +190,8 @@ impl RelyingParty {
     }
 
     async fn get(&self, url: Url, deadline: Instant) -> Result<Vec<u8>, String> {
-        let (request, limits) = (Request::new(Method::GET, url.clone()), Limits { deadline, max_body: MOST_BYTES });
+        let (request, limits) =
+            (Request::new(Method::GET, url.clone()), Limits { deadline, max_body: MOST_BYTES });
         match self.client.exchange(request, limits).await {
             Ok(answer) if answer.status().is_success() => Ok(answer.into_body().into()),
             Ok(answer) => Err(format!("`{url}` answered with HTTP {}", answer.status())),

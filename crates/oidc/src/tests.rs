@@ -32,7 +32,8 @@ impl Signer {
 
     fn sign(&self, claims: &Json) -> String {
         let header = Header { kid: Some(self.0.to_owned()), ..Header::new(Algorithm::ES256) };
-        jsonwebtoken::encode(&header, claims, &EncodingKey::from_ec_der(self.1.serialized_der())).expect("signed")
+        jsonwebtoken::encode(&header, claims, &EncodingKey::from_ec_der(self.1.serialized_der()))
+            .expect("signed")
     }
 }
 
@@ -46,7 +47,9 @@ fn claims(changes: &Json) -> Json {
 
 fn check(token: &str, keys: &[Json], nonce: Option<&str>) -> Result<(), Refusal> {
     let keys = Keys::parse(json!({ "keys": keys }).to_string().as_bytes()).expect("a key set");
-    Unverified::parse(token)?.verify(&keys, &Expected { issuer: ISSUER, audience: OURS, nonce }, NOW).map(drop)
+    Unverified::parse(token)?
+        .verify(&keys, &Expected { issuer: ISSUER, audience: OURS, nonce }, NOW)
+        .map(drop)
 }
 
 #[test]
@@ -71,7 +74,11 @@ fn each_claim_is_checked() {
         (json!({ "nonce": null }), Err(Refusal::Nonce)),
         (json!({ "sub": "" }), Err(Refusal::Subject)),
     ] {
-        assert_eq!(check(&signer.sign(&claims(&changes)), &[signer.public()], Some("n")), expected, "{changes}");
+        assert_eq!(
+            check(&signer.sign(&claims(&changes)), &[signer.public()], Some("n")),
+            expected,
+            "{changes}"
+        );
     }
     let for_job = |audience: String| {
         check(&signer.sign(&claims(&json!({ "aud": audience }))), &[signer.public()], None).is_ok()
@@ -95,7 +102,8 @@ fn only_a_published_signing_key_is_believed() {
     let shared = json!({ "kty": "oct", "k": URL_SAFE_NO_PAD.encode("secret") });
     let symmetric = jsonwebtoken::encode(&Header::default(), &valid, &EncodingKey::from_secret(b"secret"));
     assert_eq!(check(&symmetric.expect("signed"), &[shared], None), Err(Refusal::Algorithm));
-    let [header, payload] = [json!({ "alg": "none" }), valid].map(|part| URL_SAFE_NO_PAD.encode(part.to_string()));
+    let [header, payload] =
+        [json!({ "alg": "none" }), valid].map(|part| URL_SAFE_NO_PAD.encode(part.to_string()));
     assert_eq!(check(&format!("{header}.{payload}."), &[signer.public()], None), Err(Refusal::Malformed));
 }
 
@@ -116,7 +124,11 @@ impl Issuer {
             let both = json!({ "issuer": url, "jwks_uri": format!("{url}/keys"), "keys": *keys });
             if keys.is_empty() { Response::new(503, "") } else { Response::json(both.to_string()) }
         });
-        Self { server, keys, party: RelyingParty::new(PublicUrl::parse(OURS).expect("valid"), Proxies::default()) }
+        Self {
+            server,
+            keys,
+            party: RelyingParty::new(PublicUrl::parse(OURS).expect("valid"), Proxies::default()),
+        }
     }
 
     fn publish(&self, signers: &[&Signer]) {
@@ -165,7 +177,8 @@ async fn the_discovery_document_must_name_the_issuer_exactly() {
     issuer.publish(&[&signer]);
     let misspelt = format!("{}/", issuer.server.url());
     let token = signer.sign(&claims(&json!({ "iss": misspelt })));
-    let outcome = issuer.party.verify_job(&misspelt, Unverified::parse(&token).expect("well formed"), NOW).await;
+    let outcome =
+        issuer.party.verify_job(&misspelt, Unverified::parse(&token).expect("well formed"), NOW).await;
     let message = outcome.expect_err("another issuer").to_string();
     assert!(message.contains(&format!("names the issuer `{}`", issuer.server.url())), "{message}");
 }

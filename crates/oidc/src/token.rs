@@ -106,7 +106,8 @@ impl<'a> Unverified<'a> {
             if self.asserted("nonce") != Some(nonce) {
                 return Err(Refusal::Nonce);
             }
-            if !self.asserted("sub").is_some_and(|subject| (1..=MOST_SUBJECT_BYTES).contains(&subject.len())) {
+            if !self.asserted("sub").is_some_and(|subject| (1..=MOST_SUBJECT_BYTES).contains(&subject.len()))
+            {
                 return Err(Refusal::Subject);
             }
         }

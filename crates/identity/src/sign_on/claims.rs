@@ -128,7 +128,8 @@ mod tests {
 
     #[test]
     fn an_unverified_address_is_not_stored() {
-        for (verified, expected) in [(json!(false), None), (json!("false"), None), (json!(true), Some("a@b"))] {
+        for (verified, expected) in [(json!(false), None), (json!("false"), None), (json!(true), Some("a@b"))]
+        {
             let signed_on = person(&json!({ "email": "a@b", "email_verified": verified }), "groups");
             assert_eq!(signed_on.expect("complete").first_of(&["email"]), expected);
         }

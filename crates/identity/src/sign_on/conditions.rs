@@ -14,7 +14,7 @@ const MOST_BYTES: usize = 1024;
 const NUMERIC_IDS: [&str; 4] = ["repository_id", "repository_owner_id", "project_id", "namespace_id"];
 
 /// Values by operator and claim. All must hold.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Conditions(pub BTreeMap<String, BTreeMap<String, String>>);
 

@@ -1,0 +1,92 @@
+//! Exchanging the token of a CI job for a login (RFC 8693).
+
+use super::providers::MOST_ISSUER_CHARS;
+use super::{SignIn, SignedIn, refused};
+use crate::ControlError;
+use formwork_identity::sign_on::{PROVIDER, Provider, ProviderDoc, SignedOn};
+use formwork_model::{Json, Secret};
+use formwork_oidc::{OidcError, Refusal, RelyingParty, Unverified, is_acceptable_issuer};
+use futures_util::future::BoxFuture;
+
+/// The claims that may name a job's repository, for which its failures are counted.
+const ACCOUNTS: [&str; 3] = ["repository_id", "project_id", "sub"];
+/// The claims that rules usually test. A refusal shows them, so that the job's log says which rule is missing.
+const SHOWN: [&str; 8] = [
+    "repository_id",
+    "repository_owner_id",
+    "project_id",
+    "namespace_id",
+    "environment",
+    "event_name",
+    "ref",
+    "ref_protected",
+];
+
+impl SignIn {
+    /// The login of a CI job. It acts as the matching rule with the most conditions. A token can be exchanged until it
+    /// expires, because a job has one token for all its commands.
+    ///
+    /// # Errors
+    /// `UNAUTHORIZED` with the reason; `RATE_LIMITED`; `REQUEST_TIMEOUT` if the issuer's keys cannot be fetched.
+    pub fn exchange<'a>(
+        &'a self,
+        party: &'a RelyingParty,
+        token: &'a Secret<String>,
+        source: &'a str,
+    ) -> BoxFuture<'a, Result<SignedIn, ControlError>> {
+        Box::pin(async move {
+            let token = Unverified::parse(token.expose());
+            let account = token.as_ref().map(account_of).unwrap_or_default();
+            let attempt = async { self.sign_in_job(party, token.map_err(OidcError::from)?, source).await };
+            let signed_in = self.limited(&account, source, Box::pin(attempt)).await?;
+            self.authenticator.sign_in_succeeded(&account, source, self.clock.now());
+            Ok(signed_in)
+        })
+    }
+
+    async fn sign_in_job(
+        &self,
+        party: &RelyingParty,
+        token: Unverified<'_>,
+        source: &str,
+    ) -> Result<SignedIn, ControlError> {
+        let provider = self.provider_of_jobs(token.asserted("iss").unwrap_or_default()).await?;
+        let provider = provider.ok_or(OidcError::Refused(Refusal::Issuer))?;
+        let claims = party.verify_job(&provider.doc.issuer, token, self.clock.now()).await?;
+        let signed_on = SignedOn::of_job(&provider.id, &claims);
+        let grant = self.authenticator.grant(&signed_on).await?;
+        let Some(rule) = grant.and_then(|grant| grant.rules.into_iter().next()) else {
+            let mut detail = Json::Object(signed_on.job_details());
+            detail["by"] = "no sign-on rule matches".into();
+            detail["source"] = source.into();
+            let subject = signed_on.first_of(&["sub"]).unwrap_or_default();
+            self.store.audit(self.denial(&provider.id, subject, detail)).await?;
+            return Err(unmatched(&signed_on));
+        };
+        let login = self.logins.sign_in_job(&rule.id.as_str().into(), signed_on, source).await?;
+        Ok(SignedIn { login, name: rule.doc.name })
+    }
+
+    async fn provider_of_jobs(&self, issuer: &str) -> Result<Option<Provider>, ControlError> {
+        if issuer.chars().count() > MOST_ISSUER_CHARS || !is_acceptable_issuer(issuer) {
+            return Ok(None);
+        }
+        let found = self.reader.find_object(None, PROVIDER, &ProviderDoc::issuer_key(issuer, false)).await?;
+        Ok(found.and_then(Provider::from_object))
+    }
+}
+
+fn account_of(token: &Unverified<'_>) -> String {
+    let repository = ACCOUNTS.into_iter().find_map(|claim| token.asserted(claim));
+    format!("jobs of {} {}", token.asserted("iss").unwrap_or_default(), repository.unwrap_or_default())
+}
+
+fn unmatched(signed_on: &SignedOn) -> ControlError {
+    let shown = |claim: &str| Some(format!("{claim}={}", signed_on.first_of(&[claim])?.escape_debug()));
+    let claims: Vec<_> = SHOWN.into_iter().filter_map(shown).collect();
+    let claims = if claims.is_empty() { String::new() } else { format!(" ({})", claims.join(", ")) };
+    let message = format!(
+        "No sign-on rule matches this job{claims}. An admin can add one with `formwork create-sign-on-rule`."
+    );
+    refused("invalid_grant", message)
+}

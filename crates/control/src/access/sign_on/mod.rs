@@ -1,0 +1,140 @@
+//! Sign-on through identity providers: managing providers and rules, and signing in people and CI jobs.
+//!
+//! **Architecture invariant:** a provider's token is checked once and dropped. The caller gets a login of our own.
+
+mod browser;
+mod device;
+mod jobs;
+mod providers;
+mod rules;
+mod unfinished;
+
+pub use browser::{Callback, Destination, Finished, Start};
+pub use device::{DeviceCodes, DeviceRequest};
+pub use providers::{IdentityProviders, NewProvider, ProviderChange};
+pub use rules::{NewRule, RuleChange, SignOnRules};
+
+use super::Logins;
+use crate::ControlError;
+use crate::services::Services;
+use formwork_engine::Clock;
+use formwork_identity::sign_on::name_key;
+use formwork_identity::{Authenticator, IssuedLogin};
+use formwork_model::{InstanceKey, Json, WireCode};
+use formwork_oidc::OidcError;
+use formwork_store_core::{
+    AuditRecord, DomainError, DomainTx, ListQuery, NewObject, ObjectChange, Reader, Store, StoredObject,
+};
+use std::sync::Arc;
+use unfinished::Unfinished;
+
+/// The member of an error's `meta` that holds its OAuth code (RFC 6749 §5.2).
+pub const OAUTH_ERROR: &str = "oauth_error";
+
+/// Signs in people, in a browser or for the CLI, and CI jobs. Its callers are not authenticated.
+pub struct SignIn {
+    store: Arc<dyn Store>,
+    reader: Arc<dyn Reader>,
+    clock: Arc<dyn Clock>,
+    key: InstanceKey,
+    authenticator: Arc<Authenticator>,
+    logins: Arc<Logins>,
+    unfinished: Unfinished,
+}
+
+/// A login that a client has asked for.
+#[derive(Debug)]
+pub struct SignedIn {
+    /// The login.
+    pub login: IssuedLogin,
+    /// The name of the user, or of the rule that a CI job acts as.
+    pub name: String,
+}
+
+impl SignIn {
+    pub(crate) fn new(services: &Services, logins: &Arc<Logins>) -> Self {
+        Self {
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            clock: services.clock.clone(),
+            key: services.key.clone(),
+            authenticator: services.authenticator.clone(),
+            logins: logins.clone(),
+            unfinished: Unfinished::new(services),
+        }
+    }
+
+    /// Runs an attempt unless its source has failed too often. A refusal is logged and counted; an outage is not.
+    async fn limited<T>(
+        &self,
+        account: &str,
+        source: &str,
+        attempt: impl Future<Output = Result<T, ControlError>>,
+    ) -> Result<T, ControlError> {
+        self.authenticator.admit_sign_in(account, source, self.clock.now())?;
+        attempt.await.inspect_err(|error| {
+            if error.code == WireCode::Unauthorized {
+                tracing::warn!(source, reason = error.message, "a sign-in was refused");
+                self.authenticator.sign_in_failed(account, source, self.clock.now());
+            }
+        })
+    }
+
+    /// The audit record of a valid token that no rule matches. Invalid tokens are only logged, since anyone can send them.
+    fn denial(&self, provider: &str, subject: &str, detail: Json) -> AuditRecord {
+        AuditRecord {
+            at: self.clock.now(),
+            actor: provider.to_owned(),
+            project: None,
+            action: "logins:CreateLogin".to_owned(),
+            subject: super::authorise::truncated(subject),
+            allowed: false,
+            detail,
+        }
+    }
+}
+
+/// A refused sign-in.
+fn refused(oauth_code: &str, message: impl Into<String>) -> ControlError {
+    ControlError::new(WireCode::Unauthorized, message)
+        .with_meta(serde_json::json!({ OAUTH_ERROR: oauth_code }))
+}
+
+impl From<OidcError> for ControlError {
+    fn from(error: OidcError) -> Self {
+        match error {
+            OidcError::Unavailable(_) => Self::new(WireCode::RequestTimeout, error.to_string()),
+            OidcError::Refused(_) | OidcError::CodeRejected(_) => refused("invalid_grant", error.to_string()),
+        }
+    }
+}
+
+fn all(type_name: &str, limit: usize, offset: usize) -> ListQuery {
+    ListQuery { type_name: type_name.to_owned(), projects: Vec::new(), linked: None, limit, offset }
+}
+
+/// The provider or rule with this id, or else with this name.
+async fn named(
+    reader: &dyn Reader,
+    type_name: &str,
+    name: &str,
+) -> Result<Option<StoredObject>, ControlError> {
+    match reader.object(name).await?.filter(|object| object.type_name == type_name) {
+        Some(object) => Ok(Some(object)),
+        None => Ok(reader.find_object(None, type_name, &name_key(name)).await?),
+    }
+}
+
+/// Inserts an object, or replaces the version that was read.
+fn put(tx: &mut dyn DomainTx, object: NewObject, version: Option<u64>) -> Result<(), DomainError> {
+    if version.is_none() {
+        return tx.insert(object).map(drop);
+    }
+    let NewObject { id, doc, keys, links, .. } = object;
+    tx.update(ObjectChange { id, expected_version: version, doc, keys, links }).map(drop)
+}
+
+/// Ends a transaction with an error for the caller.
+fn rejection(code: WireCode, message: String) -> DomainError {
+    DomainError::Refused { code: code.as_str().to_owned(), message, meta: None }
+}

@@ -1,0 +1,348 @@
+//! Creating, listing, changing and deleting identity providers.
+
+use super::{all, named, put, rejection};
+use crate::access::Authoriser;
+use crate::access::authorise::{AccessRequest, Permit};
+use crate::input::{check_name, check_text};
+use crate::services::Services;
+use crate::{ControlError, Principal, access, ids};
+use formwork_iam::Srn;
+use formwork_identity::sign_on::{Audience, PROVIDER, PeopleClient, Provider, ProviderDoc, Rule, rules_of};
+use formwork_model::{InstanceKey, Json, Secret, WireCode};
+use formwork_oidc::{Registration, is_acceptable_issuer};
+use formwork_store_core::{DomainTx, Page, Reader, Store};
+use futures_util::future::BoxFuture;
+use std::sync::Arc;
+
+pub(super) const MOST_PROVIDERS: usize = 100;
+/// The most characters of an issuer.
+pub(super) const MOST_ISSUER_CHARS: usize = 512;
+const MOST_CHARS: usize = 255;
+const MOST_SECRET_BYTES: usize = 4096;
+const MOST_SCOPES: usize = 32;
+const OPENID: &str = "openid";
+/// The hosts of the issuers that everyone on GitHub or GitLab shares.
+const SHARED_ISSUERS: [&str; 2] = ["token.actions.githubusercontent.com", "gitlab.com"];
+
+/// A request to create an identity provider.
+#[derive(Debug)]
+pub struct NewProvider {
+    /// Its name, unique.
+    pub name: String,
+    /// The issuer.
+    pub issuer: String,
+    /// The claim that every rule must fix, on a CI platform other than GitHub and GitLab.
+    pub id_claim: Option<String>,
+    /// The settings for people. Without a client id, it signs in CI jobs.
+    pub client: ProviderChange,
+}
+
+/// The settings of a provider of people. `None` keeps the present value, or the default.
+#[derive(Debug, Default)]
+pub struct ProviderChange {
+    /// The client id.
+    pub client_id: Option<String>,
+    /// The client secret. An empty one is none.
+    pub client_secret: Option<Secret<String>>,
+    /// The scopes to request. `openid` is added if it is missing.
+    pub scopes: Option<Vec<String>>,
+    /// The claim that lists a person's groups.
+    pub groups_claim: Option<String>,
+}
+
+/// Manages identity providers. Admins only.
+pub struct IdentityProviders {
+    authoriser: Arc<Authoriser>,
+    store: Arc<dyn Store>,
+    reader: Arc<dyn Reader>,
+    key: InstanceKey,
+}
+
+impl IdentityProviders {
+    pub(crate) fn new(services: &Services, authoriser: &Arc<Authoriser>) -> Self {
+        Self {
+            authoriser: authoriser.clone(),
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            key: services.key.clone(),
+        }
+    }
+
+    /// Whether there is any.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn has_any(&self) -> BoxFuture<'_, Result<bool, ControlError>> {
+        Box::pin(async move { Ok(self.reader.objects(&all(PROVIDER, 1, 0)).await?.total > 0) })
+    }
+
+    /// Creates a provider. It is not contacted before the first sign-in.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`, `NAME_CONFLICT`.
+    pub fn create<'a>(
+        &'a self,
+        p: &'a Principal,
+        new: NewProvider,
+    ) -> BoxFuture<'a, Result<Provider, ControlError>> {
+        Box::pin(async move {
+            let permit = self.authoriser.permit(p, &asking("CreateIdentityProvider", "*"), &new.name).await?;
+            let NewProvider { name, issuer, id_claim, client } = new;
+            check_text("issuer", &issuer, MOST_ISSUER_CHARS)?;
+            if !is_acceptable_issuer(&issuer) {
+                return Err(ControlError::validation(
+                    "`issuer` must be an `https:` URL without a query. Only an issuer on loopback may use `http:`.",
+                ));
+            }
+            if let Some(claim) = &id_claim {
+                check_id_claim(claim, &issuer, client.client_id.is_some())?;
+            }
+            let audience = match client.client_id {
+                Some(_) => Audience::People(default_client()),
+                None => Audience::Jobs { id_claim },
+            };
+            self.save(permit, &ids::mint("idp"), None, ProviderDoc { name, issuer, audience }, client).await
+        })
+    }
+
+    /// The providers, oldest first.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`.
+    pub fn list<'a>(
+        &'a self,
+        p: &'a Principal,
+        limit: usize,
+        offset: usize,
+    ) -> BoxFuture<'a, Result<Page<Provider>, ControlError>> {
+        Box::pin(async move {
+            access::demand(p, &asking("ListIdentityProviders", "*"))?;
+            let Page { items, total } = self.reader.objects(&all(PROVIDER, limit, offset)).await?;
+            Ok(Page { items: items.into_iter().filter_map(Provider::from_object).collect(), total })
+        })
+    }
+
+    /// One provider, by id or name.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`.
+    pub fn get<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<Provider, ControlError>> {
+        Box::pin(async move {
+            let found = provider(&*self.reader, id).await;
+            access::demand(p, &asking("GetIdentityProvider", found.as_ref().map_or(id, |it| &it.id)))?;
+            found
+        })
+    }
+
+    /// Changes a provider. Its issuer stays, because users are identified by it.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`, `VALIDATION_FAILED`, `NAME_CONFLICT`, `VERSION_CONFLICT`.
+    pub fn update<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a str,
+        name: Option<String>,
+        change: ProviderChange,
+    ) -> BoxFuture<'a, Result<Provider, ControlError>> {
+        Box::pin(async move {
+            let (permit, Provider { id, mut doc, version, .. }) =
+                self.permitted(p, "UpdateIdentityProvider", id).await?;
+            doc.name = name.unwrap_or(doc.name);
+            self.save(permit, &id, Some(version), doc, change).await
+        })
+    }
+
+    /// Deletes a provider that has no rules.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`, `VALIDATION_FAILED`.
+    pub fn delete<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            let (permit, Provider { id, doc, .. }) = self.permitted(p, "DeleteIdentityProvider", id).await?;
+            let record = permit.record(&id, serde_json::json!({ "name": doc.name, "issuer": doc.issuer }));
+            let job = Box::new(move |tx: &mut dyn DomainTx| {
+                let Page { items, total } = tx.list(&rules_of(&id, 5))?;
+                if total > 0 {
+                    let rules = items.into_iter().filter_map(Rule::from_object);
+                    let names: Vec<_> = rules.map(|rule| format!("'{}'", rule.doc.name)).collect();
+                    let message = format!(
+                        "The identity provider '{}' still has {total} sign-on rule(s), such as {}. Delete them first.",
+                        doc.name,
+                        names.join(", "),
+                    );
+                    return Err(rejection(WireCode::ValidationFailed, message));
+                }
+                tx.delete(&id)?;
+                tx.audit(record).map(|()| Json::Null)
+            });
+            self.store.domain(None, None, job).await?;
+            Ok(())
+        })
+    }
+
+    /// The permission is checked on the id, also if the caller gave the name, and before a missing provider is reported.
+    async fn permitted(
+        &self,
+        p: &Principal,
+        operation: &str,
+        id: &str,
+    ) -> Result<(Permit, Provider), ControlError> {
+        let found = provider(&*self.reader, id).await;
+        let id = found.as_ref().map_or(id, |it| &it.id);
+        let permit = self.authoriser.permit(p, &asking(operation, id), id).await?;
+        Ok((permit, found?))
+    }
+
+    async fn save(
+        &self,
+        permit: Permit,
+        id: &str,
+        version: Option<u64>,
+        mut doc: ProviderDoc,
+        change: ProviderChange,
+    ) -> Result<Provider, ControlError> {
+        check_name(&doc.name)?;
+        let mut detail = serde_json::json!({ "name": doc.name, "issuer": doc.issuer });
+        match &mut doc.audience {
+            Audience::People(client) => {
+                detail["client_secret_changed"] = change.client_secret.is_some().into();
+                self.change_client(id, client, change)?;
+                detail["client_id"] = client.client_id.as_str().into();
+                detail["groups_claim"] = client.groups_claim.as_str().into();
+            }
+            Audience::Jobs { .. } => check_unchanged(&change)?,
+        }
+        let (record, object) = (permit.record(id, detail), doc.object(id));
+        let job = Box::new(move |tx: &mut dyn DomainTx| {
+            let key = ProviderDoc::issuer_key(&doc.issuer, doc.client().is_some());
+            let other = tx.find(None, PROVIDER, &key)?.filter(|other| other.id != object.id);
+            if let Some(other) = other.and_then(Provider::from_object) {
+                let message = format!("The identity provider '{}' already has this issuer.", other.doc.name);
+                return Err(rejection(WireCode::NameConflict, message));
+            }
+            if version.is_none() && tx.list(&all(PROVIDER, 1, 0))?.total >= MOST_PROVIDERS {
+                let message = format!("There can be at most {MOST_PROVIDERS} identity providers.");
+                return Err(rejection(WireCode::ValidationFailed, message));
+            }
+            put(tx, object, version)?;
+            tx.audit(record).map(|()| Json::Null)
+        });
+        self.store.domain(None, None, job).await?;
+        provider(&*self.reader, id).await
+    }
+
+    fn change_client(
+        &self,
+        id: &str,
+        client: &mut PeopleClient,
+        change: ProviderChange,
+    ) -> Result<(), ControlError> {
+        if let Some(client_id) = change.client_id {
+            check_text("client_id", &client_id, MOST_CHARS)?;
+            client.client_id = client_id;
+        }
+        if let Some(claim) = change.groups_claim {
+            check_text("groups_claim", &claim, MOST_CHARS)?;
+            client.groups_claim = claim;
+        }
+        if let Some(scopes) = change.scopes {
+            client.scopes = checked_scopes(scopes)?;
+        }
+        if let Some(secret) = change.client_secret {
+            let bytes = secret.expose().as_bytes();
+            if bytes.len() > MOST_SECRET_BYTES {
+                let message = format!("`client_secret` must have at most {MOST_SECRET_BYTES} bytes");
+                return Err(ControlError::validation(message));
+            }
+            client.client_secret = (!bytes.is_empty()).then(|| self.key.seal(&secret_place(id), bytes));
+        }
+        Ok(())
+    }
+}
+
+/// The provider with this id or name.
+pub(super) async fn provider(reader: &dyn Reader, id: &str) -> Result<Provider, ControlError> {
+    let found = named(reader, PROVIDER, id).await?.and_then(Provider::from_object);
+    found.ok_or_else(|| ControlError::not_found("Identity provider", id))
+}
+
+/// A provider's registration, with the secret decrypted.
+pub(super) fn registration(
+    key: &InstanceKey,
+    provider: &Provider,
+    client: &PeopleClient,
+) -> Result<Registration, ControlError> {
+    let opened = client.client_secret.as_ref().map(|sealed| key.open(&secret_place(&provider.id), sealed));
+    let secret = opened.transpose().map_err(|_| {
+        let message = format!(
+            "The client secret of the identity provider '{}' cannot be decrypted. An admin must set it again.",
+            provider.doc.name
+        );
+        ControlError::new(WireCode::SecretNotDecryptable, message)
+    })?;
+    Ok(Registration {
+        issuer: provider.doc.issuer.clone(),
+        client_id: client.client_id.clone(),
+        client_secret: secret.map(|bytes| Secret::new(String::from_utf8_lossy(bytes.expose()).into_owned())),
+        scopes: client.scopes.clone(),
+    })
+}
+
+fn secret_place(id: &str) -> Vec<u8> {
+    format!("client secret of {id}").into_bytes()
+}
+
+fn asking(operation: &str, id: &str) -> AccessRequest<'static> {
+    AccessRequest::global(format!("identity-providers:{operation}"), Srn::global(PROVIDER, id))
+}
+
+fn default_client() -> PeopleClient {
+    PeopleClient {
+        client_id: String::new(),
+        client_secret: None,
+        scopes: [OPENID, "profile", "email"].map(str::to_owned).to_vec(),
+        groups_claim: "groups".to_owned(),
+    }
+}
+
+/// A provider of jobs cannot become one of people, or the reverse: its rules were checked for its kind.
+fn check_unchanged(change: &ProviderChange) -> Result<(), ControlError> {
+    match change {
+        ProviderChange { client_id: None, client_secret: None, scopes: None, groups_claim: None } => Ok(()),
+        _ => Err(ControlError::validation(
+            "A provider of CI jobs has no `client_id`, `client_secret`, `scopes` or `groups_claim`. To sign in \
+             people, create a provider with a `client_id`.",
+        )),
+    }
+}
+
+fn check_id_claim(claim: &str, issuer: &str, is_for_people: bool) -> Result<(), ControlError> {
+    check_text("id_claim", claim, MOST_CHARS)?;
+    let host = issuer.split('/').nth(2).unwrap_or_default();
+    if is_for_people || SHARED_ISSUERS.iter().any(|shared| host.eq_ignore_ascii_case(shared)) {
+        return Err(ControlError::validation(
+            "`id_claim` is only for CI platforms other than GitHub and GitLab",
+        ));
+    }
+    if matches!(claim, "iss" | "aud") {
+        return Err(ControlError::validation(
+            "`id_claim` must identify a job's owner, which `iss` and `aud` do not",
+        ));
+    }
+    Ok(())
+}
+
+fn checked_scopes(mut scopes: Vec<String>) -> Result<Vec<String>, ControlError> {
+    let is_scope = |scope: &String| {
+        (1..=MOST_CHARS).contains(&scope.len()) && scope.bytes().all(|it| it.is_ascii_graphic())
+    };
+    if scopes.len() > MOST_SCOPES || !scopes.iter().all(is_scope) {
+        let message = format!("`scopes` must have at most {MOST_SCOPES} items, each one word of ASCII");
+        return Err(ControlError::validation(message));
+    }
+    if !scopes.iter().any(|scope| scope == OPENID) {
+        scopes.insert(0, OPENID.to_owned());
+    }
+    Ok(scopes)
+}

@@ -1,0 +1,229 @@
+//! Creating, listing, changing and deleting sign-on rules.
+
+use super::providers::provider;
+use super::{all, named, put, rejection};
+use crate::access::Authoriser;
+use crate::access::authorise::{AccessRequest, Permit, demand_project};
+use crate::access::users::{MAX_POLICIES, demand_policy};
+use crate::input::check_name;
+use crate::services::Services;
+use crate::{ControlError, Principal, Role, access, ids};
+use formwork_iam::Srn;
+use formwork_identity::logins;
+use formwork_identity::sign_on::{Audience, Conditions, MOST_RULES, Provider, RULE, Rule, RuleDoc, rules_of};
+use formwork_model::{Json, ProjectId, WireCode};
+use formwork_store_core::{DomainTx, Page, Reader, Store};
+use futures_util::future::BoxFuture;
+use std::sync::Arc;
+
+/// The project of a rule that is not confined to one.
+const ALL_PROJECTS: &str = "*";
+
+/// A request to create a sign-on rule.
+#[derive(Clone, Debug)]
+pub struct NewRule {
+    /// The provider, by id or name.
+    pub provider: String,
+    /// Its settings. It needs a name, conditions, and either policies or the admin role.
+    pub settings: RuleChange,
+}
+
+/// The settings of a rule. `None` keeps the present value, or the default.
+#[derive(Clone, Debug, Default)]
+pub struct RuleChange {
+    /// Its name, unique.
+    pub name: Option<String>,
+    /// The conditions.
+    pub conditions: Option<Conditions>,
+    /// The role to grant. The admin role replaces the policies.
+    pub role: Option<Role>,
+    /// The policies to grant.
+    pub policy_ids: Option<Vec<String>>,
+    /// The one project in which to grant them; `*` for all.
+    pub project: Option<ProjectId>,
+}
+
+/// Manages sign-on rules. Admins only.
+pub struct SignOnRules {
+    authoriser: Arc<Authoriser>,
+    store: Arc<dyn Store>,
+    reader: Arc<dyn Reader>,
+}
+
+impl SignOnRules {
+    pub(crate) fn new(services: &Services, authoriser: &Arc<Authoriser>) -> Self {
+        Self {
+            authoriser: authoriser.clone(),
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+        }
+    }
+
+    /// Creates a rule.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`, `NAME_CONFLICT`, `POLICY_NOT_FOUND`, `RESOURCE_NOT_FOUND`.
+    pub fn create<'a>(&'a self, p: &'a Principal, new: NewRule) -> BoxFuture<'a, Result<Rule, ControlError>> {
+        Box::pin(async move {
+            let name = new.settings.name.clone().unwrap_or_default();
+            let permit = self.authoriser.permit(p, &asking("CreateSignOnRule", "*"), &name).await?;
+            let doc = RuleDoc {
+                name,
+                provider: provider(&*self.reader, &new.provider).await?.id,
+                conditions: Conditions::default(),
+                role: Role::User,
+                policy_ids: Vec::new(),
+                project: None,
+            };
+            self.save(permit, &ids::mint("rule"), None, doc, new.settings).await
+        })
+    }
+
+    /// The rules, oldest first.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`.
+    pub fn list<'a>(
+        &'a self,
+        p: &'a Principal,
+        limit: usize,
+        offset: usize,
+    ) -> BoxFuture<'a, Result<Page<Rule>, ControlError>> {
+        Box::pin(async move {
+            access::demand(p, &asking("ListSignOnRules", "*"))?;
+            let Page { items, total } = self.reader.objects(&all(RULE, limit, offset)).await?;
+            Ok(Page { items: items.into_iter().filter_map(Rule::from_object).collect(), total })
+        })
+    }
+
+    /// One rule, by id or name.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`.
+    pub fn get<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<Rule, ControlError>> {
+        Box::pin(async move {
+            let found = self.rule(id).await;
+            access::demand(p, &asking("GetSignOnRule", found.as_ref().map_or(id, |it| &it.id)))?;
+            found
+        })
+    }
+
+    /// Changes a rule. The next request of every login is judged by the new one.
+    ///
+    /// # Errors
+    /// Those of [`create`](Self::create); `VERSION_CONFLICT`.
+    pub fn update<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a str,
+        change: RuleChange,
+    ) -> BoxFuture<'a, Result<Rule, ControlError>> {
+        Box::pin(async move {
+            let (permit, Rule { id, doc, version, .. }) = self.permitted(p, "UpdateSignOnRule", id).await?;
+            self.save(permit, &id, Some(version), doc, change).await
+        })
+    }
+
+    /// Deletes a rule, with the logins of the CI jobs that act as it.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`.
+    pub fn delete<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            let (permit, Rule { id, doc, .. }) = self.permitted(p, "DeleteSignOnRule", id).await?;
+            let record = permit.record(&id, serde_json::json!({ "name": doc.name }));
+            let job = Box::new(move |tx: &mut dyn DomainTx| {
+                tx.delete(&id)?;
+                logins::end_all_of(tx, &id.as_str().into())?;
+                tx.audit(record).map(|()| Json::Null)
+            });
+            self.store.domain(None, None, job).await?;
+            Ok(())
+        })
+    }
+
+    async fn rule(&self, id: &str) -> Result<Rule, ControlError> {
+        let found = named(&*self.reader, RULE, id).await?.and_then(Rule::from_object);
+        found.ok_or_else(|| ControlError::not_found("Sign-on rule", id))
+    }
+
+    /// The permission is checked on the id, also if the caller gave the name, and before a missing rule is reported.
+    async fn permitted(
+        &self,
+        p: &Principal,
+        operation: &str,
+        id: &str,
+    ) -> Result<(Permit, Rule), ControlError> {
+        let found = self.rule(id).await;
+        let id = found.as_ref().map_or(id, |it| &it.id);
+        let permit = self.authoriser.permit(p, &asking(operation, id), id).await?;
+        Ok((permit, found?))
+    }
+
+    /// Only the policies and the project that the request names must exist, so a rule stays editable when one is deleted.
+    async fn save(
+        &self,
+        permit: Permit,
+        id: &str,
+        version: Option<u64>,
+        doc: RuleDoc,
+        change: RuleChange,
+    ) -> Result<Rule, ControlError> {
+        let new_policies = change.policy_ids.clone().unwrap_or_default();
+        let new_project = change.project.clone().filter(|project| project.as_str() != ALL_PROJECTS);
+        let doc = changed(doc, change);
+        check(&doc, &provider(&*self.reader, &doc.provider).await?)?;
+        let (record, object) = (permit.record(id, serde_json::json!(doc)), doc.object(id));
+        let job = Box::new(move |tx: &mut dyn DomainTx| {
+            if tx.get(&doc.provider)?.is_none() {
+                let message = format!("Identity provider '{}' not found.", doc.provider);
+                return Err(rejection(WireCode::ResourceNotFound, message));
+            }
+            if version.is_none() && tx.list(&rules_of(&doc.provider, 1))?.total >= MOST_RULES {
+                let message = format!("An identity provider can have at most {MOST_RULES} rules.");
+                return Err(rejection(WireCode::ValidationFailed, message));
+            }
+            new_policies.iter().try_for_each(|policy| demand_policy(tx, policy))?;
+            new_project.iter().try_for_each(|project| demand_project(tx, project))?;
+            put(tx, object, version)?;
+            tx.audit(record).map(|()| Json::Null)
+        });
+        self.store.domain(None, None, job).await?;
+        self.rule(id).await
+    }
+}
+
+fn asking(operation: &str, id: &str) -> AccessRequest<'static> {
+    AccessRequest::global(format!("sign-on-rules:{operation}"), Srn::global(RULE, id))
+}
+
+fn changed(doc: RuleDoc, change: RuleChange) -> RuleDoc {
+    let role = change.role.unwrap_or(doc.role);
+    let kept_policies = if role == Role::Admin { Vec::new() } else { doc.policy_ids };
+    RuleDoc {
+        name: change.name.unwrap_or(doc.name),
+        provider: doc.provider,
+        conditions: change.conditions.unwrap_or(doc.conditions),
+        role,
+        policy_ids: change.policy_ids.unwrap_or(kept_policies),
+        project: change.project.or(doc.project).filter(|project| project.as_str() != ALL_PROJECTS),
+    }
+}
+
+fn check(doc: &RuleDoc, provider: &Provider) -> Result<(), ControlError> {
+    check_name(&doc.name)?;
+    let checked = doc.conditions.check().and_then(|()| match &provider.doc.audience {
+        Audience::People(_) => Ok(()),
+        Audience::Jobs { id_claim } => doc.conditions.check_for_jobs(id_claim.as_deref()),
+    });
+    checked.map_err(|error| ControlError::validation(error.to_string()))?;
+    if doc.policy_ids.is_empty() != (doc.role == Role::Admin) {
+        return Err(ControlError::validation(
+            "A rule grants either `policy_ids` or the `role` `admin`: set one of them",
+        ));
+    }
+    if doc.policy_ids.len() > MAX_POLICIES {
+        return Err(ControlError::validation(format!("`policy_ids` must have at most {MAX_POLICIES} items")));
+    }
+    Ok(())
+}

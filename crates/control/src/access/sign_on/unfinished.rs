@@ -1,0 +1,190 @@
+//! Sign-ins that have begun. They are stored, so that each step may reach another server.
+//!
+//! Anyone can begin one, so they expire and are limited in number. A record holds only digests of the secrets that lead
+//! to it.
+
+use super::{Destination, all, put};
+use crate::services::Services;
+use crate::{ControlError, ids};
+use formwork_engine::Clock;
+use formwork_identity::Person;
+use formwork_model::{InstanceKey, Json, Timestamp, WireCode};
+use formwork_secret::hex;
+use formwork_store_core::{
+    DomainError, DomainTx, Link, ListQuery, NewObject, Reader, Store, StoredObject, UniqueKey,
+};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+const TYPE: &str = "sign_in";
+/// How long each stage may take.
+pub(super) const LIFETIME_SECONDS: u64 = 10 * 60;
+/// The most of one source. More are refused.
+const MOST_OF_SOURCE: usize = 100;
+/// The most of all sources. A further one ends the oldest, so that many sources cannot keep everyone else out.
+const MOST: usize = 5_000;
+/// How many of the oldest are checked for expiry when one is added. It is more than one, so they cannot pile up.
+const PRUNED_BY_EACH: usize = 16;
+
+/// The step that a sign-in waits for.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Stage {
+    /// A browser is at the provider with this id.
+    AtProvider { provider: String, destination: Destination },
+    /// A browser has come back, and its person may confirm the code of a CLI.
+    Activating(Person),
+    /// A CLI waits for a person.
+    Waiting,
+    /// This person has confirmed the CLI's code.
+    Confirmed(Person),
+    /// A person has declined the CLI's code.
+    Declined,
+}
+
+/// A stored sign-in.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Record {
+    id: String,
+    pub(super) stage: Stage,
+    /// The address that began it.
+    pub(super) source: String,
+    expires_at: Timestamp,
+    keys: Vec<UniqueKey>,
+    #[serde(skip)]
+    version: Option<u64>,
+}
+
+impl Record {
+    fn current(object: StoredObject, now: Timestamp) -> Option<Self> {
+        let record: Self = serde_json::from_value(object.doc).ok()?;
+        (now < record.expires_at).then_some(Self { version: Some(object.version), ..record })
+    }
+
+    fn object(&self) -> NewObject {
+        NewObject {
+            id: self.id.clone(),
+            type_name: TYPE.to_owned(),
+            project: None,
+            doc: serde_json::json!(self),
+            keys: self.keys.clone(),
+            links: vec![source_link(&self.source)],
+        }
+    }
+}
+
+/// Reads and writes the records.
+pub(super) struct Unfinished {
+    store: Arc<dyn Store>,
+    reader: Arc<dyn Reader>,
+    clock: Arc<dyn Clock>,
+    key: InstanceKey,
+}
+
+impl Unfinished {
+    pub(super) fn new(services: &Services) -> Self {
+        Self {
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            clock: services.clock.clone(),
+            key: services.key.clone(),
+        }
+    }
+
+    /// The key under which a secret of some kind leads to its record.
+    pub(super) fn key(&self, kind: &str, secret: &str) -> UniqueKey {
+        let digest = self.key.token(&[b"sign-in", kind.as_bytes(), secret.as_bytes()]);
+        UniqueKey { key: kind.to_owned(), value: hex(&digest) }
+    }
+
+    /// Stores a new sign-in.
+    ///
+    /// # Errors
+    /// `RATE_LIMITED` if its source has too many.
+    pub(super) async fn begin(
+        &self,
+        stage: Stage,
+        keys: Vec<UniqueKey>,
+        source: &str,
+    ) -> Result<(), ControlError> {
+        let now = self.clock.now();
+        let expires_at = now.plus(LIFETIME_SECONDS * 1_000);
+        let record =
+            Record { id: ids::mint(TYPE), stage, source: source.to_owned(), expires_at, keys, version: None };
+        let job = Box::new(move |tx: &mut dyn DomainTx| {
+            make_room(tx, &record.source, now)?;
+            tx.insert(record.object()).map(|_| Json::Null)
+        });
+        self.store.domain(None, None, job).await?;
+        Ok(())
+    }
+
+    /// The sign-in with this key, unless it has expired.
+    pub(super) async fn find(&self, key: &UniqueKey) -> Result<Option<Record>, ControlError> {
+        let found = self.reader.find_object(None, TYPE, key).await?;
+        Ok(found.and_then(|object| Record::current(object, self.clock.now())))
+    }
+
+    /// Deletes a sign-in. Of several requests that do so at once, only one gets `true`.
+    pub(super) async fn end(&self, record: &Record) -> Result<bool, ControlError> {
+        let id = record.id.clone();
+        let job = Box::new(move |tx: &mut dyn DomainTx| tx.delete(&id).map(Json::Bool));
+        Ok(self.store.domain(None, None, job).await? == Json::Bool(true))
+    }
+
+    /// Ends one sign-in and stores the new stage of another. Returns `false`, and changes nothing, if either has moved on.
+    pub(super) async fn hand_over(&self, ended: &Record, changed: Record) -> Result<bool, ControlError> {
+        let ended = ended.id.clone();
+        let job = Box::new(move |tx: &mut dyn DomainTx| {
+            let is_as_read = tx.get(&changed.id)?.map(|object| object.version) == changed.version;
+            if !is_as_read || !tx.delete(&ended)? {
+                return Ok(Json::Bool(false));
+            }
+            put(tx, changed.object(), changed.version).map(|()| Json::Bool(true))
+        });
+        Ok(self.store.domain(None, None, job).await? == Json::Bool(true))
+    }
+}
+
+fn source_link(source: &str) -> Link {
+    Link { field: "source".to_owned(), to: format!("sign-ins from {source}") }
+}
+
+/// Deletes expired records, and enforces both limits.
+fn make_room(tx: &mut dyn DomainTx, source: &str, now: Timestamp) -> Result<(), DomainError> {
+    let of_source = ListQuery { linked: Some(source_link(source)), ..all(TYPE, PRUNED_BY_EACH, 0) };
+    if let Some(oldest) = prune(tx, &of_source, now, MOST_OF_SOURCE)? {
+        let seconds = (oldest.expires_at.0 - now.0).div_euclid(1_000) + 1;
+        return Err(DomainError::Refused {
+            code: WireCode::RateLimited.as_str().to_owned(),
+            message: format!(
+                "Too many unfinished sign-ins from this address. Try again in {seconds} seconds."
+            ),
+            meta: Some(serde_json::json!({ "retry_after_seconds": seconds })),
+        });
+    }
+    if let Some(oldest) = prune(tx, &all(TYPE, PRUNED_BY_EACH, 0), now, MOST)? {
+        tx.delete(&oldest.id)?;
+    }
+    Ok(())
+}
+
+/// Deletes the expired records at the start of a list. Returns the oldest that stays if the list still has `most`.
+fn prune(
+    tx: &mut dyn DomainTx,
+    query: &ListQuery,
+    now: Timestamp,
+    most: usize,
+) -> Result<Option<Record>, DomainError> {
+    let page = tx.list(query)?;
+    let mut total = page.total;
+    for object in page.items {
+        let id = object.id.clone();
+        if let Some(oldest) = Record::current(object, now) {
+            return Ok((total >= most).then_some(oldest));
+        }
+        tx.delete(&id)?;
+        total -= 1;
+    }
+    Ok(None)
+}
