@@ -11,6 +11,13 @@ use formwork_platform::records::iso;
 use formwork_store_core::{LeaseHolder, Lock, Locks, TargetAccess};
 use serde_json::json;
 
+const BEING_CREATED: &str = "being created";
+
+/// Whether an error is for a target that another operation is creating.
+pub(super) fn is_for_creation(error: &ControlError) -> bool {
+    error.meta.as_ref().is_some_and(|meta| meta["lock"]["state"] == BEING_CREATED)
+}
+
 impl Deployer {
     /// Fails if an operation holds the stack. Callers use it to fail before they read anything from providers.
     ///
@@ -90,7 +97,7 @@ struct Subject {
     sentence: String,
     /// The stack that it is, or is in.
     stack: StackId,
-    /// Its kind and name, for programs.
+    /// Its kind, name and state, for programs.
     lock: Json,
 }
 
@@ -100,7 +107,7 @@ impl Subject {
             Lock::Target { project, label, access } => {
                 let state = match access {
                     TargetAccess::Use => "in use",
-                    TargetAccess::Create => "being created",
+                    TargetAccess::Create => BEING_CREATED,
                     TargetAccess::Change => "being changed",
                 };
                 ("target", label.to_string(), state, target_stack(&project))
@@ -112,6 +119,6 @@ impl Subject {
             }
         };
         let sentence = format!("The {kind} `{name}` is {state} by");
-        Self { sentence, stack, lock: json!({ "kind": kind, "name": name }) }
+        Self { sentence, stack, lock: json!({ "kind": kind, "name": name, "state": state }) }
     }
 }

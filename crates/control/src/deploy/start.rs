@@ -7,10 +7,14 @@ use formwork_engine::{BeginError, BeginRequest};
 use formwork_model::{
     ErrorCode, OperationId, OperationKind, Plan, PlanHash, ProjectId, RowRef, StackId, WireCode,
 };
+use formwork_rules::Backoff;
 use formwork_store_core::{DomainError, ObjectWrite, StoreError};
 
 /// The number of planning attempts before `PLAN_OUTDATED` is returned.
 const ATTEMPTS: u32 = 4;
+
+/// The pauses in which another operation gets to create a target that this one needs.
+const CREATION: Backoff = Backoff::from_millis(100, 1_000);
 
 /// Inputs for starting an operation, other than its plan.
 pub(crate) struct StartOperation<'a> {
@@ -116,7 +120,8 @@ impl Deployer {
     }
 }
 
-/// Runs `attempt`, which plans and starts, and repeats it while it fails with `PLAN_OUTDATED`.
+/// Runs `attempt`, which plans and starts, and repeats it while it fails with `PLAN_OUTDATED`, or because another
+/// operation is creating one of its targets. Once that target exists, a new plan may only use it.
 ///
 /// With an `approved` hash it runs once: a new plan would not be the approved one.
 pub(crate) async fn retry_if_outdated<T, F: Future<Output = Result<T, ControlError>>>(
@@ -124,9 +129,12 @@ pub(crate) async fn retry_if_outdated<T, F: Future<Output = Result<T, ControlErr
     attempt: impl Fn() -> F,
 ) -> Result<T, ControlError> {
     if approved.is_none() {
-        for _ in 1..ATTEMPTS {
+        for round in 0..ATTEMPTS - 1 {
             match attempt().await {
                 Err(error) if error.code == WireCode::PlanOutdated => {}
+                Err(error) if super::locks::is_for_creation(&error) => {
+                    tokio::time::sleep(CREATION.delay(round)).await
+                }
                 done => return done,
             }
         }
