@@ -5,7 +5,7 @@ use crate::args::Drift;
 use crate::error::CommandError;
 use crate::session::Session;
 use crate::ui::notice::warn;
-use formwork_api::{ClientError, HttpMethod};
+use formwork_api::{Client, ClientError, HttpMethod};
 use formwork_forma::Forma;
 use formwork_model::WireCode;
 use serde_json::{Value, json};
@@ -36,17 +36,15 @@ pub(super) async fn report(
         if has_failed(&answer, WireCode::OperationInProgress) {
             busy.push(name);
         } else if has_failed(&answer, WireCode::ResourceNotFound) {
-            // A mistyped project has no stacks either, and must not pass as free of drift.
-            if let Some(project) = arguments.project_id.as_deref().filter(|_| stacks.is_empty()) {
-                session
-                    .client()
-                    .request(HttpMethod::Get, "/stacks", &[("project_id", project)], None)
-                    .await?;
-            }
             warn(&format!("the stack `{name}` was not checked, because it has not been applied"));
         } else {
             stacks.push(narrowed(answer?, &declared_in(forma, name)));
         }
+    }
+    // A mistyped project has no stacks either, and must not pass as free of drift.
+    if let Some(project) = arguments.project_id.as_deref().filter(|_| stacks.is_empty() && busy.is_empty()) {
+        let path = format!("/projects/{}", Client::segment(project));
+        session.client().request(HttpMethod::Get, &path, &[], None).await?;
     }
     let any = |member: &str| stacks.iter().any(|stack| stack[member] == true);
     let mut report = json!({ "drifted": any("drifted"), "stacks": stacks });
