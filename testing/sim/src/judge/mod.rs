@@ -9,3 +9,8 @@ mod violation;
 
 pub(crate) use values::{differing, evaluated};
 pub use violation::{Invariant, Violation};
+
+/// A lock on the target that every simulated operation uses.
+pub(crate) fn shared_target(access: formwork_store_core::TargetAccess) -> formwork_store_core::Lock {
+    formwork_store_core::Lock::Target { project: "simulated".into(), label: "shared".into(), access }
+}

@@ -9,7 +9,7 @@ use formwork_model::{
     Certainty, DeletionPolicy, Entry, IntentKind, Json, NativeId, Object, OperationId, Outcome, Plan, Row,
     RowId, StoredLeaf, Tree, same,
 };
-use formwork_store_core::Store as _;
+use formwork_store_core::{Store as _, TargetAccess};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl World {
@@ -29,6 +29,21 @@ impl World {
             self.judged.insert(id);
         }
         self.judge_ledger();
+        self.judge_locks();
+    }
+
+    /// The target that all operations use can be changed exactly if none is unfinished, whatever crashed (INV-8).
+    pub(crate) fn judge_locks(&mut self) {
+        let reader = self.store.reader();
+        let change = [super::shared_target(TargetAccess::Change)];
+        let (Ok(holder), Ok(open)) = (ready(reader.blocker(&change)), ready(reader.open_operations())) else {
+            return;
+        };
+        let holder = holder.map(|holder| holder.operation);
+        if holder.as_ref().map_or(!open.is_empty(), |holder| open.iter().all(|it| it.id != *holder)) {
+            let text = format!("the target is held by {holder:?} while {} operation(s) are open", open.len());
+            self.violated(Invariant::Isolation, text);
+        }
     }
 
     /// Objects that an operation let go of on purpose.

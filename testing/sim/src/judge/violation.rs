@@ -20,7 +20,7 @@ pub enum Invariant {
     Order,
     /// INV-7: retained and protected objects stay.
     Retain,
-    /// INV-8: nothing is written under a stale fence.
+    /// INV-8: nothing is written under a stale fence, and locks last as long as their operations.
     Isolation,
     /// INV-9: secrets are nowhere but at the provider.
     Secrecy,

@@ -12,7 +12,7 @@ use formwork_model::{
     PlanHash, Row, RowId, RowRef, RowStatus, SecretSlots, StepId, Stored, canonical,
 };
 use formwork_planner::{PlanOutput, PlanRequest};
-use formwork_store_core::{Begin, Begun, Locks, Store as _};
+use formwork_store_core::{Begin, Begun, Locks, Store as _, TargetAccess};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -163,9 +163,11 @@ impl World {
         });
         let slots: Vec<_> = slots.collect();
         let owner = self.next_owner();
+        let mut locks = Locks::of(&plan, &rows);
+        locks.wanted.push(crate::judge::shared_target(TargetAccess::Use));
         let begin = Begin {
             operation: self.record(&id, &plan, hash),
-            locks: Locks::of(&plan, &rows),
+            locks,
             owner: owner.clone(),
             ttl_millis: LEASE_MILLIS,
             plan: plan.clone(),

@@ -32,7 +32,10 @@ impl World {
     fn take_over(&mut self, id: &OperationId, dead: Option<&OwnerId>) -> Option<(LeaseGuard, OwnerId)> {
         let owner = self.next_owner();
         match ready(self.store.take_over(id, &owner, dead, LEASE_MILLIS)) {
-            Ok(TakenOver::Taken(guard)) => Some((guard, owner)),
+            Ok(TakenOver::Taken(guard)) => {
+                self.judge_locks();
+                Some((guard, owner))
+            }
             Ok(TakenOver::Held(holder)) => {
                 self.note(format_args!("{id} is held by {} until {}", holder.owner, holder.expires_at.0));
                 None

@@ -20,6 +20,7 @@ mod init;
 mod install;
 mod kubernetes_schema;
 mod library;
+mod locks;
 mod manual;
 mod masks;
 mod matrix;
