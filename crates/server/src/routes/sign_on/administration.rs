@@ -1,0 +1,174 @@
+//! `/identity-providers` and `/sign-on-rules`. No response contains a client secret.
+
+use crate::endpoint::{Endpoint, PAGING};
+use crate::guard::Caller;
+use crate::openapi::{page_of, reference};
+use crate::query::Query;
+use crate::router::App;
+use crate::routes::{Answer, Id, Reading, json, page};
+use crate::views;
+use axum::extract::{Request, State};
+use axum::http::{Method, StatusCode};
+use axum::response::IntoResponse;
+use axum::routing::{MethodRouter, delete, get, patch, post};
+use formwork_api as wire;
+use formwork_control::sign_on::{
+    Audience, Conditions, NewProvider, NewRule, PROVIDER, Provider, ProviderChange, RULE, Rule, RuleChange,
+};
+use formwork_control::Gate;
+use formwork_secret::Secret;
+
+/// The five routes of a collection. `name` is that of its schema, and ends each action.
+fn collection(
+    module: &'static str,
+    parameter: &str,
+    (name, noun): (&str, &str),
+    [create, list, show, update, destroy]: [MethodRouter<App>; 5],
+) -> Vec<Endpoint> {
+    let (all, item) = (format!("/{module}"), format!("/{module}/{{{parameter}}}"));
+    let route = |method, path: &str, verb: &str, summary: String, handler| {
+        let name = if verb == "List" { format!("{name}s") } else { name.to_owned() };
+        Endpoint::new(method, path, format!("{}{name}", verb.to_lowercase()), summary, handler)
+            .tag(module)
+            .permission(format!("{module}:{verb}{name}"))
+            .refuses(&[401, 403])
+    };
+    vec![
+        route(Method::POST, &all, "Create", format!("Create one {noun}"), create)
+            .body(reference(&format!("Create{name}")))
+            .answers(201, reference(name))
+            .refuses(&[400, 404, 409, 413]),
+        route(Method::GET, &all, "List", format!("List {noun}s"), list)
+            .query(PAGING)
+            .answers(200, page_of(name))
+            .refuses(&[400]),
+        route(Method::GET, &item, "Get", format!("Get one {noun}, by id or name"), show)
+            .answers(200, reference(name))
+            .refuses(&[404]),
+        route(Method::PATCH, &item, "Update", format!("Change one {noun}"), update)
+            .body(reference(&format!("Update{name}")))
+            .answers(200, reference(name))
+            .refuses(&[400, 404, 409, 413]),
+        route(Method::DELETE, &item, "Delete", format!("Delete one {noun}"), destroy)
+            .answers_nothing()
+            .refuses(&[400, 404]),
+    ]
+}
+
+pub(super) fn providers() -> Vec<Endpoint> {
+    let handlers =
+        [post(create_provider), get(list_providers), get(get_provider), patch(update_provider), delete(delete_provider)];
+    collection("identity-providers", "provider_id", ("IdentityProvider", "identity provider"), handlers)
+}
+
+pub(super) fn rules() -> Vec<Endpoint> {
+    let handlers = [post(create_rule), get(list_rules), get(get_rule), patch(update_rule), delete(delete_rule)];
+    collection("sign-on-rules", "rule_id", ("SignOnRule", "sign-on rule"), handlers)
+}
+
+fn reading(app: &App, action: &'static str, srn_type: &'static str) -> Reading {
+    Reading::new(Gate::Admin { action, srn_type }, app.options.body)
+}
+
+async fn create_provider(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
+    let reading = reading(&app, "identity-providers:CreateIdentityProvider", PROVIDER);
+    let wire::CreateIdentityProvider { name, issuer, client_id, client_secret, scopes, groups_claim, id_claim } =
+        reading.read(&app, &principal, request).await?;
+    let client = ProviderChange { client_id, client_secret: client_secret.map(Secret::new), scopes, groups_claim };
+    let new = NewProvider { name, issuer, id_claim, client };
+    json(StatusCode::CREATED, &provider(app.control.identity_providers().create(&principal, new).await?))
+}
+
+async fn list_providers(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+    let slice = query.slice()?;
+    let found = app.control.identity_providers().list(&principal, slice.limit, slice.offset).await?;
+    page(found.items, found.total, slice, provider)
+}
+
+async fn get_provider(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+    json(StatusCode::OK, &provider(app.control.identity_providers().get(&principal, &id).await?))
+}
+
+async fn update_provider(State(app): State<App>, Caller(principal): Caller, Id(id): Id, request: Request) -> Answer {
+    let reading = reading(&app, "identity-providers:UpdateIdentityProvider", PROVIDER);
+    let wire::UpdateIdentityProvider { name, client_id, client_secret, scopes, groups_claim } =
+        reading.read(&app, &principal, request).await?;
+    let change = ProviderChange { client_id, client_secret: client_secret.map(Secret::new), scopes, groups_claim };
+    json(StatusCode::OK, &provider(app.control.identity_providers().update(&principal, &id, name, change).await?))
+}
+
+async fn delete_provider(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+    app.control.identity_providers().delete(&principal, &id).await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+async fn create_rule(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
+    let wire::CreateSignOnRule { name, provider_id, conditions, role, policy_ids, project_id } =
+        reading(&app, "sign-on-rules:CreateSignOnRule", RULE).read(&app, &principal, request).await?;
+    let settings = wire::UpdateSignOnRule { name: Some(name), conditions: Some(conditions), role, policy_ids, project_id };
+    let new = NewRule { provider: provider_id, settings: rule_change(settings) };
+    json(StatusCode::CREATED, &rule(app.control.sign_on_rules().create(&principal, new).await?))
+}
+
+async fn list_rules(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+    let slice = query.slice()?;
+    let found = app.control.sign_on_rules().list(&principal, slice.limit, slice.offset).await?;
+    page(found.items, found.total, slice, rule)
+}
+
+async fn get_rule(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+    json(StatusCode::OK, &rule(app.control.sign_on_rules().get(&principal, &id).await?))
+}
+
+async fn update_rule(State(app): State<App>, Caller(principal): Caller, Id(id): Id, request: Request) -> Answer {
+    let body = reading(&app, "sign-on-rules:UpdateSignOnRule", RULE).read(&app, &principal, request).await?;
+    json(StatusCode::OK, &rule(app.control.sign_on_rules().update(&principal, &id, rule_change(body)).await?))
+}
+
+async fn delete_rule(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+    app.control.sign_on_rules().delete(&principal, &id).await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+fn rule_change(body: wire::UpdateSignOnRule) -> RuleChange {
+    RuleChange {
+        name: body.name,
+        conditions: body.conditions.map(Conditions),
+        role: body.role.map(views::role_of),
+        policy_ids: body.policy_ids,
+        project: body.project_id.map(Into::into),
+    }
+}
+
+fn provider(Provider { id, doc, created_at, updated_at, .. }: Provider) -> wire::IdentityProvider {
+    let (client, id_claim) = match doc.audience {
+        Audience::People(client) => (Some(client), None),
+        Audience::Jobs { id_claim } => (None, id_claim),
+    };
+    wire::IdentityProvider {
+        id,
+        name: doc.name,
+        issuer: doc.issuer,
+        client_id: client.as_ref().map(|client| client.client_id.clone()),
+        has_client_secret: client.as_ref().is_some_and(|client| client.client_secret.is_some()),
+        groups_claim: client.as_ref().map(|client| client.groups_claim.clone()),
+        scopes: client.map(|client| client.scopes).unwrap_or_default(),
+        id_claim,
+        created_at: created_at.into(),
+        updated_at: updated_at.into(),
+    }
+}
+
+fn rule(Rule { id, doc, created_at, updated_at, .. }: Rule) -> wire::SignOnRule {
+    wire::SignOnRule {
+        id,
+        name: doc.name,
+        provider_id: doc.provider,
+        conditions: doc.conditions.0,
+        role: views::role(doc.role),
+        policy_ids: doc.policy_ids,
+        project_id: doc.project.map(|project| project.to_string()),
+        created_at: created_at.into(),
+        updated_at: updated_at.into(),
+    }
+}
