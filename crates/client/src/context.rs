@@ -16,7 +16,7 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// The choices of the calling program. All other configuration comes from the process's environment.
 ///
-/// A context and its clones share the schemas that they download from a server. A program that runs for long should
+/// A context and its clones share a CI job's login and the schemas that they download. A program that runs for long should
 /// therefore create a new context for each task.
 #[derive(Clone)]
 pub struct Context {
@@ -29,6 +29,8 @@ pub struct Context {
     pub(crate) observer: Arc<dyn Observer>,
     /// The complete schemas that were downloaded. One is often needed twice, and a provider's is large.
     pub(crate) downloaded: Arc<Mutex<BTreeMap<String, Arc<PluginSchema>>>>,
+    /// The logins that a CI job's token was exchanged for.
+    pub(crate) job_logins: crate::session::JobLogins,
 }
 
 impl Context {
@@ -40,6 +42,7 @@ impl Context {
             built_in: |_| BuiltInPlugins::default(),
             observer,
             downloaded: Arc::default(),
+            job_logins: crate::session::JobLogins::default(),
         }
     }
 

@@ -1,5 +1,6 @@
 //! The command line: clap types and the spelling of flags.
 
+mod access;
 mod chat;
 mod command;
 mod drift;
@@ -39,6 +40,7 @@ mod verbs;
 use family::{Family, NOT_SOAT, family};
 use operator::secret;
 
+pub(crate) use access::{Access, Login, ProviderClient, RuleGrant};
 pub(crate) use chat::Chat;
 pub(crate) use command::{
     Cancel, CommandList, CommandStatus, Commands, Layout, RecentCommands, Status, Watch,
@@ -288,9 +290,11 @@ pub(crate) enum Static {
     CreateToken(CreateToken),
     /// Revoke a token
     DeleteToken(TokenId),
-    /// Log in to a server and print a token
+    /// Sign in to a server, through a browser or with a password
     #[command(visible_alias = "login-user")]
-    Login(Credentials),
+    Login(Login),
+    #[command(flatten)]
+    Access(Access),
     /// Create the first user, an admin
     BootstrapUser(Credentials),
     /// Show the user who is logged in

@@ -80,6 +80,12 @@ pub(crate) struct CreateToken {
     /// Restrict the token to this project
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
+    /// How long the token lasts, such as `12h` or `90d`; by default it never expires
+    #[arg(long, value_name = "DURATION")]
+    pub(crate) expires_in: Option<String>,
+    /// The service account that the token belongs to, in place of you
+    #[arg(long, value_name = "ID")]
+    pub(crate) service_account_id: Option<String>,
 }
 
 /// The changes to a project; `null` restores the default.

@@ -14,6 +14,16 @@ pub(crate) enum Role {
     User,
 }
 
+impl Role {
+    /// The role as the API spells it.
+    pub(crate) fn as_str(self) -> &'static str {
+        match self {
+            Self::Admin => "admin",
+            Self::User => "user",
+        }
+    }
+}
+
 /// A name and password.
 #[derive(Debug, Args)]
 pub(crate) struct Credentials {

@@ -106,6 +106,8 @@ pub(crate) async fn create_token(session: &Session, arguments: &CreateToken) -> 
     let body = Body::default()
         .with("name", Some(arguments.name.as_str()))
         .with("project_id", arguments.project_id.as_deref())
+        .with("expires_in", arguments.expires_in.as_deref())
+        .with("service_account_id", arguments.service_account_id.as_deref())
         .build();
     show(session, HttpMethod::Post, "/tokens", &[], Some(&body)).await
 }

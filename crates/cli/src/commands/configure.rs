@@ -54,14 +54,14 @@ pub(crate) fn run(global: &Global, arguments: &Configure) -> Result<Exit, Comman
 }
 
 /// Checks that a CA certificate file is usable, and returns its absolute path.
-fn ca_cert_path(path: &Path) -> Result<String, CommandError> {
+pub(super) fn ca_cert_path(path: &Path) -> Result<String, CommandError> {
     formwork_http::Roots::read_one(path).map_err(SessionError::Authorities)?;
     let absolute = std::path::absolute(path).ok().and_then(|path| path.into_os_string().into_string().ok());
     absolute.ok_or_else(|| CommandError::Argument("the path of `--ca-cert` must be valid UTF-8".to_owned()))
 }
 
 /// The configuration file's path with symlinks resolved, so that writing does not replace a symlink.
-fn file(environment: &Environment) -> Result<PathBuf, CommandError> {
+pub(super) fn file(environment: &Environment) -> Result<PathBuf, CommandError> {
     let path = Profiles::files(environment)
         .into_iter()
         .next()
@@ -89,7 +89,7 @@ fn token_of(flag: &str, environment: &Environment) -> Result<String, CommandErro
 }
 
 /// Reads and validates the existing profiles, so that an invalid file is never overwritten.
-fn read(path: &Path) -> Result<Map<String, Value>, CommandError> {
+pub(super) fn read(path: &Path) -> Result<Map<String, Value>, CommandError> {
     let text = match text::read(path) {
         Ok(text) => text,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Map::new()),
@@ -104,7 +104,7 @@ fn read(path: &Path) -> Result<Map<String, Value>, CommandError> {
 }
 
 /// Replaces the file atomically. Only its owner can read it.
-fn write(path: &Path, profiles: &Value) -> Result<(), CommandError> {
+pub(super) fn write(path: &Path, profiles: &Value) -> Result<(), CommandError> {
     let failed = |action, path: &Path| {
         let path = path.to_owned();
         move |source| CommandError::from(ConfigError::Io { action, path, source })

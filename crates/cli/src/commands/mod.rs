@@ -1,5 +1,6 @@
 //! One module per command or family of commands. Most commands send a few requests and print the result.
 
+mod access;
 mod admin;
 mod agent;
 mod answer;
@@ -33,6 +34,7 @@ mod request;
 mod resource;
 mod revisions;
 mod routed;
+mod sign_in;
 mod template_values;
 mod unread;
 mod users;
@@ -93,6 +95,9 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
             Command::Static(Static::Import(command)) => import::run(&global, command).await,
             Command::Static(Static::Project(command)) => project::run(command).await,
             Command::Static(Static::Init(arguments)) => project::init(&arguments).await,
+            Command::Static(Static::Login(arguments)) if arguments.username.is_none() => {
+                sign_in::login(&arguments).await
+            }
             command => {
                 let session = Session::connect(&global, need(&command)).await?;
                 let outcome = dispatch(&session, command).await;
@@ -167,6 +172,7 @@ fn need(command: &Command) -> Need {
         Command::Static(Static::Apply(arguments)) if arguments.simulate => Need::Read,
         Command::Static(Static::Destroy(arguments)) if arguments.simulate => Need::Read,
         Command::Static(Static::State(command)) if command.only_reads() => Need::Read,
+        Command::Static(Static::Access(command)) if command.only_reads() => Need::Read,
         Command::Static(Static::WatchOperation(_)) => Need::Follow,
         Command::Resource(call)
             if matches!(
@@ -232,7 +238,8 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
         Static::ListTokens(page) => basics::list(session, "/tokens", &page).await,
         Static::CreateToken(arguments) => basics::create_token(session, &arguments).await,
         Static::DeleteToken(token) => basics::delete(session, "/tokens", token.get()).await,
-        Static::Login(arguments) => users::login(session, &arguments).await,
+        Static::Login(arguments) => users::login(session, arguments).await,
+        Static::Access(command) => access::run(session, &command).await,
         Static::BootstrapUser(arguments) => users::bootstrap(session, &arguments).await,
         Static::GetCurrentUser => basics::show_at(session, "/users/me").await,
         Static::ListUsers(page) => basics::list(session, "/users", &page).await,

@@ -1,11 +1,12 @@
 //! Users, logins and the audit log: one request each.
 
 use super::basics::{borrowed, page_query, show};
-use crate::args::{AttachUserPolicies, CreateUser, Credentials, ListAuditEntries, Role};
+use crate::args::{AttachUserPolicies, CreateUser, Credentials, ListAuditEntries, Login};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use formwork_api::{Client, HttpMethod};
+use formwork_secret::Secret;
 use serde_json::{Value, json};
 use std::io;
 
@@ -16,17 +17,19 @@ pub(crate) async fn bootstrap(session: &Session, arguments: &Credentials) -> Res
     show(session, HttpMethod::Post, "/users/bootstrap", &[], Some(&body(arguments)?)).await
 }
 
-pub(crate) async fn login(session: &Session, arguments: &Credentials) -> Result<Exit, CommandError> {
-    show(session, HttpMethod::Post, "/users/login", &[], Some(&body(arguments)?)).await
+/// Logs in with a password. The request bears no token, so a CI job's is not exchanged for it.
+pub(crate) async fn login(session: &Session, arguments: Login) -> Result<Exit, CommandError> {
+    let credentials =
+        Credentials { username: arguments.username.unwrap_or_default(), password: arguments.password };
+    let client = session.client().clone().with_bearer(None);
+    let answer = client.request(HttpMethod::Post, "/users/login", &[], Some(&body(&credentials)?)).await?;
+    crate::ui::json::print(&answer.body.unwrap_or_default())?;
+    Ok(Exit::Done)
 }
 
 pub(crate) async fn create(session: &Session, arguments: &CreateUser) -> Result<Exit, CommandError> {
     let mut body = body(&arguments.credentials)?;
-    body["role"] = match arguments.role {
-        Role::Admin => "admin",
-        Role::User => "user",
-    }
-    .into();
+    body["role"] = arguments.role.as_str().into();
     show(session, HttpMethod::Post, "/users", &[], Some(&body)).await
 }
 
@@ -43,22 +46,27 @@ pub(crate) async fn audit(session: &Session, arguments: &ListAuditEntries) -> Re
 }
 
 fn body(arguments: &Credentials) -> Result<Value, CommandError> {
-    let password = match arguments.password.as_ref().map(|given| given.expose().as_str()) {
-        Some(password) if password != "-" => password.to_owned(),
-        _ => from_stdin()?,
+    let password = match &arguments.password {
+        Some(given) => given_or_read(given, "password")?,
+        None => from_stdin("password")?,
     };
     Ok(json!({ "username": arguments.username, "password": password }))
 }
 
-/// Reads a password from standard input, without its trailing newline.
-fn from_stdin() -> Result<String, CommandError> {
+/// The value of a flag for a secret, or standard input if it is `-`. `noun` names the secret in errors.
+pub(super) fn given_or_read(flag: &Secret<String>, noun: &str) -> Result<String, CommandError> {
+    if flag.expose() == "-" { from_stdin(noun) } else { Ok(flag.expose().clone()) }
+}
+
+/// Reads a secret from standard input, without its trailing newline.
+pub(super) fn from_stdin(noun: &str) -> Result<String, CommandError> {
     let text = formwork_diagnostics::text::read_from(io::stdin().lock(), MAX_PASSWORD).map_err(|error| {
-        CommandError::Argument(format!("cannot read the password from standard input: {error}"))
+        CommandError::Argument(format!("cannot read the {noun} from standard input: {error}"))
     })?;
-    let password = text.strip_suffix('\n').unwrap_or(&text);
-    let password = password.strip_suffix('\r').unwrap_or(password);
-    if password.is_empty() {
-        return Err(CommandError::Argument("there is no password on standard input".to_owned()));
+    let secret = text.strip_suffix('\n').unwrap_or(&text);
+    let secret = secret.strip_suffix('\r').unwrap_or(secret);
+    if secret.is_empty() {
+        return Err(CommandError::Argument(format!("there is no {noun} on standard input")));
     }
-    Ok(password.to_owned())
+    Ok(secret.to_owned())
 }

@@ -245,9 +245,12 @@ fn response_hint(error: &ApiError) -> Option<String> {
         ("OPERATION_IN_PROGRESS", Some(operation)) => {
             Some(format!("to follow it, run `{program} watch-operation {operation}`"))
         }
-        ("UNAUTHORIZED", _) => Some(format!(
-            "get a token with `{program} login`, then set `FORMWORK_TOKEN` or save it with `{program} configure`"
-        )),
+        // A refused sign-in says itself what to do.
+        ("UNAUTHORIZED", _) if error.body.meta.as_ref().is_none_or(|meta| meta["oauth_error"].is_null()) => {
+            Some(format!(
+                "get a token with `{program} login`, then set `FORMWORK_TOKEN` or save it with `{program} configure`"
+            ))
+        }
         ("VALIDATION_FAILED", _) if lacks("project_id") => {
             Some(format!("pass `--project-id`; to list your projects, run `{program} list-projects`"))
         }

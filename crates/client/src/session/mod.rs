@@ -4,7 +4,9 @@
 mod admin_token;
 mod agents;
 mod background;
+mod device_sign_in;
 mod host;
+mod job_login;
 mod jobs;
 pub mod keys;
 mod locator;
@@ -18,7 +20,9 @@ mod schema_source;
 pub mod stores;
 pub mod telemetry;
 
+pub use device_sign_in::DeviceSignIn;
 pub use host::Host;
+pub(crate) use job_login::JobLogins;
 pub use lock::{DataLock, Holder, current};
 pub use need::Need;
 
@@ -57,7 +61,8 @@ impl Session {
         let request = ConnectionRequest { profile: context.profile.as_deref() };
         let token = match Connection::resolve(request, &environment, &profiles)? {
             Connection::Remote { base_url, token, ca_cert } => {
-                let client = remote::Remote::new(&base_url, token, ca_cert.as_deref(), &environment)?.client;
+                let client =
+                    remote::Remote::new(context, &base_url, token, ca_cert.as_deref(), &environment)?.client;
                 return Ok(Self::new(client, Server::Remote));
             }
             Connection::Local { token } => token,

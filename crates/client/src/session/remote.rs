@@ -1,15 +1,17 @@
 //! The configured server, for commands that open no session but may need one of its plugins.
 
+use super::job_login::JobLogin;
 use super::telemetry;
 use crate::context::Context;
 use crate::error::SessionError;
 use crate::settings::proxies;
-use formwork_api::{Client, ClientError, HttpMethod, ServerUrl, TransportError};
+use formwork_api::{Client, ClientError, Endpoint, HttpMethod, ServerUrl, TransportError};
 use formwork_config::{Connection, ConnectionRequest, Environment, Profiles};
 use formwork_http::Roots;
 use formwork_model::Secret;
 use serde::de::DeserializeOwned;
 use std::path::Path;
+use std::sync::Arc;
 
 /// A server at a configured address.
 pub struct Remote {
@@ -19,16 +21,29 @@ pub struct Remote {
 }
 
 impl Remote {
-    pub(super) fn new(
-        url: &str,
+    /// The server at a URL. Without a token, a CI job signs in with its own at the first request. Nothing is sent yet.
+    ///
+    /// # Errors
+    /// The URL or the file of certificate authorities cannot be used.
+    pub fn new(
+        context: &Context,
+        base_url: &str,
         token: Option<Secret<String>>,
         ca_cert: Option<&Path>,
         environment: &Environment,
     ) -> Result<Self, SessionError> {
-        let url: ServerUrl = url.parse()?;
+        let url: ServerUrl = base_url.parse()?;
         let roots = ca_cert.map(Roots::read_one).transpose()?.unwrap_or_default();
-        let client = Client::remote_trusting(&url, proxies(environment), roots).with_bearer(token);
-        Ok(Self { url, client: client.with_traceparent(telemetry::traceparent()) })
+        let client = Client::remote_trusting(&url, proxies(environment), roots);
+        let client = client.with_traceparent(telemetry::traceparent());
+        // A Unix socket has no URL that could be the audience of a job's token.
+        let may_be_job = token.is_none() && matches!(url.endpoint, Endpoint::Tcp { .. });
+        let job = JobLogin::of(environment, &client, base_url, &context.job_logins).filter(|_| may_be_job);
+        let client = match job {
+            Some(job) => client.with_renewing_bearer(Arc::new(job)),
+            None => client.with_bearer(token),
+        };
+        Ok(Self { url, client })
     }
 
     /// The server that the variables or the profile name, if any. Nothing is sent yet.
@@ -41,7 +56,7 @@ impl Remote {
         match Connection::resolve(request, &environment, &Profiles::read(&environment)?)? {
             Connection::Local { .. } => Ok(None),
             Connection::Remote { base_url, token, ca_cert } => {
-                Self::new(&base_url, token, ca_cert.as_deref(), &environment).map(Some)
+                Self::new(context, &base_url, token, ca_cert.as_deref(), &environment).map(Some)
             }
         }
     }

@@ -78,6 +78,8 @@ fn fill(
     }
     let missing_key = header.key_id.map(|id| key_to_install(settings, id, key_file)).transpose()?.flatten();
     let held = lock(settings)?;
+    // This directory's admin token must not take the place of one in the backup.
+    settings.data_dir.ensure_id().map_err(SessionError::Config)?;
     if let Some(key) = missing_key {
         let path = settings.data_dir.instance_key();
         keys::write(&path, &key).map_err(OperatorError::file("write", &path))?;

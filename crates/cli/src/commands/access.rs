@@ -1,0 +1,109 @@
+//! Logins, passwords, service accounts, identity providers and sign-on rules: one request each.
+
+use super::basics::{borrowed, delete, get, list, page_query, show, show_at};
+use super::request::{Body, json_flag};
+use super::users::{from_stdin, given_or_read};
+use crate::args::{Access, ProviderClient, Role, RuleGrant};
+use crate::error::CommandError;
+use crate::exit::Exit;
+use crate::session::Session;
+use formwork_api::{Client, HttpMethod};
+use serde_json::json;
+
+const PROVIDERS: &str = "/identity-providers";
+const RULES: &str = "/sign-on-rules";
+
+pub(super) async fn run(session: &Session, command: &Access) -> Result<Exit, CommandError> {
+    match command {
+        Access::Logout => super::sign_in::logout(session).await,
+        Access::Whoami => show_at(session, "/whoami").await,
+        Access::ChangePassword => change_password(session).await,
+        Access::UpdateUser(arguments) => {
+            let password = arguments.password.as_ref().map(|flag| given_or_read(flag, "password"));
+            let body = Body::default()
+                .with("role", arguments.role.map(Role::as_str))
+                .with("password", password.transpose()?);
+            update(session, "/users", arguments.user.get(), body).await
+        }
+        Access::CreateServiceAccount(arguments) => {
+            let body = named(Some(&arguments.name)).with("role", Some(arguments.role.as_str()));
+            create(session, "/service-accounts", body).await
+        }
+        Access::ListLogins(arguments) => {
+            let mut query = page_query(&arguments.page);
+            query.extend(arguments.actor.iter().map(|actor| ("actor".to_owned(), actor.clone())));
+            show(session, HttpMethod::Get, "/logins", &borrowed(&query), None).await
+        }
+        Access::DeleteLogin(login) => delete(session, "/logins", login.get()).await,
+        Access::ListIdentityProviders(page) => list(session, PROVIDERS, page).await,
+        Access::CreateIdentityProvider(arguments) => {
+            let body = named(Some(&arguments.name))
+                .with("issuer", Some(arguments.issuer.as_str()))
+                .with("id_claim", arguments.id_claim.as_deref());
+            create(session, PROVIDERS, with_client(body, &arguments.client)?).await
+        }
+        Access::GetIdentityProvider(provider) => get(session, PROVIDERS, provider.get()).await,
+        Access::UpdateIdentityProvider(arguments) => {
+            let body = with_client(named(arguments.name.as_deref()), &arguments.client)?;
+            update(session, PROVIDERS, arguments.provider.get(), body).await
+        }
+        Access::DeleteIdentityProvider(provider) => delete(session, PROVIDERS, provider.get()).await,
+        Access::ListSignOnRules(page) => list(session, RULES, page).await,
+        Access::CreateSignOnRule(arguments) => {
+            let body = named(Some(&arguments.name))
+                .with("provider_id", Some(arguments.provider_id.as_str()))
+                .with("conditions", Some(json_flag("--conditions", &arguments.conditions)?));
+            create(session, RULES, with_grant(body, &arguments.grant)).await
+        }
+        Access::GetSignOnRule(rule) => get(session, RULES, rule.get()).await,
+        Access::UpdateSignOnRule(arguments) => {
+            let conditions = arguments.conditions.as_ref().map(|text| json_flag("--conditions", text));
+            let body = named(arguments.name.as_deref()).with("conditions", conditions.transpose()?);
+            update(session, RULES, arguments.rule.get(), with_grant(body, &arguments.grant)).await
+        }
+        Access::DeleteSignOnRule(rule) => delete(session, RULES, rule.get()).await,
+    }
+}
+
+async fn change_password(session: &Session) -> Result<Exit, CommandError> {
+    let text = from_stdin("password")?;
+    let [current, new] = text.lines().collect::<Vec<_>>()[..] else {
+        let message = "standard input must have two lines: the current password, then the new one";
+        return Err(CommandError::Argument(message.to_owned()));
+    };
+    let body = json!({ "current_password": current, "password": new });
+    let exit = show(session, HttpMethod::Put, "/users/me/password", &[], Some(&body)).await?;
+    crate::ui::say(format_args!("All your logins have ended. Log in again with the new password."));
+    Ok(exit)
+}
+
+async fn create(session: &Session, path: &str, body: Body) -> Result<Exit, CommandError> {
+    show(session, HttpMethod::Post, path, &[], Some(&body.build())).await
+}
+
+async fn update(session: &Session, path: &str, id: &str, body: Body) -> Result<Exit, CommandError> {
+    let path = format!("{path}/{}", Client::segment(id));
+    show(session, HttpMethod::Patch, &path, &[], Some(&body.build())).await
+}
+
+fn named(name: Option<&str>) -> Body {
+    Body::default().with("name", name)
+}
+
+fn with_client(body: Body, client: &ProviderClient) -> Result<Body, CommandError> {
+    let secret = client.client_secret.as_ref().map(|flag| given_or_read(flag, "client secret"));
+    Ok(body
+        .with("client_id", client.client_id.as_deref())
+        .with("client_secret", secret.transpose()?)
+        .with("scopes", (!client.scopes.is_empty()).then(|| client.scopes.clone()))
+        .with("groups_claim", client.groups_claim.as_deref()))
+}
+
+/// A rule grants either policies or the admin role, so naming one of them removes the other.
+fn with_grant(body: Body, grant: &RuleGrant) -> Body {
+    let has_policies = !grant.policy_ids.is_empty();
+    let role = grant.role.or(has_policies.then_some(Role::User));
+    body.with("role", role.map(Role::as_str))
+        .with("policy_ids", (has_policies || role == Some(Role::Admin)).then(|| grant.policy_ids.clone()))
+        .with("project_id", grant.project_id.as_deref())
+}
