@@ -250,6 +250,12 @@ impl Evaluator {
         self.store.kept()
     }
 
+    /// Like [`kept`](Self::kept), but adds only the modules whose URI is wanted. The result has no literal and no name
+    /// of any other module.
+    pub fn kept_of(&self, is_wanted: &dyn Fn(&str) -> bool) -> Option<Vec<u8>> {
+        self.store.kept_of(is_wanted)
+    }
+
     /// Drops the evaluator, and leaves the memory of its modules to the end of the process: for a host that
     /// ends now and has no reason to wait until very many small pieces are given back.
     pub fn end(self) {

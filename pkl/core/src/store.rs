@@ -87,6 +87,33 @@ impl Store {
         kept.trees.continued(modules, &self.interner)
     }
 
+    /// Like [`kept`](Self::kept), for the modules with a wanted URI. They are parsed once more with an interner of their
+    /// own, because this store's has the names of all modules, and those that evaluation computed.
+    pub(crate) fn kept_of(&self, is_wanted: &dyn Fn(&str) -> bool) -> Option<Vec<u8>> {
+        let kept = self.kept.as_ref()?;
+        if kept.parsed.load(Ordering::Relaxed) < WORTH_KEEPING {
+            return None;
+        }
+        let hashes = kept.hashes.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let modules = hashes.into_iter().map(|(id, source)| (source, self.module(id)));
+        let (old, new): (Vec<_>, Vec<_>) = modules
+            .filter(|(_, module)| is_wanted(&module.uri))
+            .partition(|(source, _)| kept.trees.has(source));
+        if new.iter().map(|(_, module)| module.source.len()).sum::<usize>() < WORTH_KEEPING {
+            return None;
+        }
+        let interner = Interner::starting_with(stdlib::fixed_names());
+        kept.trees.intern_names(&interner);
+        let parse = |&(source, module): &(SourceHash, &ModuleIr)| {
+            let parsed = parse_module(&module.source, &interner);
+            (source, Syntax::new(parsed.ast, parsed.root))
+        };
+        let new: Vec<_> = new.iter().map(parse).collect();
+        // The trees of `old` are copied from the text, so it does not matter whose names these have.
+        let old = old.iter().map(|(source, module)| (*source, &module.ast));
+        kept.trees.continued(old.chain(new.iter().map(|(source, syntax)| (*source, syntax))), &interner)
+    }
+
     pub(crate) fn module(&self, id: IrId) -> &ModuleIr {
         self.modules
             .get(id.0 as usize)

@@ -117,7 +117,7 @@ const ROWS: &[Row] = &[
     },
 ];
 
-const REFLECTED: &str = "import \"pkl:reflect\"\nimport \"hints.pkl\"\nlocal modules = import*(\"schema/*.pkl\")\ntypes = modules.toMap().mapValues((_, it) ->\n  reflect.Module(it).classes.mapValues((_, type) ->\n    type.properties.mapValues((name, property) ->\n      \"\\(property.docComment ?? \"\") \\(property.annotations.filter((a) -> a is hints.FieldHint).map((a) -> a.required).join(\",\"))\")))\n";
+const REFLECTED: &str = "import \"pkl:reflect\"\nimport \"hints.pkl\"\nlocal modules = import*(\".formwork-schemas/*.pkl\")\ntypes = modules.toMap().mapValues((_, it) ->\n  reflect.Module(it).classes.mapValues((_, type) ->\n    type.properties.mapValues((name, property) ->\n      \"\\(property.docComment ?? \"\") \\(property.annotations.filter((a) -> a is hints.FieldHint).map((a) -> a.required).join(\",\"))\")))\n";
 
 /// The beginning and the end of a forma of our own package. What it amends and imports is written before it.
 const NETWORK: [&str; 2] = [
@@ -400,7 +400,7 @@ fn forma_against_modules() -> String {
     let chosen = (0..MODULES).step_by(MODULES / RESOURCES);
     let mut text = String::from("import \"pkl:reflect\"\nimport \"hints.pkl\"\n");
     for module in chosen.clone() {
-        let _ = writeln!(text, "import \"schema/r{module:03}.pkl\"");
+        let _ = writeln!(text, "import \".formwork-schemas/r{module:03}.pkl\"");
     }
     text.push_str("local resources: Listing<hints.Resource> = new {\n");
     for module in chosen {
@@ -422,7 +422,7 @@ fn write_package(directory: &Path) -> Result<(), TaskError> {
     write_file(&directory.join("hints.pkl"), HINTS)?;
     let net = format!("module net\nimport \"{}/formae.pkl\"\n{NET}", package());
     write_file(&directory.join("net.pkl"), &net)?;
-    let schema = directory.join("schema");
+    let schema = directory.join(".formwork-schemas");
     std::fs::create_dir(&schema)
         .map_err(|source| TaskError::File { path: schema.display().to_string(), source })?;
     for module in 0..MODULES {

@@ -47,7 +47,7 @@ pub struct Host {
     trees: Option<TreeCache>,
     dependencies: Arc<ProjectDependencies>,
     /// The installed schemas that the project reads, which may be in temporary directories.
-    _stand_ins: Vec<InstalledSchema>,
+    stand_ins: Vec<InstalledSchema>,
 }
 
 impl Host {
@@ -115,7 +115,7 @@ impl Host {
             format,
             trees,
         )?;
-        Ok(Self { _stand_ins: stand_ins, ..host })
+        Ok(Self { stand_ins, ..host })
     }
 
     /// Loads the project in a directory, after restoring the schemas that it imports.
@@ -230,14 +230,15 @@ impl Host {
             user_settings,
             trees,
             dependencies,
-            _stand_ins: Vec::new(),
+            stand_ins: Vec::new(),
         })
     }
 
-    /// Caches the syntax trees for later commands.
+    /// Caches the syntax trees of schemas and packages for later commands.
     pub fn keep_trees(&self) {
         if let Some(trees) = &self.trees {
-            trees.keep(&self.evaluator);
+            let installed: Vec<&Path> = self.stand_ins.iter().map(|it| it.directory.as_path()).collect();
+            trees.keep(&self.evaluator, &self.dependencies, &installed);
         }
     }
 

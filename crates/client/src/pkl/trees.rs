@@ -2,19 +2,27 @@
 //!
 //! The cache may be deleted at any time. A tree is used only for exactly the source that it was parsed from, and a file
 //! that cannot be read or written is silently ignored.
+//!
+//! Only schemas and packages are cached. Any literal in the user's own modules may be a secret.
 
+use crate::project::schemas;
 use crate::settings::environment;
 use formwork_files::{Flush, Mode};
 use pkl_core::Evaluator;
-use pkl_project::Sha256;
+use pkl_core::host::ModuleReader as _;
+use pkl_core::reader::{FileReader, file_path};
+use pkl_project::{ProjectDependencies, ProjectPackageReader, Sha256};
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 /// The maximum size of a cache file that is read.
 const MAX_BYTES: u64 = 128 << 20;
 /// The time after its last write at which a cache file is removed.
 const MAX_AGE: Duration = Duration::from_secs(30 * 24 * 3600);
+/// The extension of a cache file. Earlier releases wrote files without it, which also have the user's own modules.
+const EXTENSION: &str = "shared";
 
 /// The cache file of one directory.
 #[derive(Clone, Debug)]
@@ -26,7 +34,9 @@ impl TreeCache {
     /// The cache for commands in a directory; `None` if the user has no cache directory.
     pub(super) fn of(directory: &Path) -> Option<Self> {
         let name = Sha256::of(directory.as_os_str().as_encoded_bytes());
-        Some(Self { path: environment::cache()?.join("pkl-trees").join(name.as_str()) })
+        Some(Self {
+            path: environment::cache()?.join("pkl-trees").join(name.as_str()).with_extension(EXTENSION),
+        })
     }
 
     /// The content of the cache file; empty if it is missing or unusable.
@@ -38,28 +48,49 @@ impl TreeCache {
         }
     }
 
-    /// Stores an evaluator's syntax trees, if that is worthwhile. Another command's file is replaced atomically.
-    pub(super) fn keep(&self, evaluator: &Evaluator) {
-        if let (Some(text), Some(directory)) = (evaluator.kept(), self.path.parent()) {
-            let written = || {
-                fs::create_dir_all(directory)?;
-                formwork_files::write(&self.path, &text, Mode::Private, Flush::Nothing)
-            };
-            if written().is_ok() {
-                remove_expired(directory);
-            }
+    /// Stores the syntax trees of an evaluator's schemas and packages, if that is worthwhile. `installed` has the
+    /// directories of schemas outside the project. Another command's file is replaced atomically.
+    pub(super) fn keep(
+        &self,
+        evaluator: &Evaluator,
+        dependencies: &Arc<ProjectDependencies>,
+        installed: &[&Path],
+    ) {
+        let Some(directory) = self.path.parent() else { return };
+        let reader = ProjectPackageReader::new(Arc::clone(dependencies), FileReader::new());
+        // The URI of a module in a local dependency looks like that of a package.
+        let is_wanted = |uri: &str| {
+            let other = uri.starts_with("projectpackage:").then(|| reader.other_uri(uri)).flatten();
+            is_shared(other.as_deref().unwrap_or(uri), installed)
+        };
+        if let Some(text) = evaluator.kept_of(&is_wanted) {
+            // The next command tries again.
+            let _ = fs::create_dir_all(directory)
+                .and_then(|()| formwork_files::write(&self.path, &text, Mode::Private, Flush::Nothing));
         }
+        remove_obsolete(directory);
     }
 }
 
-/// Removes the cache files of directories that are not in use, and temporary files left by killed processes.
-fn remove_expired(directory: &Path) {
+/// Whether a module belongs to a schema or a downloaded package.
+fn is_shared(uri: &str, installed: &[&Path]) -> bool {
+    let Some(path) = file_path(uri) else {
+        return ["formae:", "package:", "projectpackage:"].iter().any(|scheme| uri.starts_with(scheme));
+    };
+    path.iter().any(|name| name == schemas::DIRECTORY) || installed.iter().any(|it| path.starts_with(it))
+}
+
+/// Removes the cache files of earlier releases and of directories that are not in use, and temporary files left by
+/// killed processes.
+fn remove_obsolete(directory: &Path) {
     for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
+        let path = entry.path();
+        let is_draft = entry.file_name().to_string_lossy().starts_with(formwork_files::DRAFT_PREFIX);
         let written = entry.metadata().and_then(|found| found.modified());
         let age = written.ok().and_then(|at| SystemTime::now().duration_since(at).ok());
-        if age.is_some_and(|age| age > MAX_AGE) {
+        if (!is_draft && path.extension().is_none()) || age.is_some_and(|age| age > MAX_AGE) {
             // Another process may have removed it already.
-            let _ = fs::remove_file(entry.path());
+            let _ = fs::remove_file(path);
         }
     }
 }

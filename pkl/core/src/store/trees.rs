@@ -101,6 +101,16 @@ impl Trees {
         Some((places, head.generation))
     }
 
+    /// Interns the text's names once more. `interner` has the library's names and no others.
+    pub(crate) fn intern_names(&self, interner: &Interner) {
+        _ = Self::parse(&self.text, interner);
+    }
+
+    /// Whether the text has a sound tree of a source.
+    pub(crate) fn has(&self, source: &SourceHash) -> bool {
+        self.bytes(source).is_some()
+    }
+
     /// The bytes of an outline and its tree, if they are sound.
     fn bytes(&self, source: &SourceHash) -> Option<&[u8]> {
         let place = self.places.get(source)?;
