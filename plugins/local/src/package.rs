@@ -1,7 +1,7 @@
 //! The plugin as a program: its identity, its files and its `main`. Its own binary and `formwork` both use them.
 
 use crate::LocalPlugin;
-use formwork_plugin::About;
+use formwork_plugin::{About, HostPaths};
 use std::process::ExitCode;
 
 /// The name and the version in `formae-plugin.pkl`.
@@ -19,5 +19,5 @@ pub const FILES: &[(&str, &str)] = &[
 
 /// Serves the plugin until the host ends the process.
 pub fn serve() -> ExitCode {
-    formwork_plugin::run(ABOUT, LocalPlugin::new())
+    formwork_plugin::run(ABOUT, LocalPlugin::new().on_host(HostPaths::of_this_process()))
 }

@@ -12,9 +12,9 @@ use async_trait::async_trait;
 use formwork_model::{Json, NativeId, Secret, TypeAbilities, TypeName, WireCode};
 use formwork_plugin::{
     CallContext, CallLimits, Contents, ContentsRequest, CreateRequest, DeleteRequest, FilterCondition,
-    LabelConfig, ListRequest, ListResult, MatchFilter, Operation, PluginError, PluginType, ProgressResult,
-    PropertyProblem, ReadRequest, ReadResult, ResourcePlugin, Scope, ScopeRequest, UpdateRequest,
-    ValidateRequest,
+    HostPaths, LabelConfig, ListRequest, ListResult, MatchFilter, Operation, PluginError, PluginType,
+    ProgressResult, PropertyProblem, ReadRequest, ReadResult, ResourcePlugin, Scope, ScopeRequest,
+    UpdateRequest, ValidateRequest,
 };
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -57,6 +57,7 @@ pub struct LocalPlugin {
     clock: Clock,
     changing: Arc<[Mutex<()>; LOCKS]>,
     threads: Arc<Semaphore>,
+    host: Arc<HostPaths>,
 }
 
 impl Default for LocalPlugin {
@@ -77,7 +78,14 @@ impl LocalPlugin {
             clock: Arc::new(clock),
             changing: Arc::new(std::array::from_fn(|_| Mutex::new(()))),
             threads: Arc::new(Semaphore::new(THREADS)),
+            host: Arc::default(),
         }
+    }
+
+    /// The plugin on a host whose private paths it refuses.
+    #[must_use]
+    pub fn on_host(self, host: HostPaths) -> Self {
+        Self { host: Arc::new(host), ..self }
     }
 
     /// Does something with a type at a target, where it may wait for the disk.
@@ -88,11 +96,11 @@ impl LocalPlugin {
         act: impl FnOnce(&'static dyn LocalType, &Site) -> Result<T, Fault> + Send + 'static,
     ) -> Result<Result<T, Fault>, PluginError> {
         let turn = Arc::clone(&self.threads).acquire_owned().await;
-        let now = (self.clock)();
+        let (now, host) = ((self.clock)(), Arc::clone(&self.host));
         let found = type_of(type_name);
         let acting = tokio::task::spawn_blocking(move || {
             let _turn = turn;
-            let site = Site { root: root_of(target_config.expose())?, now };
+            let site = Site { root: root_of(target_config.expose(), &host)?, now };
             act(found?, &site)
         });
         acting.await.map_err(|error| PluginError::Lost {

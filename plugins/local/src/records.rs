@@ -4,7 +4,7 @@
 //! Random values and keys have no provider that would keep them, so these files are the objects: they are
 //! read, listed and deleted like any other.
 
-use crate::confined::{Attributes, Directory, FilePath, Root, STATE};
+use crate::confined::{Attributes, Directory, Root, STATE};
 use crate::fault::Fault;
 use formwork_model::{Json, Secret};
 use formwork_plugin::OperationErrorCode as Code;
@@ -121,7 +121,7 @@ impl<'a> Shelf<'a> {
 
     /// The directory of the records; `None` if there is none yet.
     fn opened(&self) -> Result<Option<Directory>, Fault> {
-        let mut directory = self.root.directory(&FilePath::root())?;
+        let mut directory = self.root.for_records()?;
         for name in [STATE, self.name] {
             if directory.status(name)?.is_none() {
                 return Ok(None);
@@ -133,7 +133,7 @@ impl<'a> Shelf<'a> {
     }
 
     fn made(&self) -> Result<Directory, Fault> {
-        let mut directory = self.root.directory(&FilePath::root())?;
+        let mut directory = self.root.for_records()?;
         for name in [STATE, self.name] {
             match directory.make_directory(name, private(0o700)) {
                 Err(fault) if fault.code != Code::AlreadyExists => return Err(fault),
@@ -197,7 +197,7 @@ mod tests {
     }
 
     fn root(path: &Path) -> Root {
-        Root::open(path.to_str().unwrap()).unwrap()
+        Root::open(path.to_str().unwrap(), &std::sync::Arc::default()).unwrap()
     }
 
     #[test]

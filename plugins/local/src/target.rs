@@ -4,7 +4,8 @@ use crate::confined::Root;
 use crate::fault::Fault;
 use crate::fields::{self, text};
 use formwork_model::{Json, sha256_hex};
-use formwork_plugin::Scope;
+use formwork_plugin::{HostPaths, Scope};
+use std::sync::Arc;
 
 /// What a target's configuration says its type is.
 const TYPE: &str = "LOCAL";
@@ -12,9 +13,10 @@ const TYPE: &str = "LOCAL";
 /// Opens the root that a target's configuration names.
 ///
 /// # Errors
-/// `INVALID_REQUEST` if the configuration is not one, or the root not a directory.
-pub(crate) fn root_of(config: &Json) -> Result<Root, Fault> {
-    Root::open(configured_root(config)?)
+/// `INVALID_REQUEST` if the configuration is not one, or the root not a directory; `ACCESS_DENIED` if the host
+/// does not allow the root.
+pub(crate) fn root_of(config: &Json, host: &Arc<HostPaths>) -> Result<Root, Fault> {
+    Root::open(configured_root(config)?, host)
 }
 
 /// The scope of a target: a hash of its root's path with all links resolved. Inode numbers would not do, because a
@@ -73,6 +75,7 @@ mod tests {
     fn only_a_directory_that_is_there_is_a_root() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().to_str().unwrap();
+        let root_of = |config: &Json| root_of(config, &Arc::default());
         assert!(root_of(&json!({"Type": "LOCAL", "Root": path})).is_ok());
         assert!(root_of(&json!({"Root": path})).is_ok());
         for (config, says) in [

@@ -4,6 +4,7 @@ use crate::failure::{Cause, Failure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use formwork_model::{Json, Secret};
+use formwork_plugin::HostPaths;
 use kube::Config;
 use kube::config::{ExecInteractiveMode, KubeConfigOptions, Kubeconfig, KubeconfigError};
 use serde_json::json;
@@ -100,7 +101,9 @@ impl Target {
         let mut config = match self {
             Self::InCluster => Config::incluster()
                 .map_err(|error| unusable(format!("cannot use this pod's service account: {error}")))?,
-            Self::Kubeconfig { files, context } => load(merged(files)?, context.clone()).await?,
+            Self::Kubeconfig { files, context } => {
+                load(merged(files, &HostPaths::of_this_process())?, context.clone()).await?
+            }
             Self::Endpoint(values) => {
                 let kubeconfig = serde_json::from_value(values.expose().clone());
                 load(kubeconfig.map_err(|_| unusable("the target's credentials are malformed"))?, None)
@@ -119,10 +122,11 @@ impl Target {
 }
 
 /// As for kubectl, a file that does not exist is skipped if there are others.
-fn merged(files: &[PathBuf]) -> Result<Kubeconfig, Failure> {
+fn merged(files: &[PathBuf], host: &HostPaths) -> Result<Kubeconfig, Failure> {
     let any_exists = files.iter().any(|file| file.exists());
     let mut merged = Kubeconfig::default();
     for file in files.iter().filter(|file| file.exists() || !any_exists) {
+        demand_not_private(file, host)?;
         let unreadable = |error| {
             let reason = match error {
                 KubeconfigError::ReadConfig(source, _) => source.to_string(),
@@ -137,7 +141,24 @@ fn merged(files: &[PathBuf]) -> Result<Kubeconfig, Failure> {
         };
         merged = Kubeconfig::read_from(file).and_then(|next| merged.merge(next)).map_err(unreadable)?;
     }
+    // Reading has made these paths absolute.
+    let clusters = merged.clusters.iter().filter_map(|it| it.cluster.as_ref());
+    let users = merged.auth_infos.iter().filter_map(|it| it.auth_info.as_ref());
+    let of_users = users.flat_map(|it| [&it.token_file, &it.client_key, &it.client_certificate]);
+    for file in of_users.chain(clusters.map(|it| &it.certificate_authority)).flatten() {
+        demand_not_private(Path::new(file), host)?;
+    }
     Ok(merged)
+}
+
+fn demand_not_private(file: &Path, host: &HostPaths) -> Result<(), Failure> {
+    if !host.is_private(file) {
+        return Ok(());
+    }
+    Err(unusable(format!(
+        "`{}` belongs to Formwork's own data directory, keys or configuration, which no target can reach",
+        file.display()
+    )))
 }
 
 async fn load(mut kubeconfig: Kubeconfig, context: Option<String>) -> Result<Config, Failure> {
@@ -205,4 +226,31 @@ fn pem(auth: &Json, key: &str) -> Result<Option<String>, Failure> {
 
 fn unusable(message: impl Into<String>) -> Failure {
     Failure::new(Cause::Target, message)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_kubeconfig_neither_is_nor_names_a_private_file() {
+        let home = tempfile::tempdir().expect("a directory");
+        let data = home.path().join("data");
+        std::fs::create_dir(&data).expect("made");
+        let host = HostPaths::new(vec![data], Vec::new());
+        let refusal = |name: &str, user: Json| {
+            let file = home.path().join(name);
+            std::fs::write(&file, json!({ "users": [{ "name": "u", "user": user }] }).to_string())
+                .expect("written");
+            merged(&[file], &host).err().map(|failure| failure.to_string()).unwrap_or_default()
+        };
+        assert_eq!(refusal("kubeconfig", json!({ "tokenFile": "token" })), "");
+        for (name, user) in [
+            ("data/kubeconfig", json!({})),
+            ("kubeconfig", json!({ "tokenFile": "data/admin.token" })),
+            ("kubeconfig", json!({ "client-key": "data/instance.key" })),
+        ] {
+            assert!(refusal(name, user.clone()).contains("no target can reach"), "{name} {user}");
+        }
+    }
 }

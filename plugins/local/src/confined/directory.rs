@@ -1,11 +1,13 @@
 //! An open directory, and what can be done with one name in it.
 
 use super::path::{FilePath, is_temporary};
+use super::private::{PrivateFiles, refusal};
 use crate::fault::Fault;
 use rustix::fd::OwnedFd;
 use rustix::fs::{AtFlags, Dir, FileType, Gid, Mode, OFlags, Stat, Uid};
 use rustix::io::Errno;
 use std::fs::File;
+use std::sync::Arc;
 
 /// The most names of one directory that are looked at.
 const MOST_ENTRIES: usize = 1_000_000;
@@ -14,6 +16,7 @@ const MOST_ENTRIES: usize = 1_000_000;
 pub(crate) struct Directory {
     pub(super) descriptor: OwnedFd,
     pub(super) path: FilePath,
+    pub(super) private: Arc<PrivateFiles>,
 }
 
 /// What kind of thing a name stands for.
@@ -92,8 +95,35 @@ impl Attributes {
 }
 
 impl Directory {
-    pub(super) fn new(descriptor: OwnedFd, path: FilePath) -> Self {
-        Self { descriptor, path }
+    fn with(&self, descriptor: OwnedFd, path: FilePath) -> Self {
+        Self { descriptor, path, private: Arc::clone(&self.private) }
+    }
+
+    /// The status of something in it, unless that is one of Formwork's own files.
+    fn admitted(&self, stat: &Stat, name: &str) -> Result<Status, Fault> {
+        if self.private.has(stat) { Err(self.refusal(name)) } else { Ok(Status::of(stat)) }
+    }
+
+    /// Whether a name stands for one of Formwork's own files.
+    pub(super) fn is_private(&self, name: &str) -> bool {
+        rustix::fs::statat(&self.descriptor, name, AtFlags::SYMLINK_NOFOLLOW)
+            .is_ok_and(|it| self.private.has(&it))
+    }
+
+    pub(super) fn refusal(&self, name: &str) -> Fault {
+        refusal(format_args!("`{}`", self.path.within(name)))
+    }
+
+    /// Refuses to make, change or remove a symbolic link on the way to one of Formwork's own files.
+    pub(crate) fn check_link(&self, name: &str) -> Result<(), Fault> {
+        if !self.private.leads_through(&self.descriptor, name) {
+            return Ok(());
+        }
+        Err(Fault::denied(format!(
+            "`{}` is on the way to Formwork's own data directory, keys or configuration, so no target can manage a \
+             symbolic link there",
+            self.path.within(name)
+        )))
     }
 
     /// Its path from the root.
@@ -107,18 +137,23 @@ impl Directory {
             .descriptor
             .try_clone()
             .map_err(|error| Fault::io(&error, format_args!("open `{}`", self.path)))?;
-        Ok(Self::new(descriptor, self.path.clone()))
+        Ok(self.with(descriptor, self.path.clone()))
     }
 
     /// A directory in this one.
     ///
     /// # Errors
-    /// `NOT_FOUND` if there is none of the name, `ACCESS_DENIED` if it is a link.
+    /// `NOT_FOUND` if there is none of the name, `ACCESS_DENIED` if it is a link or Formwork's own.
     pub(crate) fn enter(&self, name: &str) -> Result<Self, Fault> {
         let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let path = self.path.within(name);
         match rustix::fs::openat(&self.descriptor, name, flags, Mode::empty()) {
-            Ok(descriptor) => Ok(Self::new(descriptor, path)),
+            Ok(descriptor) => {
+                let stat =
+                    rustix::fs::fstat(&descriptor).map_err(|errno| self.fault(errno, "inspect", name))?;
+                self.admitted(&stat, name)?;
+                Ok(self.with(descriptor, path))
+            }
             Err(Errno::NOENT) => Err(Fault::missing(format!("there is no directory `{path}`"))),
             // Which of the two the system says of a link differs; what the name stands for is only
             // asked for the message.
@@ -134,9 +169,12 @@ impl Directory {
     }
 
     /// What a name stands for; `None` if there is nothing.
+    ///
+    /// # Errors
+    /// `ACCESS_DENIED` if it is one of Formwork's own files.
     pub(crate) fn status(&self, name: &str) -> Result<Option<Status>, Fault> {
         match rustix::fs::statat(&self.descriptor, name, AtFlags::SYMLINK_NOFOLLOW) {
-            Ok(stat) => Ok(Some(Status::of(&stat))),
+            Ok(stat) => self.admitted(&stat, name).map(Some),
             Err(Errno::NOENT) => Ok(None),
             Err(errno) => Err(self.fault(errno, "inspect", name)),
         }
@@ -172,7 +210,7 @@ impl Directory {
             Err(errno) => return Err(self.fault(errno, "open", name)),
         };
         let stat = rustix::fs::fstat(&descriptor).map_err(|errno| self.fault(errno, "inspect", name))?;
-        let status = Status::of(&stat);
+        let status = self.admitted(&stat, name)?;
         Ok((status.kind == Kind::File).then(|| Found { file: File::from(descriptor), status }))
     }
 
@@ -255,10 +293,13 @@ impl Directory {
                 FileType::RegularFile => Kind::File,
                 FileType::Directory => Kind::Directory,
                 FileType::Symlink => Kind::Symlink,
-                FileType::Unknown => match self.status(name)? {
-                    Some(status) => status.kind,
-                    None => continue,
-                },
+                FileType::Unknown => {
+                    match rustix::fs::statat(&self.descriptor, name, AtFlags::SYMLINK_NOFOLLOW) {
+                        Ok(stat) => Status::of(&stat).kind,
+                        Err(Errno::NOENT) => continue,
+                        Err(errno) => return Err(self.fault(errno, "inspect", name)),
+                    }
+                }
                 _ => Kind::Other,
             };
             visit(name.to_owned(), kind);

@@ -3,21 +3,25 @@
 //! **Architecture invariant:** the system is never given a path of more than one name. A path is walked
 //! from the root's descriptor name by name, each opened without following a symbolic link, so that
 //! neither `..` nor a link, nor one that is put in place during a call, leads out of the root. All
-//! else in this crate reaches files through a [`Directory`].
+//! else in this crate reaches files through a [`Directory`], which also refuses Formwork's own files.
 
 mod directory;
 mod leftovers;
 mod path;
+mod private;
 mod walk;
 mod write;
 
 pub(crate) use directory::{Attributes, Directory, Found, Kind, Status};
-pub(crate) use path::{FilePath, STATE};
+pub(crate) use path::{FILE_NOTES, FilePath, STATE};
 pub(crate) use walk::{Query, Scope, list};
 
 use crate::fault::Fault;
+use formwork_plugin::HostPaths;
+use private::PrivateFiles;
 use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
+use std::sync::Arc;
 
 /// A target's root.
 pub(crate) struct Root {
@@ -29,11 +33,15 @@ impl Root {
     ///
     /// # Errors
     /// `INVALID_REQUEST` if it is no directory: never `NOT_FOUND`, which would say that all that was in
-    /// it is gone.
-    pub(crate) fn open(path: &str) -> Result<Self, Fault> {
+    /// it is gone. `ACCESS_DENIED` if it is one of the host's private paths, or leads out of a shared one.
+    pub(crate) fn open(path: &str, host: &Arc<HostPaths>) -> Result<Self, Fault> {
         let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
         match rustix::fs::open(path, flags, Mode::empty()) {
-            Ok(descriptor) => Ok(Self { directory: Directory::new(descriptor, FilePath::root()) }),
+            Ok(descriptor) => {
+                let private = Arc::new(PrivateFiles::new(host));
+                private.check_root(&descriptor, path)?;
+                Ok(Self { directory: Directory { descriptor, path: FilePath::root(), private } })
+            }
             Err(Errno::NOENT | Errno::NOTDIR) => {
                 Err(Fault::invalid(format!("the target's root `{path}` is not a directory: create it first")))
             }
@@ -47,6 +55,12 @@ impl Root {
     /// `NOT_FOUND` if it is not there, `ACCESS_DENIED` if a link is on the way.
     pub(crate) fn directory(&self, path: &FilePath) -> Result<Directory, Fault> {
         path.names().try_fold(self.directory.again()?, |directory, name| directory.enter(name))
+    }
+
+    /// The root, for reaching the plugin's own records. They have fixed names below [`STATE`], which may also be the
+    /// data directory.
+    pub(crate) fn for_records(&self) -> Result<Directory, Fault> {
+        Ok(Directory { private: Arc::default(), ..self.directory.again()? })
     }
 
     /// The directory that something is in.

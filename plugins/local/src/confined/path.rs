@@ -4,6 +4,8 @@ use std::fmt;
 
 /// The directory below the root that holds what this plugin keeps.
 pub(crate) const STATE: &str = ".formwork";
+/// The directory in [`STATE`] that records which files are secret.
+pub(crate) const FILE_NOTES: &str = "files";
 /// What names of files begin with that are not finished, and what they end with.
 pub(crate) const TEMPORARY: (&str, &str) = (".formwork-", ".tmp");
 /// The longest name of a file, in bytes.

@@ -1,8 +1,8 @@
 //! Listing what is below a root, page by page: by path, each directory before what is in it.
 
 use super::Root;
-use super::directory::{Entry, Kind};
-use super::path::{FilePath, STATE};
+use super::directory::{Directory, Entry, Kind};
+use super::path::{FILE_NOTES, FilePath, STATE};
 use crate::fault::Fault;
 use formwork_plugin::OperationErrorCode;
 use std::cmp::Ordering;
@@ -38,9 +38,9 @@ pub(crate) struct Listing {
     pub(crate) next: Option<String>,
 }
 
-/// A directory that is being walked: its path, and what is left of its names, backwards.
+/// A directory that is being walked, and what is left of its names, backwards.
 struct Frame {
-    path: FilePath,
+    directory: Directory,
     left: Vec<Entry>,
 }
 
@@ -54,17 +54,17 @@ pub(crate) fn list(root: &Root, query: &Query<'_>) -> Result<Listing, Fault> {
         Scope::Everywhere => (FilePath::root(), true),
     };
     let mut found = Listing::default();
-    let Some(first) = frame(root, start, query.after)? else { return Ok(found) };
+    let Some(first) = frame(root, &start, query.after)? else { return Ok(found) };
     let (mut stack, mut visited) = (vec![first], 0);
-    while let Some(Frame { path, left }) = stack.last_mut() {
+    while let Some(Frame { directory, left }) = stack.last_mut() {
         let Some(entry) = left.pop() else {
             stack.pop();
             continue;
         };
-        let path = path.within(&entry.name);
-        if path.as_str() == STATE {
+        if (entry.kind == query.kind || entry.kind == Kind::Directory) && directory.is_private(&entry.name) {
             continue;
         }
+        let path = directory.path().within(&entry.name);
         visited += 1;
         if entry.kind == query.kind && is_after(path.as_str(), query.after) {
             found.paths.push(path.as_str().to_owned());
@@ -75,7 +75,7 @@ pub(crate) fn list(root: &Root, query: &Query<'_>) -> Result<Listing, Fault> {
             return Ok(found);
         }
         if is_deep && entry.kind == Kind::Directory {
-            match frame(root, path.clone(), query.after) {
+            match frame(root, &path, query.after) {
                 Ok(frame) => stack.extend(frame),
                 Err(fault) => {
                     let (path, reason) = (path.as_str(), fault.message.as_str());
@@ -88,18 +88,29 @@ pub(crate) fn list(root: &Root, query: &Query<'_>) -> Result<Listing, Fault> {
 }
 
 /// The names of a directory from the place to begin; `None` if it is gone.
-fn frame(root: &Root, path: FilePath, after: Option<&str>) -> Result<Option<Frame>, Fault> {
-    let entries = root.directory(&path).and_then(|directory| directory.entries());
-    let mut left = match entries {
-        Ok(entries) => entries,
-        Err(fault) if fault.code == OperationErrorCode::NotFound => return Ok(None),
-        Err(fault) => return Err(fault),
-    };
-    if let Some(after) = after {
-        left.retain(|entry| may_hold(path.within(&entry.name).as_str(), after));
+fn frame(root: &Root, path: &FilePath, after: Option<&str>) -> Result<Option<Frame>, Fault> {
+    let opened =
+        root.directory(path).and_then(|directory| Ok(Frame { left: listed(&directory, after)?, directory }));
+    match opened {
+        Err(fault) if fault.code == OperationErrorCode::NotFound => Ok(None),
+        opened => opened.map(Some),
     }
-    left.reverse();
-    Ok(Some(Frame { path, left }))
+}
+
+/// The names in a directory from the place to begin, backwards, without the records of any target. The root of another target that
+/// has secret files counts as empty.
+fn listed(directory: &Directory, after: Option<&str>) -> Result<Vec<Entry>, Fault> {
+    let notes = || directory.enter(STATE)?.enter(FILE_NOTES)?.entries();
+    if !directory.path().is_root() && notes().is_ok_and(|notes| !notes.is_empty()) {
+        return Ok(Vec::new());
+    }
+    let mut entries = directory.entries()?;
+    let is_left = |entry: &Entry| {
+        after.is_none_or(|after| may_hold(directory.path().within(&entry.name).as_str(), after))
+    };
+    entries.retain(|entry| entry.name != STATE && is_left(entry));
+    entries.reverse();
+    Ok(entries)
 }
 
 /// Whether a path, or something below it, comes after another.
@@ -135,7 +146,7 @@ mod tests {
             std::fs::write(path, "").unwrap();
         }
         std::os::unix::fs::symlink("/etc", directory.path().join("a/link")).unwrap();
-        let root = Root::open(directory.path().to_str().unwrap()).unwrap();
+        let root = Root::open(directory.path().to_str().unwrap(), &std::sync::Arc::default()).unwrap();
         (directory, root)
     }
 

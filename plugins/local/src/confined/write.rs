@@ -118,6 +118,7 @@ impl Directory {
     /// # Errors
     /// `ALREADY_EXISTS` if something has the name.
     pub(crate) fn make_symlink(&self, name: &str, target: &str) -> Result<(), Fault> {
+        self.check_link(name)?;
         self.ensure_free(name)?;
         match rustix::fs::symlinkat(target, &self.descriptor, name) {
             Ok(()) => self.flush(),
@@ -127,6 +128,7 @@ impl Directory {
 
     /// Puts another symbolic link in the place of one.
     pub(crate) fn replace_symlink(&self, name: &str, target: &str) -> Result<(), Fault> {
+        self.check_link(name)?;
         Unfinished::symlink(self, target, name)?.replace(name)
     }
 
@@ -167,6 +169,7 @@ impl Directory {
     /// Whether a name is free, asked before anything is written: the answer that counts comes later.
     fn ensure_free(&self, name: &str) -> Result<(), Fault> {
         match self.status(name)? {
+            None if self.private.is_reserved(&self.descriptor, name) => Err(self.refusal(name)),
             None => Ok(()),
             Some(_) => Err(self.taken(Errno::EXIST, "make", name)),
         }

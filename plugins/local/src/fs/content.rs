@@ -1,6 +1,6 @@
 //! What is in a file, and in which of three ways it is declared.
 
-use crate::confined::{FilePath, Found, Root};
+use crate::confined::{FILE_NOTES, FilePath, Found, Root};
 use crate::fault::Fault;
 use crate::fields::{Fields, text};
 use crate::records::{Record, Shelf};
@@ -109,7 +109,7 @@ pub(super) struct Spellings<'a>(Shelf<'a>);
 
 impl<'a> Spellings<'a> {
     pub(super) fn new(root: &'a Root) -> Self {
-        Self(Shelf::new(root, "files"))
+        Self(Shelf::new(root, FILE_NOTES))
     }
 
     /// What is remembered of a file.

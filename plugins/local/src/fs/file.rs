@@ -6,6 +6,7 @@ use super::located::{
     show_attributes, show_location, unmoved,
 };
 use super::named_files::{self, NATIVE_IDS};
+use super::owner_only;
 use crate::confined::{Attributes, FilePath, Found, Kind, Status};
 use crate::fault::Fault;
 use crate::fields::{self, Extent, Fields};
@@ -134,7 +135,11 @@ impl LocalType for FileType {
     fn list(&self, site: &Site, page: Page<'_>) -> Result<ListResult, Fault> {
         match page.parameters.get(NATIVE_IDS) {
             Some(ids) => named_files::page(site, ids, page),
-            None => page_of(site, Kind::File, page),
+            None => {
+                let mut listed = page_of(site, Kind::File, page)?;
+                owner_only::describe(&site.root, &mut listed);
+                Ok(listed)
+            }
         }
     }
 }

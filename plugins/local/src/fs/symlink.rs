@@ -80,7 +80,11 @@ impl LocalType for SymlinkType {
 
     fn delete(&self, site: &Site, id: &str) -> Result<(), Fault> {
         match find(site, id)? {
-            Some((path, _)) => site.root.parent_of(&path)?.unlink(path.name()),
+            Some((path, _)) => {
+                let parent = site.root.parent_of(&path)?;
+                parent.check_link(path.name())?;
+                parent.unlink(path.name())
+            }
             None => Ok(()),
         }
     }

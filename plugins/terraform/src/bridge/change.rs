@@ -57,7 +57,7 @@ impl Bridge {
     async fn make_object(&self, job: &Job, request: &CreateRequest) -> Result<Outcome, Failure> {
         let kind = self.kind(&request.resource_type)?;
         let declared = Declared::new(&kind, request.properties.expose(), &[], &request.secret_paths)?;
-        let mut session = self.session(kind, &request.target_config).await?;
+        let mut session = self.session_for(kind, &request.target_config, request.properties.expose()).await?;
         session.conceal(request.properties.expose(), &request.secret_paths);
         let nothing = Object::default();
         let planned = match self.0.recent_plans.take(&session, &declared) {
@@ -114,7 +114,7 @@ impl Bridge {
         let kind = self.kind(&request.resource_type)?;
         let properties = request.desired_properties.expose();
         let declared = Declared::new(&kind, properties, &[], &request.secret_paths)?;
-        let mut session = self.session(kind, &request.target_config).await?;
+        let mut session = self.session_for(kind, &request.target_config, properties).await?;
         session.conceal(properties, &request.secret_paths);
         let native_id = request.native_id.clone();
         let Some(mut prior) = session.find(&native_id, private).await? else {

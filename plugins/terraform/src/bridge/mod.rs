@@ -8,6 +8,7 @@ mod jobs;
 mod listing;
 mod opinion;
 mod plugin;
+mod private_files;
 mod reading;
 mod recent_plans;
 mod scope;
@@ -23,6 +24,7 @@ use crate::receipts::Receipts;
 use crate::schema::Block;
 use crate::secrets::Secrets;
 use formwork_model::{Json, Secret, TypeName};
+use formwork_plugin::HostPaths;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 use tokio::time::Instant;
@@ -37,6 +39,7 @@ pub struct Bridge(Arc<Shared>);
 struct Shared {
     installed: Arc<Installed>,
     options: Options,
+    host: HostPaths,
     kinds: Kinds,
     provider_block: OnceLock<Result<Arc<Block>, Failure>>,
     targets: Mutex<Vec<(Secret<Json>, Arc<Target>)>>,
@@ -60,6 +63,7 @@ impl Bridge {
             jobs: jobs::Jobs::default(),
             listings: listing::Listings::default(),
             recent_plans: recent_plans::RecentPlans::default(),
+            host: HostPaths::of_this_process(),
             options,
         })))
     }
@@ -91,9 +95,26 @@ impl Bridge {
         }
         let secrets = Secrets::of_environment(&self.0.options.environment);
         let target = Arc::new(Target::new(self.provider_block()?, config.expose(), secrets)?);
+        private_files::check(&self.0.host, &self.directory(&target), config.expose())?;
         recent.truncate(RECENT_TARGETS - 1);
         recent.insert(0, (config.clone(), Arc::clone(&target)));
         Ok(target)
+    }
+
+    /// The directory from which a target's relative paths start.
+    fn directory(&self, target: &Target) -> PathBuf {
+        self.0.options.directory.iter().chain(&target.directory).collect()
+    }
+
+    /// A [session](Self::session) for a call with declared properties, which must name none of Formwork's own files.
+    async fn session_for(
+        &self,
+        kind: Arc<Kind>,
+        target_config: &Secret<Json>,
+        properties: &Json,
+    ) -> Result<Session, Failure> {
+        private_files::check(&self.0.host, &self.directory(&*self.target(target_config)?), properties)?;
+        self.session(kind, target_config).await
     }
 
     /// When a call that starts now times out.

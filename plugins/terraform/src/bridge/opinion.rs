@@ -21,7 +21,7 @@ impl Bridge {
         let kind = self.kind(&request.resource_type)?;
         let properties = request.properties.expose();
         let declared = Declared::new(&kind, properties, &request.unknown_paths, &request.secret_paths)?;
-        let mut session = self.session(kind, &request.target_config).await?;
+        let mut session = self.session_for(kind, &request.target_config, properties).await?;
         session.conceal(properties, &request.secret_paths);
         let mut opinion = Opinion::default();
         if session.kind.is_data_source {

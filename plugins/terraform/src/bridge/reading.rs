@@ -38,7 +38,7 @@ impl Bridge {
     pub(super) async fn read_data_source(&self, request: &DataRequest) -> Result<DataResult, Failure> {
         let kind = self.kind(&request.resource_type)?;
         let declared = Declared::new(&kind, request.properties.expose(), &[], &request.secret_paths)?;
-        let mut session = self.session(kind, &request.target_config).await?;
+        let mut session = self.session_for(kind, &request.target_config, request.properties.expose()).await?;
         session.conceal(request.properties.expose(), &request.secret_paths);
         session.validate(&declared.config).await?;
         let state = session.read_data(&declared.config).await?;
