@@ -106,7 +106,7 @@ impl PluginSettings {
     }
 }
 
-fn usual_file(environment: &Environment) -> Option<PathBuf> {
+pub(crate) fn usual_file(environment: &Environment) -> Option<PathBuf> {
     let config = environment.path(name::XDG_CONFIG_HOME).filter(|path| path.is_absolute());
     let config = config.or_else(|| Some(environment.path(name::HOME)?.join(".config")))?;
     Some(config.join("formwork/plugins.json"))

@@ -1,6 +1,6 @@
 //! What a process is told by its environment, all in one value.
 
-use crate::{ConfigError, DataDir, Database, Environment, SyncIntervals, intervals, name};
+use crate::{AllowedOnHost, ConfigError, DataDir, Database, Environment, SyncIntervals, intervals, name};
 use formwork_secret::Secret;
 use ipnet::IpNet;
 use std::fmt;
@@ -40,6 +40,8 @@ pub struct Settings {
     pub password_login: bool,
     /// The file that registers custom resource types.
     pub resource_types: Option<PathBuf>,
+    /// The parts of this machine that callers who are not admins may name in a target.
+    pub allowed_on_host: AllowedOnHost,
     /// How often it looks at objects, as an agent.
     pub sync: SyncIntervals,
     /// How often it looks for what nobody declares, as an agent; `None`: never.
@@ -111,6 +113,7 @@ impl Settings {
             jwt_secret: jwt_secret(environment)?,
             password_login: environment.text(name::PASSWORD_LOGIN)?.map_or(Ok(true), parse_password_login)?,
             resource_types: environment.path(name::RESOURCE_TYPES),
+            allowed_on_host: AllowedOnHost::read(environment)?,
             sync: environment
                 .text(name::SYNC_INTERVAL)?
                 .map_or(Ok(SyncIntervals::default()), SyncIntervals::parse)?,

@@ -98,6 +98,14 @@ variables! {
         "The directory of installed plugins, each at `<name>/v<version>/<name>`. They override system-wide plugins, which are in `../lib/formwork/plugins` relative to the binary's directory.";
     PLUGIN_CONFIG = "FORMWORK_PLUGIN_CONFIG", default "`$XDG_CONFIG_HOME/formwork/plugins.json`, if it exists", Public,
         "The path of the JSON file that configures plugins.";
+    ALLOWED_LOCAL_ROOTS = "FORMWORK_ALLOWED_LOCAL_ROOTS", default "none", Public,
+        "The directories, separated by commas, at or below which callers who are not admins may put the root of a LOCAL target. See [Protect the server's machine](../how-to/protect-the-host.md).";
+    ALLOWED_KUBECONFIGS = "FORMWORK_ALLOWED_KUBECONFIGS", default "none", Public,
+        "The kubeconfig files that such callers may name in a K8S target. The entry `default` allows a target that names none, and `in-cluster` the pod's service account.";
+    ALLOWED_POSTGRES_SOCKETS = "FORMWORK_ALLOWED_POSTGRES_SOCKETS", default "none", Public,
+        "The directories of Unix sockets that such callers may use as the host of a POSTGRES target.";
+    ALLOWED_PROVIDERS = "FORMWORK_ALLOWED_PROVIDERS", default "none", Public,
+        "The namespaces of the providers and installed plugins for which such callers may configure targets, such as `AWS, RANDOM`, or `*`. Whoever may use one that runs programs or reads files has the server's rights.";
     TF_PLUGIN_CACHE_DIR = "TF_PLUGIN_CACHE_DIR", default "none", Public,
         "Terraform's plugin cache, which `formwork provider` searches before a registry. Formwork never writes to it.";
     SYNC_INTERVAL = "FORMWORK_SYNC_INTERVAL", default "`5m`", Public,
