@@ -133,7 +133,7 @@ pub(crate) async fn retry_if_outdated<T, F: Future<Output = Result<T, ControlErr
             match attempt().await {
                 Err(error) if error.code == WireCode::PlanOutdated => {}
                 Err(error) if super::locks::is_for_creation(&error) => {
-                    tokio::time::sleep(CREATION.delay(round)).await
+                    tokio::time::sleep(CREATION.delay(round)).await;
                 }
                 done => return done,
             }
