@@ -10,7 +10,7 @@ use formwork_client::error::SessionError;
 use formwork_client::session::restored::{self, PausedWork};
 use formwork_client::session::{DataLock, Need, keys};
 use formwork_config::Settings;
-use formwork_model::InstanceKey;
+use formwork_model::{InstanceKey, OperationId};
 use formwork_store::admin::{self, Access, AdminError, Restored};
 use std::fmt::Write as _;
 use std::fs::File;
@@ -39,9 +39,11 @@ pub(super) async fn run(
     if !done.unfinished.is_empty() {
         // Connecting starts recovery, which settles the unfinished operations by reading their resources.
         Session::connect(global, Need::Write).await?.leave().await;
-        print(
-            "Running operations were settled by reading, and not continued. Plan again to see what is left.",
-        );
+        let ids: Vec<&str> = done.unfinished.iter().map(OperationId::as_str).collect();
+        print(&format!(
+            "Running operations were settled by reading, and not continued: {}. Plan again to see what is left.",
+            ids.join(", ")
+        ));
     }
     Ok(())
 }
