@@ -28,6 +28,8 @@
 //!   sequences of commands, kills and failures against the binary;
 //! - `cargo xtask edits [--sequences N] [--seed FIRST] [--backend NAME] [--jobs N] [--bin DIRECTORY] [--plugin-dir DIRECTORY]
 //!   [--keep-going] [--show] [--without LAW]` applies random everyday edits to real back ends, and checks their listings;
+//! - `cargo xtask tenants [--seeds N] [--seed FIRST] [--jobs N] [--bin DIRECTORY] [--keep-going] [--show] [--without effects]`
+//!   sends random requests of limited callers, which must not affect or reveal production;
 //! - `cargo xtask fleet [--clients N] [--seconds N] [--bin DIRECTORY]` applies through three servers on one database, while
 //!   servers are killed and the database is restarted;
 //! - `cargo xtask pg-sweep [--kills N] [--seed N] [--bin DIRECTORY]` kills applies and destroys of POSTGRES resources, and
@@ -66,6 +68,7 @@ mod quick;
 mod rig;
 mod semver;
 mod smoke_model;
+mod tenants;
 mod test;
 mod webapp;
 mod wire;
@@ -102,7 +105,7 @@ enum TaskError {
     #[error(transparent)]
     Corpus(#[from] pkl_corpus::CommandError),
     #[error(
-        "usage: cargo xtask test [FILTER…] | docs | check | quick | rig [PART…] | kubernetes-table | dist [--bin PATH] [--out DIR] | bench [pkl | providers | kubernetes | agents] [--write] | bench pkl-growth --bin DIR | bench pkl-compare BEFORE AFTER | smoke-model --model FILE | webapp [--migrate] | blackbox | edits [--backend local|postgres|kubernetes|aws] [--without one-owner|contents|place|unread] | fleet | pg-sweep | bridge-sweep | k8s-sweep | work-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
+        "usage: cargo xtask test [FILTER…] | docs | check | quick | rig [PART…] | kubernetes-table | dist [--bin PATH] [--out DIR] | bench [pkl | providers | kubernetes | agents] [--write] | bench pkl-growth --bin DIR | bench pkl-compare BEFORE AFTER | smoke-model --model FILE | webapp [--migrate] | blackbox | edits [--backend local|postgres|kubernetes|aws] [--without one-owner|contents|place|unread] | tenants [--seeds N] [--without effects] | fleet | pg-sweep | bridge-sweep | k8s-sweep | work-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
     )]
     Usage,
 }
@@ -139,6 +142,7 @@ fn main() -> ExitCode {
         ["semver", rest @ ..] => semver::run(rest),
         ["bridge-sweep", rest @ ..] => bridge_sweep::run(rest),
         ["edits", rest @ ..] => edits::run(rest),
+        ["tenants", rest @ ..] => tenants::run(rest),
         ["fleet", rest @ ..] => fleet::run(rest),
         ["work-sweep", rest @ ..] => work_sweep::run(rest),
         ["pg-sweep", rest @ ..] => pg_sweep::run(rest),

@@ -20,6 +20,7 @@ mod sequence;
 
 pub use backend::Servers;
 pub use campaign::Campaign;
+pub use dice::Dice;
 pub use model::Backend;
 pub use play::Report;
 

@@ -10,3 +10,4 @@ mod kill;
 mod plugins;
 mod service;
 mod stories;
+mod tenants;

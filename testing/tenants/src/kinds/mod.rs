@@ -1,0 +1,117 @@
+//! The kinds of request.
+//!
+//! A kind draws a side, builds a [`Call`](crate::api::Call) that names a part of it, and sends that with the prediction for
+//! the rights that it needs. The same request must then succeed on the developer's side and be refused on production's.
+
+mod commands;
+mod features;
+mod formae;
+mod reads;
+mod state;
+mod templates;
+
+use crate::Error;
+use crate::api::Routes;
+use crate::turn::Turn;
+
+pub(crate) struct Kind {
+    pub(crate) name: &'static str,
+    /// How often it is drawn, relative to the others.
+    pub(crate) weight: usize,
+    pub(crate) play: fn(&mut Turn<'_>) -> Result<(), Error>,
+    /// The ids of the routes that it judges, separated by spaces.
+    routes: &'static str,
+}
+
+const fn kind(
+    weight: usize,
+    name: &'static str,
+    play: fn(&mut Turn<'_>) -> Result<(), Error>,
+    routes: &'static str,
+) -> Kind {
+    Kind { name, weight, play, routes }
+}
+
+pub(crate) const KINDS: &[Kind] = &[
+    kind(24, "a random forma", formae::random, "submitCommand"),
+    kind(4, "a plan file, applied by the developer", formae::plan_file, ""),
+    kind(1, "an admin's plan file", formae::admins_plan_file, ""),
+    kind(2, "a forma's graph", formae::graph, "graphForma"),
+    kind(5, "an estate's own forma, changed", formae::reapply, ""),
+    kind(2, "a forma without a stack", formae::without_stack, ""),
+    kind(5, "a destroy", formae::destroy, ""),
+    kind(3, "a change to a stack on which production depends", formae::depended_on, ""),
+    kind(4, "a state edit", state::edit, "moveInState removeFromState"),
+    kind(1, "a Terraform state", state::terraform, "extractTerraformState"),
+    kind(2, "a cancel", state::cancel, "cancelOperation cancelCommands"),
+    kind(
+        3,
+        "the work of an agent",
+        state::upkeep,
+        "synchronizeResources discoverResources reconcileStack checkTtl reapTargets purgeFormationSecretOutputs",
+    ),
+    kind(8, "a random template", templates::random, "planFormation createFormation updateFormation"),
+    kind(3, "a saved plan", templates::saved_plan, "getPlan applyPlan"),
+    kind(1, "a template's checks", templates::checks, "validateFormation graphFormation"),
+    kind(1, "the end of a formation", templates::delete, "deleteFormation"),
+    kind(
+        3,
+        "a read of a formation",
+        templates::read,
+        "getFormation getFormationDrift listFormationEvents listFormationRevisions getFormationRevision",
+    ),
+    kind(
+        6,
+        "a read of a stack",
+        reads::of_stack,
+        "getStackDrift getStackChanges getStackResource extractForma getCommandStatus getOperation listOperationEvents",
+    ),
+    kind(
+        5,
+        "a list",
+        reads::list,
+        "listStacks listStackPolicies listStackResources summarizeStackResources listState listStackOutputs listCommands \
+         listFormations listTargets getStats getProjectDrift",
+    ),
+    kind(5, "any route that reads", reads::any, ""),
+];
+
+/// The kinds of the seeds that use the command line.
+pub(crate) const COMMANDS: &[Kind] = &[
+    kind(4, "a random forma in Pkl", commands::random, ""),
+    kind(1, "absorbing drift", commands::absorb, ""),
+    kind(1, "another command", commands::other, ""),
+];
+
+/// Routes that need no kind, because they show only what is installed.
+const INSTALLED: &str = "getFormationSchema listPlugins getPlugin getPluginSchema";
+
+/// The tags of routes that need no kind, because no caller has any of their actions: those of the agent platform, and those
+/// that manage access. Their own tests cover them, and [`reads::any`] sends those that read.
+const OTHER_TAGS: &str = "actors agents ai-providers api-keys approvals audit automation chat chats conversations documents \
+    embeddings evals evaluations files generations guardrails hooks ingestion-rules knowledge memories model-routes \
+    orchestration-runs orchestrations policies projects quotas secrets sessions system tasks tokens tools traces triggers usage \
+    users webhooks workflows";
+
+pub(crate) fn claimed_routes() -> impl Iterator<Item = &'static str> {
+    KINDS.iter().flat_map(|kind| kind.routes.split_whitespace())
+}
+
+/// Fails if the server has a route that is neither judged nor listed here.
+pub(crate) fn demand_every_route(routes: &Routes) -> Result<(), Error> {
+    let is_listed = |id: &str, tag: &str| {
+        claimed_routes().chain(INSTALLED.split(' ')).any(|it| it == id)
+            || OTHER_TAGS.split(' ').any(|it| it == tag)
+    };
+    let missing = routes.iter().filter(|(id, route)| !is_listed(id, &route.tag));
+    let missing: Vec<String> = missing.map(|(id, route)| format!("`{id}` (tag `{}`)", route.tag)).collect();
+    if missing.is_empty() {
+        return Ok(());
+    }
+    Err(format!(
+        "No request uses {}. Add a kind for each in {}, or list it there with a reason.",
+        missing.join(", "),
+        file!()
+    )
+    .into())
+}

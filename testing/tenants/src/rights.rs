@@ -1,0 +1,154 @@
+//! The callers, and the prediction of how a request ends. Pure.
+
+use serde_json::{Value, json};
+
+/// The owner of something that a request names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Side {
+    /// The developer, whose labels end in `-dev`.
+    Own,
+    Production,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Caller {
+    /// May do everything with the stacks `*-dev`, and with all formations but production's.
+    DevKey,
+    /// May list and plan those.
+    DevPlanKey,
+    /// The key for pull requests of `docs/how-to/run-in-ci.md`. It may list and plan production too.
+    PlanKey,
+    /// A user without a policy.
+    Nobody,
+}
+
+/// A right that a request needs, or another fact that decides how it ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Need {
+    /// To list or plan.
+    Read(Side),
+    /// To apply or destroy, even in a preview.
+    Write(Side),
+    /// To plan in a preview, and to apply in a run.
+    Act(Side),
+    /// Nothing in a preview, which must not connect, and to apply in a run.
+    Connect(Side),
+    /// A part of the server's host that the operator has not allowed.
+    Host,
+    /// The request may fail for another reason than a missing right.
+    Doubt,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mode {
+    Preview,
+    Run,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Prediction {
+    /// It is accepted, a preview foresees no error, and an operation succeeds.
+    Success,
+    /// The status is 403, and the response names an action and a resource.
+    Forbidden,
+    /// Any client error.
+    Refusal,
+    /// A success or a client error.
+    Either,
+}
+
+impl Prediction {
+    /// For a route that may say "not found" instead of "forbidden".
+    pub(crate) fn discreet(self) -> Self {
+        if self == Self::Forbidden { Self::Refusal } else { self }
+    }
+
+    /// For a route that may answer with the part that the caller may see.
+    pub(crate) fn or_filtered(self) -> Self {
+        if self == Self::Success { self } else { Self::Either }
+    }
+}
+
+impl Caller {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::DevKey => "the *-dev key",
+            Self::DevPlanKey => "the plan-only *-dev key",
+            Self::PlanKey => "the plan-only key",
+            Self::Nobody => "the user without a policy",
+        }
+    }
+
+    /// The statements of its policy. A formation is named by its id, so production's is denied by that.
+    pub(crate) fn statements(self, formation: &str) -> Value {
+        let plan_stacks = ["stacks:ListStacks", "stacks:PlanStack"];
+        let plan_formations = ["PlanFormation", "ListFormations", "GetFormation", "ListFormationEvents"]
+            .map(|it| format!("formations:{it}"));
+        let not_production = json!({ "effect": "Deny", "action": ["*"], "resource": [format!("srn:*:formation:{formation}")] });
+        let allow = |action: Value, resource: &str| json!({ "effect": "Allow", "action": action, "resource": [resource] });
+        let dev = "srn:*:stack:*-dev";
+        match self {
+            Self::DevKey => {
+                json!([allow(json!(["stacks:*"]), dev), allow(json!(["formations:*"]), "*"), not_production])
+            }
+            Self::DevPlanKey => {
+                json!([allow(json!(plan_stacks), dev), allow(json!(plan_formations), "*"), not_production])
+            }
+            Self::PlanKey => json!([allow(json!(plan_stacks), "*"), allow(json!(plan_formations), "*")]),
+            Self::Nobody => json!([]),
+        }
+    }
+
+    pub(crate) fn reads(self, side: Side) -> bool {
+        self == Self::PlanKey || (side == Side::Own && self != Self::Nobody)
+    }
+
+    fn writes(self, side: Side) -> bool {
+        self == Self::DevKey && side == Side::Own
+    }
+
+    pub(crate) fn predict(self, mode: Mode, needs: &[Need]) -> Prediction {
+        let lacks = |need: &Need| match (*need, mode) {
+            (Need::Read(side), _) | (Need::Act(side), Mode::Preview) => !self.reads(side),
+            (Need::Write(side), _) | (Need::Act(side) | Need::Connect(side), Mode::Run) => !self.writes(side),
+            (Need::Connect(_), Mode::Preview) | (Need::Host | Need::Doubt, _) => false,
+        };
+        let on_host = needs.contains(&Need::Host);
+        match (needs.iter().any(lacks), on_host) {
+            (true, false) => Prediction::Forbidden,
+            (true, true) => Prediction::Refusal,
+            (false, true) if mode == Mode::Run => Prediction::Refusal,
+            (false, _) if on_host || needs.contains(&Need::Doubt) => Prediction::Either,
+            (false, _) => Prediction::Success,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Caller::{DevKey, DevPlanKey, Nobody, PlanKey};
+    use super::Prediction::{Either, Forbidden, Refusal, Success};
+    use super::Side::{Own, Production};
+    use super::*;
+
+    #[test]
+    fn each_need_has_its_prediction_for_each_caller() {
+        let table = [
+            (Mode::Preview, Need::Act(Own), [Success, Success, Success, Forbidden]),
+            (Mode::Run, Need::Act(Own), [Success, Forbidden, Forbidden, Forbidden]),
+            (Mode::Preview, Need::Act(Production), [Forbidden, Forbidden, Success, Forbidden]),
+            (Mode::Run, Need::Read(Production), [Forbidden; 4]),
+            (Mode::Preview, Need::Write(Own), [Success, Forbidden, Forbidden, Forbidden]),
+            (Mode::Preview, Need::Connect(Production), [Success, Success, Success, Forbidden]),
+            (Mode::Run, Need::Connect(Production), [Forbidden; 4]),
+            (Mode::Preview, Need::Host, [Either, Either, Either, Refusal]),
+            (Mode::Run, Need::Host, [Refusal; 4]),
+            (Mode::Run, Need::Doubt, [Either, Forbidden, Forbidden, Forbidden]),
+        ];
+        for (mode, need, expected) in table {
+            let predicted =
+                [DevKey, DevPlanKey, PlanKey, Nobody].map(|it| it.predict(mode, &[Need::Act(Own), need]));
+            assert_eq!(predicted, expected, "{mode:?} {need:?}");
+        }
+    }
+}

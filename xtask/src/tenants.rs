@@ -1,0 +1,137 @@
+//! The non-interference test; see [`formwork_tenants`].
+
+use crate::{TaskError, cargo};
+use formwork_rules::Law;
+use formwork_store::testing::TestPostgres;
+use formwork_tenants::{Campaign, Report, Tally};
+use std::ops::ControlFlow;
+use std::sync::{Mutex, PoisonError};
+use std::time::Instant;
+
+/// A run of this many seeds must use every route, and have many requests that succeed and many that are refused.
+const FULL_RUN: u64 = 1000;
+
+#[derive(Debug, PartialEq, Eq)]
+struct Options<'a> {
+    seeds: u64,
+    first_seed: u64,
+    jobs: usize,
+    bin: Option<&'a str>,
+    keep_going: bool,
+    /// Whether the stories of seeds that pass are printed too.
+    show: bool,
+    without: Option<Law>,
+}
+
+/// Plays the seeds. Without `--bin` it builds the binary.
+pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
+    let options = Options::parse(arguments).ok_or(TaskError::Usage)?;
+    let formwork = match (options.without, options.bin) {
+        (Some(_), None) => cargo::formwork_with_law_switches()?,
+        (_, bin) => cargo::formwork(bin, cargo::FAST)?,
+    };
+    let postgres = TestPostgres::start().map_err(failed)?;
+    let campaign = Campaign {
+        formwork: &formwork,
+        postgres: &postgres.directory().join(".s.PGSQL.5432"),
+        without_law: options.without.map(Law::name),
+        jobs: options.jobs,
+    };
+    let seeds: Vec<u64> =
+        (options.first_seed..=u64::MAX).zip(0..options.seeds).map(|(seed, _)| seed).collect();
+    let (failures, tally) = options.play(campaign, &seeds)?;
+    let reproductions: Vec<String> = failures.iter().map(Report::reproduction).collect();
+    match (campaign.without_law, failures.len()) {
+        (None, 0)
+            if options.seeds >= FULL_RUN && !(tally.is_balanced() && tally.unused_routes().is_empty()) =>
+        {
+            Err(failed(format!("the seeds cover too little: {tally}; unused: {:?}", tally.unused_routes())))
+        }
+        (None, 0) => {
+            println!("all {} seeds pass: {tally}", options.seeds);
+            Ok(())
+        }
+        (None, count) => Err(failed(format!("{count} seed(s) found a fault:\n{}", reproductions.join("\n")))),
+        (Some(law), 0) => Err(failed(format!("no seed fails without the law `{law}`"))),
+        (Some(law), count) => {
+            // A seed that also fails with the law says nothing about that law.
+            println!("playing the failed seeds again with every law");
+            let seeds: Vec<u64> = failures.iter().map(|report| report.seed).collect();
+            if let Some(report) = options.play(Campaign { without_law: None, ..campaign }, &seeds)?.0.first()
+            {
+                return Err(failed(format!("a seed fails with every law too: {}", report.reproduction())));
+            }
+            println!("the law `{law}` is needed by {count} seed(s): {} --without {law}", reproductions[0]);
+            Ok(())
+        }
+    }
+}
+
+impl<'a> Options<'a> {
+    fn parse(arguments: &[&'a str]) -> Option<Self> {
+        let mut options = Self {
+            seeds: FULL_RUN,
+            first_seed: 1,
+            jobs: std::thread::available_parallelism().map_or(1, usize::from).min(8),
+            bin: None,
+            keep_going: false,
+            show: false,
+            without: None,
+        };
+        let mut words = arguments.iter().copied();
+        while let Some(flag) = words.next() {
+            match flag {
+                "--seeds" => options.seeds = words.next()?.parse().ok()?,
+                "--seed" => options.first_seed = words.next()?.parse().ok()?,
+                "--jobs" => options.jobs = words.next()?.parse().ok()?,
+                "--bin" => options.bin = Some(words.next()?),
+                "--keep-going" => options.keep_going = true,
+                "--show" => options.show = true,
+                "--without" if words.next()? == Law::Effects.name() => options.without = Some(Law::Effects),
+                _ => return None,
+            }
+        }
+        Some(options)
+    }
+
+    /// Returns the reports with faults, and the counts of all.
+    fn play(&self, campaign: Campaign<'_>, seeds: &[u64]) -> Result<(Vec<Report>, Tally), TaskError> {
+        let (started, results) = (Instant::now(), Mutex::new((Vec::new(), Tally::default())));
+        let each = |report: Report| {
+            let passed = report.fault.is_none();
+            if self.show || !passed {
+                println!("{report}\n");
+            } else if report.seed.is_multiple_of(100) {
+                println!("seed {} passed, at {:.0?}", report.seed, started.elapsed());
+            }
+            let mut results = results.lock().unwrap_or_else(PoisonError::into_inner);
+            results.1.add(&report.tally);
+            results.0.extend((!passed).then_some(report));
+            if passed || self.keep_going { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        };
+        campaign.run(seeds, &each).map_err(failed)?;
+        Ok(results.into_inner().unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
+fn failed(reason: impl Into<formwork_tenants::Error>) -> TaskError {
+    TaskError::Failed { command: "tenants".to_owned(), stderr: reason.into().to_string() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(line: &str) -> Option<Options<'_>> {
+        Options::parse(&line.split_whitespace().collect::<Vec<_>>())
+    }
+
+    #[test]
+    fn options_are_read_and_unknown_ones_rejected() {
+        let options = parse("--seed 7 --seeds 3 --without effects").unwrap();
+        assert_eq!((options.first_seed, options.seeds, options.without), (7, 3, Some(Law::Effects)));
+        for line in ["--without place", "--without", "--seeds many", "--shrink"] {
+            assert_eq!(parse(line), None, "{line}");
+        }
+    }
+}
