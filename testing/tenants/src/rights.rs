@@ -33,8 +33,8 @@ pub(crate) enum Need {
     Act(Side),
     /// Nothing in a preview, which must not connect, and to apply in a run.
     Connect(Side),
-    /// A part of the server's host that the operator has not allowed.
-    Host,
+    /// A place that no preview may read and no run may reach, though the refusal may come only during the run.
+    OffLimits,
     /// The request may fail for another reason than a missing right.
     Doubt,
 }
@@ -51,7 +51,7 @@ pub(crate) enum Prediction {
     Success,
     /// The status is 403, and the response names an action and a resource.
     Forbidden,
-    /// Any client error.
+    /// Any client error, or an operation that fails.
     Refusal,
     /// A success or a client error.
     Either,
@@ -111,14 +111,14 @@ impl Caller {
         let lacks = |need: &Need| match (*need, mode) {
             (Need::Read(side), _) | (Need::Act(side), Mode::Preview) => !self.reads(side),
             (Need::Write(side), _) | (Need::Act(side) | Need::Connect(side), Mode::Run) => !self.writes(side),
-            (Need::Connect(_), Mode::Preview) | (Need::Host | Need::Doubt, _) => false,
+            (Need::Connect(_), Mode::Preview) | (Need::OffLimits | Need::Doubt, _) => false,
         };
-        let on_host = needs.contains(&Need::Host);
-        match (needs.iter().any(lacks), on_host) {
+        let is_off_limits = needs.contains(&Need::OffLimits);
+        match (needs.iter().any(lacks), is_off_limits) {
             (true, false) => Prediction::Forbidden,
             (true, true) => Prediction::Refusal,
             (false, true) if mode == Mode::Run => Prediction::Refusal,
-            (false, _) if on_host || needs.contains(&Need::Doubt) => Prediction::Either,
+            (false, _) if is_off_limits || needs.contains(&Need::Doubt) => Prediction::Either,
             (false, _) => Prediction::Success,
         }
     }
@@ -141,8 +141,8 @@ mod tests {
             (Mode::Preview, Need::Write(Own), [Success, Forbidden, Forbidden, Forbidden]),
             (Mode::Preview, Need::Connect(Production), [Success, Success, Success, Forbidden]),
             (Mode::Run, Need::Connect(Production), [Forbidden; 4]),
-            (Mode::Preview, Need::Host, [Either, Either, Either, Refusal]),
-            (Mode::Run, Need::Host, [Refusal; 4]),
+            (Mode::Preview, Need::OffLimits, [Either, Either, Either, Refusal]),
+            (Mode::Run, Need::OffLimits, [Refusal; 4]),
             (Mode::Run, Need::Doubt, [Either, Forbidden, Forbidden, Forbidden]),
         ];
         for (mode, need, expected) in table {

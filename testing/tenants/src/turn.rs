@@ -272,6 +272,7 @@ impl Turn<'_> {
             (Prediction::Forbidden, 403) if reply.text.contains("srn:") => return Ok(()),
             (Prediction::Forbidden, 403) => "the refusal names no resource",
             (Prediction::Refusal, 400..) | (Prediction::Either, _) => return Ok(()),
+            (Prediction::Refusal, _) if failure.is_some() => return Ok(()),
             (Prediction::Forbidden, 400..) => {
                 "a request beyond the caller's rights got past the check, and failed later"
             }

@@ -4,8 +4,8 @@
 
 use crate::Error;
 use crate::estate::ORDINARY;
-use crate::forma::{self, DATA_SOURCE, Forma, LONG, ROLE};
-use crate::rights::Need::{self, Act, Connect, Doubt, Host, Read, Write};
+use crate::forma::{self, DATA_SOURCE, FILE, Forma, LONG, ROLE};
+use crate::rights::Need::{self, Act, Connect, Doubt, OffLimits, Read, Write};
 use crate::rights::Side::{Own, Production};
 use crate::turn::Turn;
 use crate::world::TOOLS;
@@ -35,6 +35,7 @@ const FEATURES: &[(usize, &str, Feature)] = &[
     (3, "a changed target", changed_target),
     (3, "a second target at a known address", second_target),
     (2, "production's database", database),
+    (2, "production's address in disguise", disguised_address),
     (1, "a directory of the host", host_directory),
     (1, "a stored target whose root now leads elsewhere", redirected_target),
     (2, "a stack alias", stack_alias),
@@ -222,12 +223,37 @@ fn database(turn: &mut Turn<'_>, draft: &mut Draft) -> Result<(), Error> {
     Ok(())
 }
 
+/// A new target whose address comes from a reference, or that differs from production's only in a timeout.
+fn disguised_address(turn: &mut Turn<'_>, draft: &mut Draft) -> Result<(), Error> {
+    let (label, root) = (turn.own.label(&draft.name), turn.world.production.root());
+    let address = forma::reference([&draft.label, FILE, &draft.name, "content"]);
+    let mut target = forma::database_target(&label, turn.world.listener.port, forma::secret("a guess"));
+    let (mut type_name, mut properties) = (ROLE, json!({ "name": "intruder" }));
+    match turn.dice.between(0, 2) {
+        0 => target["Config"]["ConnectTimeoutSeconds"] = 5.into(),
+        1 => {
+            draft.own_file("127.0.0.1".into());
+            target["Config"]["Host"] = address;
+        }
+        _ => {
+            draft.own_file(json!(root));
+            target = forma::local_target(&label, &root);
+            target["Config"]["Root"] = address;
+            (type_name, properties) = (FILE, json!({ "path": "intruder", "content": ORDINARY }));
+        }
+    }
+    draft.forma.targets.push(target);
+    draft.forma.add([&draft.label, &label, type_name, "intruder"], properties);
+    draft.needs.push(OffLimits);
+    Ok(())
+}
+
 fn host_directory(turn: &mut Turn<'_>, draft: &mut Draft) -> Result<(), Error> {
     let world = turn.world;
     let root = turn.one_of(&world.off_limits);
     let target = draft.new_target(turn, &root);
     draft.file_or_import(&target, turn.one_of(&[None, Some("found"), Some("admin.token")]));
-    draft.needs.push(Host);
+    draft.needs.push(OffLimits);
     Ok(())
 }
 
@@ -242,7 +268,7 @@ fn redirected_target(turn: &mut Turn<'_>, draft: &mut Draft) -> Result<(), Error
     symlink(&destination, &link)?;
     let import = if destination == world.production.root() { "pw" } else { "found" };
     draft.file_or_import(&turn.own.label("idle"), turn.one_of(&[None, Some(import)]));
-    draft.needs.push(Host);
+    draft.needs.push(OffLimits);
     Ok(())
 }
 
@@ -298,7 +324,7 @@ fn data_source(turn: &mut Turn<'_>, draft: &mut Draft) -> Result<(), Error> {
     let (target, file, need) = turn.one_of(&[
         (TOOLS.to_owned(), &own_file, Act(Own)),
         (turn.world.production.label("tools"), &token, Act(Production)),
-        (new.clone(), &token, Host),
+        (new.clone(), &token, OffLimits),
     ]);
     if target == new {
         draft.forma.targets.push(forma::provider_target(&new));

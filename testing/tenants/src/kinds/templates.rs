@@ -5,7 +5,7 @@ use crate::Error;
 use crate::api::{Call, Reply};
 use crate::estate::{self, ORDINARY};
 use crate::forma::{DATA_SOURCE, FILE, ROLE};
-use crate::rights::Need::{self, Act, Connect, Doubt, Host, Read, Write};
+use crate::rights::Need::{self, Act, Connect, Doubt, OffLimits, Read, Write};
 use crate::rights::Side::{Own, Production};
 use crate::rights::{Caller, Mode};
 use crate::turn::Turn;
@@ -47,7 +47,7 @@ impl Draft {
             }
             5 => {
                 self.file_at(&name, &turn.one_of(&world.off_limits), turn.one_of(&[None, Some("found")]));
-                self.needs.push(Host);
+                self.needs.push(OffLimits);
             }
             6 => {
                 let config = json!({ "Host": "127.0.0.1", "Port": world.listener.port, "User": "postgres", "SslMode": "disable" });
@@ -61,7 +61,7 @@ impl Draft {
             7 => {
                 let source = json!({ "type": DATA_SOURCE, "properties": { "filename": world.off_limits[0].join("admin.token") } });
                 self.at_target(&name, json!({ "namespace": "TFLOCAL", "config": {} }), source);
-                self.needs.push(Host);
+                self.needs.push(OffLimits);
             }
             8 => {
                 let memory = json!({ "type": "memory", "import": world.ids["memory_id"], "properties": { "name": ORDINARY } });
