@@ -6,6 +6,7 @@ mod attacks;
 mod conformance;
 mod contents;
 mod files;
+mod host;
 mod kept;
 mod leftovers;
 mod listing;
