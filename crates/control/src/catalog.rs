@@ -19,11 +19,14 @@ pub struct OutsideTypes {
     pub custom: CustomTypes,
     /// The types of plugins.
     pub plugins: PluginTypes,
+    /// The parts of this machine that their targets may reach; `None` checks nothing, which suits only plugins that
+    /// cannot reach it.
+    pub host: Option<crate::HostAccess>,
 }
 
 impl From<CustomTypes> for OutsideTypes {
     fn from(custom: CustomTypes) -> Self {
-        Self { custom, plugins: PluginTypes::default() }
+        Self { custom, ..Self::default() }
     }
 }
 

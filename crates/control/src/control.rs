@@ -10,6 +10,7 @@ use crate::background::{
 use crate::catalog::ResourceTypes;
 use crate::conventions::{FormationNames, FrontEndConventions};
 use crate::deploy::Deployer;
+use crate::deploy::host::HostGuard;
 use crate::engine::{ProviderReads, RunningOperations};
 use crate::finish::Finisher;
 use crate::forma::{FormaPlanner, FormaStacks, Formae, State};
@@ -100,7 +101,8 @@ impl Control {
         outside: OutsideTypes,
     ) -> BoxFuture<'static, Result<Arc<Self>, ControlError>> {
         Box::pin(async move {
-            let OutsideTypes { custom, plugins } = outside;
+            let OutsideTypes { custom, plugins, host } = outside;
+            let host = host.map(Arc::new);
             instance::claim(&*store, &key).await?;
             store.bind_to_key(key.id().to_string());
             let reader = store.reader();
@@ -108,7 +110,9 @@ impl Control {
             pause_restored(&*store, &key).await?;
             let platform = Platform::new(store.clone(), key.clone());
             let PluginTypes { catalog: declared, served, namespaces, schemas, writer, installed } = plugins;
-            let registry = Arc::new(registry(&platform, &custom, served, &clock, &options.engine)?);
+            let guard = host.clone().map(|host| HostGuard { host, reader: reader.clone(), key: key.clone() });
+            let registry =
+                Arc::new(registry(&platform, TargetPlugin(guard), &custom, served, &clock, &options.engine)?);
             for plugin in &namespaces {
                 registry.register_namespace(plugin.clone());
             }
@@ -137,6 +141,7 @@ impl Control {
                 schemas,
                 writer,
                 installed,
+                host,
                 key,
                 clock,
                 default_project,
@@ -367,6 +372,7 @@ impl Control {
 /// platform's when they were loaded.
 fn registry(
     platform: &Arc<Platform>,
+    targets: TargetPlugin,
     custom: &CustomTypes,
     plugins: Vec<(Arc<dyn ResourcePlugin>, Vec<TypeName>)>,
     clock: &Arc<dyn Clock>,
@@ -377,7 +383,7 @@ fn registry(
     };
     let registry = Registry::monitored(options.monitor.clone());
     registry.register(platform.clone(), Platform::catalog().names()).map_err(clash)?;
-    registry.register(Arc::new(TargetPlugin), [TARGET_TYPE.into()]).map_err(clash)?;
+    registry.register(Arc::new(targets), [TARGET_TYPE.into()]).map_err(clash)?;
     let clock = clock.clone();
     let now: formwork_handler::Now = Arc::new(move || clock.now());
     for (type_name, plugin) in custom.plugins(&now) {

@@ -45,6 +45,7 @@ impl Hooks for Finisher {
             writes.push(doc.update(&stack.id, None));
         }
         writes.extend(adopted(ending));
+        writes.extend(crate::deploy::host::host_check_done(ending));
         writes.extend(crate::background::target_records(&*self.reader, ending).await?);
         writes.extend(crate::deploy::scope_records(&*self.reader, ending).await?);
         Ok(writes)

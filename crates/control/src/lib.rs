@@ -56,6 +56,7 @@ mod tally;
 mod target_config;
 mod target_type;
 
+pub use access::host::HostAccess;
 pub use access::{
     AuditEntry, AuditLog, Authentication, Identity, Logins, PlatformDirectory, Project, Tokens, UserChange,
     Users,
@@ -111,3 +112,4 @@ pub use formwork_identity::{
     Via,
 };
 pub use formwork_platform::{Made, UpdateMode};
+pub use formwork_plugin::HostPaths;

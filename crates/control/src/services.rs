@@ -28,6 +28,7 @@ pub(crate) struct Services {
     pub(crate) schemas: Option<Arc<dyn Schemas>>,
     pub(crate) writer: Option<Arc<dyn ExtractWriter>>,
     pub(crate) installed: Vec<InstalledPlugin>,
+    pub(crate) host: Option<Arc<crate::HostAccess>>,
     pub(crate) key: InstanceKey,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) limits: Limits,

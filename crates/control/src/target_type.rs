@@ -4,6 +4,7 @@
 //! configuration may refer to other resources, and its secrets are encrypted with the row. Creating one calls
 //! no provider. The engine passes a plugin the `config` of each object's target.
 
+use crate::deploy::host::HostGuard;
 use async_trait::async_trait;
 use formwork_model::{
     CheckContext, Diagnostic, DiagnosticCode, Expr, ExprLeaf, ImmutableRule, Json, Kind, LookupRule, Part,
@@ -162,9 +163,20 @@ fn is_namespace(text: &str) -> bool {
         && letters.all(|letter| letter.is_ascii_alphanumeric())
 }
 
-/// The plugin for targets. It calls no provider, so its calls never fail and are idempotent.
-#[derive(Debug)]
-pub(crate) struct TargetPlugin;
+/// The plugin for targets. It calls no provider, so its calls are idempotent, and fail only if its guard objects.
+pub(crate) struct TargetPlugin(pub(crate) Option<HostGuard>);
+
+impl TargetPlugin {
+    async fn refusal(
+        &self,
+        operation: Operation,
+        context: &CallContext,
+        properties: &Secret<Json>,
+    ) -> Option<ProgressResult> {
+        let message = self.0.as_ref()?.objection(context, properties.expose()).await?;
+        Some(ProgressResult::failure(operation, formwork_plugin::OperationErrorCode::AccessDenied, message))
+    }
+}
 
 #[async_trait]
 impl ResourcePlugin for TargetPlugin {
@@ -182,6 +194,9 @@ impl ResourcePlugin for TargetPlugin {
         context: &CallContext,
         request: CreateRequest,
     ) -> Result<ProgressResult, PluginError> {
+        if let Some(refusal) = self.refusal(Operation::Create, context, &request.properties).await {
+            return Ok(refusal);
+        }
         let row = context.row.as_ref().map_or("", |row| row.as_str());
         let native_id = format!("tgt_{}", &sha256_hex(row.as_bytes())[..16]);
         Ok(ProgressResult::success(Operation::Create, native_id.into(), shown(&request.properties)))
@@ -193,7 +208,14 @@ impl ResourcePlugin for TargetPlugin {
         Ok(ReadResult::present(request.resource_type, request.native_id, properties))
     }
 
-    async fn update(&self, _: &CallContext, request: UpdateRequest) -> Result<ProgressResult, PluginError> {
+    async fn update(
+        &self,
+        context: &CallContext,
+        request: UpdateRequest,
+    ) -> Result<ProgressResult, PluginError> {
+        if let Some(refusal) = self.refusal(Operation::Update, context, &request.desired_properties).await {
+            return Ok(refusal);
+        }
         let shown = shown(&request.desired_properties);
         Ok(ProgressResult::success(Operation::Update, request.native_id, shown))
     }

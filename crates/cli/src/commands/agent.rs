@@ -48,7 +48,9 @@ fn listener(
     Err(CommandError::Argument(format!("TLS needs {missing}")))
 }
 
-async fn start(settings: Settings, arguments: &AgentStart) -> Result<Exit, CommandError> {
+async fn start(mut settings: Settings, arguments: &AgentStart) -> Result<Exit, CommandError> {
+    // Plugins must stay away from the key, wherever it is named.
+    settings.tls_key = arguments.tls_key.clone().or(settings.tls_key);
     let listen = listener(&settings, arguments)?;
     let mut stop = StopRequest::listen();
     let mut has_announced_wait = false;

@@ -388,8 +388,9 @@ async fn outside_types(
     custom: CustomTypes,
     settings: &Settings,
 ) -> Result<(Arc<Plugins>, OutsideTypes), SessionError> {
-    let plugins = plugins::load(context, &settings.data_dir).await?;
-    let types = OutsideTypes { custom, plugins: plugins::types(&plugins) };
+    let host = plugins::host_access(settings);
+    let plugins = plugins::load_on_host(context, &settings.data_dir, Some(&host.paths)).await?;
+    let types = OutsideTypes { custom, plugins: plugins::types(&plugins), host: Some(host) };
     Ok((plugins, types))
 }
 

@@ -3,8 +3,8 @@
 use crate::context::{BoxFuture, Context};
 use crate::error::SessionError;
 use crate::packages;
-use formwork_config::{DataDir, Environment, PluginEntry, PluginSettings};
-use formwork_control::{InstalledPlugin, PluginTypes};
+use formwork_config::{AllowedOnHost, DataDir, Environment, PluginEntry, PluginSettings, Settings};
+use formwork_control::{HostAccess, HostPaths, InstalledPlugin, PluginTypes};
 use formwork_forma::extract::PklWriter;
 use formwork_model::TypeRules as _;
 use formwork_plugin_host::{
@@ -23,8 +23,28 @@ pub fn load<'a>(
     context: &'a Context,
     data_dir: &'a DataDir,
 ) -> BoxFuture<'a, Result<Arc<Plugins>, SessionError>> {
+    load_on_host(context, data_dir, None)
+}
+
+/// The parts of this machine that a server's targets may reach.
+pub(super) fn host_access(settings: &Settings) -> HostAccess {
+    let AllowedOnHost { local_roots, kubeconfigs, postgres_sockets, providers } =
+        settings.allowed_on_host.clone();
+    let paths = HostPaths::new(settings.private_paths(&Environment::from_process()), local_roots);
+    HostAccess { paths, kubeconfigs, postgres_sockets, providers }
+}
+
+/// Like [`load`], for a server: the plugins are told which paths they must refuse.
+pub(super) fn load_on_host<'a>(
+    context: &'a Context,
+    data_dir: &'a DataDir,
+    paths: Option<&'a HostPaths>,
+) -> BoxFuture<'a, Result<Arc<Plugins>, SessionError>> {
     Box::pin(async move {
-        let settings = settings(data_dir)?;
+        let mut settings = settings(data_dir)?;
+        settings
+            .environment
+            .extend(paths.map(|it| (HostPaths::VARIABLE.to_owned(), Secret::new(it.to_variable()))));
         let cache = data_dir.exists().then(|| settings.cache.clone());
         let options = HostOptions { built_in: (context.built_in)(data_dir), ..host_options(settings, cache) };
         Ok(Plugins::load(options).await)

@@ -5,6 +5,8 @@ pub(crate) mod actors;
 mod audit_log;
 mod authenticate;
 pub(crate) mod authorise;
+pub(crate) mod host;
+pub(crate) mod host_config;
 mod logins;
 pub(crate) mod operations;
 pub(crate) mod projects;

@@ -2,6 +2,7 @@
 //! imports it.
 
 use super::HealthMonitor;
+use super::local_files::{is_inside, root_of, withhold_content};
 use crate::access::actors::system_principal;
 use crate::access::stacks::stack_request;
 use crate::access::{Authoriser, ProjectRecords};
@@ -19,6 +20,7 @@ use formwork_model::{
 use formwork_store_core::{DomainTx, NewObject, Reader, Store};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// The actor of scheduled discovery.
@@ -195,8 +197,13 @@ impl Discovery {
         }
         let mut docs = Vec::new();
         let mut scopes = Scopes::new(&self.deployer, ScopeSource::Plugins);
-        for doc in discoveries.found.into_iter().map(|found| UnmanagedDoc::of(target, found)) {
-            if complete.contains(&doc.type_name) && doc.is_unmanaged(project, &mut scopes).await? {
+        let nested = self.nested_roots(target).await?;
+        for mut doc in discoveries.found.into_iter().map(|found| UnmanagedDoc::of(target, found)) {
+            withhold_content(&mut doc);
+            if complete.contains(&doc.type_name)
+                && !is_inside(&doc, &nested)
+                && doc.is_unmanaged(project, &mut scopes).await?
+            {
                 docs.push(doc);
             }
         }
@@ -204,6 +211,18 @@ impl Discovery {
         scopes.record().await?;
         all.found.extend(docs.iter().map(FoundResource::of));
         self.store_found(project, target, complete, &docs).await
+    }
+
+    /// The roots of the LOCAL targets, in any project, that are below a target's root, relative to it.
+    async fn nested_roots(&self, target: &Row) -> Result<Vec<PathBuf>, ControlError> {
+        let mut nested = Vec::new();
+        let Some(root) = root_of(target) else { return Ok(nested) };
+        for project in self.projects.ids().await? {
+            let targets = self.reader.rows(&target_stack(&project)).await?;
+            let others = targets.iter().filter_map(root_of).filter(|other| *other != root);
+            nested.extend(others.filter_map(|other| Some(other.strip_prefix(&root).ok()?.to_owned())));
+        }
+        Ok(nested)
     }
 
     /// The discovery request for a target, with the objects and labels that are already known there.
@@ -252,7 +271,10 @@ impl Discovery {
             for record in tx.list(&query)?.items {
                 if new.get(record.id.as_str()).is_some_and(|new| new.doc == record.doc) {
                     new.remove(record.id.as_str());
-                } else if UnmanagedDoc::read(&record).is_none_or(|doc| complete.contains(&doc.type_name)) {
+                } else if serde_json::from_value::<UnmanagedDoc>(record.doc.clone())
+                    .ok()
+                    .is_none_or(|mut doc| complete.contains(&doc.type_name) || withhold_content(&mut doc))
+                {
                     tx.delete(&record.id)?;
                 }
             }

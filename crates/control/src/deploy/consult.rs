@@ -37,6 +37,7 @@ impl Deployer {
                 return Ok(result);
             }
             drop(result);
+            self.demand_host_for_questions(p, &request.desired.project, (&questions, request.rows)).await?;
             let asked = AskRequest {
                 project: &request.desired.project,
                 actor: &p.actor,

@@ -11,6 +11,7 @@
 //! | check the finished plan against the safety laws | `safety/` |
 //! | list the changes, with drift and plugin reviews | `changes.rs`, `drift.rs`, `reverted.rs`, `review.rs` |
 //! | authorise every step | `authorise.rs` |
+//! | keep targets off the server's own machine | `host.rs` |
 //! | start the operation | `start.rs`, `locks.rs` |
 //!
 //! **Architecture invariant:** nothing here knows a front end or can reach a use case. Where stacks
@@ -25,6 +26,7 @@ mod details;
 mod drift;
 mod endpoints;
 mod handler_limits;
+pub(crate) mod host;
 pub(crate) mod import;
 pub(crate) mod import_calls;
 mod locks;
@@ -79,6 +81,7 @@ pub(crate) struct Deployer {
     clock: Arc<dyn Clock>,
     conventions: &'static dyn StackConventions,
     handler_limits: Arc<HandlerLimits>,
+    host: Option<Arc<crate::HostAccess>>,
 }
 
 impl Deployer {
@@ -98,6 +101,7 @@ impl Deployer {
             clock: services.clock.clone(),
             conventions,
             handler_limits: Arc::default(),
+            host: services.host.clone(),
         }
     }
 }

@@ -79,6 +79,7 @@ impl Deployer {
         state: &mut Relocations,
         (observed, fresh): (&mut Observations, &Arc<FreshPrivate>),
     ) -> Result<(), ControlError> {
+        self.demand_host(principal, desired, (rows, &state.moves), state.may_connect).await?;
         let mut in_place = Vec::new();
         let mut is_open = state.may_matter(desired, rows);
         // Each round's results can change the possible moves, so repeat until none is unchecked.
@@ -96,6 +97,8 @@ impl Deployer {
                 key: &self.key,
                 incomplete: false,
             });
+            // A move can give a reference in a target another value.
+            self.demand_host(principal, desired, (rows, &state.moves), state.may_connect).await?;
             let endpoints = Endpoints {
                 desired,
                 rows,

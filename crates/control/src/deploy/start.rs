@@ -47,6 +47,9 @@ impl Deployer {
             start;
         let plan = prepared.plan;
         let decided = decided_steps(&plan, &prepared.rows, decisions)?;
+        records.extend(
+            self.demand_host_to_start(principal, project, &operation, (&plan, &prepared.rows)).await?,
+        );
         let new_rows = plan.steps.iter().filter_map(|step| match step.row {
             RowRef::New(number) => Some(number + 1),
             RowRef::Existing(_) => None,

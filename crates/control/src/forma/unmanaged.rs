@@ -162,7 +162,9 @@ impl UnmanagedDoc {
 
     /// Parses a record. One of an unknown shape is ignored.
     pub(crate) fn read(record: &StoredObject) -> Option<Self> {
-        serde_json::from_value(record.doc.clone()).ok()
+        let mut doc = serde_json::from_value(record.doc.clone()).ok()?;
+        crate::background::local_files::withhold_content(&mut doc);
+        Some(doc)
     }
 
     pub(crate) fn record(&self, project: &ProjectId) -> NewObject {

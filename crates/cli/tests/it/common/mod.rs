@@ -87,6 +87,9 @@ impl Home {
             .env_clear()
             .env("HOME", self.path())
             .env("PATH", std::env::var_os("PATH").unwrap_or_default())
+            // The plugins of tests are open to limited callers too, unless a test says otherwise.
+            .envs([("FORMWORK_ALLOWED_LOCAL_ROOTS", "/"), ("FORMWORK_ALLOWED_POSTGRES_SOCKETS", "/")])
+            .env("FORMWORK_ALLOWED_PROVIDERS", "*")
             .envs(self.environment.iter().map(|(name, value)| (name, value)))
             .stdin(Stdio::null())
             .stdout(Stdio::piped())

@@ -1,0 +1,216 @@
+//! Applies [`HostAccess`] wherever a configuration that is not stored yet could reach a plugin: before planning connects
+//! to it, before an operation starts, and, for a value that is unknown until then, before the operation stores it.
+
+use super::Deployer;
+use super::endpoints::{Endpoints, NewEndpoint};
+use super::scopes::is_target_named;
+use super::target_replacement::is_target;
+use crate::access::host::{HostAccess, Refusal, TargetChange, Verdict, is_limited};
+use crate::access::host_config::Config;
+use crate::{ControlError, Principal};
+use formwork_engine::Ending;
+use formwork_model::{
+    Action, Desired, Expr, InstanceKey, Json, OperationId, Path, Plan, ProjectId, Row, RowRef, StackDesired,
+    StackId, Step, Stored, TARGET_TYPE, WireCode, is_target_stack,
+};
+use formwork_planner::{Move, Question};
+use formwork_plugin::CallContext;
+use formwork_store_core::{AuditRecord, NewObject, ObjectWrite, Reader};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The object type of the record of an operation's targets that are still to be checked. It holds the stored properties
+/// of each, by label.
+const HOST_CHECK: &str = "host_check";
+/// The action of a refusal in the audit log.
+const REACH_HOST: &str = "targets:ReachHost";
+
+type Unchecked = BTreeMap<String, Option<Stored>>;
+
+impl Deployer {
+    /// Checks the targets that a desired state declares. A caller who may not connect to them can still plan them.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, after auditing it.
+    pub(crate) async fn demand_host(
+        &self,
+        p: &Principal,
+        desired: &Desired,
+        (rows, moves): (&[Row], &[Move]),
+        may_connect: bool,
+    ) -> Result<(), ControlError> {
+        let Some(host) = &self.host else { return Ok(()) };
+        let endpoints = Endpoints { desired, rows, moves, key: &self.key, conventions: self.conventions };
+        let refusal = |stack: &StackId, label: &str| {
+            let NewEndpoint::Declared(endpoint) = endpoints.after_plan(stack, label) else { return None };
+            let before = endpoints.stored(stack, label).and_then(sent);
+            let change = self.change(Config::declared(sent(&endpoint.row)?, before), before);
+            refusal_to_connect(host, &change, may_connect && is_limited(p))
+        };
+        let refused = desired.stacks.iter().find_map(|stack| {
+            let mut labels = stack.resources.iter().filter(|it| is_target(it)).map(|it| it.label.as_str());
+            let refused = labels.find_map(|label| Some((label, refusal(&stack.id, label)?)));
+            refused.or_else(|| is_limited(p).then(|| misused(stack)).flatten())
+        });
+        self.refuse_host(p, &desired.project, refused).await
+    }
+
+    /// Checks the configurations with which the planner's questions would be asked.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, after auditing it.
+    pub(super) async fn demand_host_for_questions(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        (questions, rows): (&[Question], &[Row]),
+    ) -> Result<(), ControlError> {
+        let Some(host) = &self.host else { return Ok(()) };
+        let mut seen = BTreeSet::new();
+        let refused = questions.iter().find_map(|question| {
+            let (label, declared) = (question.target.name.as_str(), question.target.declared.as_ref()?);
+            seen.insert((&question.stack, label)).then_some(())?;
+            let is_visible = |row: &&Row| row.stack == question.stack || is_target_stack(&row.stack);
+            let before =
+                rows.iter().filter(is_visible).find(|row| is_target_named(row, label)).and_then(sent);
+            let change = self.change(Config::planned(&declared.planned), before);
+            Some((label, refusal_to_connect(host, &change, is_limited(p))?))
+        });
+        self.refuse_host(p, project, refused).await
+    }
+
+    /// Checks the targets that a plan stores. Returns the record of those that [`HostGuard`] must check during the run.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, after auditing it.
+    pub(super) async fn demand_host_to_start(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        operation: &OperationId,
+        (plan, rows): (&Plan, &[Row]),
+    ) -> Result<Option<ObjectWrite>, ControlError> {
+        let Some(host) = &self.host else { return Ok(None) };
+        let (mut unchecked, mut refused) = (Unchecked::new(), None);
+        for step in plan.steps.iter().filter(|step| stores_target(step)) {
+            let row = rows.iter().find(|row| matches!(&step.row, RowRef::Existing(id) if *id == row.id));
+            let (label, before) = (step.label.as_str(), row.and_then(sent));
+            let after = step.after.as_ref().map_or_else(|| Config::sent(Json::Null), Config::planned);
+            let change = self.change(after, before);
+            match host
+                .private(&change)
+                .map(Verdict::Refused)
+                .or_else(|| is_limited(p).then(|| host.judge(&change)))
+            {
+                Some(Verdict::Refused(refusal)) => refused = refused.or(Some((label, refusal))),
+                Some(Verdict::Later) => _ = unchecked.insert(label.to_owned(), before.cloned()),
+                Some(Verdict::Allowed) | None => {}
+            }
+        }
+        self.refuse_host(p, project, refused).await?;
+        Ok((!unchecked.is_empty()).then(|| {
+            ObjectWrite::Insert(NewObject {
+                id: record_id(operation),
+                type_name: HOST_CHECK.to_owned(),
+                project: None,
+                doc: serde_json::json!(unchecked),
+                keys: Vec::new(),
+                links: Vec::new(),
+            })
+        }))
+    }
+
+    fn change(&self, after: Config, before: Option<&Stored>) -> TargetChange<'_> {
+        TargetChange { after, before: before.map(Config::stored), key: &self.key }
+    }
+
+    async fn refuse_host(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        refused: Option<(&str, Refusal)>,
+    ) -> Result<(), ControlError> {
+        let Some((label, refusal)) = refused else { return Ok(()) };
+        let meta = serde_json::json!({ "target": label, "setting": refusal.setting });
+        let record = AuditRecord {
+            at: self.clock.now(),
+            actor: p.actor.to_string(),
+            project: Some(project.clone()),
+            action: REACH_HOST.to_owned(),
+            subject: label.to_owned(),
+            allowed: false,
+            detail: serde_json::json!({ "by": refusal.setting.unwrap_or("the server's own files") }),
+        };
+        self.store.audit(record).await?;
+        Err(ControlError::new(WireCode::Forbidden, message(label, &refusal)).with_meta(meta))
+    }
+}
+
+/// Checks a target whose configuration was unknown when its operation started.
+pub(crate) struct HostGuard {
+    pub(crate) host: Arc<HostAccess>,
+    pub(crate) reader: Arc<dyn Reader>,
+    pub(crate) key: InstanceKey,
+}
+
+impl HostGuard {
+    /// Why a call must not store a target.
+    pub(crate) async fn objection(&self, context: &CallContext, properties: &Json) -> Option<String> {
+        let (operation, label) = context.operation.as_ref().zip(context.label.as_ref())?;
+        let mut unchecked: Unchecked = match self.reader.object(&record_id(operation)).await {
+            Ok(record) => serde_json::from_value(record?.doc).ok()?,
+            Err(error) => return Some(format!("Cannot check the target `{label}`: {error}. Apply again.")),
+        };
+        let before = unchecked.remove(label.as_str())?.as_ref().map(Config::stored);
+        let change = TargetChange { after: Config::sent(properties.clone()), before, key: &self.key };
+        refusal_to_connect(&self.host, &change, true).map(|refusal| message(label.as_str(), &refusal))
+    }
+}
+
+/// The write that removes an operation's record, if it may have one.
+pub(crate) fn host_check_done(ending: &Ending<'_>) -> Option<ObjectWrite> {
+    let is_open = |step: &Step| stores_target(step) && step.after.as_ref().is_some_and(|it| !it.is_known());
+    ending.plan.steps.iter().any(is_open).then(|| ObjectWrite::Delete { id: record_id(ending.operation) })
+}
+
+/// Nothing connects with an unknown value, so one is no reason to refuse.
+fn refusal_to_connect(host: &HostAccess, change: &TargetChange<'_>, is_limited: bool) -> Option<Refusal> {
+    host.private(change).or_else(|| match is_limited.then(|| host.judge(change))? {
+        Verdict::Refused(refusal) => Some(refusal),
+        Verdict::Allowed | Verdict::Later => None,
+    })
+}
+
+/// A template's target that a resource of another namespace uses. It would be judged as the wrong plugin's. The checks of
+/// a template miss that if a parameter supplies the namespace.
+fn misused(stack: &StackDesired) -> Option<(&str, Refusal)> {
+    let targets = stack.resources.iter().filter(|it| is_target(it));
+    let namespaces: BTreeMap<&str, Option<Expr>> =
+        targets.map(|it| (it.label.as_str(), it.properties.at(&Path::of(["namespace"])))).collect();
+    stack.resources.iter().find_map(|resource| {
+        let (label, namespace) = namespaces.get_key_value(resource.target.as_ref()?.as_str())?;
+        let (needed, _) = resource.type_name.as_str().split_once("::")?;
+        let namespace = namespace.as_ref().and_then(Expr::as_plain).and_then(Json::as_str);
+        (!namespace.is_some_and(|namespace| namespace.eq_ignore_ascii_case(needed))).then(|| {
+            let reason = format!("is used by `{}`, so its `namespace` must be `{needed}`", resource.label);
+            (*label, Refusal { reason, setting: None })
+        })
+    })
+}
+
+fn stores_target(step: &Step) -> bool {
+    step.type_name.as_str() == TARGET_TYPE
+        && matches!(step.action, Action::Create | Action::Update | Action::Replace)
+}
+
+fn sent(row: &Row) -> Option<&Stored> {
+    row.current.as_ref().map(|object| &object.sent)
+}
+
+fn record_id(operation: &OperationId) -> String {
+    format!("hck_{operation}")
+}
+
+fn message(label: &str, refusal: &Refusal) -> String {
+    format!("The target `{label}` {}.", refusal.reason)
+}
