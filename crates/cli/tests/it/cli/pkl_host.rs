@@ -129,16 +129,16 @@ fn requests_go_where_the_settings_say() {
 
 /// Modules that together are worth keeping, and one that has something of each.
 fn many_modules(home: &Home) {
-    fs::create_dir_all(home.path().join("birds")).expect("made");
+    fs::create_dir_all(home.path().join(".formwork-schemas")).expect("made");
     for number in 0..40 {
         let members: Vec<String> = (0..30)
             .map(|member| format!("/// Member {member}.\nm{member}: Int = {number} * {member}\n"))
             .collect();
-        home.write(&format!("birds/b{number}.pkl"), members.concat());
+        home.write(&format!(".formwork-schemas/b{number}.pkl"), members.concat());
     }
     home.write(
         "main.pkl",
-        "sum = import*(\"birds/*.pkl\").toMap().values.fold(0, (sum, it) -> sum + it.m7)\n",
+        "sum = import*(\".formwork-schemas/*.pkl\").toMap().values.fold(0, (sum, it) -> sum + it.m7)\n",
     );
 }
 
@@ -160,7 +160,7 @@ fn trees_of_large_programs_are_kept_and_never_trusted_over_the_source() {
     let written = fs::read(&file).expect("read");
     assert_eq!(value(), "5460");
     assert_eq!(fs::read(&file).expect("read"), written, "nothing was parsed anew");
-    home.write("birds/b0.pkl", "m7 = 1000\n");
+    home.write(".formwork-schemas/b0.pkl", "m7 = 1000\n");
     assert_eq!(value(), "6460", "a source that changed");
     for damaged in [&b""[..], b"nonsense", &written[..written.len() / 2], &[0xff; 5000]] {
         fs::write(&file, damaged).expect("written");
@@ -175,9 +175,27 @@ fn trees_of_large_programs_are_kept_and_never_trusted_over_the_source() {
 fn trees_are_not_kept_of_what_is_not_well_formed() {
     let home = Home::new();
     many_modules(&home);
-    home.write("birds/b1.pkl", format!("m7 = \n// {}\n", "x".repeat(40_000)));
+    home.write(".formwork-schemas/b1.pkl", format!("m7 = \n// {}\n", "x".repeat(40_000)));
     for _ in 0..2 {
         let ran = pkl(&home, &["eval", "main.pkl"]).exits(1);
         assert!(ran.stderr.contains("b1.pkl, line"), "{}", ran.stderr);
+    }
+}
+
+#[test]
+fn nothing_of_the_users_own_modules_is_kept() {
+    let home = Home::new();
+    many_modules(&home);
+    let old = home.path().join(".cache/formwork/pkl-trees/0123");
+    fs::create_dir_all(old.parent().expect("a directory")).expect("made");
+    fs::write(&old, "canary of an earlier release").expect("written");
+    home.write(
+        "own.pkl",
+        "amends \"main.pkl\"\nlocal canaryName = \"canary text\"\nsum = super.sum + canaryName.length\n",
+    );
+    for _ in 0..2 {
+        assert_eq!(pkl(&home, &["eval", "own.pkl", "-x", "sum"]).ok().stdout, "5471");
+        let [file] = <[PathBuf; 1]>::try_from(kept(&home)).expect("one file");
+        assert!(!String::from_utf8_lossy(&fs::read(file).expect("read")).contains("canary"));
     }
 }

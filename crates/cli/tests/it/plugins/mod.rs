@@ -16,6 +16,7 @@ mod extract;
 mod formae;
 mod formae_scripts;
 mod go;
+mod host;
 mod init;
 mod install;
 mod kubernetes_schema;
