@@ -4,7 +4,7 @@ use formwork_forma_model::is_forma_stack;
 use formwork_identity::IdentityError;
 use formwork_model::{Diagnostic, Diagnostics, ErrorCode, Failure, Json, ReleasedCode, StepId, WireCode};
 use formwork_platform::PlatformError;
-use formwork_store_core::{DomainError, DomainFailure, StoreError, Unavailable};
+use formwork_store_core::{AuditRecord, DomainError, DomainFailure, StoreError, Unavailable};
 
 /// A rejected request or an internal failure, as the API reports it.
 #[derive(Debug)]
@@ -19,8 +19,14 @@ pub struct ControlError {
     pub meta: Option<Json>,
     /// The problems in the input, each with its location.
     pub diagnostics: Vec<Diagnostic>,
+    /// For a refused read: the entry that the audit log still lacks.
+    pub refusal: Option<Refusal>,
     source: Option<Box<dyn std::error::Error + Send + Sync>>,
 }
+
+/// The audit entry of a refusal, for [`AuditLog::record_refusal`](crate::AuditLog::record_refusal).
+#[derive(Clone, Debug)]
+pub struct Refusal(pub(crate) Box<AuditRecord>);
 
 impl ControlError {
     /// An error without details.
@@ -31,6 +37,7 @@ impl ControlError {
             message: message.into(),
             meta: None,
             diagnostics: Vec::new(),
+            refusal: None,
             source: None,
         }
     }

@@ -18,7 +18,7 @@
 //! A deploy has these steps:
 //!
 //! ```text
-//! validate → observe → plan → authorise → start → run → finish
+//! authorise → validate → observe → plan → authorise the plan → start → run → finish
 //! ```
 //!
 //! **Architecture invariant:** every operation starts in `Deployer::start` (`deploy/start.rs`): applies, destroys and
@@ -71,7 +71,7 @@ pub use deploy::{
     ChangeDetails, Decisions, DeniedAction, DriftChange, DriftFound, PlanChange, PlanDiff, PropertyChange,
     ResourceDrift,
 };
-pub use error::ControlError;
+pub use error::{ControlError, Refusal};
 pub use forma::outputs::StackOutputs;
 pub use forma::settings::SettingChange;
 pub use forma::state::{ForgetResources, StateEntry};

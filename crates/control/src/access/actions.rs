@@ -1,6 +1,6 @@
 //! The IAM actions that the routes of a type require. A template that declares the type requires the same ones.
 
-use super::authorise::AccessRequest;
+use super::authorise::{AccessRequest, forbidden};
 use crate::{ControlError, Principal, TypeCatalog};
 use formwork_iam::{Context, Srn, Tag};
 use formwork_model::{
@@ -87,6 +87,12 @@ impl Access {
     /// The action required to list resources.
     pub(crate) fn list(&self) -> String {
         self.route.permission(self.route.list)
+    }
+
+    /// The error for a caller who reads a type that is for admins only.
+    pub(crate) fn only_for_admins(&self, p: &Principal, id: Option<&str>) -> ControlError {
+        let action = self.route.permission(if id.is_some() { self.route.get } else { self.route.list });
+        forbidden(p, &AccessRequest::global(action, Srn::global(self.srn_type, id.unwrap_or(ANY))))
     }
 
     /// The access request for reading one resource.

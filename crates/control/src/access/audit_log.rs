@@ -1,9 +1,9 @@
-//! Reading the audit log, and auditing reads in projects that ask for it.
+//! Reading the audit log, and auditing refused reads, and all reads in projects that ask for it.
 
 use super::Authoriser;
 use super::authorise::AccessRequest;
 use crate::services::Services;
-use crate::{ControlError, Principal};
+use crate::{ControlError, Principal, Refusal};
 use formwork_iam::Srn;
 use formwork_model::{Json, ProjectId, Timestamp};
 use formwork_store_core::{AuditRecord, Page, Reader};
@@ -15,7 +15,7 @@ const SRN_TYPE: &str = "audit";
 /// The most entries that can be paged through when the logs of several projects are merged.
 const MAX_MERGED_ENTRIES: usize = 1_000;
 
-/// A decision on a write.
+/// A decision on a write, a refusal, or a read of a secret.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AuditEntry {
     /// The time of the decision.
@@ -75,6 +75,15 @@ impl AuditLog {
             };
             Ok(Page { items: page.items.into_iter().map(AuditEntry::from).collect(), total: page.total })
         })
+    }
+
+    /// Audits a refusal that a use case has left to its caller.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn record_refusal(&self, Refusal(record): Refusal) -> BoxFuture<'_, Result<(), ControlError>> {
+        let Authoriser { store, clock, .. } = &*self.authoriser;
+        Box::pin(async move { Ok(store.audit(AuditRecord { at: clock.now(), ..*record }).await?) })
     }
 
     /// A page of the merged logs of several projects.

@@ -2,9 +2,9 @@
 //! transaction of the write, a denied one on its own.
 
 use super::Authoriser;
-use crate::{ControlError, Principal};
+use crate::{ControlError, Principal, Refusal};
 use formwork_iam::{Context, Decision, Srn, decide};
-use formwork_model::{Json, ProjectId, WireCode};
+use formwork_model::{Json, ProjectId, Timestamp, WireCode};
 use formwork_store_core::{AuditRecord, DomainError, DomainTx, Store};
 use std::borrow::Cow;
 
@@ -54,6 +54,14 @@ impl<'a> AccessRequest<'a> {
 pub(crate) struct Permit(AuditRecord);
 
 impl Permit {
+    /// A permit for a decision that the caller has made: the action is granted, or another permission implies it.
+    pub(crate) fn implied(mut record: AuditRecord) -> Self {
+        if !std::mem::replace(&mut record.allowed, true) {
+            record.detail["by"] = "implied by permissions on stacks".into();
+        }
+        Self(record)
+    }
+
     /// The audit record, completed with the subject and the details of the write.
     pub(crate) fn record(self, subject: &str, detail: Json) -> AuditRecord {
         let mut record = self.0;
@@ -112,9 +120,59 @@ fn truncated(text: &str) -> String {
     text.chars().take(MAX_AUDITED_CHARS).collect()
 }
 
-/// The error for a denied request.
-pub(crate) fn forbidden() -> ControlError {
-    ControlError::new(WireCode::Forbidden, "Forbidden")
+/// The error for a denied request. It is not audited yet.
+pub(crate) fn forbidden(p: &Principal, question: &AccessRequest<'_>) -> ControlError {
+    let mut error = forbidden_for(p, question);
+    error.refusal = Some(Refusal(Box::new(audit_record(p, question, "", Timestamp(0)))));
+    error
+}
+
+fn forbidden_for(p: &Principal, question: &AccessRequest<'_>) -> ControlError {
+    let reason = if question.admin_only && !p.is_admin() {
+        "only an admin who is not confined to a project has that permission"
+    } else if question.project.is_some_and(|project| !sees(p, project)) {
+        "the credential is confined to another project"
+    } else {
+        ""
+    };
+    forbidden_all(&[(question.clone(), reason)])
+}
+
+/// The error that names missing actions and their resources. A reason that is not empty follows each.
+pub(crate) fn forbidden_all(missing: &[(AccessRequest<'_>, &str)]) -> ControlError {
+    let in_words = |(question, reason): &(AccessRequest<'_>, &str)| {
+        let needed = format!("`{}` on `{}`", question.action, question.srn);
+        if reason.is_empty() { needed } else { format!("{needed} ({reason})") }
+    };
+    let to_json = |(question, _): &(AccessRequest<'_>, &str)| serde_json::json!({ "action": question.action, "resource": question.srn.to_string() });
+    let needed: Vec<String> = missing.iter().map(in_words).collect();
+    let denied: Vec<Json> = missing.iter().map(to_json).collect();
+    ControlError::new(
+        WireCode::Forbidden,
+        format!("Forbidden: this request needs {}.", needed.join(", and ")),
+    )
+    .with_meta(serde_json::json!({ "denied_actions": denied }))
+}
+
+/// Decides a request and returns the decision as an audit record, without storing it.
+pub(crate) fn audit_record(
+    p: &Principal,
+    question: &AccessRequest<'_>,
+    subject: &str,
+    at: Timestamp,
+) -> AuditRecord {
+    let decision = decision(p, question);
+    let mut record = AuditRecord {
+        at,
+        actor: p.actor.to_string(),
+        project: question.project.map(|project| truncated(project.as_str()).into()),
+        action: question.action.to_string(),
+        subject: truncated(subject),
+        allowed: decision.allowed,
+        detail: serde_json::json!({ "srn": truncated(&question.srn.to_string()), "by": decision.by.to_string() }),
+    };
+    p.via.annotate(&mut record.detail);
+    record
 }
 
 impl Authoriser {
@@ -169,23 +227,12 @@ impl Authoriser {
         if p.via.forbids(&question.action) {
             return Err(super::logins::forbidden_to_jobs(&question.action));
         }
-        Err(forbidden())
+        Err(forbidden_for(p, question))
     }
 
-    /// Decides a request and returns the decision as an audit record, without storing it.
+    /// [`audit_record`] at the current time.
     pub(crate) fn judged(&self, p: &Principal, question: &AccessRequest<'_>, subject: &str) -> AuditRecord {
-        let decision = decision(p, question);
-        let mut record = AuditRecord {
-            at: self.clock.now(),
-            actor: p.actor.to_string(),
-            project: question.project.map(|project| truncated(project.as_str()).into()),
-            action: question.action.to_string(),
-            subject: truncated(subject),
-            allowed: decision.allowed,
-            detail: serde_json::json!({ "srn": truncated(&question.srn.to_string()), "by": decision.by.to_string() }),
-        };
-        p.via.annotate(&mut record.detail);
-        record
+        audit_record(p, question, subject, self.clock.now())
     }
 
     /// The projects in which the principal may perform a read action on a type; `None` means all.
@@ -261,9 +308,9 @@ pub(crate) fn may(p: &Principal, question: &AccessRequest<'_>) -> bool {
     decision(p, question).allowed
 }
 
-/// Requires permission for a read. A denial is not audited.
+/// Requires permission for a read. The error carries the denial, which the server audits.
 pub(crate) fn demand(p: &Principal, question: &AccessRequest<'_>) -> Result<(), ControlError> {
-    if may(p, question) { Ok(()) } else { Err(forbidden()) }
+    if may(p, question) { Ok(()) } else { Err(forbidden(p, question)) }
 }
 
 /// Audits that a request which was allowed as such is denied because of its contents.

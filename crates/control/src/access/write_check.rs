@@ -2,8 +2,8 @@
 //! object, and against every object that the write cascades to.
 
 use super::actions::{Access, deleting, retagging};
-use super::authorise::{demand_project, forbidden};
-use crate::{Principal, TypeCatalog, access};
+use super::authorise::{demand_project, forbidden_all};
+use crate::{ControlError, Principal, TypeCatalog, access};
 use formwork_iam::Context;
 use formwork_model::{Json, ProjectId, WireCode};
 use formwork_platform::{Companion, shown_properties};
@@ -104,16 +104,17 @@ impl CheckedObject {
         if !self.principal.subject.asks_for_tags() {
             return Ok(());
         }
-        let refused = || DomainError::Refused {
+        let refused = |ControlError { message, meta, .. }| DomainError::Refused {
             code: WireCode::Forbidden.as_str().to_owned(),
-            message: forbidden().message,
-            meta: None,
+            message,
+            meta,
         };
-        let access = Access::of(&self.catalog, &self.object.type_name.as_str().into());
-        let access = access.map_err(|_| refused())?;
+        let access = Access::of(&self.catalog, &self.object.type_name.as_str().into()).map_err(refused)?;
         let question = access.taking(&self.principal, action.to_owned(), &self.object);
         match retagging(&self.principal, &question, Context::of_properties(&shown_properties(changed))) {
-            Some(question) if !access::may(&self.principal, &question) => Err(refused()),
+            Some(question) if !access::may(&self.principal, &question) => {
+                Err(refused(forbidden_all(&[(question, "with the tags that it would have")])))
+            }
             _ => Ok(()),
         }
     }

@@ -6,8 +6,8 @@ use super::local_files::{is_inside, root_of, withhold_content};
 use crate::access::actors::system_principal;
 use crate::access::stacks::stack_request;
 use crate::access::{Authoriser, ProjectRecords};
-use crate::deploy::Deployer;
-use crate::deploy::scopes::{ScopeSource, Scopes};
+use crate::deploy::scopes::Scopes;
+use crate::deploy::{Deployer, Effect, Effects, Purpose};
 use crate::forma::reaped::ReapedTargets;
 use crate::forma::unmanaged::{UnmanagedDoc, records};
 use crate::services::Services;
@@ -96,7 +96,7 @@ impl Discovery {
     }
 
     /// Scans a project's targets, or one of them, for unmanaged objects. The results replace those of earlier
-    /// scans.
+    /// scans. A scan of all targets skips those that the caller may not use.
     ///
     /// # Errors
     /// `FORBIDDEN`, `RESOURCE_NOT_FOUND` for a target that does not exist, `TARGET_REAPED`.
@@ -110,7 +110,11 @@ impl Discovery {
             const ACTION: &str = "stacks:ApplyStack";
             let project = self.authoriser.project_to_write(p, project, ACTION).await?;
             access::demand(p, &stack_request(ACTION, &project, "*"))?;
-            let rows = self.reader.rows(&target_stack(&project)).await?;
+            let named: Effects = target.iter().map(|name| Effect::UseTarget((*name).to_owned())).collect();
+            let cleared = self.deployer.clear(p, &project, Purpose::Apply, named).await?;
+            let closed = cleared.closed_targets(Purpose::Apply).await?;
+            let mut rows = self.reader.rows(&target_stack(&project)).await?;
+            rows.retain(|row| !closed.contains(row.label.as_str()));
             ReapedTargets::among(&rows).demand_none_of(target.map(TargetName::from).as_ref())?;
             let wanted = |row: &&Row| {
                 row.current.is_some()
@@ -181,7 +185,9 @@ impl Discovery {
         target: &Row,
         all: &mut DiscoveryReport,
     ) -> Result<(), ControlError> {
-        let discoveries = self.deployer.discover(self.discover_request(p, project, target).await?).await?;
+        let effect = Effect::UseTarget(target.label.to_string());
+        let p = &self.deployer.clear(p, project, Purpose::Apply, effect.into()).await?;
+        let discoveries = self.deployer.discover(p, self.discover_request(p, project, target).await?).await?;
         // If the target changed during the scan, the results may describe another location.
         let now = self.reader.row(&target.id).await?;
         if now.is_none_or(|now| now.generation != target.generation) {
@@ -196,7 +202,7 @@ impl Discovery {
             all.left_out.push((target.label.to_string(), left_out));
         }
         let mut docs = Vec::new();
-        let mut scopes = Scopes::new(&self.deployer, ScopeSource::Plugins);
+        let mut scopes = Scopes::of_request(&self.deployer, p);
         let nested = self.nested_roots(target).await?;
         for mut doc in discoveries.found.into_iter().map(|found| UnmanagedDoc::of(target, found)) {
             withhold_content(&mut doc);

@@ -27,4 +27,4 @@ pub use sync::{Syncer, Synchronize};
 pub use sync_report::{SkipScope, SkippedObjects, Synchronized};
 pub use sync_schedule::{Cadence, SyncTimers};
 pub(crate) use target_records::target_records;
-pub(crate) use watched_stacks::WatchedStacks;
+pub(crate) use watched_stacks::{StackRef, WatchedStacks};

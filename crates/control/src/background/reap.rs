@@ -8,7 +8,7 @@ use super::{HealthMonitor, Redeclarer};
 use crate::access::actors::{REAPER, system_principal};
 use crate::access::stacks::{DESTROY, stack_request};
 use crate::access::{Authoriser, ProjectRecords};
-use crate::deploy::Deployer;
+use crate::deploy::{Clearance, Deployer, Effects, Purpose};
 use crate::forma::FormaStacks;
 use crate::forma::cascade::RequestScope;
 use crate::services::Services;
@@ -104,7 +104,10 @@ impl Reaper {
         Box::pin(async move {
             let project = self.authoriser.project_to_write(p, project, DESTROY).await?;
             access::demand(p, &stack_request(DESTROY, &project, "*"))?;
-            let targets = self.reader.rows(&target_stack(&project)).await?;
+            let p = &self.deployer.clear(p, &project, Purpose::Destroy, Effects::default()).await?;
+            let closed = p.closed_targets(Purpose::Destroy).await?;
+            let mut targets = self.reader.rows(&target_stack(&project)).await?;
+            targets.retain(|row| !closed.contains(row.label.as_str()));
             let mut due = Vec::new();
             for target in targets.iter().filter(|row| row.current.is_some()) {
                 if due.len() < MAX_TARGETS && self.is_to_be_reaped(p, &project, target).await? {
@@ -115,13 +118,11 @@ impl Reaper {
                 return Ok(None);
             }
             let targets: Vec<String> = due.iter().map(|row| row.label.to_string()).collect();
-            let permits = self.authoriser.permit_stacks(p, DESTROY, &project, &BTreeSet::new()).await?;
             let named = RequestScope { stacks: BTreeSet::new(), targets: targets.iter().cloned().collect() };
             let operation = self
                 .redeclarer
                 .redeclare(
                     p,
-                    permits,
                     marked(&project, self.stacks.all_following(&project, &due).await?),
                     &due,
                     &named,
@@ -133,7 +134,7 @@ impl Reaper {
 
     async fn is_to_be_reaped(
         &self,
-        p: &Principal,
+        p: &Clearance,
         project: &ProjectId,
         target: &Row,
     ) -> Result<bool, ControlError> {

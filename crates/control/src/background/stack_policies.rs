@@ -2,10 +2,9 @@
 
 use super::policy_schedule::{PolicyTimers, interval};
 use crate::access::actors::{EXPIRER, RECONCILER, system_principal};
-use crate::access::authorise::Permits;
 use crate::access::stacks::{APPLY, DESTROY, stack_request};
 use crate::access::{Authoriser, ProjectRecords};
-use crate::deploy::{Consent, Deployer};
+use crate::deploy::{Clearance, Consent, Deployer, Effect, Purpose};
 use crate::forma::cascade::{RequestScope, demand_asked_for};
 use crate::forma::expiry::end;
 use crate::forma::paused::demand_resumed;
@@ -122,6 +121,9 @@ impl StackPolicies {
             let named = self.stacks.named_policies(&project).await?;
             let mut actions = Vec::new();
             for stack in self.stacks.stack_records(&project, &Query::default(), "stack").await? {
+                if !access::may(p, &stack_request(DESTROY, &project, &stack.doc.label)) {
+                    continue;
+                }
                 let end = end(&effective(&stack.doc.policies, &named), stack.created_at);
                 let Some(end) = end.filter(|end| end.at <= self.clock.now()) else { continue };
                 if let Some(outcome) = self.expire(&project, &stack, end.cascade).await.transpose() {
@@ -244,8 +246,8 @@ impl StackPolicies {
         stack: &StackRecord,
     ) -> Result<Option<OperationId>, ControlError> {
         demand_resumed(stack)?;
-        let labels = BTreeSet::from([stack.doc.label.clone()]);
-        let permits = self.authoriser.permit_stacks(p, APPLY, project, &labels).await?;
+        let effect = Effect::Stack(stack.doc.label.clone());
+        let p = &self.redeclarer.deployer.clear(p, project, Purpose::Apply, effect.into()).await?;
         let reaped = self.stacks.reaped(project).await?;
         let mut rows = self.reader.rows(&stack.id).await?;
         rows.retain(|row| !reaped.hides(row));
@@ -253,7 +255,6 @@ impl StackPolicies {
         self.redeclarer
             .redeclare(
                 p,
-                permits,
                 as_declared(project, stack, self.stacks.all_following(project, &rows).await?),
                 &rows,
                 &own,
@@ -280,8 +281,7 @@ impl Redeclarer {
     /// declaration or recreate a resource that was just destroyed.
     pub(super) async fn redeclare(
         &self,
-        p: &Principal,
-        permits: Permits,
+        p: &Clearance,
         desired: Desired,
         made_from: &[Row],
         own: &RequestScope,
@@ -302,9 +302,9 @@ impl Redeclarer {
         demand_unchanged(made_from, &input.rows)?;
         demand_asked_for(&self.planner.cascaded(&planning.plan, own).await?, false)?;
         let consent = Consent { skip_unread: true, ..Consent::default() };
-        let prepared = self.deployer.prepare(planning, input.rows, input.observed, &consent).await?;
+        let prepared = self.deployer.prepare(p, planning, input.rows, input.observed, &consent).await?;
         let permitted =
-            self.deployer.permit_plan(p, permits, "", project, &prepared, &Decisions::new()).await?;
+            self.deployer.permit_plan(p, p.permits(), "", project, &prepared, &Decisions::new()).await?;
         // Not reviewed: nobody reads the warnings, and one rejection must not keep the rest from being restored.
         let planned = self
             .planner

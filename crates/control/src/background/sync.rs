@@ -8,7 +8,7 @@ use super::watched_stacks::{StackRef, WatchedStacks};
 use crate::access::actors::system_principal;
 use crate::access::stacks::{PLAN, stack_request};
 use crate::access::{Authoriser, ProjectRecords};
-use crate::deploy::Deployer;
+use crate::deploy::{Clearance, Deployer, Effects, Purpose};
 use crate::engine::ProviderReads;
 use crate::forma::FormaStacks;
 use crate::forma::reaped::ReapedTargets;
@@ -53,7 +53,7 @@ fn log_failure(project: &ProjectId, error: &ControlError) {
 
 /// The values that all reads of one sync share.
 struct SyncContext<'a> {
-    p: &'a Principal,
+    p: &'a Clearance,
     project: &'a ProjectId,
     targets: Vec<Row>,
     reaped: ReapedTargets,
@@ -232,6 +232,8 @@ impl Syncer {
         stacks: &[StackRef],
         is_wanted: impl Fn(&str, &Row) -> bool + Sync,
     ) -> Result<Synchronized, ControlError> {
+        let effects: Effects = stacks.iter().map(StackRef::effect).collect();
+        let p = &self.deployer.clear(p, project, Purpose::Plan, effects).await?;
         let targets = self.reader.rows(&target_stack(project)).await?;
         let sync = SyncContext {
             p,

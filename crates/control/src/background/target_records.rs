@@ -1,6 +1,7 @@
 //! Updates the health and discovery records of targets when an operation ends.
 
 use super::health;
+use crate::deploy::forgotten_keeper;
 use crate::forma::unmanaged;
 use formwork_engine::Ending;
 use formwork_forma_model::is_forma_stack;
@@ -21,6 +22,9 @@ pub(crate) async fn target_records(
         match (&step.action, &step.row) {
             (Action::Delete { .. }, RowRef::Existing(id)) if is_target_stack(&step.stack) => {
                 writes.push(health::forgotten(id));
+                if (ending.rows)(&step.row).is_some_and(|row| !row.is_live()) {
+                    writes.push(forgotten_keeper(&ending.plan.project, step.label.as_str()));
+                }
                 writes.extend(unmanaged::forgotten(reader, &ending.plan.project, step.label.as_str()).await?);
             }
             (Action::Create | Action::Update | Action::Delete { .. }, _) if has_succeeded => {

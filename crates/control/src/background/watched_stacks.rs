@@ -1,11 +1,13 @@
 //! The stacks and formations that syncs and drift reports cover.
 
 use crate::access::stacks::{PLAN, stack_request};
+use crate::deploy::Effect;
 use crate::forma::FormaStacks;
 use crate::formation::{FORMATION, FormationRecord, live_link};
 use crate::query::Query;
 use crate::services::Services;
 use crate::{ControlError, Principal, access};
+use formwork_forma_model::is_forma_stack;
 use formwork_model::{ProjectId, StackId};
 use formwork_store_core::{ListQuery, Reader};
 use std::sync::Arc;
@@ -14,6 +16,17 @@ use std::sync::Arc;
 pub(crate) struct StackRef {
     pub(crate) id: StackId,
     pub(crate) name: String,
+}
+
+impl StackRef {
+    /// The effect of reading its objects.
+    pub(crate) fn effect(&self) -> Effect {
+        if is_forma_stack(&self.id) {
+            Effect::Stack(self.name.clone())
+        } else {
+            Effect::Formation(Some(self.id.clone()))
+        }
+    }
 }
 
 /// Lists the stacks of both front ends that syncs and drift reports cover.

@@ -1,7 +1,7 @@
 //! Authorises a plan. Each step requires the action that the direct route would, so a deploy can do only what
 //! its caller could do directly. All missing actions are reported together.
 
-use super::{Decisions, Deployer, PreparedPlan};
+use super::{Clearance, Decisions, Deployer, PreparedPlan};
 use crate::access::actions::{Access, PlannedProperties, Target, Verb, deleting, object_of, retagging};
 use crate::access::authorise::{AccessRequest, Permits};
 use crate::{ControlError, Principal, access};
@@ -59,7 +59,7 @@ impl Deployer {
     /// The store failed.
     pub(crate) async fn plan_permissions<'a>(
         &'a self,
-        p: &'a Principal,
+        p: &'a Clearance,
         project: &'a ProjectId,
         prepared: &'a PreparedPlan,
         decisions: &'a Decisions,
@@ -91,6 +91,7 @@ impl Deployer {
             check.check_adoption(adopted, &mut required)?;
         }
         check.check_cascades(steps, &mut required).await?;
+        required.denied.extend(p.missing_to_run());
         Ok(required)
     }
 
@@ -101,7 +102,7 @@ impl Deployer {
     /// audited.
     pub(crate) async fn permit_plan(
         &self,
-        p: &Principal,
+        p: &Clearance,
         permits: impl Into<Permits>,
         subject: &str,
         project: &ProjectId,

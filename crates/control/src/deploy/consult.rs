@@ -2,8 +2,8 @@
 //! parallel, and the planner runs again. Each round settles at least one more resource, and a plan without changes
 //! needs only one.
 
-use super::Deployer;
-use crate::{ControlError, Principal};
+use super::{Clearance, Deployer};
+use crate::ControlError;
 use formwork_engine::{AskRequest, FreshPrivate};
 use formwork_model::Diagnostics;
 use formwork_planner::{Opinions, PlanOutput, PlanRequest, Round, plan_with};
@@ -24,7 +24,7 @@ impl Deployer {
     /// `RATE_LIMITED`.
     pub(crate) async fn consult(
         &self,
-        p: &Principal,
+        p: &Clearance,
         request: &PlanRequest<'_>,
         consultation: &mut Consultation,
     ) -> Result<Result<PlanOutput, Diagnostics>, ControlError> {

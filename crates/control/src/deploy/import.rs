@@ -1,12 +1,12 @@
 //! Imports: reads the objects that declarations import, and checks that the caller may import them.
 
-use super::Deployer;
 use super::import_calls::{ImportResult, Instances, is_secret};
-use super::scopes::{Location, ScopeSource, Scopes};
+use super::scopes::{Location, Scopes};
 use super::target_replacement::{changed_keys, is_target};
+use super::{Clearance, Deployer, HIDDEN_RESOURCE, Purpose};
 use crate::access::actions::{Access, object_of};
 use crate::access::stacks::stack_request;
-use crate::{ControlError, Principal, access};
+use crate::{ControlError, access};
 use formwork_engine::{FreshPrivate, ImportedObject, Share};
 use formwork_model::{
     Catalog as _, Certainty, DeletionPolicy, Desired, Expr, ExprLeaf, Label, Matching, NativeId, Object,
@@ -17,6 +17,9 @@ use formwork_planner::{Import, ImportKey, Imports};
 use formwork_platform::Platform;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+
+/// The start of the ids of rows that stand in for targets.
+const STAND_IN: &str = "new-target/";
 
 /// A declaration that imports an object, and the row of its label if there is one.
 #[derive(Clone)]
@@ -44,7 +47,7 @@ impl Deployer {
     /// `RATE_LIMITED`.
     pub(crate) async fn imports(
         &self,
-        p: &Principal,
+        p: &Clearance,
         desired: &mut Desired,
         rows: &[Row],
         (instances, known): (&Instances, Imports),
@@ -53,12 +56,13 @@ impl Deployer {
         if desired.stacks.iter().flat_map(|stack| &stack.resources).all(|it| it.import.is_none()) {
             return Ok(known);
         }
+        p.cover_imports(desired, rows).await?;
         let mut targets = self.matching_shared_targets(p, desired).await?;
         targets.extend(rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned());
         let mut answers = self.call_imports(p, desired, (rows, &targets), (instances, &known), fresh).await?;
         let (desired, mut imports) = (&*desired, known);
         let mut free: BTreeMap<RowId, ImportRequest<'_>> = BTreeMap::new();
-        let mut scopes = Scopes::new(self, ScopeSource::Plugins);
+        let mut scopes = Scopes::of_request(self, p);
         let mut earlier: BTreeMap<_, Vec<ImportRequest<'_>>> = BTreeMap::new();
         for wanted in wanted(desired, rows).collect::<Vec<_>>() {
             if imports.contains_key(&key(&wanted)) {
@@ -130,7 +134,7 @@ impl Deployer {
     /// The reason to reject an import, if one is known without reading the object from its provider.
     async fn rejection_reason(
         &self,
-        p: &Principal,
+        p: &Clearance,
         project: &ProjectId,
         wanted: &ImportRequest<'_>,
         rows: &[Row],
@@ -149,19 +153,23 @@ impl Deployer {
         // The planner itself detects conflicts with the request's own rows on the same target.
         let is_seen =
             |owner: &Row| owner.target() == Some(&wanted.target) && rows.iter().any(|row| row.id == owner.id);
-        let other = owners.iter().find(|owner| !is_seen(owner));
-        Ok(other.map(|owner| format!("is owned by formation `{}`, as `{}`", owner.stack, owner.label)))
+        let Some(owner) = owners.iter().find(|owner| !is_seen(owner)) else { return Ok(None) };
+        Ok(Some(if p.hidden_stacks().await?.contains(&owner.stack) {
+            format!("is owned by {HIDDEN_RESOURCE}")
+        } else {
+            format!("is owned by formation `{}`, as `{}`", owner.stack, owner.label)
+        }))
     }
 
     /// The shared targets of the project that a stack also declares, with the same name and configuration.
     /// Until the stack's own target exists, its imports are read through the shared one, if the caller may list
-    /// stacks.
+    /// stacks and use that target.
     ///
     /// # Errors
     /// The store failed.
     async fn matching_shared_targets(
         &self,
-        p: &Principal,
+        p: &Clearance,
         desired: &Desired,
     ) -> Result<Vec<Row>, ControlError> {
         let stacks = desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id));
@@ -172,6 +180,10 @@ impl Deployer {
         }
         let mut rows = self.reader.rows(&target_stack(&desired.project)).await?;
         rows.retain(|row| declared.iter().any(|it| it.label == row.label && self.has_same_config(it, row)));
+        if !rows.is_empty() {
+            let closed = p.closed_targets(Purpose::List).await?;
+            rows.retain(|row| !closed.contains(row.label.as_str()));
+        }
         Ok(rows)
     }
 
@@ -261,7 +273,12 @@ pub(crate) fn stand_in(
 
 /// A placeholder row for a target that does not exist yet, with the properties that it will have.
 pub(crate) fn target_stand_in(stack: &StackId, label: &Label, sent: Stored) -> Row {
-    let (id, native_id) = (format!("new-target/{label}").into(), NativeId::new(label.as_str()));
+    let (id, native_id) = (format!("{STAND_IN}{label}").into(), NativeId::new(label.as_str()));
     let row = stand_in(id, stack, (&TARGET_TYPE.into(), label), &"".into(), native_id);
     Row { current: row.current.map(|object| Object { sent, ..object }), ..row }
+}
+
+/// Whether a row comes from [`target_stand_in`].
+pub(super) fn is_stand_in(row: &Row) -> bool {
+    row.id.as_str().starts_with(STAND_IN)
 }

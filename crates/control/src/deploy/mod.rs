@@ -2,6 +2,7 @@
 //!
 //! | step | file |
 //! |---|---|
+//! | authorise the effects, as they become known | `effects/` |
 //! | check the declarations against schemas and providers | `target_config.rs`, `provider_checks.rs` |
 //! | detect moves and replaced targets | `relocation.rs`, `target_replacement.rs` |
 //! | check where the targets lead | `places.rs`, `place_reads.rs`, `place_records.rs` |
@@ -24,6 +25,7 @@ mod conventions;
 mod decisions;
 mod details;
 mod drift;
+mod effects;
 mod endpoints;
 mod handler_limits;
 pub(crate) mod host;
@@ -53,6 +55,7 @@ pub use decisions::Decisions;
 pub(crate) use decisions::check_decisions;
 pub use details::{ChangeDetails, PropertyChange};
 pub use drift::{DriftChange, DriftFound, ResourceDrift};
+pub(crate) use effects::{Clearance, Effect, Effects, HIDDEN_RESOURCE, Purpose, each_ref, forgotten_keeper};
 pub(crate) use place_records::scope_records;
 pub(crate) use places::{Arrivals, Places};
 pub(crate) use safety::{Consent, FinishedPlan, Forecast, Overwrite, PreparedPlan, ResourceKey, Run, key_of};

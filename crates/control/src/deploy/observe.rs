@@ -1,8 +1,8 @@
 //! Finds rows, and reads the live state of their objects from providers.
 
-use super::Deployer;
 use super::endpoints::{Endpoints, NewEndpoint};
 use super::relocation::Relocations;
+use super::{Clearance, Deployer};
 use crate::{ControlError, Principal};
 use formwork_engine::{FreshPrivate, ObserveRequest, Share};
 use formwork_model::{
@@ -20,7 +20,7 @@ impl Deployer {
     /// `RATE_LIMITED`.
     pub(crate) async fn observe(
         &self,
-        p: &Principal,
+        p: &Clearance,
         project: &ProjectId,
         rows: &[Row],
         all: &[Row],
@@ -34,7 +34,7 @@ impl Deployer {
     /// `RATE_LIMITED`.
     pub(crate) async fn observe_with(
         &self,
-        p: &Principal,
+        p: &Clearance,
         project: &ProjectId,
         live: Vec<Row>,
         all: &[Row],
@@ -54,7 +54,7 @@ impl Deployer {
     /// `RATE_LIMITED`.
     pub(crate) async fn observe_into(
         &self,
-        p: &Principal,
+        p: &Clearance,
         project: &ProjectId,
         (mut live, all): (Vec<Row>, &[Row]),
         share: Share,
@@ -88,7 +88,7 @@ impl Deployer {
     /// `RATE_LIMITED`.
     pub(crate) async fn observe_as_declared(
         &self,
-        p: &Principal,
+        p: &Clearance,
         (desired, relocations): (&Desired, &Relocations),
         (mut live, all): (Vec<Row>, &[Row]),
         fresh: &Arc<FreshPrivate>,

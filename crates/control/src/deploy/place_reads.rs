@@ -1,10 +1,10 @@
 //! Reads and scans that are made only at the place that has a target's resources. An object anywhere else is another
 //! object, so the result is "could not be read", and never "deleted" or "unchanged".
 
-use super::Deployer;
 use super::places::{Finding, Places};
 use super::safety::demand_none_redirected;
-use crate::{ControlError, Principal};
+use super::{Clearance, Deployer};
+use crate::ControlError;
 use formwork_engine::{
     DiscoverRequest, Discoveries, ImportAnswers, ImportQuestion, Misplaced, ObserveRequest, Reachability,
     ScopeRecord, Undiscovered,
@@ -75,7 +75,11 @@ impl Deployer {
     ///
     /// # Errors
     /// The store fails.
-    pub(crate) async fn discover(&self, request: DiscoverRequest) -> Result<Discoveries, ControlError> {
+    pub(crate) async fn discover(
+        &self,
+        _: &Clearance,
+        request: DiscoverRequest,
+    ) -> Result<Discoveries, ControlError> {
         let Some(target) = request.target.clone() else { return Ok(self.engine.discover(request).await) };
         let name = target.label.as_str();
         let (failure, reachability) = match self.find_recorded(&request.project, &target).await? {
@@ -105,7 +109,7 @@ impl Deployer {
     /// `VALIDATION_FAILED` if a target leads elsewhere; `RATE_LIMITED`.
     pub(crate) async fn import_in_place(
         &self,
-        p: &Principal,
+        p: &Clearance,
         project: &ProjectId,
         asked: Vec<(Row, ImportQuestion)>,
         targets: &[Row],

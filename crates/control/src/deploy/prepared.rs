@@ -1,6 +1,6 @@
 //! Completes the planner's output, and checks that a plan is the one that was approved.
 
-use super::{Consent, Deployer, FinishedPlan, PreparedPlan};
+use super::{Clearance, Consent, Deployer, FinishedPlan, PreparedPlan};
 use crate::ControlError;
 use formwork_model::{
     InputLeaf, InputPart, Json, Observation, Plan, PlanHash, Row, RowId, Secret, SecretSlots, SlotId, Step,
@@ -16,6 +16,7 @@ impl Deployer {
     /// `SECRET_NOT_DECRYPTABLE`, and those of [`check`](Self::check).
     pub(crate) async fn prepare(
         &self,
+        p: &Clearance,
         output: PlanOutput,
         rows: Vec<Row>,
         observed: BTreeMap<RowId, Observation>,
@@ -24,7 +25,8 @@ impl Deployer {
         let PlanOutput { plan, mut secrets, warnings } = output;
         self.add_row_secrets(&plan, &rows, &mut secrets).await?;
         let (hash, warnings) = (plan.hash(), warnings.iter().cloned().collect());
-        self.check(FinishedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings }, consent).await
+        self.check(p, FinishedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings }, consent)
+            .await
     }
 
     /// Rejects a plan other than the approved one. If the approved plan was saved, the error names the first

@@ -6,7 +6,7 @@
 
 use super::endpoints::{Endpoints, NewEndpoint};
 use super::scopes::recorded;
-use super::{Deployer, Places};
+use super::{Clearance, Deployer, Places};
 use crate::{ControlError, Principal};
 use formwork_engine::{Endpoint, FreshPrivate, Share};
 use formwork_model::{
@@ -73,7 +73,7 @@ impl Deployer {
     /// `VALIDATION_FAILED` if that cannot be determined, or if a target leads elsewhere; `FORBIDDEN`.
     pub(crate) async fn relocate(
         &self,
-        principal: &Principal,
+        principal: &Clearance,
         desired: &mut Desired,
         (rows, known): (&[Row], &KnownStacks),
         state: &mut Relocations,

@@ -1,8 +1,8 @@
 //! Drift in what a declaration leaves out, for the types whose providers plan. Only the provider knows whether an apply
 //! would undo such a change.
 
-use super::{Deployer, ResourceDrift};
-use crate::{ControlError, DriftFound, Principal};
+use super::{Clearance, Deployer, ResourceDrift};
+use crate::{ControlError, DriftFound};
 use formwork_engine::{AskRequest, FreshPrivate, Share};
 use formwork_model::{
     Catalog as _, DriftedProperty, Observation, Patch, ProjectId, Row, RowId, Step, TARGET_TYPE,
@@ -19,7 +19,7 @@ impl Deployer {
     /// `RATE_LIMITED`.
     pub(crate) async fn drift_of_rows(
         &self,
-        p: &Principal,
+        p: &Clearance,
         project: &ProjectId,
         (rows, all): (&[Row], &[Row]),
         observed: &BTreeMap<RowId, Observation>,

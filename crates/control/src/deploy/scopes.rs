@@ -3,7 +3,7 @@
 //! A row names its target, and the target has the scope. It is recorded beside the target's row, so it is still known
 //! when the address no longer answers. Objects count as different only if both scopes are known and apart.
 
-use super::Deployer;
+use super::{Clearance, Deployer};
 use crate::ControlError;
 use formwork_engine::{Endpoint, Engine, ScopeRecord};
 use formwork_model::{
@@ -38,6 +38,8 @@ pub(crate) enum ScopeSource {
 pub(crate) struct Scopes<'a> {
     deployer: &'a Deployer,
     source: ScopeSource,
+    /// If set, plugins are asked only about the targets that this request may connect to.
+    clearance: Option<&'a Clearance>,
     projects: BTreeMap<StackId, Option<ProjectId>>,
     targets: BTreeMap<(StackId, TargetName), Option<Row>>,
     by_target: BTreeMap<RowId, BTreeSet<Scope>>,
@@ -48,7 +50,20 @@ pub(crate) struct Scopes<'a> {
 impl<'a> Scopes<'a> {
     pub(crate) fn new(deployer: &'a Deployer, source: ScopeSource) -> Self {
         let (projects, targets, scopes) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        Self { deployer, source, projects, targets, by_target: scopes, unrecorded: Vec::new() }
+        Self {
+            deployer,
+            source,
+            clearance: None,
+            projects,
+            targets,
+            by_target: scopes,
+            unrecorded: Vec::new(),
+        }
+    }
+
+    /// Asks plugins about the request's own targets, and uses the records of the others.
+    pub(crate) fn of_request(deployer: &'a Deployer, p: &'a Clearance) -> Self {
+        Self { clearance: Some(p), ..Self::new(deployer, ScopeSource::Plugins) }
     }
 
     /// The rows, of any stack or project, that have the object with this type and id at a location.
@@ -128,6 +143,7 @@ impl<'a> Scopes<'a> {
         }
         let mut scopes = BTreeSet::from_iter(recorded(&*self.deployer.reader, &target.id).await?);
         if self.source == ScopeSource::Plugins
+            && self.clearance.is_none_or(|p| p.may_probe(target))
             && let Some(scope) = reported(&self.deployer.engine, project, target).await
         {
             if scopes.is_empty() {
@@ -221,6 +237,7 @@ impl Deployer {
     /// For each step that adopts an object: the rows that have or adopt its type and id in another scope.
     pub(crate) async fn owners_elsewhere(
         &self,
+        p: &Clearance,
         plan: &Plan,
         minted: &[RowId],
         decided: &BTreeMap<StepId, Option<NativeId>>,
@@ -235,7 +252,7 @@ impl Deployer {
                 adoptions.entry((&step.type_name, native_id)).or_default().push(step);
             }
         }
-        let mut scopes = Scopes::new(self, ScopeSource::Plugins);
+        let mut scopes = Scopes::of_request(self, p);
         let mut elsewhere: BTreeMap<StepId, Vec<RowId>> = BTreeMap::new();
         for ((type_name, native_id), steps) in &adoptions {
             let owners = self.owners(type_name, native_id).await?;

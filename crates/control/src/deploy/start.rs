@@ -1,7 +1,8 @@
 //! Starts the operation for an authorised plan, and plans again if another operation got there first.
 
 use super::decisions::decided_steps;
-use super::{Decisions, Deployer, PermittedPlan, PreparedPlan};
+use super::effects::keeper_writes;
+use super::{Clearance, Decisions, Deployer, PermittedPlan, PreparedPlan};
 use crate::{ControlError, Principal, ids};
 use formwork_engine::{BeginError, BeginRequest};
 use formwork_model::{
@@ -18,7 +19,7 @@ const CREATION: Backoff = Backoff::from_millis(100, 1_000);
 
 /// Inputs for starting an operation, other than its plan.
 pub(crate) struct StartOperation<'a> {
-    pub(crate) principal: &'a Principal,
+    pub(crate) principal: &'a Clearance,
     pub(crate) project: &'a ProjectId,
     pub(crate) stack: StackId,
     pub(crate) operation: OperationId,
@@ -46,6 +47,8 @@ impl Deployer {
         let StartOperation { principal, project, stack, operation, kind, mut records, permitted, decisions } =
             start;
         let plan = prepared.plan;
+        let secret_reads = principal.records_to_start()?;
+        records.extend(keeper_writes(&plan, &principal.actor));
         let decided = decided_steps(&plan, &prepared.rows, decisions)?;
         records.extend(
             self.demand_host_to_start(principal, project, &operation, (&plan, &prepared.rows)).await?,
@@ -62,7 +65,7 @@ impl Deployer {
         if !decisions.is_empty() {
             detail["unknown_outcomes"] = serde_json::json!(decisions);
         }
-        let elsewhere = self.owners_elsewhere(&plan, &minted, &decided).await?;
+        let elsewhere = self.owners_elsewhere(principal, &plan, &minted, &decided).await?;
         records.extend(self.place_writes((&plan, &prepared.rows), &prepared.places, &minted).await?);
         let request = BeginRequest {
             id: operation,
@@ -76,7 +79,7 @@ impl Deployer {
             minted,
             objects: records,
             requires: vec![project.to_string()],
-            audit: permitted.records(stack.as_str(), &detail),
+            audit: [permitted.records(stack.as_str(), &detail), secret_reads].concat(),
             decisions: decided,
             elsewhere,
             note: prepared.state_edit.map(|edit| edit.command().to_owned()),

@@ -2,10 +2,10 @@
 
 use super::FormaPlanner;
 use super::plan::FormaPlanInput;
-use crate::deploy::ResourceKey;
+use crate::ControlError;
 use crate::deploy::import::stand_in;
 use crate::deploy::import_calls::{Instance, Instances};
-use crate::{ControlError, Principal};
+use crate::deploy::{Clearance, ResourceKey};
 use formwork_forma_model::extract::TerraformInstance;
 use formwork_forma_model::{Forma, stack_id};
 use formwork_model::{
@@ -23,7 +23,7 @@ impl FormaPlanner {
     /// `RATE_LIMITED`.
     pub(super) async fn drop_spent_imports(
         &self,
-        p: &Principal,
+        p: &Clearance,
         input: &mut FormaPlanInput,
     ) -> Result<(), ControlError> {
         let (mut doubtful, mut probes) = (Vec::new(), Vec::new());

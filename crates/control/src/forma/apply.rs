@@ -4,11 +4,11 @@ use super::Formae;
 use super::cascade::demand_asked_for;
 use super::drift::demand_no_drift;
 use super::origin::Origin;
-use super::plan::{PreparedForma, stack_labels};
-use super::start::{StartForma, labels_of, start_forma};
-use crate::access::stacks::{APPLY, stack_request};
-use crate::deploy::retry_if_outdated;
-use crate::{ControlError, Decisions, PlannedForma, Principal, access};
+use super::plan::PreparedForma;
+use super::start::{StartForma, start_forma};
+use crate::access::stacks::APPLY;
+use crate::deploy::{Purpose, retry_if_outdated};
+use crate::{ControlError, Decisions, PlannedForma, Principal};
 use formwork_forma_model::Forma;
 use formwork_model::{Mode, OnFailure, OperationId, OperationKind, PlanHash, ProjectId};
 use futures_util::future::BoxFuture;
@@ -80,19 +80,15 @@ impl Formae {
         decisions: &Decisions,
     ) -> Result<AppliedForma, ControlError> {
         let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
-        let labels = stack_labels(&request.forma);
-        let permits = self.authoriser.permit_stacks(p, APPLY, &project, &labels).await?;
+        let p = &self.planner.clear(p, &project, Purpose::Apply, &request.forma).await?;
         self.projects.demand_project(&project).await?;
         let made = self.planner.prepare_forma(p, &project, request).await?;
         demand_asked_for(&made.cascaded, request.cascade)?;
         self.planner.demand_no_concurrent_operation(p, &made).await?;
         demand_no_drift(&request.forma, &made)?;
-        let PreparedForma { prepared, records, drift, .. } = made;
-        // Cascades reach other stacks, and moves take rows out of them.
-        for label in labels_of(&prepared.plan).difference(&labels) {
-            access::demand(p, &stack_request(APPLY, &project, label))?;
-        }
-        let permitted = self.deployer.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
+        let PreparedForma { prepared, mut records, drift, .. } = made;
+        self.stacks.sign_policies(p, &project, &mut records).await?;
+        let permitted = self.deployer.permit_plan(p, p.permits(), "", &project, &prepared, decisions).await?;
         self.deployer.demand_hash(&prepared, request.plan_hash).await?;
         let planned = self.planner.shown(p, &project, &prepared, drift).await?;
         let kind = OperationKind::Update;

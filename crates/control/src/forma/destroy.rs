@@ -1,14 +1,17 @@
 //! Destroying the resources of a forma, a query or a stack.
 
+use super::effects::PolicyEdits;
 use super::left_behind::FormaRun;
 use super::origin::Origin;
-use super::plan::{each_ref, stack_labels};
+use super::plan::stack_labels;
 use super::stacks::{NamedStack, RecordChanges};
 use super::start::{StartForma, preview_forma, start_forma};
 use super::{FormaPlanner, FormaStacks, Formae};
 use crate::access::actors::EXPIRER;
 use crate::access::stacks::DESTROY;
-use crate::deploy::{Consent, PreparedPlan, retry_if_outdated};
+use crate::deploy::{
+    Clearance, Consent, Effect, Effects, PreparedPlan, Purpose, each_ref, retry_if_outdated,
+};
 use crate::query::{DESTROYABLE, Query, SearchableRow};
 use crate::{AppliedForma, ControlError, Decisions, Principal};
 use formwork_forma_model::{Forma, stack_id};
@@ -155,7 +158,12 @@ impl DestroySet {
 }
 
 /// The error for a destroy that has dependents and may not cascade.
-fn still_referenced(what: &DestroySelector, along: &[Json]) -> ControlError {
+fn still_referenced(p: &Clearance, what: &DestroySelector, mut along: Vec<Json>) -> ControlError {
+    let is_hidden =
+        |it: &&mut Json| it["stack"].as_str().is_some_and(|it| it != TARGET_STACK && !p.sees_stack(it));
+    for hidden in along.iter_mut().filter(is_hidden) {
+        *hidden = serde_json::json!({ "stack": "(hidden)", "type": "(hidden)", "label": "(hidden)" });
+    }
     let others = match what {
         DestroySelector::Declared(_) => "outside the forma depend on resources that it declares",
         DestroySelector::Stack(_) => "in other stacks depend on resources in this stack",
@@ -222,7 +230,7 @@ impl Formae {
             let of_going = all.iter().filter(|(_, rows)| rows.iter().any(|row| going.contains(&row.id)));
             let mut named = request.what.named();
             named.extend(of_going.map(|(label, _)| label.clone()).filter(|label| label != TARGET_STACK));
-            let permits = self.authoriser.permit_stacks(p, DESTROY, &project, &named).await?;
+            let p = &self.clear_destroy(p, &project, request, named, (&all, going)).await?;
             let mut warnings = self.check_origin(&project, request, &all, [&asked, &doomed]).await?;
             if let DestroySelector::Declared(forma) = &request.what {
                 warnings.extend(self.planner.check_destroyed_targets(
@@ -234,7 +242,7 @@ impl Formae {
             }
             if !along.is_empty() && !request.cascade {
                 if !request.simulate {
-                    return Err(still_referenced(&request.what, &along));
+                    return Err(still_referenced(p, &request.what, along));
                 }
                 warnings.push(would_cascade(along.len()));
             }
@@ -257,8 +265,9 @@ impl Formae {
                 }
                 DestroySelector::Found(_) | DestroySelector::Stack(_) => RecordChanges::default(),
             };
+            self.stacks.cover_policies(p, &project, PolicyEdits::deleting(&settings)).await?;
             let mut prepared =
-                self.planner.plan_destroy(&project, &all, &doomed, &request.origin.consent()).await?;
+                self.planner.plan_destroy(p, &project, &all, &doomed, &request.origin.consent()).await?;
             prepared.warnings.extend(warnings);
             if let DestroySelector::Declared(forma) = &request.what {
                 let project_id = request.project_id.as_ref();
@@ -270,7 +279,8 @@ impl Formae {
                 super::settings::attach(Arc::make_mut(&mut prepared.plan), settings);
                 prepared.hash = prepared.plan.hash();
             }
-            let permitted = self.deployer.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
+            let permitted =
+                self.deployer.permit_plan(p, p.permits(), "", &project, &prepared, decisions).await?;
             let planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
             self.deployer.demand_hash(&prepared, request.plan_hash).await?;
             if request.simulate {
@@ -286,6 +296,27 @@ impl Formae {
             )
             .await
         })
+    }
+
+    /// Authorises a destroy of the rows in `going`, which are in `stacks` or are targets.
+    async fn clear_destroy(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        request: &DestroyForma,
+        stacks: BTreeSet<String>,
+        (all, going): (&[(String, Vec<Row>)], &BTreeSet<RowId>),
+    ) -> Result<Clearance, ControlError> {
+        if let (DestroySelector::Stack(expired), EXPIRER) = (&request.what, p.actor.as_str()) {
+            let others: Vec<String> = stacks.iter().filter(|it| *it != expired).cloned().collect();
+            self.stacks.cover_expiry(&self.deployer, (p, project), expired, &others).await?;
+        }
+        let p = self.deployer.clear(p, project, Purpose::Destroy, Effects::on_stacks(stacks)).await?;
+        let targets = all.iter().filter(|(label, _)| label == TARGET_STACK).flat_map(|(_, rows)| rows);
+        let deleted = targets.filter(|row| going.contains(&row.id));
+        let effects: Effects = deleted.map(|row| Effect::ChangeTarget(row.label.to_string())).collect();
+        p.cover(effects).await?;
+        Ok(p)
     }
 
     /// Checks the request's origin against the stacks that it names, finds or cascades to.
@@ -332,6 +363,7 @@ impl FormaPlanner {
     /// Plans the deletion of the `doomed` rows.
     pub(super) async fn plan_destroy(
         &self,
+        p: &Clearance,
         project: &ProjectId,
         all: &[(String, Vec<Row>)],
         doomed: &BTreeSet<RowId>,
@@ -376,7 +408,7 @@ impl FormaPlanner {
             incomplete: false,
         });
         let output = planning.map_err(|found| super::safeguards::unplannable(&found))?;
-        self.deployer.prepare(output, rows, BTreeMap::new(), consent).await
+        self.deployer.prepare(p, output, rows, BTreeMap::new(), consent).await
     }
 }
 

@@ -10,6 +10,7 @@ mod apply;
 pub(crate) mod cascade;
 mod destroy;
 mod drift;
+pub(crate) mod effects;
 mod exclusion;
 pub(crate) mod expiry;
 mod forced;
@@ -51,6 +52,7 @@ use crate::deploy::Deployer;
 use crate::services::Services;
 use formwork_engine::{Clock, Registry};
 use formwork_forma_model::Schemas;
+use formwork_identity::Authenticator;
 use formwork_model::InstanceKey;
 use formwork_store_core::Reader;
 use std::sync::Arc;
@@ -60,11 +62,18 @@ pub(crate) struct FormaStacks {
     reader: Arc<dyn Reader>,
     clock: Arc<dyn Clock>,
     key: InstanceKey,
+    /// Finds the current permissions of a policy's author.
+    authenticator: Arc<Authenticator>,
 }
 
 impl FormaStacks {
     pub(crate) fn new(services: &Services) -> Self {
-        Self { reader: services.reader.clone(), clock: services.clock.clone(), key: services.key.clone() }
+        Self {
+            reader: services.reader.clone(),
+            clock: services.clock.clone(),
+            key: services.key.clone(),
+            authenticator: services.authenticator.clone(),
+        }
     }
 }
 

@@ -1,10 +1,10 @@
 //! The stacks that a forma's resources may move out of, and warnings for moves that lack an alias.
 
 use super::FormaPlanner;
-use super::plan::{FormaPlanInput, stack_labels};
+use super::plan::FormaPlanInput;
 use super::stacks::{NamedStack, StackDoc};
-use crate::access::stacks::{APPLY, PLAN, stack_request};
-use crate::{ApplyForma, ControlError, Principal, access};
+use crate::deploy::{Clearance, Effect};
+use crate::{ApplyForma, ControlError};
 use formwork_forma_model::stack_id;
 use formwork_model::{
     Action, Diagnostic, DiagnosticCode, Json, LookupRule, Mode, NativeId, Path, Plan, Planned, StackKey, Step,
@@ -22,7 +22,7 @@ impl FormaPlanner {
     /// `FORBIDDEN` for a stack that an alias names; `VALIDATION_FAILED` for a target to readdress that is not declared.
     pub(super) async fn allow_moves(
         &self,
-        p: &Principal,
+        p: &Clearance,
         request: &ApplyForma,
         stacks: &[NamedStack],
         input: &mut FormaPlanInput,
@@ -37,12 +37,7 @@ impl FormaPlanner {
         }
         relocations.readdress = forma.selection.readdress.iter().cloned().collect();
         relocations.take_over = request.origin.consent().take_over;
-        let mut labels = stack_labels(forma);
-        if labels.is_empty() {
-            labels.insert("*".to_owned());
-        }
-        relocations.may_connect =
-            labels.iter().all(|label| access::may(p, &stack_request(APPLY, project, label)));
+        relocations.may_connect = p.may_connect();
 
         let is_empty = |stack: &&NamedStack| desired.stacks.iter().all(|it| it.id != stack.id);
         for stack in stacks.iter().filter(is_empty).filter(|_| request.mode == Mode::Reconcile) {
@@ -56,7 +51,7 @@ impl FormaPlanner {
         for label in named {
             let stack = self.stacks.known_stack(project, label).await?;
             if stack.record.is_some() {
-                access::demand(p, &stack_request(PLAN, project, label))?;
+                p.cover(Effect::Inspect(label.to_owned()).into()).await?;
                 relocations.names_stacks = true;
                 cascade.known.insert(StackKey::new(project.clone(), label), stack.id);
             }
@@ -65,7 +60,11 @@ impl FormaPlanner {
     }
 
     /// Warns of creates whose object a stack outside the plan manages: most likely the resource was moved from there.
-    pub(super) async fn managed_elsewhere(&self, plan: &Plan) -> Result<Vec<Diagnostic>, ControlError> {
+    pub(super) async fn managed_elsewhere(
+        &self,
+        p: &Clearance,
+        plan: &Plan,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
         let creates = plan.steps.iter().filter(|step| step.action == Action::Create);
         let named: Vec<_> =
             creates.filter_map(|step| Some((step, chosen_id(plan, step)?))).take(MAX_CHECKED).collect();
@@ -79,7 +78,7 @@ impl FormaPlanner {
                 let record = self.reader.object(owner.stack.as_str()).await?;
                 let Some(record) = record.filter(|record| record.type_name == super::STACK) else { continue };
                 let stack = StackDoc::read(&record)?.label;
-                if stack_id(&plan.project, &stack) != owner.stack {
+                if stack_id(&plan.project, &stack) != owner.stack || !p.sees_stack(&stack) {
                     continue;
                 }
                 let message = format!(

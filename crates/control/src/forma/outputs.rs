@@ -2,9 +2,9 @@
 //! they are read, so they are never out of date and hold nothing that the state does not hold in the clear.
 
 use super::address::Address;
-use super::plan::each_ref;
 use super::{FormaStacks, State};
-use crate::access::stacks::stack_request;
+use crate::access::stacks::{LIST, stack_request};
+use crate::deploy::each_ref;
 use crate::query::Query;
 use crate::{ControlError, Principal, access};
 use formwork_engine_core::shown_by;
@@ -18,9 +18,6 @@ use indexmap::IndexMap;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
-
-/// The permission that reading a stack's outputs needs, on it and on each stack that they refer to.
-const LIST: &str = "stacks:ListStacks";
 
 /// Declared outputs by name, in the wire format of a forma.
 pub(crate) type OutputDeclarations = IndexMap<String, Json>;

@@ -1,6 +1,7 @@
 //! Plans a forma against the rows of all its stacks.
 
 use super::cascade::{Cascade, CascadedChange, RequestScope};
+use super::effects::PolicyEdits;
 use super::exclusion::Exclusion;
 use super::forced::{Forced, Unforced};
 use super::reaped::ReapedTargets;
@@ -12,15 +13,15 @@ use super::{FormaPlanner, Formae, adoption, safeguards, selection};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::{PLAN, stack_request};
 use crate::deploy::relocation::Relocations;
-use crate::deploy::{Consent, Consultation, PreparedPlan};
+use crate::deploy::{Clearance, Consent, Consultation, PreparedPlan, Purpose, each_ref};
 use crate::{
     ApplyForma, ControlError, Decisions, DeniedAction, PlanChange, Principal, ResourceDrift, access,
 };
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_model::{
-    Action, Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, ExprLeaf, Failure,
-    Mode, Observation, OnFailure, OperationKind, Part, Plan, PlanHash, ProjectId, Ref, RefTarget, Row, RowId,
-    StackId, StackKey, TARGET_STACK, is_target_stack, target_stack,
+    Action, Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Failure, Mode,
+    Observation, OnFailure, OperationKind, Plan, PlanHash, ProjectId, RefTarget, Row, RowId, StackId,
+    StackKey, TARGET_STACK, is_target_stack, target_stack,
 };
 use formwork_planner::{Imports, KnownStacks, PlanOutput, PlanRequest, plan};
 use formwork_store_core::ObjectWrite;
@@ -148,7 +149,7 @@ impl Formae {
         decisions: &'a Decisions,
     ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
         Box::pin(async move {
-            let (project, PreparedForma { prepared, drift, .. }) =
+            let (project, ref p, PreparedForma { prepared, drift, .. }) =
                 self.authorise_and_plan(p, request).await?;
             self.deployer.demand_hash(&prepared, request.plan_hash).await?;
             let planned = self.planner.shown(p, &project, &prepared, drift).await?;
@@ -156,19 +157,17 @@ impl Formae {
         })
     }
 
-    /// Checks the permission to plan each stack, then plans.
+    /// Plans a forma as a preview.
     pub(super) async fn authorise_and_plan(
         &self,
         p: &Principal,
         request: &ApplyForma,
-    ) -> Result<(ProjectId, PreparedForma), ControlError> {
+    ) -> Result<(ProjectId, Clearance, PreparedForma), ControlError> {
         let project = access::project_of(p, request.project_id.as_ref())?;
-        for label in stack_labels(&request.forma) {
-            access::demand(p, &stack_request(PLAN, &project, &label))?;
-        }
+        let p = self.planner.clear(p, &project, Purpose::Plan, &request.forma).await?;
         self.projects.demand_project(&project).await?;
-        let prepared = self.planner.prepare_forma(p, &project, request).await?;
-        Ok((project, prepared))
+        let prepared = self.planner.prepare_forma(&p, &project, request).await?;
+        Ok((project, p, prepared))
     }
 }
 
@@ -176,7 +175,7 @@ impl FormaPlanner {
     /// Adds the details that are shown to the user to a plan.
     pub(crate) async fn shown(
         &self,
-        p: &Principal,
+        p: &Clearance,
         project: &ProjectId,
         prepared: &PreparedPlan,
         drift: Vec<ResourceDrift>,
@@ -188,7 +187,7 @@ impl FormaPlanner {
     /// Like [`shown`](Self::shown), with changes that the caller has computed.
     pub(crate) async fn with_changes(
         &self,
-        p: &Principal,
+        p: &Clearance,
         project: &ProjectId,
         prepared: &PreparedPlan,
         drift: Vec<ResourceDrift>,
@@ -216,7 +215,7 @@ impl FormaPlanner {
     /// targets which a forma only declares are not locked.
     pub(super) async fn prepare_forma(
         &self,
-        p: &Principal,
+        p: &Clearance,
         project: &ProjectId,
         request: &ApplyForma,
     ) -> Result<PreparedForma, ControlError> {
@@ -241,11 +240,13 @@ impl FormaPlanner {
         let mut kept = Vec::from_iter(selection::apply(&request.forma, &mut desired)?);
         let imports = |name: &_| self.catalog.get(name).is_some_and(|rules| rules.abilities().imports);
         let instances = adoption::prepare(&request.forma, &mut desired, imports)?;
+        let targets = self.reader.rows(&target_stack(project)).await?;
+        p.cover_declared(&desired, &targets).await?;
+        self.stacks.cover_policies(p, project, PolicyEdits::of(&request.forma, request.mode)).await?;
         kept.extend(self.stacks.check_outputs(p, project, &request.forma).await?);
         let mut stacks = self.stacks.known_stacks(&desired, &request.forma).await?;
         Self::demand_stacks(request, &stacks)?;
         kept.extend(request.origin.check(request.mode, &NamedStack::docs(&stacks)?, Some(&request.forma))?);
-        let targets = self.reader.rows(&target_stack(project)).await?;
         ReapedTargets::among(&targets).demand_declared(&request.forma)?;
         self.demand_versions(&request.forma, &targets).await?;
         let replacements = self.replacements(&request.forma, &targets)?;
@@ -260,7 +261,6 @@ impl FormaPlanner {
         kept.extend(super::stack_alias::check_origins(request, &renames)?);
         self.stacks.add_renames(&renames, &mut stacks, &mut input).await?;
         kept.extend(self.exclude(&request.forma.selection, &mut input).await?);
-        input.consultation.opinions.restricted = !input.relocations.may_connect;
         self.load(p, &mut input).await?;
         let replacements = still_replaced(replacements, &input.desired);
         kept.extend(safeguards::inherit(request, &stacks, &mut input)?);
@@ -302,8 +302,8 @@ impl FormaPlanner {
         settings::attach(&mut planning.plan, settings);
         kept.extend(self.stacks.emptied_stacks(request, &stacks, &planning.plan).await?);
         kept.extend(self.stacks.left_by_apply(p, whole, &planning.plan).await?);
-        let mut prepared = self.deployer.prepare(planning, rows, observed, &consent).await?;
-        kept.extend(self.managed_elsewhere(&prepared.plan).await?);
+        let mut prepared = self.deployer.prepare(p, planning, rows, observed, &consent).await?;
+        kept.extend(self.managed_elsewhere(p, &prepared.plan).await?);
         let overwrites = self.deployer.overwrites(&prepared).await?;
         let unforced = forced.unforced(&prepared.plan, &overwrites, &mut kept);
         let drift = overwrites.into_iter().map(|it| it.drift).collect();
@@ -328,7 +328,7 @@ impl FormaPlanner {
     /// Plans again until the plan includes every cascaded update and deletion.
     pub(crate) async fn with_cascade(
         &self,
-        p: &Principal,
+        p: &Clearance,
         input: &mut FormaPlanInput,
         mut planning: PlanOutput,
         on_failure: OnFailure,
@@ -350,7 +350,7 @@ impl FormaPlanner {
     /// Plans with the opinions of providers. Their responses are cached for the next plan of the same input.
     pub(crate) async fn consulted_plan(
         &self,
-        p: &Principal,
+        p: &Clearance,
         input: &mut FormaPlanInput,
     ) -> Result<PlanOutput, ControlError> {
         let mut consultation = std::mem::take(&mut input.consultation);
@@ -381,8 +381,12 @@ impl FormaPlanner {
 
     /// Loads the rows of the desired stacks and of the stacks that they refer to, and reads each object that may
     /// change, unless it was already read.
-    pub(crate) async fn load(&self, p: &Principal, input: &mut FormaPlanInput) -> Result<(), ControlError> {
+    pub(crate) async fn load(&self, p: &Clearance, input: &mut FormaPlanInput) -> Result<(), ControlError> {
         let (rows, known) = self.stored_rows(input).await?;
+        p.cover_declared(&input.desired, &rows).await?;
+        p.audit_secrets().await?;
+        input.relocations.may_connect &= p.may_connect();
+        input.consultation.opinions.restricted = !p.may_connect();
         let reads = (&mut input.observed, &input.consultation.fresh);
         self.deployer.relocate(p, &mut input.desired, (&rows, &known), &mut input.relocations, reads).await?;
         let desired = &input.desired;
@@ -475,21 +479,6 @@ pub(crate) fn referred(desired: &Desired) -> KnownStacks {
         });
     }
     known
-}
-
-pub(super) fn each_ref(leaf: &ExprLeaf, visit: &mut dyn FnMut(&Ref)) {
-    match leaf {
-        ExprLeaf::Ref(reference) => visit(reference),
-        ExprLeaf::Template(parts) => {
-            for part in parts {
-                if let Part::Ref(reference) = part {
-                    visit(reference);
-                }
-            }
-        }
-        ExprLeaf::Once(inner) => inner.for_each_leaf(&mut |_, leaf| each_ref(leaf, visit)),
-        ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => {}
-    }
 }
 
 /// The labels of the stacks that a forma declares or has resources in.

@@ -11,9 +11,9 @@ use super::origin::Owners;
 use super::plan::PreparedForma;
 use super::stacks::NamedStack;
 use super::start::{StartForma, labels_of, preview_forma, start_forma};
-use crate::access::stacks::{APPLY, PLAN, stack_request};
-use crate::deploy::{Arrivals, Consent, FinishedPlan, PreparedPlan};
-use crate::{AppliedForma, ApplyForma, ControlError, Decisions, PlannedForma, Principal, access};
+use crate::access::stacks::APPLY;
+use crate::deploy::{Arrivals, Consent, Effects, FinishedPlan, PreparedPlan, Purpose};
+use crate::{AppliedForma, ApplyForma, ControlError, Decisions, PlannedForma, Principal};
 use formwork_model::{
     ErrorCode, Json, Mode, Observation, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Row, RowId,
     RowRef, RowState, Sealed, Secret, SecretSlots, SlotId, StackId, Timestamp, WireCode, canonical_bytes,
@@ -75,6 +75,9 @@ struct SealedPart {
     /// The places that it was made for, where they were not the recorded ones.
     #[serde(default)]
     places: Arrivals,
+    /// The effects of its request, which are authorised again for whoever applies it.
+    #[serde(default)]
+    effects: Effects,
 }
 
 /// A plan file after it was authenticated and decrypted.
@@ -96,14 +99,14 @@ impl Formae {
         request: &'a ApplyForma,
     ) -> BoxFuture<'a, Result<(PlannedForma, String), ControlError>> {
         Box::pin(async move {
-            let (project, made) = self.authorise_and_plan(p, request).await?;
+            let (project, ref p, made) = self.authorise_and_plan(p, request).await?;
             demand_asked_for(&made.cascaded, request.cascade)?;
             self.deployer.demand_hash(&made.prepared, request.plan_hash).await?;
             demand_no_drift(&request.forma, &made)?;
             let PreparedForma { prepared, records, drift, .. } = made;
             let stacks = self.stacks.stacks_labelled(&project, &labels_of(&prepared.plan)).await?;
             let owners = Owners::of(&request.origin, NamedStack::docs(&stacks)?);
-            let text = self.encode_plan_file(request, &project, &prepared, records, owners)?;
+            let text = self.encode_plan_file(request, &project, &prepared, (records, p.effects()), owners)?;
             let planned = self.planner.shown(p, &project, &prepared, drift).await?;
             Ok((preview_forma(&self.deployer, p, (&prepared, planned), None).await?, text))
         })
@@ -114,7 +117,7 @@ impl Formae {
         request: &ApplyForma,
         project: &ProjectId,
         prepared: &PreparedPlan,
-        records: Vec<ObjectWrite>,
+        (records, effects): (Vec<ObjectWrite>, Effects),
         owners: Option<Owners>,
     ) -> Result<String, ControlError> {
         let public = PublicPart {
@@ -139,6 +142,7 @@ impl Formae {
             observed: prepared.observed.values().cloned().collect(),
             owners,
             places: prepared.places.arrivals(),
+            effects,
         };
         let mut document = serde_json::to_value(public).map_err(|_| unwritable())?;
         let seal =
@@ -175,16 +179,11 @@ impl Formae {
             }
             let project = self.authoriser.project_to_write(p, Some(&public.project_id), APPLY).await?;
             let labels = labels_of(&public.plan);
-            if request.simulate {
-                for label in &labels {
-                    access::demand(p, &stack_request(PLAN, &project, label))?;
-                }
-            }
-            let permits = if request.simulate {
-                None
-            } else {
-                Some(self.authoriser.permit_stacks(p, APPLY, &project, &labels).await?)
-            };
+            let purpose = if request.simulate { Purpose::Plan } else { Purpose::Apply };
+            let p = &self.deployer.clear(p, &project, purpose, Effects::on_stacks(labels.clone())).await?;
+            p.cover(rest.effects).await?;
+            let mut records = rest.records;
+            self.stacks.sign_policies(p, &project, &mut records).await?;
             self.projects.demand_project(&project).await?;
             if let Some(owners) = &rest.owners {
                 owners.demand_unchanged(&NamedStack::docs(
@@ -201,15 +200,15 @@ impl Formae {
             let finished =
                 FinishedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings: Vec::new() };
             let consent = Consent { places: rest.places.into(), ..Consent::default() };
-            let prepared = self.deployer.check(finished, &consent).await?;
+            let prepared = self.deployer.check(p, finished, &consent).await?;
             let planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
-            let Some(permits) = permits else {
+            if request.simulate {
                 let planned = preview_forma(&self.deployer, p, (&prepared, planned), Some(decisions)).await?;
                 return Ok(AppliedForma { operation: None, planned });
-            };
-            let permitted = self.deployer.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
+            }
+            let permitted =
+                self.deployer.permit_plan(p, p.permits(), "", &project, &prepared, decisions).await?;
             let kind = OperationKind::Update;
-            let records = rest.records;
             start_forma(
                 &self.deployer,
                 p,

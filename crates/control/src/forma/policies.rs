@@ -1,8 +1,9 @@
 //! The records of named policies, which the stacks of a project share.
 
 use super::FormaStacks;
+use super::effects::Author;
 use super::settings::SettingChange;
-use super::stacks::{NamedStack, RecordChanges};
+use super::stacks::{NamedStack, RecordChanges, StackRecord};
 use crate::query::Query;
 use crate::{ApplyForma, ControlError};
 use formwork_forma_model::Forma;
@@ -16,10 +17,13 @@ const POLICY: &str = "forma_policy";
 
 /// The stored record of a policy.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-struct PolicyDoc {
-    label: String,
+pub(super) struct PolicyDoc {
+    pub(super) label: String,
     /// The policy in a forma's wire format.
-    policy: Json,
+    pub(super) policy: Json,
+    /// Whoever last changed it. Earlier releases did not record that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) author: Option<Author>,
 }
 
 impl PolicyDoc {
@@ -61,12 +65,17 @@ impl FormaStacks {
         let RecordChanges { mut writes, mut settings } = RecordChanges::default();
         for policy in &forma.policies {
             let id = id_of(project, &policy.label);
-            let after = PolicyDoc { label: policy.label.to_string(), policy: policy.config.clone() };
+            let after =
+                PolicyDoc { label: policy.label.to_string(), policy: policy.config.clone(), author: None };
             let record = self.reader.object(&id).await?;
             let before = record.as_ref().map(PolicyDoc::read).transpose()?.map(|doc| doc.policy);
             let values = [before.as_ref(), Some(&after.policy)];
             let place = forma.source_map.place(&policy.path);
-            let Some(change) = SettingChange::policy(None, values, &BTreeMap::new(), place) else { continue };
+            let Some(mut change) = SettingChange::policy(None, values, &BTreeMap::new(), place) else {
+                continue;
+            };
+            let stacks = self.stack_records(project, &Query::default(), "stack").await?;
+            change.name_users(&Vec::from_iter(users_of(&policy.label, &stacks)));
             settings.push(change);
             let doc = serde_json::to_value(&after).unwrap_or_default();
             let keys = vec![UniqueKey { key: "label".to_owned(), value: after.label }];
@@ -109,8 +118,7 @@ impl FormaStacks {
         let used: BTreeSet<&str> = stacks
             .iter()
             .filter(|stack| remains(&stack.doc.label))
-            .flat_map(|stack| &stack.doc.policies)
-            .filter_map(|policy| policy["$ref"].as_str()?.strip_prefix("policy://"))
+            .flat_map(|stack| stack.doc.shared_policies())
             .collect();
         let RecordChanges { mut writes, mut settings } = RecordChanges::default();
         for policy in forma.policies.iter().filter(|policy| !used.contains(&*policy.label)) {
@@ -129,6 +137,10 @@ impl FormaStacks {
         &self,
         project: &ProjectId,
     ) -> Result<BTreeMap<String, Json>, ControlError> {
+        Ok(self.policy_docs(project).await?.into_iter().map(|doc| (doc.label, doc.policy)).collect())
+    }
+
+    pub(super) async fn policy_docs(&self, project: &ProjectId) -> Result<Vec<PolicyDoc>, ControlError> {
         let query = ListQuery {
             type_name: POLICY.to_owned(),
             projects: vec![project.clone()],
@@ -137,9 +149,14 @@ impl FormaStacks {
             offset: 0,
         };
         let records = self.reader.objects(&query).await?.items;
-        let docs = records.iter().map(PolicyDoc::read).collect::<Result<Vec<_>, _>>()?;
-        Ok(docs.into_iter().map(|doc| (doc.label, doc.policy)).collect())
+        records.iter().map(PolicyDoc::read).collect()
     }
+}
+
+/// The labels of the stacks that refer to a named policy, whether or not it exists.
+pub(super) fn users_of<'s>(policy: &str, stacks: &'s [StackRecord]) -> impl Iterator<Item = &'s str> {
+    let users = stacks.iter().filter(move |stack| stack.doc.shared_policies().any(|label| label == policy));
+    users.map(|stack| stack.doc.label.as_str())
 }
 
 /// Links a stack's record to the named policies that it uses, so that no concurrent destroy deletes them.

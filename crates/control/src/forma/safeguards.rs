@@ -3,9 +3,10 @@
 use super::FormaPlanner;
 use super::plan::FormaPlanInput;
 use super::stacks::{NamedStack, StackDoc};
+use crate::deploy::Clearance;
 use crate::deploy::import::target_stand_in;
 use crate::deploy::import_calls::Instances;
-use crate::{ApplyForma, ControlError, Principal};
+use crate::{ApplyForma, ControlError};
 use formwork_forma_model::Safeguards;
 use formwork_model::{
     Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, ExprLeaf, Mode, Path, Row, Stored,
@@ -91,7 +92,7 @@ impl FormaPlanner {
     /// Reads the objects that `importId` names. Returns whether there are any.
     pub(super) async fn read_imports(
         &self,
-        p: &Principal,
+        p: &Clearance,
         input: &mut FormaPlanInput,
         instances: &Instances,
     ) -> Result<bool, ControlError> {

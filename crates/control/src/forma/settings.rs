@@ -55,6 +55,13 @@ impl SettingChange {
         })
     }
 
+    /// Adds the stacks that already use a shared policy to the description of its effect.
+    pub(super) fn name_users(&mut self, stacks: &[&str]) {
+        if let Some(effect) = self.effect.as_mut().filter(|_| !stacks.is_empty()) {
+            *effect = format!("{effect}; used by {}", stacks.join(", "));
+        }
+    }
+
     /// The differences between two records of a stack. `place` finds where a member of the stack is declared.
     pub(super) fn of_stack(
         before: &StackDoc,

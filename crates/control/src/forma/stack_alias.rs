@@ -8,9 +8,9 @@ use super::plan::FormaPlanInput;
 use super::settings::SettingChange;
 use super::stacks::{FormerStack, NamedStack, RecordChanges, StackDoc, StackRecord};
 use super::{FormaStacks, outputs};
-use crate::access::stacks::{PLAN, stack_request};
+use crate::deploy::{Clearance, Effect};
 use crate::query::Query;
-use crate::{ApplyForma, ControlError, Principal, access};
+use crate::{ApplyForma, ControlError, Principal};
 use formwork_forma_model::{Forma, Stack};
 use formwork_model::{
     Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Label, Matching, Mode, Ownership, Plan,
@@ -38,7 +38,7 @@ impl FormaStacks {
     /// only part of the stack.
     pub(super) async fn renames(
         &self,
-        p: &Principal,
+        p: &Clearance,
         project: &ProjectId,
         request: &ApplyForma,
     ) -> Result<Vec<StackRename>, ControlError> {
@@ -58,7 +58,7 @@ impl FormaStacks {
                 Some(Some(former)) if former.label == alias => continue,
                 Some(_) => true,
             };
-            access::demand(p, &stack_request(PLAN, project, alias))?;
+            p.cover(Effect::Inspect(alias.to_owned()).into()).await?;
             if would_merge {
                 return Err(both_exist(forma, stack, alias));
             }

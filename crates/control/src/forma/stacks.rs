@@ -1,6 +1,7 @@
 //! The records of stacks.
 
 use super::FormaStacks;
+use super::effects::Author;
 use super::settings::SettingChange;
 use crate::access::stacks::stack_request;
 use crate::query::Query;
@@ -37,6 +38,9 @@ pub(crate) struct StackDoc {
     /// Whether its policies were restored from a backup, and wait for an operator.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) policies_paused: bool,
+    /// Whoever last changed its policies, if there were stacks that they could not destroy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) policy_author: Option<Author>,
     /// The id of the project of formae that owns it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) source_project: Option<String>,
@@ -79,6 +83,7 @@ impl StackDoc {
             description: stack.description.clone().or(before.description),
             policies_paused: before.policies_paused && !policies.is_empty(),
             policies,
+            policy_author: before.policy_author,
             source_project: before.source_project,
             source_file: before.source_file,
             source_inputs: before.source_inputs,
@@ -93,6 +98,11 @@ impl StackDoc {
                 super::outputs::OutputDeclarations::new()
             },
         }
+    }
+
+    /// The labels of the named policies that it refers to.
+    pub(super) fn shared_policies(&self) -> impl Iterator<Item = &str> {
+        self.policies.iter().filter_map(|policy| policy["$ref"].as_str()?.strip_prefix("policy://"))
     }
 
     pub(crate) fn read(object: &StoredObject) -> Result<Self, ControlError> {

@@ -1,6 +1,8 @@
 //! Starts the plan of a forma, or previews that.
 
-use crate::deploy::{Deployer, PermittedPlan, PreparedPlan, Run, StartOperation, check_decisions, outdated};
+use crate::deploy::{
+    Clearance, Deployer, PermittedPlan, PreparedPlan, Run, StartOperation, check_decisions, outdated,
+};
 use crate::{AppliedForma, ControlError, Decisions, PlannedForma, Principal, ids};
 use formwork_forma_model::stack_id;
 use formwork_model::{Action, OperationId, OperationKind, Plan, ProjectId, TARGET_STACK};
@@ -25,7 +27,7 @@ pub(crate) struct StartForma<'a> {
 /// `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`.
 pub(crate) async fn start_forma(
     deployer: &Deployer,
-    p: &Principal,
+    p: &Clearance,
     work: StartForma<'_>,
     decisions: &Decisions,
 ) -> Result<AppliedForma, ControlError> {

@@ -6,12 +6,13 @@ use super::origin::Origin;
 use super::stacks::NamedStack;
 use super::start::{StartForma, preview_forma, start_forma};
 use crate::access::stacks::{DESTROY, PLAN, stack_request};
+use crate::deploy::{Clearance, Effects, HIDDEN_RESOURCE, Purpose};
 use crate::query::Query;
 use crate::state_edit::StateEdit;
 use crate::{AppliedForma, ControlError, Decisions, Principal, access};
 use formwork_model::{
     Cause, Certainty, DeletionPolicy, Json, Mode, NativeId, Object, OperationKind, PlanHash, ProjectId, Row,
-    RowId, RowStatus, TypeName, WireCode,
+    RowId, RowStatus, TARGET_STACK, TypeName, WireCode,
 };
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
@@ -208,12 +209,13 @@ impl State {
                 chosen.push(self.row_to_edit(p, &project, name, &listed).await?);
             }
             let stacks: BTreeSet<String> = chosen.iter().map(|(stack, _)| stack.clone()).collect();
-            let permits = self.authoriser.permit_stacks(p, DESTROY, &project, &stacks).await?;
+            let effects = Effects::on_stacks(stacks.clone());
+            let p = &self.deployer.clear(p, &project, Purpose::Destroy, effects).await?;
             let known = self.stacks.stacks_labelled(&project, &stacks).await?;
             let warnings = request.origin.check(Mode::Reconcile, &NamedStack::docs(&known)?, None)?;
             let going: BTreeSet<RowId> = chosen.iter().map(|(_, row)| row.id.clone()).collect();
             let all = self.stacks.stack_rows(&project).await?;
-            demand_unreferenced(&all, &going)?;
+            demand_unreferenced(p, &all, &going)?;
 
             let to_plan = |(stack, rows): &(String, Vec<Row>)| {
                 (
@@ -224,7 +226,7 @@ impl State {
             let planned_from: Vec<(String, Vec<Row>)> = all.iter().map(to_plan).collect();
             let mut prepared = self
                 .planner
-                .plan_destroy(&project, &planned_from, &going, &request.origin.consent_to_edit())
+                .plan_destroy(p, &project, &planned_from, &going, &request.origin.consent_to_edit())
                 .await?;
             prepared.warnings.extend(warnings);
             for step in &mut Arc::make_mut(&mut prepared.plan).steps {
@@ -240,7 +242,7 @@ impl State {
 
             let decisions = Decisions::new();
             let permitted =
-                self.deployer.permit_plan(p, permits, "", &project, &prepared, &decisions).await?;
+                self.deployer.permit_plan(p, p.permits(), "", &project, &prepared, &decisions).await?;
             let planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
             self.deployer.demand_hash(&prepared, request.plan_hash).await?;
             if request.simulate {
@@ -258,14 +260,24 @@ impl State {
 }
 
 /// Rejects forgetting a resource that another one, which stays, refers to.
-fn demand_unreferenced(all: &[(String, Vec<Row>)], going: &BTreeSet<RowId>) -> Result<(), ControlError> {
+fn demand_unreferenced(
+    p: &Clearance,
+    all: &[(String, Vec<Row>)],
+    going: &BTreeSet<RowId>,
+) -> Result<(), ControlError> {
     let mut dependents = Vec::new();
     for (stack, rows) in all {
         let refers = |row: &&Row| {
             row.is_live() && !going.contains(&row.id) && row.references.iter().any(|it| going.contains(it))
         };
         let named = |row: &Row| {
-            Address { stack, type_name: row.type_name.as_str(), label: row.label.as_str() }.full()
+            if stack != TARGET_STACK && !p.sees_stack(stack) {
+                return HIDDEN_RESOURCE.to_owned();
+            }
+            format!(
+                "`{}`",
+                Address { stack, type_name: row.type_name.as_str(), label: row.label.as_str() }.full()
+            )
         };
         dependents.extend(rows.iter().filter(refers).map(named));
     }
@@ -276,8 +288,8 @@ fn demand_unreferenced(all: &[(String, Vec<Row>)], going: &BTreeSet<RowId>) -> R
     let more = if dependents.len() > 10 { ", and more" } else { "" };
     dependents.truncate(10);
     let message = format!(
-        "Nothing was removed, because other resources refer to it: `{}`{more}. Name them too, or apply them without the reference first.",
-        dependents.join("`, `")
+        "Nothing was removed, because other resources refer to it: {}{more}. Name them too, or apply them without the reference first.",
+        dependents.join(", ")
     );
     Err(ControlError::new(WireCode::StillReferenced, message))
 }

@@ -7,14 +7,14 @@ use super::address::{Address, destination};
 use super::origin::Origin;
 use super::settings::{self, SettingChange};
 use super::stacks::{NamedStack, RecordChanges, StackDoc};
-use super::start::{StartForma, labels_of, preview_forma, start_forma};
+use super::start::{StartForma, preview_forma, start_forma};
 use super::state::{Listed, address};
 use super::{State, outputs};
-use crate::access::stacks::{APPLY, stack_request};
-use crate::deploy::{FinishedPlan, PreparedPlan};
+use crate::access::stacks::APPLY;
+use crate::deploy::{Clearance, Effects, FinishedPlan, PreparedPlan, Purpose};
 use crate::query::Query;
 use crate::state_edit::StateEdit;
-use crate::{AppliedForma, ControlError, Decisions, Principal, access};
+use crate::{AppliedForma, ControlError, Decisions, Principal};
 use formwork_forma_model::stack_id;
 use formwork_model::{
     Catalog as _, Label, Mode, OperationKind, PlanHash, ProjectId, Row, SecretSlots, StackKey, WireCode,
@@ -60,7 +60,8 @@ impl State {
             let is_type = |name: &str| name.contains("::") || self.catalog.get(&name.into()).is_some();
             let to = destination(&request.destination, address(source), &stacks, is_type)?;
             let labels = BTreeSet::from([source.0.clone(), to.stack.to_owned()]);
-            let permits = self.authoriser.permit_stacks(p, APPLY, &project, &labels).await?;
+            let p =
+                &self.deployer.clear(p, &project, Purpose::Apply, Effects::on_stacks(labels.clone())).await?;
 
             let known = self.stacks.stacks_labelled(&project, &labels).await?;
             for stack in &known {
@@ -70,16 +71,12 @@ impl State {
                 self.deployer.demand_idle(p, &stack.id).await?;
             }
             let warnings = request.origin.check(Mode::Reconcile, &NamedStack::docs(&known)?, None)?;
-            let (mut prepared, records) = self.planned_move(&project, source, to, &request.origin).await?;
+            let (mut prepared, records) = self.planned_move(p, &project, source, to, &request.origin).await?;
             prepared.warnings.extend(warnings);
-            // The outputs of other stacks may refer to the resource.
-            for label in labels_of(&prepared.plan).difference(&labels) {
-                access::demand(p, &stack_request(APPLY, &project, label))?;
-            }
 
             let decisions = Decisions::new();
             let permitted =
-                self.deployer.permit_plan(p, permits, "", &project, &prepared, &decisions).await?;
+                self.deployer.permit_plan(p, p.permits(), "", &project, &prepared, &decisions).await?;
             let planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
             self.deployer.demand_hash(&prepared, request.plan_hash).await?;
             if request.simulate {
@@ -97,6 +94,7 @@ impl State {
     /// The plan of a move, and its writes to the records of stacks.
     async fn planned_move(
         &self,
+        p: &Clearance,
         project: &ProjectId,
         source: &Listed,
         to: Address<'_>,
@@ -133,7 +131,7 @@ impl State {
             observed: BTreeMap::new(),
             warnings: Vec::new(),
         };
-        Ok((self.deployer.check(finished, &origin.consent_to_edit()).await?, writes))
+        Ok((self.deployer.check(p, finished, &origin.consent_to_edit()).await?, writes))
     }
 
     /// Creates the new stack if it does not exist, and points outputs at the new address. A stack that loses its last

@@ -2,9 +2,10 @@
 
 use super::plan::FormaPlanInput;
 use super::{FormaPlanner, FormaStacks};
+use crate::ControlError;
+use crate::deploy::Clearance;
 use crate::deploy::import_calls::Instances;
-use crate::deploy::scopes::{Location, ScopeSource, Scopes};
-use crate::{ControlError, Principal};
+use crate::deploy::scopes::{Location, Scopes};
 use formwork_engine::Discovered;
 use formwork_model::{
     Action, Label, NativeId, Plan, ProjectId, ResourceDesired, Row, RowRef, StackId, Stored, TARGET_TYPE,
@@ -42,7 +43,7 @@ impl FormaPlanner {
     /// The errors of the last plan, and store errors.
     pub(super) async fn plan_adopting_found(
         &self,
-        p: &Principal,
+        p: &Clearance,
         input: &mut FormaPlanInput,
     ) -> Result<PlanOutput, ControlError> {
         let first = self.consulted_plan(p, input).await;
@@ -61,7 +62,7 @@ impl FormaPlanner {
     /// Store errors.
     async fn adopt_discovered(
         &self,
-        p: &Principal,
+        p: &Clearance,
         input: &mut FormaPlanInput,
         created: &BTreeSet<(StackId, TypeName, Label)>,
     ) -> Result<bool, ControlError> {
@@ -70,7 +71,7 @@ impl FormaPlanner {
         if created.is_empty() || !self.stacks.has_discoveries(&project).await? {
             return Ok(false);
         }
-        let mut scopes = Scopes::new(&self.deployer, ScopeSource::Plugins);
+        let mut scopes = Scopes::of_request(&self.deployer, p);
         for stack in &mut desired.stacks {
             for resource in &mut stack.resources {
                 if created.contains(&(stack.id.clone(), resource.type_name.clone(), resource.label.clone())) {

@@ -1,9 +1,8 @@
 //! Checks a forma before anything is changed: against plugins' target schemas, against the id rules of types,
 //! and by asking the plugins.
 
-use super::plan::stack_labels;
 use super::{FormaPlanner, Formae};
-use crate::access::stacks::{PLAN, stack_request};
+use crate::deploy::Purpose;
 use crate::target_config::{TargetConfig, misconfigured};
 use crate::{ControlError, Principal, access};
 use formwork_forma_model::{DesireRequest, Forma, desired};
@@ -29,19 +28,19 @@ impl Formae {
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
             let project = access::project_of(p, project)?;
-            for label in stack_labels(forma) {
-                access::demand(p, &stack_request(PLAN, &project, &label))?;
-            }
+            let p = self.planner.clear(p, &project, Purpose::Plan, forma).await?;
             demand_no_repetition(forma)?;
             let targets = self.reader.rows(&target_stack(&project)).await?;
-            self.planner.demand_versions(forma, &targets).await?;
             let request = DesireRequest {
                 project: &project,
                 mode: Mode::Reconcile,
                 on_failure: OnFailure::Continue,
                 catalog: &*self.catalog,
             };
-            self.planner.demand_valid(forma, &desired(forma, &request), &targets)
+            let desired = desired(forma, &request);
+            p.cover_declared(&desired, &targets).await?;
+            self.planner.demand_versions(forma, &targets).await?;
+            self.planner.demand_valid(forma, &desired, &targets)
         })
     }
 }

@@ -5,7 +5,7 @@ use super::record::{FormationDoc, FormationStatus, PendingDeploy, seal_template}
 use super::{Formations, ObservePolicy};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
-use crate::deploy::{Decisions, PreparedPlan, StartOperation, outdated, retry_if_outdated};
+use crate::deploy::{Decisions, PreparedPlan, Purpose, StartOperation, outdated, retry_if_outdated};
 use crate::input::{check_metadata, check_name, supplied};
 use crate::{ControlError, Parameters, Principal, TemplateInput, ids};
 use formwork_formation::resolved_parameters;
@@ -84,6 +84,7 @@ impl Formations {
                 .project_to_write(p, request.project_id.as_ref(), "formations:CreateFormation")
                 .await?;
             let permit = self.authoriser.permit(p, &Self::creating(&project), &request.name).await?;
+            let p = &self.clear(p, &project, Purpose::Apply, None).await?;
             self.projects.demand_project(&project).await?;
             check_name(&request.name)?;
             let mut checked = self.templates.prepare(&request.template).await?;
@@ -163,6 +164,7 @@ impl Formations {
         let existing = self.formation_records.get(p, id).await?;
         let permit =
             self.authoriser.permit(p, &existing.question("formations:UpdateFormation"), id.as_str()).await?;
+        let p = &self.clear(p, &existing.project, Purpose::Apply, Some(id)).await?;
         check_metadata(request.metadata.as_ref().and_then(Option::as_ref))?;
         self.deployer.demand_idle(p, &existing.id).await?;
         let input =

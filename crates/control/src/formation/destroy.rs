@@ -4,9 +4,9 @@ use super::Formations;
 use super::deploy::Deploy;
 use super::plan::PlannedFormation;
 use super::record::{FormationDoc, FormationRecord, FormationStatus, PendingDeploy};
-use crate::deploy::{Consent, Decisions, Forecast, PreparedPlan, Run, StartOperation};
+use crate::deploy::{Clearance, Consent, Decisions, Forecast, PreparedPlan, Purpose, Run, StartOperation};
 use crate::operations::name_failures;
-use crate::{ControlError, Principal, access, ids};
+use crate::{ControlError, Principal, ids};
 use formwork_model::{
     Catalog as _, DeletionPolicy, Desired, Diagnostics, Json, Matching, NativeId, OperationId, OperationKind,
     Ownership, Path, PlanHash, Row, StackDesired, StackId, StackKey, TypeName, WireCode,
@@ -48,8 +48,8 @@ impl Formations {
     ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
         Box::pin(async move {
             let existing = self.formation_records.get(p, id).await?;
-            access::demand(p, &Self::planning(&existing.project, Some(id)))?;
-            let prepared = self.prepare_deletion(&existing, take_over).await?;
+            let p = &self.clear(p, &existing.project, Purpose::Plan, Some(id)).await?;
+            let prepared = self.prepare_deletion(p, &existing, take_over).await?;
             let changes = self.deployer.reviewed_changes(p, &prepared).await?;
             let unauthorized =
                 self.deployer.plan_permissions(p, &existing.project, &prepared, decisions).await?.denied;
@@ -86,8 +86,9 @@ impl Formations {
                 .authoriser
                 .permit(p, &existing.question("formations:DeleteFormation"), id.as_str())
                 .await?;
+            let p = &self.clear(p, &existing.project, Purpose::Destroy, Some(id)).await?;
             self.deployer.demand_idle(p, &existing.id).await?;
-            let prepared = self.prepare_deletion(&existing, take_over).await?;
+            let prepared = self.prepare_deletion(p, &existing, take_over).await?;
             // Check permissions first, so that a denial is reported before a temporary blocker.
             let permitted = self
                 .deployer
@@ -122,6 +123,7 @@ impl Formations {
 
     async fn prepare_deletion(
         &self,
+        p: &Clearance,
         existing: &FormationRecord,
         take_over: bool,
     ) -> Result<PreparedPlan, ControlError> {
@@ -142,7 +144,7 @@ impl Formations {
         });
         let output = planning.map_err(|found| unplannable_deletion(existing, &rows, &found))?;
         self.deployer
-            .prepare(output, rows, BTreeMap::new(), &Consent { take_over, ..Consent::default() })
+            .prepare(p, output, rows, BTreeMap::new(), &Consent { take_over, ..Consent::default() })
             .await
     }
 

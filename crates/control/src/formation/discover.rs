@@ -1,7 +1,8 @@
 //! Discovers the objects on a formation's targets. Nothing is changed or stored.
 
 use super::Formations;
-use crate::{ControlError, Principal, access};
+use crate::deploy::Purpose;
+use crate::{ControlError, Principal};
 use formwork_engine::{DiscoverRequest, Discoveries};
 use formwork_model::{Row, StackId, TARGET_TYPE};
 use futures_util::future::BoxFuture;
@@ -31,7 +32,7 @@ impl Formations {
     ) -> BoxFuture<'a, Result<Discoveries, ControlError>> {
         Box::pin(async move {
             let record = self.formation_records.get(p, id).await?;
-            access::demand(p, &record.question("formations:PlanFormation"))?;
+            let p = &self.clear(p, &record.project, Purpose::Plan, Some(id)).await?;
             let rows = self.reader.rows(id).await?;
             let managed: BTreeSet<_> = match scope {
                 DiscoveryScope::Others => {
@@ -53,7 +54,7 @@ impl Formations {
                     managed: managed.clone(),
                     labels: BTreeMap::new(),
                 };
-                let found = self.deployer.discover(request).await?;
+                let found = self.deployer.discover(p, request).await?;
                 all.found.extend(found.found);
                 all.left_out.extend(found.left_out);
             }

@@ -6,7 +6,10 @@ use super::saved::SavePlan;
 use super::{FormationRecords, Formations};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
-use crate::deploy::{Consent, Decisions, DeniedAction, Forecast, PlanChange, PreparedPlan, Run};
+use crate::deploy::{
+    Clearance, Consent, Consultation, Decisions, DeniedAction, Effect, Forecast, PlanChange, PreparedPlan,
+    Purpose, Run,
+};
 use crate::input::supplied;
 use crate::{ControlError, Parameters, Principal, TemplateInput, access};
 use formwork_formation::{Supplied, missing_parameters, resolved_parameters};
@@ -77,7 +80,7 @@ pub struct PlannedFormation {
 
 /// The purpose of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Purpose {
+enum PlanUse {
     /// It is only shown, so required parameters may be missing.
     Preview,
     /// Its hash will approve a deploy.
@@ -88,7 +91,7 @@ enum Purpose {
 
 /// Inputs for planning a formation.
 pub(crate) struct FormationPlanInput<'a> {
-    pub(crate) principal: &'a Principal,
+    pub(crate) principal: &'a Clearance,
     pub(crate) project: &'a ProjectId,
     pub(crate) name: &'a str,
     pub(crate) existing: Option<&'a FormationRecord>,
@@ -109,7 +112,7 @@ impl Formations {
         p: &'a Principal,
         request: PlanFormation,
     ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
-        Box::pin(async move { self.plan_for_purpose(p, request, Purpose::Preview, &Decisions::new()).await })
+        Box::pin(async move { self.plan_for_purpose(p, request, PlanUse::Preview, &Decisions::new()).await })
     }
 
     /// Plans a deploy with its decisions, and rejects missing parameters as the deploy would.
@@ -122,7 +125,7 @@ impl Formations {
         request: PlanFormation,
         decisions: &'a Decisions,
     ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
-        Box::pin(async move { self.plan_for_purpose(p, request, Purpose::Approve, decisions).await })
+        Box::pin(async move { self.plan_for_purpose(p, request, PlanUse::Approve, decisions).await })
     }
 
     /// Plans a deploy and saves the plan, so that it can be shown and applied by its hash.
@@ -134,14 +137,14 @@ impl Formations {
         p: &'a Principal,
         request: PlanFormation,
     ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
-        Box::pin(async move { self.plan_for_purpose(p, request, Purpose::Save, &Decisions::new()).await })
+        Box::pin(async move { self.plan_for_purpose(p, request, PlanUse::Save, &Decisions::new()).await })
     }
 
     async fn plan_for_purpose(
         &self,
         p: &Principal,
         request: PlanFormation,
-        purpose: Purpose,
+        purpose: PlanUse,
         decisions: &Decisions,
     ) -> Result<PlannedFormation, ControlError> {
         let existing = match &request.formation_id {
@@ -157,8 +160,8 @@ impl Formations {
         if let Some(record) = existing.as_ref().filter(|record| record.project != project) {
             return Err(ControlError::not_found("Formation", record.id.as_str()));
         }
-        access::demand(p, &Self::planning(&project, existing.as_ref().map(|record| &record.id)))?;
-        if let Some(record) = existing.as_ref().filter(|_| request.take_over && purpose == Purpose::Save) {
+        let p = &self.clear(p, &project, Purpose::Plan, existing.as_ref().map(|record| &record.id)).await?;
+        if let Some(record) = existing.as_ref().filter(|_| request.take_over && purpose == PlanUse::Save) {
             // The plan keeps this consent for the user who applies it.
             access::demand(p, &record.question("formations:UpdateFormation"))?;
         }
@@ -173,7 +176,7 @@ impl Formations {
             name: existing.as_ref().map_or(UNNAMED, |record| record.doc.name.as_str()),
             existing: existing.as_ref(),
             supplied: &supplied,
-            strict: purpose != Purpose::Preview,
+            strict: purpose != PlanUse::Preview,
             observe: request.observe,
             on_failure: request.on_failure,
             take_over: request.take_over,
@@ -193,7 +196,7 @@ impl Formations {
         warnings.extend(foreseen.into_iter().chain(without_model));
         // This warning belongs to validation. A plan either has the parameter or reports it as missing.
         warnings.retain(|warning| warning.code != DiagnosticCode::ParameterWithoutDefault);
-        if purpose == Purpose::Save {
+        if purpose == PlanUse::Save {
             let kept = SavePlan {
                 hash,
                 secrets: &secrets,
@@ -206,6 +209,17 @@ impl Formations {
             self.store_plan(kept).await?;
         }
         Ok(PlannedFormation { plan, hash, changes, warnings, unauthorized, refusals })
+    }
+
+    /// Authorises a request on an existing formation, or a new one. Planning adds the effects of its template.
+    pub(super) async fn clear(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        purpose: Purpose,
+        formation: Option<&StackId>,
+    ) -> Result<Clearance, ControlError> {
+        self.deployer.clear(p, project, purpose, Effect::Formation(formation.cloned()).into()).await
     }
 
     /// The access request for planning an existing formation, or a new one.
@@ -227,20 +241,22 @@ impl Formations {
         for stack in &mut desired.stacks {
             stack.on_failure = plan_input.on_failure;
         }
-        let found = self.deployer.ask_handlers(plan_input.principal, &desired).await?;
-        if found.has_errors() {
-            return Err(ControlError::invalid_template(&found));
-        }
         let rows = match plan_input.existing {
             Some(_) => self.reader.rows(&stack).await?,
             None => Vec::new(),
         };
+        plan_input.principal.cover_declared(&desired, &rows).await?;
+        let found = self.deployer.ask_handlers(plan_input.principal, &desired).await?;
+        if found.has_errors() {
+            return Err(ControlError::invalid_template(&found));
+        }
         if let Some(record) = plan_input.existing {
             record.doc.former_ids.add_aliases(&mut desired, &rows);
         }
         self.demand_configured(&desired, &rows)?;
         self.mark_target_replacements(&mut desired, &rows);
-        let mut consultation = consultation(plan_input);
+        let mut consultation = Consultation::default();
+        consultation.opinions.restricted = !plan_input.principal.may_connect();
         let (relocations, observed) =
             self.observe_formation(plan_input, &mut desired, &rows, &consultation).await?;
         let imports = self
@@ -278,7 +294,8 @@ impl Formations {
         self.demand_portable_from(&checked.template, &desired, &output.plan, &rows)?;
         let consent =
             Consent { take_over: plan_input.take_over, places: relocations.places, ..Consent::default() };
-        let mut prepared = self.deployer.prepare(output, rows, observed, &consent).await?;
+        let mut prepared =
+            self.deployer.prepare(plan_input.principal, output, rows, observed, &consent).await?;
         checked.warnings.extend(missing.into_iter().map(|error| {
             Diagnostic { severity: Severity::Warning, ..error }
                 .hint("give it a value: this plan leaves it out, and a deploy without it fails")
@@ -303,24 +320,6 @@ impl FormationRecords {
                 .with_meta(serde_json::json!({ "missingFields": ["template"] }))),
         }
     }
-}
-
-/// An empty consultation of providers. It is restricted for a caller who may not deploy the formation.
-fn consultation(plan_input: &FormationPlanInput<'_>) -> crate::deploy::Consultation {
-    let project = plan_input.project;
-    let deploying = plan_input.existing.map_or_else(
-        || {
-            AccessRequest::new(
-                "formations:CreateFormation",
-                project,
-                Srn::new(project, FORMATION_SRN_TYPE, "*"),
-            )
-        },
-        |record| record.question("formations:UpdateFormation"),
-    );
-    let mut consultation = crate::deploy::Consultation::default();
-    consultation.opinions.restricted = !access::may(plan_input.principal, &deploying);
-    consultation
 }
 
 /// Replaces the placeholder id and name in the plan of a new formation with the real ones.

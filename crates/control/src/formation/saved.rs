@@ -7,7 +7,7 @@ use super::record::{
     FormationDoc, FormationRecord, FormationStatus, PendingDeploy, open_template, seal_template,
 };
 use crate::access::authorise::Permit;
-use crate::deploy::{Arrivals, Consent, Decisions, FinishedPlan, Run, StartOperation};
+use crate::deploy::{Arrivals, Consent, Decisions, FinishedPlan, Purpose, Run, StartOperation};
 use crate::input::check_name;
 use crate::{ControlError, Principal, access, ids};
 use formwork_model::{
@@ -189,6 +189,7 @@ impl Formations {
         Box::pin(async move {
             let (saved, request) = self.saved(p, hash).await?;
             let permit = self.permit_apply(p, &saved, &request, name).await?;
+            let p = &self.clear(p, &saved.project, Purpose::Apply, request.formation.as_ref()).await?;
             let mut secrets = SecretSlots::new();
             for (slot, sealed) in &saved.slots {
                 secrets.insert(slot.clone(), self.open_slot(hash, slot, sealed)?);
@@ -209,7 +210,7 @@ impl Formations {
                 observed: BTreeMap::new(),
                 warnings: Vec::new(),
             };
-            let prepared = self.deployer.check(finished, &consent).await?;
+            let prepared = self.deployer.check(p, finished, &consent).await?;
             let decisions = Decisions::new();
             let permitted = self
                 .deployer

@@ -3,10 +3,10 @@
 
 use super::plan::{FormationPlanInput, ObservePolicy};
 use super::{Formations, Templates};
+use crate::ControlError;
 use crate::deploy::relocation::Relocations;
 use crate::deploy::target_replacement::{cannot_move, changed_keys, is_target, last_key, leaving};
 use crate::target_config::{TargetConfig, misconfigured};
-use crate::{ControlError, access};
 use formwork_formation::Template;
 use formwork_model::{
     Catalog as _, Desired, Diagnostics, Expr, Json, Observation, Path, Plan, ResourceDesired, Row, RowId,
@@ -92,10 +92,10 @@ impl Formations {
         let p = plan_input.principal;
         let mut observed = BTreeMap::new();
         self.deployer.demand_host(p, desired, (rows, &[]), false).await?;
-        let (Some(record), ObservePolicy::Live) = (plan_input.existing, plan_input.observe) else {
+        let (Some(_), ObservePolicy::Live) = (plan_input.existing, plan_input.observe) else {
             return Ok((Relocations::default(), observed));
         };
-        let may_connect = access::may(p, &record.question("formations:UpdateFormation"));
+        let may_connect = p.may_connect();
         let mut relocations =
             Relocations { may_connect, take_over: plan_input.take_over, ..Relocations::default() };
         let fresh = &consultation.fresh;

@@ -96,8 +96,8 @@ impl FormationViews {
         Box::pin(async move {
             let record = self.formation_records.get(p, id).await?;
             let question = record.question("formations:GetFormation");
-            self.authoriser.audit_read(p, &question, id.as_str()).await?;
             access::demand(p, &question)?;
+            self.authoriser.audit_read(p, &question, id.as_str()).await?;
             let rows = self.reader.rows(id).await?;
             self.view(record, Some(rows))
         })

@@ -1,9 +1,8 @@
 //! Drift reports for a stack, a formation or a whole project. Nothing is changed or stored.
 
 use crate::access::ProjectRecords;
-use crate::access::stacks::{PLAN, stack_request};
-use crate::background::WatchedStacks;
-use crate::deploy::{Deployer, DriftFound};
+use crate::background::{StackRef, WatchedStacks};
+use crate::deploy::{Clearance, Deployer, DriftFound, Effect, Effects, Purpose};
 use crate::forma::reaped::ReapedTargets;
 use crate::forma::{FormaStacks, Formae};
 use crate::formation::FormationRecords;
@@ -125,7 +124,10 @@ impl DriftReports {
     ) -> BoxFuture<'a, Result<StackDrift, ControlError>> {
         Box::pin(async move {
             let project = access::project_of(p, project)?;
-            access::demand(p, &stack_request(PLAN, &project, label))?;
+            let p = &self
+                .deployer
+                .clear(p, &project, Purpose::Plan, Effect::Stack(label.to_owned()).into())
+                .await?;
             let stack = self.stacks.known_stack(&project, label).await?;
             if stack.record.is_none() {
                 return Err(ControlError::not_found("Stack", label));
@@ -146,7 +148,8 @@ impl DriftReports {
     ) -> BoxFuture<'a, Result<FormationDrift, ControlError>> {
         Box::pin(async move {
             let record = self.formation_records.get(p, id).await?;
-            access::demand(p, &record.question("formations:PlanFormation"))?;
+            let effect = Effect::Formation(Some(id.clone()));
+            let p = &self.deployer.clear(p, &record.project, Purpose::Plan, effect.into()).await?;
             self.deployer.demand_idle(p, &record.id).await?;
             let found = self.drift_of(p, &record.project, id, &record.doc.name).await?;
             Ok(FormationDrift { formation: id.clone(), checked: found.checked, resources: found.resources })
@@ -171,6 +174,8 @@ impl DriftReports {
                 self.projects.demand_project(&project).await?;
             }
             stacks.sort_by(|left, right| (&left.name, &left.id).cmp(&(&right.name, &right.id)));
+            let effects: Effects = stacks.iter().map(StackRef::effect).collect();
+            let p = &self.deployer.clear(p, &project, Purpose::Plan, effects).await?;
             let mut all = ProjectDrift::default();
             for stack in stacks {
                 match self.drift_of(p, &project, &stack.id, &stack.name).await {
@@ -183,10 +188,10 @@ impl DriftReports {
         })
     }
 
-    /// Reads the objects of a stack or a formation and reports their drift. Checks no permissions.
+    /// Reads the objects of a stack or a formation and reports their drift.
     async fn drift_of(
         &self,
-        p: &Principal,
+        p: &Clearance,
         project: &ProjectId,
         id: &StackId,
         name: &str,

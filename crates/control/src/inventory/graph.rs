@@ -1,9 +1,9 @@
 //! The dependency graph of a forma.
 
 use crate::access::ProjectRecords;
-use crate::access::stacks::{PLAN, stack_request};
+use crate::deploy::Purpose;
 use crate::forma::FormaPlanner;
-use crate::forma::plan::{FormaPlanInput, referred, stack_labels};
+use crate::forma::plan::{FormaPlanInput, referred};
 use crate::services::Services;
 use crate::{ControlError, Principal, TypeCatalog, access};
 use formwork_forma_model::{DesireRequest, Forma, desired};
@@ -117,9 +117,7 @@ impl FormaGraphs {
     ) -> BoxFuture<'a, Result<FormaGraph, ControlError>> {
         Box::pin(async move {
             let project = access::project_of(p, project)?;
-            for label in stack_labels(forma) {
-                access::demand(p, &stack_request(PLAN, &project, &label))?;
-            }
+            let p = self.planner.clear(p, &project, Purpose::Plan, forma).await?;
             self.projects.demand_project(&project).await?;
             let desired = desired(
                 forma,
@@ -130,6 +128,7 @@ impl FormaGraphs {
                     catalog: &*self.catalog,
                 },
             );
+            p.cover_declared(&desired, &self.reader.rows(&target_stack(&project)).await?).await?;
             let rows = self.referenced_rows(&desired).await?;
             let known = referred(&desired);
             let input = FormaPlanInput { rows, known, ..FormaPlanInput::new(desired) };

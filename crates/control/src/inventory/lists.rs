@@ -231,7 +231,7 @@ impl Inventory {
                 resources.extend(rows.iter().map(|row| InventoryResource::managed(stack, row)));
             }
             if access::may(p, &stack_request("stacks:ListStacks", &project, "*")) {
-                let found = self.unmanaged(&project, &query).await?;
+                let found = self.unmanaged(p, &project, &query).await?;
                 resources.extend(found.into_iter().map(|doc| InventoryResource::found(&project, doc)));
             }
             Ok(resources)
@@ -259,6 +259,7 @@ impl Inventory {
     /// The discovered objects that match a query and are still unmanaged.
     pub(super) async fn unmanaged(
         &self,
+        p: &Principal,
         project: &ProjectId,
         query: &Query,
     ) -> Result<Vec<UnmanagedDoc>, ControlError> {
@@ -267,15 +268,20 @@ impl Inventory {
             return Ok(unmanaged);
         }
         let mut scopes = Scopes::new(&self.deployer, ScopeSource::Records);
+        let closed = self.deployer.unlisted_targets(p, project).await?;
         for doc in self.stacks.found_docs(project).await? {
-            if query.passes(&doc) && doc.is_unmanaged(project, &mut scopes).await? {
+            if !closed.contains(doc.target.as_str())
+                && query.passes(&doc)
+                && doc.is_unmanaged(project, &mut scopes).await?
+            {
                 unmanaged.push(doc);
             }
         }
         Ok(unmanaged)
     }
 
-    /// The targets of a project, sorted by label. Requires permission to list all its stacks.
+    /// The targets of a project, sorted by label. Requires permission to list stacks in general; the targets of stacks
+    /// that are denied are left out.
     ///
     /// # Errors
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an invalid query.
@@ -288,6 +294,7 @@ impl Inventory {
             let project = access::project_of(p, asked.project_id.as_ref())?;
             let query = Query::maybe(asked.query.as_deref(), &TARGETS)?;
             access::demand(p, &stack_request("stacks:ListStacks", &project, "*"))?;
+            let closed = self.deployer.unlisted_targets(p, &project).await?;
             let mut targets = Vec::new();
             for row in self.reader.rows(&target_stack(&project)).await? {
                 let Some(object) = &row.current else { continue };
@@ -302,7 +309,7 @@ impl Inventory {
                     health: self.health.of_target(&row).await?,
                 });
             }
-            targets.retain(|target| query.passes(target));
+            targets.retain(|target| !closed.contains(&target.label) && query.passes(target));
             targets.sort_by(|left, right| left.label.cmp(&right.label));
             Ok(targets)
         })

@@ -51,7 +51,7 @@ impl Inventory {
                     *stats.managed.entry(row.type_name).or_default() += 1;
                 }
             }
-            for found in self.unmanaged(&project, &all).await? {
+            for found in self.unmanaged(p, &project, &all).await? {
                 *stats.unmanaged.entry(found.type_name).or_default() += 1;
             }
             Ok(stats)

@@ -2,7 +2,7 @@
 
 use super::Resources;
 use crate::access::actions::{Access, Target, Verb};
-use crate::access::authorise::{Permit, forbidden};
+use crate::access::authorise::Permit;
 use crate::access::write_check::{CheckedObject, WriteCheck};
 use crate::{ControlError, JsonMap, Principal, access};
 use formwork_model::{ErrorCode, Json, ProjectId, TypeName, WireCode};
@@ -242,7 +242,7 @@ impl Resources {
         Box::pin(async move {
             let access = self.access(type_name)?;
             if access.admin_only() && !p.is_admin() {
-                return Err(forbidden());
+                return Err(access.only_for_admins(p, Some(id)));
             }
             let object = self.resource(p, type_name, id).await?;
             let question = access.getting(p, &object);
@@ -270,7 +270,7 @@ impl Resources {
         Box::pin(async move {
             let access = self.access(type_name)?;
             if access.admin_only() && !p.is_admin() {
-                return Err(forbidden());
+                return Err(access.only_for_admins(p, None));
             }
             let named = filters.remove("project_id").map(ProjectId::from);
             let projects =

@@ -11,7 +11,7 @@ mod parents;
 
 use crate::ControlError;
 use crate::deploy::scopes::{Location, ScopeSource, Scopes};
-use crate::deploy::{Deployer, PreparedPlan};
+use crate::deploy::{Clearance, Deployer, PreparedPlan};
 use formwork_model::{Catalog as _, Diagnostics, ProjectId, Row, RowId, StackId, TargetName};
 use formwork_rules::Law;
 use inventory::{Deletion, Resident};
@@ -40,8 +40,12 @@ impl Deployer {
     ///
     /// # Errors
     /// `VALIDATION_FAILED` if a delete would take along a resource that must stay, or if its plugin cannot find out.
-    pub(super) async fn check_contents(&self, prepared: &mut PreparedPlan) -> Result<(), ControlError> {
-        let found = self.contents_of(prepared).await?;
+    pub(super) async fn check_contents(
+        &self,
+        p: &Clearance,
+        prepared: &mut PreparedPlan,
+    ) -> Result<(), ControlError> {
+        let found = self.contents_of(p, prepared).await?;
         if found.has_errors() {
             return Err(ControlError::invalid_template(&found).with_diagnostics(judge::errors(&found)));
         }
@@ -49,7 +53,7 @@ impl Deployer {
         Ok(())
     }
 
-    async fn contents_of(&self, prepared: &PreparedPlan) -> Result<Diagnostics, ControlError> {
+    async fn contents_of(&self, p: &Clearance, prepared: &PreparedPlan) -> Result<Diagnostics, ControlError> {
         let mut found = Diagnostics::default();
         let (plan, project) = (&*prepared.plan, &prepared.plan.project);
         let deletions = inventory::deletions(plan, &prepared.rows, &*self.catalog);
@@ -57,6 +61,7 @@ impl Deployer {
             return Ok(found);
         }
         let stack_names = self.conventions.stack_names(&*self.reader, project).await?;
+        let hidden = p.hidden_stacks().await?;
         let others = self.rows_outside(prepared, &stack_names).await?;
         let rows: Vec<&Row> = prepared.rows.iter().chain(&others).collect();
         let residents = inventory::residents(prepared, &rows, &*self.catalog);
@@ -93,8 +98,10 @@ impl Deployer {
                     }
                     known => known,
                 };
-                if same_scope != SameScope::No {
-                    found.push(loss.diagnostic(same_scope, &stack_names));
+                match same_scope {
+                    SameScope::No => {}
+                    _ if hidden.contains(loss.resident.stack) => found.push(loss.concealed(same_scope)),
+                    _ => found.push(loss.diagnostic(same_scope, &stack_names)),
                 }
             }
             for diagnostic in facts.diagnostics {

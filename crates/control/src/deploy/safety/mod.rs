@@ -18,7 +18,7 @@ pub(crate) use overwrite::{Overwrite, ResourceKey, key_of};
 pub(super) use place::demand_none_redirected;
 pub(crate) use preview::{Forecast, Run};
 
-use super::{Deployer, Places};
+use super::{Clearance, Deployer, Places};
 use crate::ControlError;
 use crate::state_edit::StateEdit;
 use formwork_model::{Diagnostic, Observation, Plan, PlanHash, Row, RowId, SecretSlots};
@@ -84,15 +84,17 @@ impl Drop for Timer {
 }
 
 impl Deployer {
-    /// Checks a plan against every law, and adds their warnings to it. Nothing is written.
+    /// Authorises a plan's effects, checks it against every law, and adds their warnings to it. Nothing is changed.
     ///
     /// # Errors
-    /// `VALIDATION_FAILED`, with a diagnostic for each violation of the first law that is broken.
+    /// `FORBIDDEN`; `VALIDATION_FAILED`, with a diagnostic for each violation of the first law that is broken.
     pub(crate) async fn check(
         &self,
+        p: &Clearance,
         finished: FinishedPlan,
         consent: &Consent,
     ) -> Result<PreparedPlan, ControlError> {
+        p.cover_plan(&finished.plan, &finished.rows).await?;
         let _timer = Timer::start();
         let FinishedPlan { plan, hash, secrets, rows, observed, warnings } = finished;
         let mut prepared = PreparedPlan {
@@ -108,11 +110,12 @@ impl Deployer {
         };
         // The place comes first: at the wrong one, the facts of the other laws describe other objects.
         self.check_place(&mut prepared, consent).await?;
+        p.cover_places(&prepared.plan, &prepared.places).await?;
         unread::check_unread(&prepared, consent)?;
         overwrite::check_adoptions(&prepared.plan, consent)?;
 
-        self.check_one_owner(&mut prepared).await?;
-        self.check_contents(&mut prepared).await?;
+        self.check_one_owner(p, &mut prepared).await?;
+        self.check_contents(p, &mut prepared).await?;
 
         Ok(prepared)
     }

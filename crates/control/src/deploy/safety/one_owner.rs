@@ -4,7 +4,7 @@
 //! user what is already known, and refuses the plans that the engine could stop only halfway.
 
 use crate::ControlError;
-use crate::deploy::{Deployer, PreparedPlan};
+use crate::deploy::{Clearance, Deployer, PreparedPlan};
 use formwork_engine_core::{OtherOwner, may_be_shared};
 use formwork_model::{
     Action, Catalog, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json,
@@ -34,7 +34,11 @@ impl Deployer {
     /// # Errors
     /// `VALIDATION_FAILED` if that is uncertain, if the other resource retains it, or if a replacement deletes an object
     /// that another resource is about to create.
-    pub(super) async fn check_one_owner(&self, prepared: &mut PreparedPlan) -> Result<(), ControlError> {
+    pub(super) async fn check_one_owner(
+        &self,
+        p: &Clearance,
+        prepared: &mut PreparedPlan,
+    ) -> Result<(), ControlError> {
         let deletions = deletions(&prepared.plan, &prepared.rows);
         if deletions.is_empty() {
             return Ok(());
@@ -46,6 +50,7 @@ impl Deployer {
             // A search that fails proves nothing, and the engine repeats it before the delete.
             owners.extend(join_all(searches).await.into_iter().map(Result::unwrap_or_default));
         }
+        p.conceal(&mut owners).await?;
         let found = judge(&prepared.plan, &deletions, &owners, &*self.catalog);
         if found.has_errors() {
             return Err(ControlError::invalid_template(&found));

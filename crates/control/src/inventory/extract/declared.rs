@@ -5,6 +5,7 @@
 
 use super::{ExtractInput, Extractor};
 use crate::deploy::import::stand_in;
+use crate::deploy::{Effects, Purpose};
 use crate::{ControlError, Principal};
 use formwork_engine::ImportQuestion;
 use formwork_forma_model::extract::{Linkable, Linker, Loss, UNMANAGED};
@@ -35,6 +36,11 @@ impl Extractor {
         if asked.is_empty() {
             return Ok(());
         }
+        let mut effects = Effects::default();
+        for target in asked.iter().filter_map(|(row, _)| row.target()) {
+            effects.add_use(target.as_str());
+        }
+        let p = &self.deployer.clear(p, project, Purpose::List, effects).await?;
         let mut answers =
             self.deployer.import_in_place(p, project, asked, &self.reader.rows(&stack).await?).await?;
         let mut by_target = BTreeMap::<_, (Vec<_>, Vec<_>)>::new();

@@ -164,8 +164,10 @@ impl Extractor {
             let mut material = ExtractInput::default();
             self.add_managed(p, &project, &query, &mut material).await?;
             let sees_all = access::may(p, &stack_request("stacks:ListStacks", &project, "*"));
+            let mut closed = BTreeSet::new();
             if sees_all {
-                self.add_found(&project, &query, &mut material).await?;
+                closed = self.deployer.unlisted_targets(p, &project).await?;
+                self.add_found(&project, (&query, &closed), &mut material).await?;
             }
             if material.resources.is_empty() {
                 return self.extract_formation(p, &project, &query, &request).await;
@@ -173,9 +175,7 @@ impl Extractor {
             self.declare_found(p, &project, &mut material).await?;
             self.add_targets(&project, &mut material).await?;
             // The caller may not see the targets, but `configs` still selects their API versions.
-            if !sees_all {
-                material.targets.clear();
-            }
+            material.targets.retain(|target| sees_all && !closed.contains(target.label.as_str()));
             self.add_policies(&project, &mut material).await?;
             self.write_extract(request, project, material).await
         })
@@ -255,16 +255,19 @@ impl Extractor {
         Ok(())
     }
 
-    /// Adds the unmanaged resources that match a query.
+    /// Adds the unmanaged resources that match a query and are not at one of the `closed` targets.
     async fn add_found(
         &self,
         project: &ProjectId,
-        query: &Query,
+        (query, closed): (&Query, &BTreeSet<String>),
         material: &mut ExtractInput,
     ) -> Result<(), ControlError> {
         let mut scopes = Scopes::new(&self.deployer, ScopeSource::Records);
         for doc in self.stacks.found_docs(project).await? {
-            if query.passes(&doc) && doc.is_unmanaged(project, &mut scopes).await? {
+            if !closed.contains(doc.target.as_str())
+                && query.passes(&doc)
+                && doc.is_unmanaged(project, &mut scopes).await?
+            {
                 material.resources.push(FoundResource {
                     label: doc.label.as_str().into(),
                     type_name: doc.type_name,

@@ -1,11 +1,12 @@
 //! The forma that declares the objects of a Terraform state. Providers only read and plan, and nothing is stored.
 
 use super::{ExtractForma, ExtractFormat, ExtractInput, ExtractedForma, Extractor};
-use crate::access::stacks::{APPLY, stack_request};
+use crate::access::stacks::APPLY;
 use crate::deploy::import::{stand_in, target_stand_in};
-use crate::deploy::scopes::{Location, ScopeSource, Scopes};
+use crate::deploy::scopes::{Location, Scopes};
+use crate::deploy::{Clearance, Effect, Effects, Purpose};
 use crate::forma::from_rows::expression;
-use crate::{ControlError, Principal, access};
+use crate::{ControlError, Principal};
 use formwork_engine::{ImportQuestion, ImportedObject};
 use formwork_forma_model::extract::{
     FoundResource, FoundStack, FoundTarget, Linkable, Linker, Loss, Observed, SecretsAs, Split,
@@ -73,7 +74,8 @@ impl Extractor {
     ) -> BoxFuture<'a, Result<ExtractedForma, ControlError>> {
         Box::pin(async move {
             let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
-            access::demand(p, &stack_request(APPLY, &project, &request.stack))?;
+            let effect = Effect::Stack(request.stack.clone());
+            let p = &self.deployer.clear(p, &project, Purpose::Apply, effect.into()).await?;
             self.projects.demand_project(&project).await?;
             let options = ExtractForma {
                 project_id: None,
@@ -87,7 +89,7 @@ impl Extractor {
             options.demand_valid()?;
             self.demand_importable(&project, &request).await?;
             let imported = self.import_all(p, &project, &request).await?;
-            self.demand_unmanaged(&project, &request, &imported).await?;
+            self.demand_unmanaged(p, &project, &request, &imported).await?;
             let material = material(&project, request, imported);
             self.write_extract(options, project, material).await
         })
@@ -137,12 +139,18 @@ impl Extractor {
     /// Each object with its declaration; `None` if it no longer exists.
     async fn import_all(
         &self,
-        p: &Principal,
+        p: &Clearance,
         project: &ProjectId,
         request: &ExtractTerraform,
     ) -> Result<Vec<Option<ImportedObject>>, ControlError> {
         let mut targets = self.reader.rows(&target_stack(project)).await?;
         targets.retain(|row| row.current.is_some());
+        let mut used = Effects::default();
+        for object in &request.objects {
+            used.add_use(object.target.as_str());
+        }
+        p.cover(used).await?;
+        let stored = targets.len();
         for FoundTarget { label, namespace, config, .. } in &request.targets {
             if targets.iter().any(|row| row.label.as_str() == label.as_str()) {
                 return Err(ControlError::validation(format!("The target `{label}` exists already")));
@@ -154,6 +162,7 @@ impl Extractor {
                 Stored::Plain(sent),
             ));
         }
+        p.cover(self.deployer.new_target_effects(&targets[stored..])).await?;
         let stack = stack_id(project, &request.stack);
         let id = |position: usize| RowId::from(position.to_string());
         let asked = request.objects.iter().enumerate().map(|(position, object)| {
@@ -191,12 +200,13 @@ impl Extractor {
     /// Rejects objects that a resource of another stack or label manages.
     async fn demand_unmanaged(
         &self,
+        p: &Clearance,
         project: &ProjectId,
         request: &ExtractTerraform,
         imported: &[Option<ImportedObject>],
     ) -> Result<(), ControlError> {
         let stack = stack_id(project, &request.stack);
-        let mut scopes = Scopes::new(&self.deployer, ScopeSource::Plugins);
+        let mut scopes = Scopes::of_request(&self.deployer, p);
         let mut problems = Vec::new();
         for (object, found) in request.objects.iter().zip(imported) {
             let Some(found) = found else { continue };

@@ -2,6 +2,7 @@
 
 use super::inventory::{Deletion, Resident, Tenure};
 use super::{SameScope, Site};
+use crate::deploy::HIDDEN_RESOURCE;
 use formwork_model::{
     Action, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Plan, StackId, Step,
 };
@@ -106,6 +107,22 @@ impl Loss<'_> {
         Diagnostic::error(DiagnosticCode::ProtectedResource, path_of(step), cannot(safeguard))
             .at(step.place.clone())
             .hint(format!("retain `{outer}` too, or first apply `{label}` without that safeguard"))
+    }
+
+    /// Like [`diagnostic`](Self::diagnostic), for a resource that the caller may not see.
+    pub(super) fn concealed(&self, same_scope: SameScope) -> Diagnostic {
+        let (step, outer, relation) = (self.deletion.step, &self.deletion.step.label, self.relation);
+        if same_scope != SameScope::Yes {
+            let message =
+                format!("`{outer}` {relation} {HIDDEN_RESOURCE}, if their targets lead to the same place");
+            return warning(step, ErrorCode::ContentsUnknown, message);
+        }
+        error(
+            step,
+            ErrorCode::DeclaredContents,
+            format!("Cannot delete `{outer}`: it {relation} {HIDDEN_RESOURCE}"),
+        )
+        .hint(format!("keep `{outer}`, or ask an admin to plan this change"))
     }
 
     fn remedy(&self) -> String {

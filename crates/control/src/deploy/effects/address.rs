@@ -1,0 +1,176 @@
+//! Compares the configurations of targets, to find a new target that leads where another one does.
+//!
+//! No plugin is called, because that call is what the comparison must prevent. It therefore sees only what the
+//! configurations spell out: two names for one server are two addresses.
+
+use crate::deploy::import_calls::is_secret;
+use formwork_model::{Catalog, Expr, Json, Path, Planned, PlannedLeaf, Stored, Tree, as_text};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The key that only names the kind of a configuration.
+const KIND: &str = "Type";
+
+/// A target's configuration without its secrets.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Address {
+    namespace: String,
+    /// The create-only keys, which say where the target leads.
+    place: BTreeMap<String, Setting>,
+    /// The other keys, such as the user.
+    others: BTreeMap<String, Setting>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Setting {
+    Text(String),
+    Secret,
+    /// It comes from a reference that is not resolved yet.
+    Unknown,
+}
+
+impl Setting {
+    /// `None` for a null, which is the same as no setting.
+    fn of(has_secret: bool, value: Option<&Json>) -> Option<Self> {
+        match value {
+            _ if has_secret => Some(Self::Secret),
+            None => Some(Self::Unknown),
+            Some(Json::Null) => None,
+            Some(value) => Some(Self::Text(as_text(value))),
+        }
+    }
+
+    /// Whether two settings may name one place. A secret may be anything, and a directory includes those in it.
+    fn overlaps(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Unknown, _) | (_, Self::Unknown) => false,
+            (Self::Secret, _) | (_, Self::Secret) => true,
+            (Self::Text(one), Self::Text(other)) => {
+                let (left, right) = (std::path::Path::new(one), std::path::Path::new(other));
+                let is_nested = left.starts_with(right) || right.starts_with(left);
+                one.eq_ignore_ascii_case(other) || left.has_root() && right.has_root() && is_nested
+            }
+        }
+    }
+}
+
+impl Address {
+    pub(super) fn declared(properties: &Expr, catalog: &dyn Catalog) -> Self {
+        Self::of(properties, catalog, |value| Setting::of(has_leaf(value, is_secret), value.as_plain()))
+    }
+
+    pub(super) fn planned(properties: &Planned, catalog: &dyn Catalog) -> Self {
+        let is_secret = |leaf: &PlannedLeaf| !matches!(leaf, PlannedLeaf::Unknown { secret: false, .. });
+        Self::of(properties, catalog, |value| Setting::of(has_leaf(value, is_secret), value.as_plain()))
+    }
+
+    pub(super) fn stored(properties: &Stored, catalog: &dyn Catalog) -> Self {
+        Self::of(properties, catalog, |value| {
+            Setting::of(has_leaf(value, |leaf| leaf.digest().is_some()), Some(&value.masked()))
+        })
+    }
+
+    fn of<L: Clone>(
+        properties: &Tree<L>,
+        catalog: &dyn Catalog,
+        setting: impl Fn(&Tree<L>) -> Option<Setting>,
+    ) -> Self {
+        let namespace = properties.at(&Path::of(["namespace"])).and_then(Tree::into_plain);
+        let namespace = namespace.as_ref().map(as_text).unwrap_or_default().to_ascii_uppercase();
+        let members = properties.at(&Path::of(["config"])).and_then(|config| config.members());
+        let settings = (members.into_iter().flatten())
+            .filter(|(key, _)| &**key != KIND)
+            .filter_map(|(key, value)| Some((key.to_string(), setting(&value)?)));
+        let (others, place) = settings.partition(|(key, _)| catalog.config_may_change(&namespace, key));
+        Self { namespace, place, others }
+    }
+
+    /// Whether a create-only key is not known to stay as it was.
+    pub(super) fn may_move_from(&self, before: &Self) -> bool {
+        self.place != before.place
+    }
+
+    /// Whether a target with this configuration would act at a stored target's place without an identity of its own.
+    /// It has one if it brings a secret and differs in another setting, as a second user of a database server does.
+    pub(super) fn reaches(&self, stored: &Self) -> bool {
+        let is_spelled =
+            |settings: &BTreeMap<String, Setting>| settings.values().any(|it| matches!(it, Setting::Text(_)));
+        let is_alike = overlap(&self.others, &stored.others);
+        let has_secret = self.others.values().any(|it| *it == Setting::Secret);
+        self.namespace == stored.namespace
+            && overlap(&self.place, &stored.place)
+            && if is_spelled(&stored.place) {
+                is_alike || !has_secret
+            } else {
+                is_alike && is_spelled(&stored.others)
+            }
+    }
+}
+
+/// Whether all settings overlap. A secret that only one side has makes no difference.
+fn overlap(one: &BTreeMap<String, Setting>, other: &BTreeMap<String, Setting>) -> bool {
+    let keys: BTreeSet<&String> = one.keys().chain(other.keys()).collect();
+    keys.into_iter().all(|key| match (one.get(key), other.get(key)) {
+        (Some(one), Some(other)) => one.overlaps(other),
+        (one, other) => one.or(other) == Some(&Setting::Secret),
+    })
+}
+
+pub(super) fn has_leaf<L>(value: &Tree<L>, is_such: impl Fn(&L) -> bool) -> bool {
+    let mut found = false;
+    value.for_each_leaf(&mut |_, leaf| found |= is_such(leaf));
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// `place` and `others` are lists of `key=value`, where `!` is a secret.
+    fn address(place: &str, others: &str) -> Address {
+        let settings = |list: &str| {
+            let setting =
+                |value: &str| if value == "!" { Setting::Secret } else { Setting::Text(value.into()) };
+            let pairs = list.split(' ').filter_map(|it| it.split_once('='));
+            pairs.map(|(key, value)| (key.to_owned(), setting(value))).collect()
+        };
+        Address { namespace: "A".to_owned(), place: settings(place), others: settings(others) }
+    }
+
+    #[test]
+    fn a_directory_reaches_those_in_it_and_around_it() {
+        let stored = address("root=/srv/prod", "");
+        for (root, reaches) in [
+            ("/srv/prod/", true),
+            ("/srv//prod/./logs", true),
+            ("/srv", true),
+            ("!", true),
+            ("/srv/production", false),
+        ] {
+            assert_eq!(address(&format!("root={root}"), "").reaches(&stored), reaches, "{root}");
+        }
+    }
+
+    #[test]
+    fn only_another_identity_may_share_a_server() {
+        let stored = address("host=db port=1", "user=admin password=!");
+        for (place, others, reaches) in [
+            ("host=DB port=1", "user=admin password=!", true),
+            ("host=db port=1", "user=admin", true),
+            ("host=db port=1", "user=dev", true),
+            ("host=db port=1", "user=dev password=!", false),
+            ("host=db port=2", "user=admin", false),
+        ] {
+            assert_eq!(address(place, others).reaches(&stored), reaches, "{place} {others}");
+        }
+    }
+
+    #[test]
+    fn a_configuration_that_spells_nothing_out_is_no_place() {
+        assert!(!address("", "").reaches(&address("", "")));
+        assert!(!address("token=!", "").reaches(&address("token=!", "")));
+        assert!(address("", "context=prod").reaches(&address("", "context=prod")));
+        assert!(!address("", "context=dev").reaches(&address("", "context=prod")));
+    }
+}

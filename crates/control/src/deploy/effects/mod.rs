@@ -1,0 +1,335 @@
+//! Authorises the effects of a request: everything that it reads, connects to, changes or schedules.
+//!
+//! `list.rs` names the effects, `derive.rs` finds them in a desired state and in a plan, and `rules.rs` says which
+//! permission each needs. [`Clearance::cover`] is the one place that checks them.
+//!
+//! **Architecture invariant:** the functions of [`Deployer`] that connect to a target, finish a plan or start one take a
+//! [`Clearance`], which only [`Deployer::clear`] creates. [`Deployer::check`] derives the effects from the plan itself, so
+//! a front end that forgets one still cannot show or start that plan.
+
+mod address;
+mod derive;
+mod list;
+mod rules;
+mod targets;
+mod visibility;
+
+pub(crate) use list::{Effect, Effects, each_ref};
+pub(crate) use rules::Purpose;
+pub(crate) use targets::forgotten_keeper;
+pub(super) use targets::keeper_writes;
+pub(crate) use visibility::HIDDEN_RESOURCE;
+
+use super::places::{Finding, Places, Reason};
+use super::{DeniedAction, Deployer};
+use crate::access::authorise::{Permit, Permits, audit_record, forbidden_all};
+use crate::access::stacks::{APPLY, DESTROY, READ_SECRETS, STACK_SRN_TYPE, stack_request};
+use crate::{ControlError, Principal};
+use address::Address;
+use formwork_iam::{Context, Srn};
+use formwork_model::{Desired, Plan, ProjectId, Row, WireCode};
+use formwork_rules::Law;
+use formwork_store_core::AuditRecord;
+use rules::{Judge, Lack, may_all};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use targets::Usage;
+use tokio::sync::OnceCell;
+
+/// The most missing permissions that one refusal lists and audits, and the most references in one audit entry.
+const MAX_LISTED: usize = 20;
+
+/// A caller, with the effects of its request that have been authorised so far. Planning adds more as it finds them.
+pub(crate) struct Clearance {
+    principal: Principal,
+    project: ProjectId,
+    purpose: Purpose,
+    deployer: Arc<Deployer>,
+    usage: OnceCell<Usage>,
+    covered: Mutex<Covered>,
+}
+
+#[derive(Default)]
+struct Covered {
+    effects: Effects,
+    /// The permissions that the caller of a preview would lack for its run.
+    lacks_to_run: BTreeSet<Lack>,
+    /// Whether the caller lacks the permission for an effect that is not certain yet.
+    is_doubtful: bool,
+    /// The secret references that are in the audit log already.
+    audited: BTreeSet<String>,
+}
+
+/// The permissions that a caller lacks for some effects.
+#[derive(Default)]
+struct Verdict {
+    lacks: BTreeSet<Lack>,
+    lacks_to_run: BTreeSet<Lack>,
+    is_doubtful: bool,
+    /// The effects that `lacks` is about.
+    refused: BTreeSet<Effect>,
+}
+
+impl std::ops::Deref for Clearance {
+    type Target = Principal;
+
+    fn deref(&self) -> &Principal {
+        &self.principal
+    }
+}
+
+impl Deployer {
+    /// Authorises the effects that a request is known to have from the start.
+    ///
+    /// # Errors
+    /// As [`Clearance::cover`].
+    pub(crate) async fn clear(
+        self: &Arc<Self>,
+        p: &Principal,
+        project: &ProjectId,
+        purpose: Purpose,
+        effects: Effects,
+    ) -> Result<Clearance, ControlError> {
+        let clearance = Clearance {
+            principal: p.clone(),
+            project: project.clone(),
+            purpose,
+            deployer: Arc::clone(self),
+            usage: OnceCell::new(),
+            covered: Mutex::default(),
+        };
+        clearance.cover(effects).await?;
+        Ok(clearance)
+    }
+}
+
+impl Clearance {
+    /// Authorises more effects.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, naming each missing action and its resource, after auditing them.
+    pub(crate) async fn cover(&self, effects: Effects) -> Result<(), ControlError> {
+        let Verdict { mut lacks, lacks_to_run, is_doubtful, .. } =
+            self.verdict(self.purpose, &effects).await?;
+        {
+            let mut covered = self.covered();
+            covered.effects.0.extend(effects.0);
+            covered.lacks_to_run.extend(lacks_to_run);
+            covered.is_doubtful |= is_doubtful;
+            let import = covered.effects.0.iter().find_map(|effect| match effect {
+                Effect::Import(target) if lacks.is_empty() && Law::Effects.is_enforced() => Some(target),
+                _ => None,
+            });
+            if let Some(target) = import {
+                let reason =
+                    format!("it imports at the target `{target}`, whose configuration is not stored yet");
+                lacks = covered
+                    .lacks_to_run
+                    .iter()
+                    .map(|it| Lack { reason: reason.clone(), ..it.clone() })
+                    .collect();
+            }
+        }
+        if lacks.is_empty() { Ok(()) } else { Err(self.refusal(&lacks).await?) }
+    }
+
+    /// Authorises planning a desired state. `rows` has the stored targets, and the rows that references may name.
+    pub(crate) async fn cover_declared(&self, desired: &Desired, rows: &[Row]) -> Result<(), ControlError> {
+        if self.is_unlimited() {
+            return Ok(());
+        }
+        self.cover(self.deployer.declared_effects(desired, rows)).await
+    }
+
+    /// Authorises reading the objects that a desired state imports.
+    pub(super) async fn cover_imports(&self, desired: &Desired, rows: &[Row]) -> Result<(), ControlError> {
+        self.cover(self.deployer.import_effects(desired, rows)).await
+    }
+
+    /// Authorises a finished plan.
+    pub(super) async fn cover_plan(&self, plan: &Plan, rows: &[Row]) -> Result<(), ControlError> {
+        let effects = self.deployer.planned_effects(plan, rows, &self.covered().effects);
+        self.cover(effects).await
+    }
+
+    /// Authorises recording another place for a target, which then holds for all of its stacks.
+    pub(super) async fn cover_places(&self, plan: &Plan, places: &Places) -> Result<(), ControlError> {
+        if !plan.stacks.iter().any(|stack| self.deployer.conventions.shares_targets(&stack.id)) {
+            return Ok(());
+        }
+        let moved = places.found.iter().filter(|(_, finding)| {
+            matches!(finding, Finding::Arrived(it) if matches!(it.reason, Reason::TakenOver | Reason::Readdressed))
+        });
+        let effects = moved.map(|(name, _)| Effect::ChangeTarget(name.clone())).collect();
+        self.cover(effects).await
+    }
+
+    /// Whether planning may connect to targets as they are declared, and send them values that were never applied. That
+    /// needs the permission to carry out the plan.
+    pub(crate) fn may_connect(&self) -> bool {
+        let covered = self.covered();
+        covered.lacks_to_run.is_empty() && !covered.is_doubtful
+    }
+
+    /// The further permissions that a caller who may apply the request's stacks would need to apply its plan.
+    pub(super) fn missing_to_run(&self) -> Vec<DeniedAction> {
+        let covered = self.covered();
+        if covered.lacks_to_run.iter().any(Lack::is_basic) {
+            return Vec::new();
+        }
+        let denied = |lack: &Lack| DeniedAction {
+            logical_id: lack.name.clone(),
+            resource_type: lack.srn_type.into(),
+            action: lack.action.to_owned(),
+        };
+        let mut missing: Vec<_> = covered.lacks_to_run.iter().map(denied).collect();
+        missing.dedup();
+        missing
+    }
+
+    /// Whether the caller may destroy every stack that there is or will be, by a destroy or by an apply.
+    pub(crate) fn may_destroy_all(&self) -> bool {
+        let any = Srn::unknown(&self.project, STACK_SRN_TYPE);
+        may_all(self, &self.project, &[DESTROY, APPLY])
+            && !self.subject.is_denied(DESTROY, &any, &Context::new())
+    }
+
+    /// The effects so far, for a plan file.
+    pub(crate) fn effects(&self) -> Effects {
+        self.covered().effects.clone()
+    }
+
+    /// The decisions on the request's stacks, to be audited with its operation.
+    pub(crate) fn permits(&self) -> Permits {
+        let permit = |label: &str| Permit::implied(self.record(self.purpose.action(), label));
+        let covered = self.covered();
+        let mut permits = covered.effects.0.iter().filter_map(|effect| match effect {
+            Effect::Stack(label) => Some(permit(label)),
+            _ => None,
+        });
+        let first = permits.next().unwrap_or_else(|| permit("*"));
+        Permits::of_named(first, permits.collect())
+    }
+
+    /// Audits the secrets of other stacks that planning may send to a provider.
+    pub(crate) async fn audit_secrets(&self) -> Result<(), ControlError> {
+        if self.may_connect() {
+            for record in self.secret_records() {
+                self.deployer.store.audit(record).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The audit records that an operation begins with.
+    ///
+    /// # Errors
+    /// The clearance is only for a preview.
+    pub(super) fn records_to_start(&self) -> Result<Vec<AuditRecord>, ControlError> {
+        if !self.purpose.changes() {
+            return Err(ControlError::new(WireCode::InternalError, "A preview cannot start an operation."));
+        }
+        Ok(self.secret_records())
+    }
+
+    /// One record for each stack whose secrets are read, unless those reads were audited before.
+    fn secret_records(&self) -> Vec<AuditRecord> {
+        let mut covered = self.covered();
+        let Covered { effects, audited, .. } = &mut *covered;
+        let mut by_stack: BTreeMap<&String, Vec<&String>> = BTreeMap::new();
+        for effect in &effects.0 {
+            if let Effect::Secret { stack, reference } = effect
+                && audited.insert(reference.clone())
+            {
+                by_stack.entry(stack).or_default().push(reference);
+            }
+        }
+        let record = |(stack, references): (&String, Vec<&String>)| {
+            let listed = &references[..references.len().min(MAX_LISTED)];
+            let detail = serde_json::json!({ "references": listed, "count": references.len() });
+            Permit::implied(self.record(READ_SECRETS, stack)).record(stack, detail)
+        };
+        by_stack.into_iter().map(record).collect()
+    }
+
+    fn record(&self, action: &str, stack: &str) -> AuditRecord {
+        audit_record(self, &stack_request(action, &self.project, stack), stack, self.deployer.clock.now())
+    }
+
+    async fn verdict(&self, purpose: Purpose, effects: &Effects) -> Result<Verdict, ControlError> {
+        let mut verdict = Verdict::default();
+        if self.is_unlimited() {
+            return Ok(verdict);
+        }
+        let is_enforced = Law::Effects.is_enforced();
+        let is_checked =
+            |effect: &&Effect| is_enforced || matches!(effect, Effect::Stack(_) | Effect::Formation(_));
+        let effects: Vec<&Effect> = effects.0.iter().filter(is_checked).collect();
+        let (mut targets, unused) = (BTreeMap::new(), Usage::default());
+        let mut usage = &unused;
+        if effects.iter().any(|it| is_about_target(it)) && !may_all(self, &self.project, &[APPLY]) {
+            usage = self.usage.get_or_try_init(|| self.deployer.usage(&self.project)).await?;
+            // The targets are read each time, so one that appeared meanwhile counts as somebody else's.
+            let matters =
+                |label: &str, address: &Address| effects.iter().any(|it| concerns(it, label, address));
+            targets = self.deployer.shared_targets(&self.project, usage, &matters).await?;
+        }
+        let now = Judge { p: self, project: &self.project, purpose, usage, targets: &targets };
+        let later = Judge { purpose: purpose.carried_out(), ..now };
+        for effect in effects {
+            if let Some(lack) = now.lack(effect) {
+                verdict.lacks.insert(lack);
+                verdict.refused.insert(effect.clone());
+            } else if let Effect::Perhaps(effect) = effect {
+                verdict.is_doubtful |= later.lack(effect).is_some();
+            } else if !purpose.changes() {
+                verdict.lacks_to_run.extend(later.lack(effect));
+            }
+        }
+        Ok(verdict)
+    }
+
+    /// Audits missing permissions, and returns the error that names them.
+    async fn refusal(&self, lacks: &BTreeSet<Lack>) -> Result<ControlError, ControlError> {
+        let mut listed: Vec<&Lack> = lacks.iter().collect();
+        listed.dedup_by_key(|lack| (lack.action, lack.name.clone()));
+        listed.truncate(MAX_LISTED);
+        let mut missing = Vec::new();
+        for lack in listed {
+            let question = lack.question(&self.project);
+            let mut record = audit_record(self, &question, &lack.name, self.deployer.clock.now());
+            record.allowed = false;
+            if !lack.is_basic() {
+                record.detail["reason"] = lack.reason.as_str().into();
+            }
+            self.deployer.store.audit(record).await?;
+            missing.push((question, lack.reason.as_str()));
+        }
+        Ok(forbidden_all(&missing))
+    }
+
+    fn covered(&self) -> MutexGuard<'_, Covered> {
+        self.covered.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn is_about_target(effect: &Effect) -> bool {
+    matches!(
+        effect,
+        Effect::UseTarget(_)
+            | Effect::ChangeTarget(_)
+            | Effect::MoveSecrets(_)
+            | Effect::Place { .. }
+            | Effect::Perhaps(_)
+    )
+}
+
+/// Whether the decision on an effect may depend on who configured a stored target.
+fn concerns(effect: &Effect, label: &str, stored: &Address) -> bool {
+    match effect {
+        Effect::UseTarget(name) | Effect::ChangeTarget(name) => name == label,
+        Effect::Place { address, .. } => address.reaches(stored),
+        Effect::Perhaps(effect) => concerns(effect, label, stored),
+        _ => false,
+    }
+}

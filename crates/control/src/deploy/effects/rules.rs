@@ -1,0 +1,271 @@
+//! The permission that each effect needs. No I/O.
+//!
+//! Permission on a stack implies permission on the things that only such stacks depend on. An action of its own grants
+//! the rest, and a statement that denies that action always wins.
+
+use super::address::Address;
+use super::list::Effect;
+use super::targets::{SharedTarget, Usage};
+use crate::Principal;
+use crate::access;
+use crate::access::authorise::AccessRequest;
+use crate::access::stacks::{
+    APPLY, CHANGE_POLICY, CHANGE_TARGET, DESTROY, FORMATION_SRN_TYPE, LIST, PLAN, POLICY_SRN_TYPE,
+    READ_SECRETS, STACK_SRN_TYPE, TARGET_SRN_TYPE, USE_TARGET,
+};
+use formwork_iam::{Context, Srn};
+use formwork_model::{ActorId, ProjectId, StackId};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The kind of a request. It decides which action is needed on the request's own stacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// It shows stored or discovered resources.
+    List,
+    /// It reads objects or makes a plan, and changes nothing.
+    Plan,
+    Apply,
+    Destroy,
+}
+
+impl Purpose {
+    /// The actions on a stack that are enough for this purpose. The first is the request's own.
+    fn actions(self) -> &'static [&'static str] {
+        match self {
+            Self::List => &[LIST, PLAN, APPLY],
+            Self::Plan => &[PLAN, APPLY],
+            Self::Apply => &[APPLY],
+            Self::Destroy => &[DESTROY, APPLY],
+        }
+    }
+
+    pub(super) fn action(self) -> &'static str {
+        self.actions()[0]
+    }
+
+    /// The purpose of the request that would carry out this one's plan.
+    pub(super) fn carried_out(self) -> Self {
+        if self.changes() { self } else { Self::Apply }
+    }
+
+    pub(super) fn changes(self) -> bool {
+        matches!(self, Self::Apply | Self::Destroy)
+    }
+
+    fn formation_action(self, exists: bool) -> &'static str {
+        match self {
+            Self::List | Self::Plan => "formations:PlanFormation",
+            Self::Apply if exists => "formations:UpdateFormation",
+            Self::Apply => "formations:CreateFormation",
+            Self::Destroy => "formations:DeleteFormation",
+        }
+    }
+}
+
+/// An action on a resource that a request needs and its caller lacks.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Lack {
+    pub(super) action: &'static str,
+    pub(super) srn_type: &'static str,
+    pub(super) name: String,
+    /// Why it is needed, as the end of a sentence. Empty if that is obvious.
+    pub(super) reason: String,
+}
+
+impl Lack {
+    fn new(action: &'static str, srn_type: &'static str, name: &str, reason: impl Into<String>) -> Self {
+        Self { action, srn_type, name: name.to_owned(), reason: reason.into() }
+    }
+
+    pub(super) fn question<'a>(&self, project: &'a ProjectId) -> AccessRequest<'a> {
+        AccessRequest::new(self.action, project, Srn::new(project, self.srn_type, &self.name))
+    }
+
+    /// Whether the caller may not even change one of the request's own stacks.
+    pub(super) fn is_basic(&self) -> bool {
+        self.reason.is_empty()
+    }
+}
+
+/// Decides the effects of one caller's request.
+#[derive(Clone, Copy)]
+pub(super) struct Judge<'a> {
+    pub(super) p: &'a Principal,
+    pub(super) project: &'a ProjectId,
+    pub(super) purpose: Purpose,
+    /// Both are empty for a caller who may apply all stacks.
+    pub(super) usage: &'a Usage,
+    pub(super) targets: &'a BTreeMap<String, SharedTarget>,
+}
+
+/// Whether a caller has one of these actions on every stack that there is or will be. The name `*` would not do: a
+/// statement that denies `*-prod` does not match it.
+pub(super) fn may_all(p: &Principal, project: &ProjectId, actions: &[&str]) -> bool {
+    let srn = Srn::unknown(project, STACK_SRN_TYPE);
+    actions.iter().any(|action| access::may(p, &AccessRequest::new(*action, project, srn.clone())))
+}
+
+impl Judge<'_> {
+    /// The permission that the caller lacks for an effect, if any.
+    pub(super) fn lack(self, effect: &Effect) -> Option<Lack> {
+        let own = self.purpose.action();
+        let on_stack = |is_allowed: bool, action, stack: &str, reason: &str| {
+            (!is_allowed).then(|| Lack::new(action, STACK_SRN_TYPE, stack, reason))
+        };
+        match effect {
+            Effect::Stack(stack) => on_stack(self.may_stack(&[own], stack), own, stack, ""),
+            Effect::NoStack => {
+                let srn = Srn::unknown(self.project, STACK_SRN_TYPE);
+                let is_allowed = self.p.subject.is_allowed_somewhere(own, &srn, &Context::new())
+                    && !self.is_denied(own, STACK_SRN_TYPE, "*");
+                on_stack(is_allowed, own, "*", "")
+            }
+            Effect::Formation(id) => {
+                let action = self.purpose.formation_action(id.is_some());
+                let name = id.as_ref().map_or("*", StackId::as_str);
+                (!self.may(action, FORMATION_SRN_TYPE, name))
+                    .then(|| Lack::new(action, FORMATION_SRN_TYPE, name, ""))
+            }
+            Effect::Inspect(stack) => {
+                on_stack(self.may_stack(&[PLAN, APPLY], stack), PLAN, stack, "an alias names that stack")
+            }
+            Effect::Refer(stack) => {
+                on_stack(self.may_stack(&[LIST, PLAN, APPLY], stack), LIST, stack, "it refers to that stack")
+            }
+            Effect::Secret { stack, .. } => {
+                let is_implied = self.may_stack(self.purpose.actions(), stack);
+                let is_allowed = self.holds((READ_SECRETS, STACK_SRN_TYPE, stack), [stack], is_implied);
+                on_stack(is_allowed, READ_SECRETS, stack, "it refers to a secret of that stack")
+            }
+            Effect::Expire(stack) => {
+                let is_allowed = !self.purpose.changes() || self.may_expire(stack);
+                on_stack(is_allowed, DESTROY, stack, "a TTL policy would delete resources of that stack")
+            }
+            Effect::UseTarget(label) => (!self.may_use(label)).then(|| self.target_lack(USE_TARGET, label)),
+            // Planning a change shows no more than using the target does.
+            Effect::ChangeTarget(label) if !self.purpose.changes() => {
+                self.lack(&Effect::UseTarget(label.clone()))
+            }
+            Effect::ChangeTarget(label) => {
+                (!self.holds_target(CHANGE_TARGET, label)).then(|| self.target_lack(CHANGE_TARGET, label))
+            }
+            Effect::MoveSecrets(label) if self.purpose.changes() => self.secrets_lack(label),
+            Effect::Place { target, address, before } if self.purpose.changes() => {
+                self.place_lack(target, address, before.as_ref())
+            }
+            Effect::Policy { label, users, author, destroys } => {
+                self.policy_lack(label, users, author.as_ref(), *destroys)
+            }
+            Effect::MoveSecrets(_) | Effect::Place { .. } | Effect::Import(_) | Effect::Perhaps(_) => None,
+        }
+    }
+
+    fn may(self, action: &str, srn_type: &str, name: &str) -> bool {
+        access::may(self.p, &AccessRequest::new(action, self.project, Srn::new(self.project, srn_type, name)))
+    }
+
+    fn is_denied(self, action: &str, srn_type: &str, name: &str) -> bool {
+        self.p.subject.is_denied(action, &Srn::new(self.project, srn_type, name), &Context::new())
+    }
+
+    fn may_stack(self, actions: &[&str], stack: &str) -> bool {
+        actions.iter().any(|action| self.may(action, STACK_SRN_TYPE, stack))
+    }
+
+    /// An apply can delete any resource of its stack, so it is enough unless destroying is denied.
+    fn may_expire(self, stack: &str) -> bool {
+        self.may_stack(&[DESTROY, APPLY], stack) && !self.is_denied(DESTROY, STACK_SRN_TYPE, stack)
+    }
+
+    /// Whether an action that affects `stacks` is implied or granted. A policy that allows `*` and denies some stacks
+    /// was not written to open those, so a grant by `*` alone yields to such a denial.
+    fn holds<'s>(
+        self,
+        (action, srn_type, name): (&str, &str, &str),
+        stacks: impl IntoIterator<Item = &'s String>,
+        is_implied: bool,
+    ) -> bool {
+        if is_implied {
+            return !self.is_denied(action, srn_type, name);
+        }
+        let srn = Srn::new(self.project, srn_type, name);
+        self.may(action, srn_type, name)
+            && (self.p.subject.is_allowed_by_name(action, &srn, &Context::new())
+                || stacks.into_iter().all(|stack| !self.is_denied(APPLY, STACK_SRN_TYPE, stack)))
+    }
+
+    fn holds_target(self, action: &str, label: &str) -> bool {
+        let (actions, users) = (self.purpose.actions(), self.usage.users.get(label));
+        let is_implied = match (users, self.targets.get(label)) {
+            (Some(users), _) => users.iter().all(|stack| self.may_stack(actions, stack)),
+            (None, Some(target)) => {
+                target.keeper.as_ref() == Some(&self.p.actor) || may_all(self.p, self.project, actions)
+            }
+            (None, None) => true,
+        };
+        self.holds((action, TARGET_SRN_TYPE, label), users.into_iter().flatten(), is_implied)
+    }
+
+    fn may_use(self, label: &str) -> bool {
+        self.holds_target(USE_TARGET, label)
+            || self.holds_target(CHANGE_TARGET, label) && !self.is_denied(USE_TARGET, TARGET_SRN_TYPE, label)
+    }
+
+    /// The reason does not name the target's stacks, which the caller may not be allowed to list.
+    fn target_lack(self, action: &'static str, label: &str) -> Lack {
+        let reason = if self.is_denied(action, TARGET_SRN_TYPE, label) {
+            "a policy denies that"
+        } else if self.usage.users.contains_key(label) {
+            "that target has resources of stacks that are closed to this credential"
+        } else {
+            "another credential configured that target, and no stack uses it"
+        };
+        Lack::new(action, TARGET_SRN_TYPE, label, reason)
+    }
+
+    /// Being a target's only user is not enough: somebody else may have stored its credentials.
+    fn secrets_lack(self, label: &str) -> Option<Lack> {
+        let users = self.usage.users.get(label).into_iter().flatten();
+        let is_implied = may_all(self.p, self.project, &[APPLY]);
+        let reason =
+            "it sends that target's stored secrets to another address; state them in the forma instead";
+        (!self.holds((CHANGE_TARGET, TARGET_SRN_TYPE, label), users, is_implied))
+            .then(|| Lack::new(CHANGE_TARGET, TARGET_SRN_TYPE, label, reason))
+    }
+
+    /// A target may stay at an address that it already shares.
+    fn place_lack(self, target: &str, address: &Address, before: Option<&Address>) -> Option<Lack> {
+        let is_reached =
+            |other: &Address| address.reaches(other) && !before.is_some_and(|it| it.reaches(other));
+        let reason = |whose: &str| format!("the target `{target}` has the address of {whose}");
+        let mut shared = self.targets.iter().filter(|(_, it)| is_reached(&it.address));
+        if let Some((label, _)) = shared.find(|(label, _)| !self.may_use(label)) {
+            return Some(Lack::new(USE_TARGET, TARGET_SRN_TYPE, label, reason("that one")));
+        }
+        let action = Purpose::Apply.formation_action(true);
+        let mut formations = self.usage.of_formations.iter().filter(|(_, it)| is_reached(it));
+        let (id, _) = formations.find(|(id, _)| !self.may(action, FORMATION_SRN_TYPE, id.as_str()))?;
+        Some(Lack::new(action, FORMATION_SRN_TYPE, id.as_str(), reason("one of that formation's")))
+    }
+
+    fn policy_lack(
+        self,
+        label: &str,
+        users: &BTreeSet<String>,
+        author: Option<&ActorId>,
+        destroys: bool,
+    ) -> Option<Lack> {
+        let actions = self.purpose.actions();
+        let may_affect = |stack: &String| {
+            self.may_stack(actions, stack) && (!destroys || !self.purpose.changes() || self.may_expire(stack))
+        };
+        let (is_implied, reason) = if users.is_empty() {
+            let is_own = author.is_none_or(|author| *author == self.p.actor);
+            (is_own || may_all(self.p, self.project, actions), "another credential wrote that policy")
+        } else {
+            (users.iter().all(may_affect), "that policy acts on stacks that are closed to this credential")
+        };
+        (!self.holds((CHANGE_POLICY, POLICY_SRN_TYPE, label), users, is_implied))
+            .then(|| Lack::new(CHANGE_POLICY, POLICY_SRN_TYPE, label, reason))
+    }
+}

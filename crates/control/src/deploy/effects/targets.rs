@@ -1,0 +1,132 @@
+//! Whose a target is: the stacks that have resources there or, if there are none, whoever last configured it.
+
+use super::address::Address;
+use crate::ControlError;
+use crate::deploy::Deployer;
+use crate::deploy::scopes::is_target_named;
+use formwork_model::{
+    Action, ActorId, Patch, Path, Plan, ProjectId, Row, StackId, Step, is_target_stack, sha256_hex,
+    target_stack,
+};
+use formwork_store_core::{NewObject, ObjectWrite};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The object type of the records that name who last configured a target.
+const KEEPER: &str = "target_keeper";
+/// How many operations are searched for whoever configured a target that has no such record.
+const HISTORY: usize = 64;
+
+/// The use that a project's stacks and formations make of targets. Finding it costs one read for each of them.
+#[derive(Debug, Default)]
+pub(super) struct Usage {
+    /// For each shared target, the stacks that have, or may have, an object there.
+    pub(super) users: BTreeMap<String, BTreeSet<String>>,
+    /// The addresses of the targets that formations declare for themselves.
+    pub(super) of_formations: Vec<(StackId, Address)>,
+}
+
+/// A stored, shared target.
+#[derive(Debug)]
+pub(super) struct SharedTarget {
+    pub(super) address: Address,
+    /// Whoever last configured it. Only looked up if no stack uses it.
+    pub(super) keeper: Option<ActorId>,
+}
+
+impl Deployer {
+    pub(super) async fn usage(&self, project: &ProjectId) -> Result<Usage, ControlError> {
+        let mut usage = Usage::default();
+        for (stack, name) in self.conventions.stack_names(&*self.reader, project).await? {
+            let rows = self.reader.rows(&stack).await?;
+            if !self.conventions.shares_targets(&stack) {
+                usage.of_formations.extend(self.addresses(&rows).map(|(_, it)| (stack.clone(), it)));
+                continue;
+            }
+            let objects = rows.iter().flat_map(|row| row.current.iter().chain(&row.deposed));
+            let intents = rows.iter().filter_map(|row| Some(&row.intent.as_ref()?.target.name));
+            let used: BTreeSet<_> = objects.map(|object| &object.target.name).chain(intents).collect();
+            for target in used {
+                usage.users.entry(target.to_string()).or_default().insert(name.clone());
+            }
+        }
+        Ok(usage)
+    }
+
+    /// The shared targets of a project, by label. Keepers are looked up for the unused ones that `matters` selects.
+    pub(super) async fn shared_targets(
+        &self,
+        project: &ProjectId,
+        usage: &Usage,
+        matters: &(dyn Fn(&str, &Address) -> bool + Sync),
+    ) -> Result<BTreeMap<String, SharedTarget>, ControlError> {
+        let rows = self.reader.rows(&target_stack(project)).await?;
+        let stored: Vec<_> = self.addresses(&rows).collect();
+        let mut targets = BTreeMap::new();
+        for (label, address) in stored {
+            let is_asked = !usage.users.contains_key(&label) && matters(&label, &address);
+            let keeper = if is_asked { self.keeper(project, &label).await? } else { None };
+            targets.insert(label, SharedTarget { address, keeper });
+        }
+        Ok(targets)
+    }
+
+    fn addresses<'r>(&'r self, rows: &'r [Row]) -> impl Iterator<Item = (String, Address)> + 'r {
+        rows.iter().filter(|row| is_target_named(row, row.label.as_str())).filter_map(|row| {
+            Some((row.label.to_string(), Address::stored(&row.current.as_ref()?.sent, &*self.catalog)))
+        })
+    }
+
+    /// Whoever last configured a target. Earlier releases kept no record, so for their targets the history decides.
+    async fn keeper(&self, project: &ProjectId, label: &str) -> Result<Option<ActorId>, ControlError> {
+        if let Some(record) = self.reader.object(&keeper_id(project, label)).await? {
+            return Ok(record.doc["actor"].as_str().map(ActorId::from));
+        }
+        let stack = target_stack(project);
+        let total = self.reader.operations(&stack, 1, 0).await?.total;
+        let latest = self.reader.operations(&stack, HISTORY, total.saturating_sub(HISTORY)).await?.items;
+        for operation in latest.into_iter().rev() {
+            let Some(plan) = self.reader.plan_outline(&operation.id).await? else { continue };
+            if plan.steps.iter().any(|step| configures(step) && step.label.as_str() == label) {
+                return Ok(Some(operation.actor));
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// The writes that record an actor for the shared targets that a plan configures. A change counts as much as a creation:
+/// otherwise whoever first took a label would get the credentials that somebody else stored under it later.
+pub(in crate::deploy) fn keeper_writes(plan: &Plan, actor: &ActorId) -> Vec<ObjectWrite> {
+    let record = |step: &Step| {
+        let object = NewObject {
+            id: keeper_id(&plan.project, step.label.as_str()),
+            type_name: KEEPER.to_owned(),
+            project: Some(plan.project.clone()),
+            doc: serde_json::json!({ "label": step.label, "actor": actor }),
+            keys: Vec::new(),
+            links: Vec::new(),
+        };
+        [forgotten_keeper(&plan.project, step.label.as_str()), ObjectWrite::Insert(object)]
+    };
+    plan.steps.iter().filter(|step| configures(step)).flat_map(record).collect()
+}
+
+/// The write that deletes a target's record.
+pub(crate) fn forgotten_keeper(project: &ProjectId, label: &str) -> ObjectWrite {
+    ObjectWrite::Delete { id: keeper_id(project, label) }
+}
+
+/// Whether a step gives a shared target a new configuration.
+fn configures(step: &Step) -> bool {
+    is_target_stack(&step.stack)
+        && match (&step.action, &step.patch) {
+            (Action::Update, Patch::Final(patch)) => {
+                patch.iter().any(|it| Path::of(["config"]).contains(&it.path))
+            }
+            (action, _) => matches!(action, Action::Create | Action::Update | Action::Replace),
+        }
+}
+
+fn keeper_id(project: &ProjectId, label: &str) -> String {
+    format!("tkp_{}", &sha256_hex(format!("{project}\n{label}").as_bytes())[..24])
+}

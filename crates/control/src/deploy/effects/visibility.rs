@@ -1,0 +1,115 @@
+//! The stacks and targets that a caller may learn about from messages and lists.
+
+use super::rules::may_all;
+use super::{Clearance, Effect, Effects, Purpose};
+use crate::access::authorise::AccessRequest;
+use crate::access::stacks::{APPLY, DESTROY, FORMATION_SRN_TYPE, LIST, PLAN, stack_request};
+use crate::deploy::Deployer;
+use crate::{ControlError, Principal, access};
+use formwork_engine_core::OtherOwner;
+use formwork_iam::Srn;
+use formwork_model::{ProjectId, Row, StackId, is_target_stack, target_stack};
+use formwork_rules::Law;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Stands in a message for a resource that the caller may not see.
+pub(crate) const HIDDEN_RESOURCE: &str = "a resource of a stack that you may not list";
+
+impl Deployer {
+    /// The labels of the shared targets that lists leave out for a caller, with their unmanaged objects.
+    pub(crate) async fn unlisted_targets(
+        self: &Arc<Self>,
+        p: &Principal,
+        project: &ProjectId,
+    ) -> Result<BTreeSet<String>, ControlError> {
+        self.clear(p, project, Purpose::List, Effects::default()).await?.closed_targets(Purpose::List).await
+    }
+}
+
+impl Clearance {
+    /// Whether messages may name the resources of the forma stack with this label.
+    pub(crate) fn sees_stack(&self, label: &str) -> bool {
+        let may = |action| access::may(self, &stack_request(action, &self.project, label));
+        self.is_unlimited()
+            || [LIST, PLAN, APPLY, DESTROY].into_iter().any(may)
+            || !Law::Effects.is_enforced()
+    }
+
+    /// The stacks and formations of the project whose resources messages may not name.
+    pub(in crate::deploy) async fn hidden_stacks(&self) -> Result<BTreeSet<StackId>, ControlError> {
+        if self.is_unlimited() || !Law::Effects.is_enforced() {
+            return Ok(BTreeSet::new());
+        }
+        let conventions = self.deployer.conventions;
+        let mut names = conventions.stack_names(&*self.deployer.reader, &self.project).await?;
+        names.retain(|id, name| {
+            !if conventions.shares_targets(id) { self.sees_stack(name) } else { self.sees_formation(id) }
+        });
+        Ok(names.into_keys().collect())
+    }
+
+    fn sees_formation(&self, id: &StackId) -> bool {
+        let srn = Srn::new(&self.project, FORMATION_SRN_TYPE, id.as_str());
+        let may = |action| access::may(self, &AccessRequest::new(action, &self.project, srn.clone()));
+        self.is_own_formation(id)
+            || ["formations:GetFormation", "formations:PlanFormation"].into_iter().any(may)
+    }
+
+    fn is_own_formation(&self, id: &StackId) -> bool {
+        self.covered().effects.0.contains(&Effect::Formation(Some(id.clone())))
+    }
+
+    /// Replaces the names of those other owners of objects that the caller may not see.
+    pub(in crate::deploy) async fn conceal(
+        &self,
+        owners: &mut [Vec<OtherOwner>],
+    ) -> Result<(), ControlError> {
+        if owners.iter().all(Vec::is_empty) {
+            return Ok(());
+        }
+        let hidden = self.hidden_stacks().await?;
+        if hidden.is_empty() {
+            return Ok(());
+        }
+        for owners in owners {
+            for owner in owners {
+                if self.deployer.reader.row(&owner.row).await?.is_none_or(|row| hidden.contains(&row.stack)) {
+                    HIDDEN_RESOURCE.clone_into(&mut owner.name);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The labels of the shared targets that the caller may not use for a purpose. Nothing is refused or audited.
+    pub(crate) async fn closed_targets(&self, purpose: Purpose) -> Result<BTreeSet<String>, ControlError> {
+        if self.is_unlimited() {
+            return Ok(BTreeSet::new());
+        }
+        let rows = self.deployer.reader.rows(&target_stack(&self.project)).await?;
+        let effects: Effects = rows.iter().map(|row| Effect::UseTarget(row.label.to_string())).collect();
+        let labels =
+            self.verdict(purpose, &effects).await?.refused.into_iter().filter_map(|effect| match effect {
+                Effect::UseTarget(label) => Some(label),
+                _ => None,
+            });
+        Ok(labels.collect())
+    }
+
+    /// Whether the request may connect to a stored target to ask where it leads.
+    pub(in crate::deploy) fn may_probe(&self, target: &Row) -> bool {
+        if self.is_unlimited() || may_all(self, &self.project, &[PLAN, APPLY]) || !Law::Effects.is_enforced()
+        {
+            return true;
+        }
+        if !is_target_stack(&target.stack) {
+            return self.sees_formation(&target.stack);
+        }
+        let (covered, label) = (self.covered(), target.label.to_string());
+        target.stack == target_stack(&self.project)
+            && [Effect::UseTarget(label.clone()), Effect::ChangeTarget(label)]
+                .iter()
+                .any(|effect| covered.effects.0.contains(effect))
+    }
+}

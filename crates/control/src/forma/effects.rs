@@ -1,0 +1,214 @@
+//! The effects of a forma that its desired state does not show: outputs, and what its stack policies will do later.
+
+use super::plan::stack_labels;
+use super::policies::{PolicyDoc, effective, users_of};
+use super::settings::SettingChange;
+use super::stacks::StackDoc;
+use super::{FormaPlanner, FormaStacks};
+use crate::deploy::{Clearance, Deployer, Effect, Effects, Purpose};
+use crate::query::Query;
+use crate::{ControlError, Principal, Role};
+use formwork_forma_model::{Forma, is_forma_stack, stack_id};
+use formwork_identity::IdentityError;
+use formwork_model::{ActorId, Json, Mode, ProjectId, StackId, is_target_stack, same};
+use formwork_store_core::{NewObject, ObjectChange, ObjectWrite};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// Whoever last changed a policy.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Author {
+    actor: ActorId,
+    /// Whether there were stacks that they could not destroy. The policy then cascades only as far as they may.
+    is_limited: bool,
+}
+
+/// The policies that a request declares.
+#[derive(Default)]
+pub(super) struct PolicyEdits {
+    /// Named policies by label; `None` deletes one.
+    named: BTreeMap<String, Option<Json>>,
+    /// The policies of stacks, by the stack's label.
+    attached: BTreeMap<String, Vec<Json>>,
+    /// Whether the stacks keep resources that the request does not declare.
+    is_patch: bool,
+}
+
+impl PolicyEdits {
+    pub(super) fn of(forma: &Forma, mode: Mode) -> Self {
+        let named = forma.policies.iter().map(|it| (it.label.to_string(), Some(it.config.clone())));
+        let attached =
+            forma.stacks.iter().filter_map(|it| Some((it.label.to_string(), it.policies.clone()?)));
+        Self { named: named.collect(), attached: attached.collect(), is_patch: mode == Mode::Patch }
+    }
+
+    /// The edits of a destroy that deletes these named policies.
+    pub(super) fn deleting(policies: &[SettingChange]) -> Self {
+        Self { named: policies.iter().map(|it| (it.name.clone(), None)).collect(), ..Self::default() }
+    }
+}
+
+impl FormaPlanner {
+    /// Authorises a forma's stacks and outputs. Planning adds the rest.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`.
+    pub(crate) async fn clear(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        purpose: Purpose,
+        forma: &Forma,
+    ) -> Result<Clearance, ControlError> {
+        let mut stacks = stack_labels(forma);
+        stacks.extend(forma.all_outputs().filter_map(|output| output.stack).map(str::to_owned));
+        let clearance = self.deployer.clear(p, project, purpose, Effects::on_stacks(stacks)).await?;
+        let mut effects = Effects::default();
+        for output in forma.all_outputs() {
+            effects.add_shown(output.stack.unwrap_or_default(), output.value);
+        }
+        clearance.cover(effects).await?;
+        Ok(clearance)
+    }
+}
+
+impl FormaStacks {
+    /// Authorises changes to policies, for every stack that they will act on.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`.
+    pub(super) async fn cover_policies(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        edits: PolicyEdits,
+    ) -> Result<(), ControlError> {
+        if p.is_unlimited() || edits.named.is_empty() && edits.attached.values().all(Vec::is_empty) {
+            return Ok(());
+        }
+        let stored = self.policy_docs(project).await?;
+        let stacks = self.stack_records(project, &Query::default(), "stack").await?;
+        let mut named: BTreeMap<_, _> =
+            stored.iter().map(|it| (it.label.clone(), it.policy.clone())).collect();
+        let mut effects = Effects::default();
+        for (label, after) in edits.named {
+            let before = stored.iter().find(|it| it.label == label);
+            if before.zip(after.as_ref()).is_some_and(|(before, after)| same(&before.policy, after)) {
+                continue;
+            }
+            effects.add(Effect::Policy {
+                users: users_of(&label, &stacks).map(str::to_owned).collect(),
+                author: before.and_then(|it| it.author.as_ref()).map(|it| it.actor.clone()),
+                destroys: after.as_ref().is_some_and(|it| it["Type"] == "ttl"),
+                label: label.clone(),
+            });
+            named.extend(after.map(|after| (label, after)));
+        }
+        for (label, mut policies) in edits.attached {
+            let before =
+                stacks.iter().find(|it| it.doc.label == label).map_or(&[][..], |it| &it.doc.policies);
+            policies.retain(|policy| !before.iter().any(|it| same(it, policy)));
+            let (id, added) = (stack_id(project, &label), effective(&policies, &named));
+            if added.iter().any(|it| it["Type"] == "ttl") {
+                effects.add(Effect::Expire(label.clone()));
+            }
+            if added.iter().any(|it| cascades(it)) {
+                for stack in self.dependent_stacks(&id).await? {
+                    effects.add(Effect::Expire(stack));
+                }
+            }
+            if edits.is_patch && added.iter().any(|it| it["Type"] == "auto-reconcile") {
+                effects.add_stored(&label, &self.reader.rows(&id).await?);
+            }
+        }
+        p.cover(effects).await
+    }
+
+    /// The labels of the stacks that refer to a stack's resources.
+    async fn dependent_stacks(&self, stack: &StackId) -> Result<BTreeSet<String>, ControlError> {
+        let mut ids = BTreeSet::new();
+        for (referrer, _) in self.reader.inbound(stack).await? {
+            ids.extend(self.reader.row(&referrer).await?.filter(|row| row.is_live()).map(|row| row.stack));
+        }
+        ids.retain(|id| !is_target_stack(id));
+        let mut labels = BTreeSet::new();
+        for id in &ids {
+            labels.insert(self.name_of_stack(id).await?);
+        }
+        Ok(labels)
+    }
+
+    /// Authorises the policies that record writes change, and records the caller as their author. This comes last, because
+    /// a plan file may be applied by somebody else, and after more stacks have begun to use a policy.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`.
+    pub(super) async fn sign_policies(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        records: &mut [ObjectWrite],
+    ) -> Result<(), ControlError> {
+        let author = Author { actor: p.actor.clone(), is_limited: !p.may_destroy_all() };
+        let mut edits = PolicyEdits::default();
+        for write in records {
+            let (ObjectWrite::Insert(NewObject { id, doc, .. })
+            | ObjectWrite::Update(ObjectChange { id, doc, .. })) = write
+            else {
+                continue;
+            };
+            if !is_forma_stack(&StackId::from(id.as_str())) {
+                let Ok(policy) = PolicyDoc::deserialize(&*doc) else { continue };
+                edits.named.insert(policy.label.clone(), Some(policy.policy.clone()));
+                *doc = serde_json::json!(PolicyDoc { author: Some(author.clone()), ..policy });
+                continue;
+            }
+            let Ok(stack) = StackDoc::deserialize(&*doc) else { continue };
+            let before = self.reader.object(id).await?.as_ref().map(StackDoc::read).transpose()?;
+            if before.unwrap_or_default().policies != stack.policies {
+                edits.attached.insert(stack.label.clone(), stack.policies.clone());
+                let policy_author = author.is_limited.then(|| author.clone());
+                *doc = serde_json::json!(StackDoc { policy_author, ..stack });
+            }
+        }
+        self.cover_policies(p, project, edits).await
+    }
+
+    /// Authorises the cascade of an expired stack into `others` with the permissions that the authors of its TTL have now.
+    /// Those stacks may have begun to refer to it after the TTL was set.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, also if an author's credential is no longer valid.
+    pub(super) async fn cover_expiry(
+        &self,
+        deployer: &Arc<Deployer>,
+        (expirer, project): (&Principal, &ProjectId),
+        stack: &str,
+        others: &[String],
+    ) -> Result<(), ControlError> {
+        let Some(record) = self.known_stack(project, stack).await?.record else { return Ok(()) };
+        let doc = StackDoc::read(&record)?;
+        let mut named = self.policy_docs(project).await?;
+        named.retain(|it| cascades(&it.policy) && doc.shared_policies().any(|label| label == it.label));
+        let mut authors: Vec<Author> = named.into_iter().filter_map(|it| it.author).collect();
+        authors.extend(doc.policy_author);
+        authors.retain(|author| author.is_limited && !others.is_empty());
+        for Author { actor, .. } in authors {
+            let author = match self.authenticator.resume(&actor, self.clock.now()).await {
+                Err(IdentityError::InvalidToken) => {
+                    Principal { actor, role: Role::User, subject: Arc::default(), ..expirer.clone() }
+                }
+                found => found?,
+            };
+            let effects = others.iter().cloned().map(Effect::Expire).collect();
+            deployer.clear(&author, project, Purpose::Destroy, effects).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Whether a policy destroys the dependents of its stack too.
+fn cascades(policy: &Json) -> bool {
+    policy["Type"] == "ttl" && policy["OnDependents"] == "cascade"
+}
