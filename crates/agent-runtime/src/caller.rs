@@ -249,6 +249,6 @@ impl Runtime {
             return Ok(Permit(record));
         }
         self.store.audit(record).await?;
-        Err(Error::forbidden())
+        Err(Error::forbidden(action, srn))
     }
 }

@@ -1,6 +1,7 @@
 //! How a call of the runtime fails.
 
 use formwork_control::ControlError;
+use formwork_iam::Srn;
 use formwork_model::{Json, WireCode};
 use formwork_platform::PlatformError;
 use formwork_secret::Redactor;
@@ -54,9 +55,11 @@ impl Error {
         Self::wire(WireCode::ResourceNotFound, format!("{noun} '{id}' not found."))
     }
 
-    /// 403 `FORBIDDEN`.
-    pub fn forbidden() -> Self {
-        Self::wire(WireCode::Forbidden, "Forbidden")
+    /// 403 `FORBIDDEN`, for a caller who lacks an action on a resource.
+    pub fn forbidden(action: &str, resource: &Srn) -> Self {
+        let message = format!("Forbidden: this request needs `{action}` on `{resource}`.");
+        let denied = json!({ "denied_actions": [{ "action": action, "resource": resource.to_string() }] });
+        Self { meta: denied, ..Self::wire(WireCode::Forbidden, message) }
     }
 
     /// 501 `NOT_SUPPORTED`: a setting that can be deployed and does not run.

@@ -15,13 +15,15 @@ pub(crate) struct ApiFailure {
     status: StatusCode,
     /// Boxed, since results with it are passed around a lot.
     body: Box<ErrorDetail>,
+    /// The audit entry that is still to be written.
+    refusal: Option<formwork_control::Refusal>,
 }
 
 impl ApiFailure {
     /// An error with the status of its code.
     pub(crate) fn new(code: WireCode, message: impl Into<String>) -> Self {
         let body = ErrorDetail { code: code.as_str().to_owned(), message: message.into(), meta: None };
-        Self { status: status_of(code), body: Box::new(body) }
+        Self { status: status_of(code), body: Box::new(body), refusal: None }
     }
 
     /// An error with a code of the registry.
@@ -29,6 +31,7 @@ impl ApiFailure {
         Self {
             status: status_of_registered(code),
             body: Box::new(ErrorDetail::registered(code, message, meta)),
+            refusal: None,
         }
     }
 
@@ -97,6 +100,7 @@ impl From<ControlError> for ApiFailure {
         }
         let mut failure = Self::new(error.code, error.message);
         failure.body.meta = meta;
+        failure.refusal = error.refusal;
         failure
     }
 }
@@ -104,7 +108,7 @@ impl From<ControlError> for ApiFailure {
 impl From<crate::Refusal> for ApiFailure {
     fn from(crate::Refusal { status, code, message, meta }: crate::Refusal) -> Self {
         let status = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        Self { status, body: Box::new(ErrorDetail { code, message, meta }) }
+        Self { status, body: Box::new(ErrorDetail { code, message, meta }), refusal: None }
     }
 }
 
@@ -123,13 +127,13 @@ impl From<Failure> for ApiFailure {
     /// Why an operation failed, as the answer of the request that waited for it.
     fn from(failure: Failure) -> Self {
         let status = status_of_name(&failure.code).unwrap_or(StatusCode::CONFLICT);
-        Self { status, body: Box::new(failure.into()) }
+        Self { status, body: Box::new(failure.into()), refusal: None }
     }
 }
 
 impl IntoResponse for ApiFailure {
     fn into_response(self) -> Response {
-        let Self { status, mut body } = self;
+        let Self { status, mut body, refusal } = self;
         if body.code == WireCode::InternalError.as_str() {
             // What went wrong inside is nobody's business outside; the log has it under this id.
             let id = context::request_id();
@@ -139,6 +143,9 @@ impl IntoResponse for ApiFailure {
         }
         let retry_after = body.meta.as_ref().and_then(|meta| meta["retry_after_seconds"].as_u64());
         let mut response = (status, axum::Json(ErrorBody { error: *body })).into_response();
+        if let Some(refusal) = refusal {
+            response.extensions_mut().insert(refusal);
+        }
         match status {
             StatusCode::UNAUTHORIZED => {
                 response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));

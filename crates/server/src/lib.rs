@@ -22,6 +22,7 @@ mod peer;
 mod plan_views;
 mod protocol_errors;
 mod query;
+mod refusals;
 mod router;
 mod routes;
 mod serve;

@@ -60,6 +60,7 @@ pub fn router(control: Arc<Control>, options: ServerOptions) -> Router {
     router = router
         .fallback(no_such_route)
         .method_not_allowed_fallback(no_such_method)
+        .layer(from_fn_with_state(app.clone(), crate::refusals::audit))
         .layer(from_fn_with_state(app.clone(), guard::authenticate))
         .layer(from_fn(context::surround));
     if let Some(monitor) = &app.options.monitor {

@@ -97,7 +97,7 @@ async fn generate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let agent = runtime.get(&conversation.project, "agent", &agent_id).await?;
     // The request chooses the agent, so a conversation must not be a way around a ban on it.
     if caller.is_denied("agents:CreateAgentGeneration", &agent) {
-        return Err(Error::forbidden());
+        drop(runtime.authorise(&caller, "agents:CreateAgentGeneration", &agent).await?);
     }
     caller.add_tool_context(call.json("tool_context"))?;
     let delivery = Delivery::of(&call, json!({ "status": "accepted", "conversation_id": conversation.id }))?;

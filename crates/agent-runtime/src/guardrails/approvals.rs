@@ -5,7 +5,7 @@ use crate::jobs::{self, Event};
 use crate::route::{Call, Reply, Route};
 use crate::{Error, Permit, Record, Result, Runtime, Tx};
 use formwork_http::Method;
-use formwork_model::{ActorId, Json, ProjectId, Timestamp};
+use formwork_model::{ActorId, Json, ProjectId, Timestamp, WireCode};
 use formwork_platform::records::{PAUSED, iso, marked};
 use formwork_platform::work::restored;
 use serde_json::json;
@@ -210,10 +210,7 @@ async fn resolving(runtime: &Runtime, call: &Call, status: &'static str) -> Resu
     let approval = runtime.named(&caller, APPROVAL, call.id(0)).await?;
     let permit = runtime.authorise(&caller, RESOLVE, &approval).await?;
     if call.is_from_tool() {
-        return Err(Error {
-            message: "A tool cannot decide on an approval.".to_owned(),
-            ..Error::forbidden()
-        });
+        return Err(Error::wire(WireCode::Forbidden, "A tool cannot decide on an approval."));
     }
     demand_pending(&approval)?;
     if is_expired(&approval, runtime.now()) {

@@ -150,7 +150,7 @@ async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     if !caller.principal.is_unlimited()
         && !projects.any(|project| caller.may_any(CREATE, &project, "embedding"))
     {
-        return Err(Error::forbidden());
+        return Err(Error::forbidden(CREATE, &formwork_iam::Srn::any_global("embedding")));
     }
     let (one, many) = (call.field::<String>("input")?, call.field::<Vec<String>>("inputs")?);
     let texts: Vec<&str> = one.iter().chain(many.iter().flatten()).map(String::as_str).collect();

@@ -163,9 +163,7 @@ async fn best(
 async fn search_route(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let project = caller.project(call.field::<String>("project_id")?.as_deref())?;
-    if !caller.may_any(SEARCH, &project, "knowledge") {
-        return Err(Error::forbidden());
-    }
+    drop(runtime.authorise_any(&caller, SEARCH, &project, "knowledge").await?);
     runtime.settings(&project).await?;
     let results = search(&runtime, &caller, &project, &call.request.body).await?;
     Ok(Reply::Json(200, json!({ "results": results })))

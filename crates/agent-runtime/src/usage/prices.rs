@@ -195,7 +195,7 @@ async fn set_book(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     };
     if !audit.allowed {
         runtime.store.audit(audit).await?;
-        return Err(Error::forbidden());
+        return Err(Error::forbidden(SET_BOOK, &formwork_iam::Srn::any_global("usage")));
     }
     set_all(&runtime, &call, None, audit).await
 }

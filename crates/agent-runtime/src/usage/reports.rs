@@ -144,9 +144,7 @@ fn moment(call: &Call, name: &str) -> Result<Option<Timestamp>> {
 async fn sum(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let project = caller.project(call.query("project_id"))?;
-    if !caller.may_any(SUM, &project, SRN_TYPE) {
-        return Err(Error::forbidden());
-    }
+    drop(runtime.authorise_any(&caller, SUM, &project, SRN_TYPE).await?);
     runtime.settings(&project).await?;
     let group_by = call.query("group_by").unwrap_or("model");
     let Some((_, field)) = DIMENSIONS.into_iter().find(|(name, _)| *name == group_by) else {
