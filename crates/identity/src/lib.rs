@@ -24,3 +24,6 @@ pub use logins::{IssuedLogin, LoginRecord, Proof};
 pub use principal::{CREDENTIAL_ACTIONS, Principal, Role, Via};
 pub use tokens::{NewToken, TokenRecord};
 pub use users::{Login, NewUser, Person, UserKind, UserView};
+
+#[cfg(test)]
+mod tests;

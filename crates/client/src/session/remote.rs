@@ -5,7 +5,7 @@ use super::telemetry;
 use crate::context::Context;
 use crate::error::SessionError;
 use crate::settings::proxies;
-use formwork_api::{Client, ClientError, Endpoint, HttpMethod, ServerUrl, TransportError};
+use formwork_api::{Client, ClientError, HttpMethod, ServerUrl, TransportError};
 use formwork_config::{Connection, ConnectionRequest, Environment, Profiles};
 use formwork_http::Roots;
 use formwork_model::Secret;
@@ -37,7 +37,7 @@ impl Remote {
         let client = Client::remote_trusting(&url, proxies(environment), roots);
         let client = client.with_traceparent(telemetry::traceparent());
         // A Unix socket has no URL that could be the audience of a job's token.
-        let may_be_job = token.is_none() && matches!(url.endpoint, Endpoint::Tcp { .. });
+        let may_be_job = token.is_none() && !base_url.starts_with("unix:");
         let job = JobLogin::of(environment, &client, base_url, &context.job_logins).filter(|_| may_be_job);
         let client = match job {
             Some(job) => client.with_renewing_bearer(Arc::new(job)),

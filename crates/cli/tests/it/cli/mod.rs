@@ -5,6 +5,7 @@ mod backup;
 mod chat;
 mod configure;
 mod contention;
+mod credentials;
 mod crud;
 mod deploy;
 mod drift;
