@@ -30,6 +30,8 @@ pub struct Settings {
     pub tls_cert: Option<PathBuf>,
     /// The file of that certificate's key.
     pub tls_key: Option<PathBuf>,
+    /// The URL at which browsers and CI jobs reach it. The process that serves checks it.
+    pub public_url: Option<String>,
     /// The proxies that are believed who their clients are.
     pub trusted_proxies: Vec<IpNet>,
     /// The name and password of the admin to make where there are no users.
@@ -108,6 +110,7 @@ impl Settings {
             listen: environment.text(name::LISTEN)?.map(Self::parse_listen).transpose()?,
             tls_cert: environment.path(name::TLS_CERT),
             tls_key: environment.path(name::TLS_KEY),
+            public_url: environment.text(name::PUBLIC_URL)?.map(str::to_owned),
             trusted_proxies: trusted_proxies(environment)?,
             first_admin: first_admin(environment)?,
             jwt_secret: jwt_secret(environment)?,

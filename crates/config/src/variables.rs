@@ -62,6 +62,8 @@ variables! {
         "The PEM certificate chain with which the agent serves [HTTPS](../how-to/use-tls.md). `--tls-cert` overrides it.";
     TLS_KEY = "FORMWORK_TLS_KEY", default "no TLS", Public,
         "The path of that certificate's PEM private key. `--tls-key` overrides it.";
+    PUBLIC_URL = "FORMWORK_PUBLIC_URL", default "no sign-on", Public,
+        "The URL at which browsers and CI jobs reach the agent, such as `https://formwork.example.com`. [Sign-on](../how-to/set-up-sign-on.md) needs it.";
     TRUSTED_PROXIES = "FORMWORK_TRUSTED_PROXIES", default "none", Public,
         "Trusted reverse proxies, as comma-separated addresses or networks (`10.0.0.5, fd00::/8`). Only their `Forwarded` and `X-Forwarded-For` headers are used to identify the client when counting failed logins.";
     URL = "FORMWORK_URL", default "the agent of the data directory", Public,

@@ -1,5 +1,6 @@
 //! The composition root: builds the engine, the deploy pipeline and every use case, and hands the use cases out.
 
+use crate::access::sign_on::{IdentityProviders, SignIn, SignOnRules};
 use crate::access::{
     AuditLog, Authentication, Authoriser, Logins, PlatformDirectory, ProjectRecords, Tokens, Users,
 };
@@ -50,6 +51,9 @@ pub struct Control {
     users: Arc<Users>,
     tokens: Arc<Tokens>,
     logins: Arc<Logins>,
+    identity_providers: IdentityProviders,
+    sign_on_rules: SignOnRules,
+    sign_in: SignIn,
     instance: Arc<Instance>,
     types: ResourceTypes,
     operations: Operations,
@@ -182,6 +186,9 @@ impl Control {
         Self {
             authentication: Authentication::new(services),
             audit_log: AuditLog::new(services, &authoriser),
+            identity_providers: IdentityProviders::new(services, &authoriser),
+            sign_on_rules: SignOnRules::new(services, &authoriser),
+            sign_in: SignIn::new(services, &logins),
             types: ResourceTypes::new(services),
             operations: Operations::new(services, &authoriser),
             state: State::new(services, &authoriser, &formation_names, &stacks, &planner, deployer),
@@ -255,6 +262,21 @@ impl Control {
     /// Lists and ends logins, and describes the caller.
     pub fn logins(&self) -> &Logins {
         &self.logins
+    }
+
+    /// Manages identity providers.
+    pub fn identity_providers(&self) -> &IdentityProviders {
+        &self.identity_providers
+    }
+
+    /// Manages sign-on rules.
+    pub fn sign_on_rules(&self) -> &SignOnRules {
+        &self.sign_on_rules
+    }
+
+    /// Signs in people and CI jobs through identity providers.
+    pub fn sign_in(&self) -> &SignIn {
+        &self.sign_in
     }
 
     /// Checks the store's instance key, recovers unfinished operations and shuts the engine down.

@@ -6,6 +6,7 @@
 //! | folder | use cases | shared parts |
 //! |---|---|---|
 //! | `access/` | [`Authentication`], [`Users`], [`Tokens`], [`AuditLog`] | `Authoriser`, `ProjectRecords` |
+//! | `access/sign_on/` | [`sign_on::IdentityProviders`], [`sign_on::SignOnRules`], [`sign_on::SignIn`] | |
 //! | `deploy/` | | `Deployer` |
 //! | `operations/` | [`Operations`] | |
 //! | `formation/` | [`Templates`], [`Formations`], [`FormationViews`] | `FormationRecords` |
@@ -57,6 +58,7 @@ mod target_config;
 mod target_type;
 
 pub use access::host::HostAccess;
+pub use access::sign_on;
 pub use access::{
     AuditEntry, AuditLog, Authentication, Identity, Logins, PlatformDirectory, Project, Tokens, UserChange,
     Users,
@@ -111,5 +113,6 @@ pub use formwork_identity::{
     Login, LoginRecord, NewToken, NewUser, Principal, Proof, Role, Standing, TokenRecord, UserKind, UserView,
     Via,
 };
+pub use formwork_oidc::{PublicUrl, RelyingParty};
 pub use formwork_platform::{Made, UpdateMode};
 pub use formwork_plugin::HostPaths;

@@ -44,6 +44,11 @@ const CATALOGUE: &[(&str, &str)] = &[
          GetGuardrailVersion RestoreGuardrailVersion EvaluateGuardrail DetachGuardrail",
     ),
     (
+        "identity-providers",
+        "ListIdentityProviders CreateIdentityProvider GetIdentityProvider UpdateIdentityProvider \
+         DeleteIdentityProvider",
+    ),
+    (
         "ingestion-rules",
         "ListIngestionRules CreateIngestionRule GetIngestionRule UpdateIngestionRule DeleteIngestionRule",
     ),
@@ -69,6 +74,7 @@ const CATALOGUE: &[(&str, &str)] = &[
     ),
     ("quotas", "ListQuotas CreateQuota GetQuota UpdateQuota DeleteQuota"),
     ("secrets", "ListSecrets CreateSecret GetSecret UpdateSecret DeleteSecret"),
+    ("sign-on-rules", "ListSignOnRules CreateSignOnRule GetSignOnRule UpdateSignOnRule DeleteSignOnRule"),
     // These two and `targets` are not part of `stacks`, so that a policy with `stacks:*` does not grant them.
     ("stack-policies", "ChangeStackPolicy"),
     ("stack-secrets", "ReadStackSecrets"),

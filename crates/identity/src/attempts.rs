@@ -42,9 +42,13 @@ impl Attempts {
     /// There were too many already.
     pub(crate) fn attempt(&self, username: &str, source: &str, now: Timestamp) -> Result<(), IdentityError> {
         let (pair, source) = self.places(username, source);
-        let wait = self.locked(|limiter| limiter.attempt(pair, source, now));
-        let Some(millis) = wait else { return Ok(()) };
-        Err(IdentityError::TooManyAttempts { seconds: millis.div_euclid(1_000) + 1 })
+        refuse_for(self.locked(|limiter| limiter.attempt(pair, source, now)))
+    }
+
+    /// Fails as [`attempt`](Self::attempt) would, but counts nothing.
+    pub(crate) fn check(&self, username: &str, source: &str, now: Timestamp) -> Result<(), IdentityError> {
+        let (pair, source) = self.places(username, source);
+        refuse_for(self.locked(|limiter| limiter.wait(pair, source, now)))
     }
 
     /// Takes an attempt that succeeded back, with the failures of that source with that account, and
@@ -75,6 +79,12 @@ impl Attempts {
         // Counters are valid after every single change.
         change(&mut self.limiter.lock().unwrap_or_else(PoisonError::into_inner))
     }
+}
+
+fn refuse_for(millis: Option<i64>) -> Result<(), IdentityError> {
+    millis.map_or(Ok(()), |millis| {
+        Err(IdentityError::TooManyAttempts { seconds: millis.div_euclid(1_000) + 1 })
+    })
 }
 
 /// The keyed digest of a source, with or without an account. Its size is fixed, and a caller cannot choose its
@@ -110,8 +120,8 @@ struct Limiter {
 }
 
 impl Limiter {
-    /// Counts an attempt everywhere, or answers for how many milliseconds there may be none.
-    fn attempt(&mut self, pair: AttemptKey, source: AttemptKey, now: Timestamp) -> Option<i64> {
+    /// The milliseconds for which there may be no attempt, if a limit is exhausted.
+    fn wait(&self, pair: AttemptKey, source: AttemptKey, now: Timestamp) -> Option<i64> {
         let known = self.known.get(&pair).is_some_and(|last| now.0 - last.0 < KNOWN_MILLIS);
         let limits = std::iter::once(pair).chain((!known).then_some(source));
         for place in limits {
@@ -120,6 +130,14 @@ impl Limiter {
             {
                 return Some(WINDOW_MILLIS - (now.0 - window.since.0));
             }
+        }
+        None
+    }
+
+    /// Counts an attempt everywhere, or answers for how many milliseconds there may be none.
+    fn attempt(&mut self, pair: AttemptKey, source: AttemptKey, now: Timestamp) -> Option<i64> {
+        if let Some(millis) = self.wait(pair, source, now) {
+            return Some(millis);
         }
         self.make_room(now);
         for (place, most) in [(pair, MOST_OF_PAIR), (source, MOST_OF_SOURCE)] {

@@ -276,6 +276,19 @@ pub fn record_sign_in(
     Ok(stored.id.into())
 }
 
+/// Stores the claims of a person whom no rule matches, if they are a user, so that their keys and tokens stop working.
+///
+/// # Errors
+/// A fault of the store.
+pub fn record_refusal(tx: &mut dyn DomainTx, person: Person) -> Result<(), DomainError> {
+    let key = identity_key(&person.issuer, &person.subject);
+    let Some(mut user) = tx.find(None, TYPE, &key)?.and_then(UserRecord::from_object) else { return Ok(()) };
+    if let Some(external) = &mut user.doc.external {
+        external.signed_on = person.signed_on;
+    }
+    tx.update(user.into_change()).map(drop)
+}
+
 impl Authenticator {
     /// The record for a new user, with the password hashed.
     ///

@@ -73,15 +73,13 @@ pub(crate) async fn surround(request: Request, next: Next) -> Response {
 }
 
 fn add_headers(headers: &mut HeaderMap, id: &str) {
-    const FIXED: [(HeaderName, &str); 3] = [
-        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-        (header::REFERRER_POLICY, "no-referrer"),
-        (header::CACHE_CONTROL, "no-store"),
-    ];
+    const FIXED: [(HeaderName, &str); 2] =
+        [(header::X_CONTENT_TYPE_OPTIONS, "nosniff"), (header::CACHE_CONTROL, "no-store")];
     for (name, value) in FIXED {
         headers.insert(name, HeaderValue::from_static(value));
     }
-    // A file of an extension may have a policy of its own.
+    // A page, or a file of an extension, may have policies of its own.
+    headers.entry(header::REFERRER_POLICY).or_insert(HeaderValue::from_static("no-referrer"));
     let policy = HeaderValue::from_static("default-src 'none'; frame-ancestors 'none'");
     headers.entry(header::CONTENT_SECURITY_POLICY).or_insert(policy);
     if let Ok(id) = HeaderValue::from_str(id) {

@@ -35,7 +35,8 @@ impl Cookie {
     pub(crate) fn read(self, site: &PublicUrl, headers: &HeaderMap) -> Option<Secret<String>> {
         let start = format!("{}=", self.full_name(site));
         // Other cookies of the host may hold any bytes.
-        let pairs = headers.get_all(header::COOKIE).iter().flat_map(|it| it.as_bytes().split(|byte| *byte == b';'));
+        let pairs =
+            headers.get_all(header::COOKIE).iter().flat_map(|it| it.as_bytes().split(|byte| *byte == b';'));
         let mut values = pairs.filter_map(|pair| pair.trim_ascii().strip_prefix(start.as_bytes()));
         let value = values.next().filter(|_| values.next().is_none())?;
         let is_ours = (1..=MOST_BYTES).contains(&value.len())
@@ -44,7 +45,12 @@ impl Cookie {
     }
 
     /// Makes a response set it, or delete it.
-    pub(crate) fn set(self, site: &PublicUrl, value: Option<&Secret<String>>, mut response: Response) -> Response {
+    pub(crate) fn set(
+        self,
+        site: &PublicUrl,
+        value: Option<&Secret<String>>,
+        mut response: Response,
+    ) -> Response {
         let (value, seconds) = value.map_or(("", 0), |value| (value.expose(), self.seconds));
         let secure = if site.is_https() { "; Secure" } else { "" };
         let (name, path) = (self.full_name(site), site.prefix());
@@ -115,9 +121,11 @@ mod tests {
             LOGIN.read(&site("https://a.example"), &headers).map(Secret::into_exposed)
         };
         assert_eq!(read("city=Zürich; __Host-formwork_login=a_1; b=c").as_deref(), Some("a_1"));
-        for refused in
-            ["formwork_login=a", "__Host-formwork_login=a.b", "__Host-formwork_login=a; __Host-formwork_login=b"]
-        {
+        for refused in [
+            "formwork_login=a",
+            "__Host-formwork_login=a.b",
+            "__Host-formwork_login=a; __Host-formwork_login=b",
+        ] {
             assert_eq!(read(refused), None, "{refused}");
         }
     }

@@ -24,6 +24,8 @@ pub(crate) struct Endpoint {
     /// Whether it is there for whoever has no credential yet.
     pub(crate) open: bool,
     pub(crate) query: Vec<Parameter>,
+    /// Whether it accepts a query parameter of any name.
+    pub(crate) any_query: bool,
     /// The schema of its body.
     pub(crate) body: Option<Body>,
     /// Whether the body may be left out.
@@ -93,6 +95,7 @@ pub struct EndpointInfo {
 pub fn endpoints() -> Vec<EndpointInfo> {
     table()
         .into_iter()
+        .filter(|endpoint| endpoint.documented)
         .map(|endpoint| EndpointInfo {
             path: endpoint.full_path(),
             method: endpoint.method.to_string(),
@@ -122,6 +125,7 @@ pub(crate) fn table() -> Vec<Endpoint> {
     all.extend(routes::tokens::endpoints());
     all.extend(routes::users::endpoints());
     all.extend(routes::logins::endpoints());
+    all.extend(routes::sign_on::endpoints());
     all.extend(routes::audit::endpoints());
     all.extend(routes::prices::endpoints());
     all.extend(routes::orchestrations::endpoints());
@@ -151,6 +155,7 @@ impl Endpoint {
             permission: None,
             open: false,
             query: Vec::new(),
+            any_query: false,
             body: None,
             body_optional: false,
             form: None,
@@ -159,6 +164,12 @@ impl Endpoint {
             pace: Pace::Prompt,
             handler,
         }
+    }
+
+    /// A page for a browser, outside the API. Anyone may open it, and an identity provider adds parameters of its own.
+    pub(crate) fn page(method: Method, path: &str, handler: MethodRouter<App>) -> Self {
+        let page = Self::new(method, path, "", "", handler).unversioned().open();
+        Self { documented: false, any_query: true, pace: Pace::Stranger, ..page }
     }
 
     pub(crate) fn tag(mut self, tag: &'static str) -> Self {

@@ -131,8 +131,13 @@ impl From<Failure> for ApiFailure {
     }
 }
 
-impl IntoResponse for ApiFailure {
-    fn into_response(self) -> Response {
+impl ApiFailure {
+    pub(crate) fn status(&self) -> StatusCode {
+        self.status
+    }
+
+    /// The status and the error as a client may see it.
+    pub(crate) fn into_public(self) -> (StatusCode, ErrorDetail) {
         let Self { status, mut body, refusal } = self;
         if body.code == WireCode::InternalError.as_str() {
             // What went wrong inside is nobody's business outside; the log has it under this id.
@@ -141,8 +146,15 @@ impl IntoResponse for ApiFailure {
             "Internal error. The server's log has it under the request id.".clone_into(&mut body.message);
             body.meta = Some(json!({ "request_id": id }));
         }
+        (status, *body)
+    }
+}
+
+impl IntoResponse for ApiFailure {
+    fn into_response(self) -> Response {
+        let (status, body) = self.into_public();
         let retry_after = body.meta.as_ref().and_then(|meta| meta["retry_after_seconds"].as_u64());
-        let mut response = (status, axum::Json(ErrorBody { error: *body })).into_response();
+        let mut response = (status, axum::Json(ErrorBody { error: body })).into_response();
         if let Some(refusal) = refusal {
             response.extensions_mut().insert(refusal);
         }

@@ -1,13 +1,13 @@
 //! What every request passes before its route: authentication, the query, a place among the others.
 
-use crate::context;
 use crate::failure::ApiFailure;
 use crate::query::Query;
 use crate::router::App;
+use crate::{context, cookies};
 use axum::extract::{FromRequestParts, MatchedPath, Request, State};
 use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, StatusCode, Uri};
+use axum::http::{HeaderMap, Method, StatusCode, Uri};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use formwork_control::Principal;
@@ -68,7 +68,7 @@ pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, n
     // Only `dispatch` in this process can give a request its caller beforehand.
     let is_known = request.extensions().get::<Caller>().is_some();
     if !is_known && needs_token(&app, &request) {
-        let caller = match caller(&app, request.headers()).await {
+        let caller = match bearer_or_cookie(&app, request.method(), request.headers()).await {
             Ok(caller) => caller,
             Err(failure) => return failure.into_response(),
         };
@@ -88,6 +88,16 @@ async fn require_current_key(app: &App) -> Result<(), ApiFailure> {
         return Ok(());
     }
     Err(ApiFailure::rejected(StatusCode::SERVICE_UNAVAILABLE, KEY_ROTATED))
+}
+
+/// The caller of a request. The cookie of a browser counts only without a header `Authorization`.
+async fn bearer_or_cookie(app: &App, method: &Method, headers: &HeaderMap) -> Result<Caller, ApiFailure> {
+    if let Some(party) = app.options.sign_on.as_ref().filter(|_| !headers.contains_key(AUTHORIZATION))
+        && let Some(person) = cookies::person(&app.control, party.public_url(), method, headers).await?
+    {
+        return Ok(Caller(Principal { trace: context::traceparent(), ..person }));
+    }
+    caller(app, headers).await
 }
 
 /// Who bears the token of a request.
@@ -111,15 +121,18 @@ pub(crate) async fn caller(app: &App, headers: &HeaderMap) -> Result<Caller, Api
     Ok(Caller(Principal { trace: context::traceparent(), ..principal }))
 }
 
-/// Reads the query of a route and runs it at its pace.
+/// Reads the query of a route, which may have the `known` names or else any, and runs it at its pace.
 pub(crate) async fn admit(
     app: App,
-    known: Vec<&'static str>,
+    known: Option<Vec<&'static str>>,
     pace: Pace,
     mut request: Request,
     next: Next,
 ) -> Response {
-    let query = path_without_nul(request.uri()).and_then(|()| Query::parse(request.uri(), &known));
+    let query = path_without_nul(request.uri()).and_then(|()| match &known {
+        Some(known) => Query::parse(request.uri(), known),
+        None => Query::parse_any(request.uri()),
+    });
     match query {
         Ok(query) => request.extensions_mut().insert(query),
         Err(failure) => return failure.into_response(),

@@ -9,6 +9,7 @@
 mod body;
 mod context;
 mod credential_views;
+mod cookies;
 mod endpoint;
 mod extension;
 mod extensions;

@@ -62,6 +62,10 @@ fn operation(endpoint: &Endpoint) -> Json {
     if let Some(form) = &endpoint.form {
         operation["requestBody"]["content"]["multipart/form-data"] = json!({ "schema": form });
     }
+    if endpoint.operation_id == "requestLogin" {
+        let schema = json!({ "schema": reference("TokenRequest") });
+        operation["requestBody"]["content"]["application/x-www-form-urlencoded"] = schema;
+    }
     if let Some(action) = &endpoint.permission {
         operation["x-permission"] = json!(action);
     }
@@ -123,6 +127,10 @@ fn responses(endpoint: &Endpoint) -> Json {
         let response = json!({ "description": reason(status), "content": content(&reference("ErrorBody")) });
         responses.insert(status.to_string(), response);
     }
+    if endpoint.operation_id == "requestLogin" {
+        responses["400"]["content"] =
+            content(&json!({ "anyOf": [reference("OAuthError"), reference("ErrorBody")] }));
+    }
     let default = json!({ "description": "Any other error", "content": content(&reference("ErrorBody")) });
     responses.insert("default".to_owned(), default);
     Json::Object(responses)
@@ -177,6 +185,19 @@ pub(crate) fn type_schema(type_name: &str, suffix: &str) -> String {
     }
     name.push_str(suffix);
     name
+}
+
+fn add_sign_on(all: &mut Map<String, Json>) {
+    add::<wire::IdentityProvider>(all);
+    add::<wire::CreateIdentityProvider>(all);
+    add::<wire::UpdateIdentityProvider>(all);
+    add::<wire::SignOnRule>(all);
+    add::<wire::CreateSignOnRule>(all);
+    add::<wire::UpdateSignOnRule>(all);
+    add::<wire::DeviceAuthorization>(all);
+    add::<wire::TokenRequest>(all);
+    add::<wire::IssuedLogin>(all);
+    add::<wire::OAuthError>(all);
 }
 
 fn schemas() -> Map<String, Json> {
@@ -253,6 +274,7 @@ fn schemas() -> Map<String, Json> {
     add::<wire::LoginEntry>(&mut all);
     add::<wire::Identity>(&mut all);
     add::<wire::AuditEntry>(&mut all);
+    add_sign_on(&mut all);
     // Last, because adding a type adds the schemas that it refers to again.
     extend::<wire::PlanDetails>(&mut all, "PlanResult");
     extend::<wire::ChangeDetails>(&mut all, "PlanChange");

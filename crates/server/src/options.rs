@@ -2,6 +2,7 @@
 
 use crate::{Extensions, RequestMonitor, Shutdown};
 use formwork_api::PluginSchema;
+use formwork_control::RelyingParty;
 use ipnet::IpNet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -52,6 +53,8 @@ pub struct ServerOptions {
     /// The proxies that are believed who their clients are; from any other address, what it says of
     /// others counts for nothing.
     pub trusted_proxies: Vec<IpNet>,
+    /// The client of identity providers, with the public URL. Without one, there is no sign-on and no cookie counts.
+    pub sign_on: Option<Arc<RelyingParty>>,
     /// Ends event streams when the server stops.
     pub shutdown: Shutdown,
     /// The extensions, which serve more routes.
@@ -77,6 +80,7 @@ impl Default for ServerOptions {
             monitor: None,
             schemas: None,
             trusted_proxies: Vec::new(),
+            sign_on: None,
             shutdown: Shutdown::new(),
             extensions: Extensions::default(),
         }

@@ -22,6 +22,15 @@ pub(crate) struct Slice {
 impl Query {
     /// Reads a query that may have these names.
     pub(crate) fn parse(uri: &Uri, known: &[&str]) -> Result<Self, ApiFailure> {
+        Self::read(uri, |name| known.contains(&name))
+    }
+
+    /// Reads a query that may have any names.
+    pub(crate) fn parse_any(uri: &Uri) -> Result<Self, ApiFailure> {
+        Self::read(uri, |_| true)
+    }
+
+    fn read(uri: &Uri, is_known: impl Fn(&str) -> bool) -> Result<Self, ApiFailure> {
         let pairs = axum::extract::Query::<Vec<(String, String)>>::try_from_uri(uri)
             .map_err(|_| ApiFailure::validation("The query is malformed"))?;
         let mut values = BTreeMap::new();
@@ -33,7 +42,7 @@ impl Query {
                 ))
                 .meta(serde_json::json!({ "parameter": name })));
             }
-            if !known.contains(&name.as_str()) {
+            if !is_known(&name) {
                 unknown.push(name);
             } else if values.insert(name.clone(), value).is_some() {
                 return Err(ApiFailure::validation(format!("The query has `{name}` twice")));

@@ -51,6 +51,7 @@ pub fn router(control: Arc<Control>, options: ServerOptions) -> Router {
     for endpoint in table {
         let path = endpoint.full_path();
         let known: Vec<_> = endpoint.query.iter().map(|parameter| parameter.name).collect();
+        let known = (!endpoint.any_query).then_some(known);
         let (app, pace) = (app.clone(), endpoint.pace);
         let admit = from_fn(move |request: Request, next: Next| {
             guard::admit(app.clone(), known.clone(), pace, request, next)

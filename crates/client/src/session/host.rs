@@ -12,12 +12,12 @@ use crate::context::{BoxFuture, Context, Notice};
 use crate::error::SessionError;
 use formwork_api::Client;
 use formwork_config::{Database, Environment, Settings};
-use formwork_control::{Control, ControlOptions, CustomTypes, OutsideTypes, Surroundings};
+use formwork_control::{Control, ControlOptions, CustomTypes, OutsideTypes, RelyingParty, Surroundings};
 use formwork_engine::{EngineOptions, SystemClock};
 use formwork_model::{Catalog as _, InstanceKey, OperationId, OwnerId, Secret, Timestamp, WireCode};
 use formwork_platform::Platform;
 use formwork_plugin_host::Plugins;
-use formwork_server::{Exposure, Listeners, ServerOptions, Shutdown, Tls};
+use formwork_server::{Listeners, ServerOptions, Shutdown, Tls};
 use formwork_store::Store;
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -125,6 +125,7 @@ impl Host {
     ) -> Result<Option<Self>, SessionError> {
         context.observer.start_logging(settings.log);
         let custom = custom_types(settings)?;
+        let sign_on = sign_on::relying_party(settings)?;
         settings.data_dir.prepare().map_err(SessionError::Config)?;
         let path = settings.data_dir.agent_lock();
         let taken = DataLock::take(&path, holder).map_err(|source| SessionError::Lock { path, source })?;
@@ -145,11 +146,10 @@ impl Host {
         let mut listeners = Listeners::new();
         listeners.unix(&socket).await?;
         if let Some((address, tls)) = listen {
-            let exposure =
-                if control.users().has_users().await? { Exposure::Network } else { Exposure::Loopback };
-            listeners.tcp_with(address, exposure, tls).await?;
+            listeners.tcp_with(address, sign_on::exposure(&control, settings).await?, tls).await?;
         }
-        let server = Mutex::new(Some(Serving::start(&control, &agents, &plugins, listeners, settings)));
+        let server =
+            Mutex::new(Some(Serving::start(&control, &agents, &plugins, listeners, settings, sign_on)));
         let client = in_process(&control, &agents, token.clone());
         Ok(Some(Self {
             context: context.clone(),
@@ -331,6 +331,7 @@ impl Serving {
         plugins: &Arc<Plugins>,
         listeners: Listeners,
         settings: &Settings,
+        sign_on: Option<Arc<RelyingParty>>,
     ) -> Self {
         let shutdown = Shutdown::new();
         let options = ServerOptions {
@@ -338,6 +339,7 @@ impl Serving {
             monitor: telemetry::for_server(),
             schemas: Some(Arc::new(InstalledSchemas(Arc::clone(plugins)))),
             trusted_proxies: settings.trusted_proxies.clone(),
+            sign_on,
             ..agents.server_options()
         };
         let url = listeners.url();

@@ -17,6 +17,7 @@ mod recovery;
 pub mod remote;
 pub mod restored;
 mod schema_source;
+mod sign_on;
 pub mod stores;
 pub mod telemetry;
 

@@ -116,7 +116,7 @@ impl Permits {
 const MAX_AUDITED_CHARS: usize = 128;
 
 /// Truncates a string for an audit record.
-fn truncated(text: &str) -> String {
+pub(super) fn truncated(text: &str) -> String {
     text.chars().take(MAX_AUDITED_CHARS).collect()
 }
 

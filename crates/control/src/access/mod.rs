@@ -11,6 +11,7 @@ mod logins;
 pub(crate) mod operations;
 pub(crate) mod projects;
 mod service_accounts;
+pub mod sign_on;
 pub(crate) mod stacks;
 mod tokens;
 mod user_changes;

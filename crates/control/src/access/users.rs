@@ -18,7 +18,7 @@ use std::sync::Arc;
 /// The maximum length of a username, in characters.
 pub(super) const MAX_USERNAME_CHARS: usize = 64;
 /// The maximum number of policies per user. Every request evaluates all of them.
-const MAX_POLICIES: usize = 100;
+pub(super) const MAX_POLICIES: usize = 100;
 
 /// Manages users, their policies and their logins.
 pub struct Users {
@@ -255,7 +255,7 @@ fn already_completed() -> DomainError {
     refused(WireCode::BootstrapAlreadyCompleted, "Users already exist: log in as one of them.".to_owned())
 }
 
-fn demand_policy(tx: &mut dyn DomainTx, id: &str) -> Result<(), DomainError> {
+pub(super) fn demand_policy(tx: &mut dyn DomainTx, id: &str) -> Result<(), DomainError> {
     match tx.get(id)?.as_ref().and_then(formwork_platform::policy_document) {
         Some(_) => Ok(()),
         None => Err(refused(WireCode::PolicyNotFound, format!("Policy not found: {id}"))),

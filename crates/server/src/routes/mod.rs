@@ -19,6 +19,7 @@ pub(crate) mod projects;
 pub(crate) mod purge;
 pub(crate) mod resources;
 pub(crate) mod revisions;
+pub(crate) mod sign_on;
 pub(crate) mod state;
 pub(crate) mod system;
 pub(crate) mod terraform;

@@ -11,6 +11,7 @@ mod unfinished;
 
 pub use browser::{Callback, Destination, Finished, Start};
 pub use device::{DeviceCodes, DeviceRequest};
+pub use formwork_identity::sign_on::{Audience, Conditions, PROVIDER, Provider, RULE, Rule};
 pub use providers::{IdentityProviders, NewProvider, ProviderChange};
 pub use rules::{NewRule, RuleChange, SignOnRules};
 
@@ -86,7 +87,7 @@ impl SignIn {
             at: self.clock.now(),
             actor: provider.to_owned(),
             project: None,
-            action: "logins:CreateLogin".to_owned(),
+            action: "logins:SignIn".to_owned(),
             subject: super::authorise::truncated(subject),
             allowed: false,
             detail,
@@ -132,9 +133,4 @@ fn put(tx: &mut dyn DomainTx, object: NewObject, version: Option<u64>) -> Result
     }
     let NewObject { id, doc, keys, links, .. } = object;
     tx.update(ObjectChange { id, expected_version: version, doc, keys, links }).map(drop)
-}
-
-/// Ends a transaction with an error for the caller.
-fn rejection(code: WireCode, message: String) -> DomainError {
-    DomainError::Refused { code: code.as_str().to_owned(), message, meta: None }
 }

@@ -1,8 +1,9 @@
 //! Creating, listing, changing and deleting identity providers.
 
-use super::{all, named, put, rejection};
+use super::{all, named, put};
 use crate::access::Authoriser;
 use crate::access::authorise::{AccessRequest, Permit};
+use crate::access::users::refused;
 use crate::input::{check_name, check_text};
 use crate::services::Services;
 use crate::{ControlError, Principal, access, ids};
@@ -171,7 +172,7 @@ impl IdentityProviders {
                         doc.name,
                         names.join(", "),
                     );
-                    return Err(rejection(WireCode::ValidationFailed, message));
+                    return Err(refused(WireCode::ValidationFailed, message));
                 }
                 tx.delete(&id)?;
                 tx.audit(record).map(|()| Json::Null)
@@ -219,11 +220,11 @@ impl IdentityProviders {
             let other = tx.find(None, PROVIDER, &key)?.filter(|other| other.id != object.id);
             if let Some(other) = other.and_then(Provider::from_object) {
                 let message = format!("The identity provider '{}' already has this issuer.", other.doc.name);
-                return Err(rejection(WireCode::NameConflict, message));
+                return Err(refused(WireCode::NameConflict, message));
             }
             if version.is_none() && tx.list(&all(PROVIDER, 1, 0))?.total >= MOST_PROVIDERS {
                 let message = format!("There can be at most {MOST_PROVIDERS} identity providers.");
-                return Err(rejection(WireCode::ValidationFailed, message));
+                return Err(refused(WireCode::ValidationFailed, message));
             }
             put(tx, object, version)?;
             tx.audit(record).map(|()| Json::Null)

@@ -1,10 +1,10 @@
 //! Creating, listing, changing and deleting sign-on rules.
 
 use super::providers::provider;
-use super::{all, named, put, rejection};
+use super::{all, named, put};
 use crate::access::Authoriser;
 use crate::access::authorise::{AccessRequest, Permit, demand_project};
-use crate::access::users::{MAX_POLICIES, demand_policy};
+use crate::access::users::{MAX_POLICIES, demand_policy, refused};
 use crate::input::check_name;
 use crate::services::Services;
 use crate::{ControlError, Principal, Role, access, ids};
@@ -177,11 +177,11 @@ impl SignOnRules {
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             if tx.get(&doc.provider)?.is_none() {
                 let message = format!("Identity provider '{}' not found.", doc.provider);
-                return Err(rejection(WireCode::ResourceNotFound, message));
+                return Err(refused(WireCode::ResourceNotFound, message));
             }
             if version.is_none() && tx.list(&rules_of(&doc.provider, 1))?.total >= MOST_RULES {
                 let message = format!("An identity provider can have at most {MOST_RULES} rules.");
-                return Err(rejection(WireCode::ValidationFailed, message));
+                return Err(refused(WireCode::ValidationFailed, message));
             }
             new_policies.iter().try_for_each(|policy| demand_policy(tx, policy))?;
             new_project.iter().try_for_each(|project| demand_project(tx, project))?;

@@ -12,10 +12,10 @@ use axum::http::{Method, StatusCode};
 use axum::response::IntoResponse;
 use axum::routing::{MethodRouter, delete, get, patch, post};
 use formwork_api as wire;
+use formwork_control::Gate;
 use formwork_control::sign_on::{
     Audience, Conditions, NewProvider, NewRule, PROVIDER, Provider, ProviderChange, RULE, Rule, RuleChange,
 };
-use formwork_control::Gate;
 use formwork_secret::Secret;
 
 /// The five routes of a collection. `name` is that of its schema, and ends each action.
@@ -56,13 +56,19 @@ fn collection(
 }
 
 pub(super) fn providers() -> Vec<Endpoint> {
-    let handlers =
-        [post(create_provider), get(list_providers), get(get_provider), patch(update_provider), delete(delete_provider)];
+    let handlers = [
+        post(create_provider),
+        get(list_providers),
+        get(get_provider),
+        patch(update_provider),
+        delete(delete_provider),
+    ];
     collection("identity-providers", "provider_id", ("IdentityProvider", "identity provider"), handlers)
 }
 
 pub(super) fn rules() -> Vec<Endpoint> {
-    let handlers = [post(create_rule), get(list_rules), get(get_rule), patch(update_rule), delete(delete_rule)];
+    let handlers =
+        [post(create_rule), get(list_rules), get(get_rule), patch(update_rule), delete(delete_rule)];
     collection("sign-on-rules", "rule_id", ("SignOnRule", "sign-on rule"), handlers)
 }
 
@@ -72,9 +78,17 @@ fn reading(app: &App, action: &'static str, srn_type: &'static str) -> Reading {
 
 async fn create_provider(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
     let reading = reading(&app, "identity-providers:CreateIdentityProvider", PROVIDER);
-    let wire::CreateIdentityProvider { name, issuer, client_id, client_secret, scopes, groups_claim, id_claim } =
-        reading.read(&app, &principal, request).await?;
-    let client = ProviderChange { client_id, client_secret: client_secret.map(Secret::new), scopes, groups_claim };
+    let wire::CreateIdentityProvider {
+        name,
+        issuer,
+        client_id,
+        client_secret,
+        scopes,
+        groups_claim,
+        id_claim,
+    } = reading.read(&app, &principal, request).await?;
+    let client =
+        ProviderChange { client_id, client_secret: client_secret.map(Secret::new), scopes, groups_claim };
     let new = NewProvider { name, issuer, id_claim, client };
     json(StatusCode::CREATED, &provider(app.control.identity_providers().create(&principal, new).await?))
 }
@@ -89,12 +103,21 @@ async fn get_provider(State(app): State<App>, Caller(principal): Caller, Id(id):
     json(StatusCode::OK, &provider(app.control.identity_providers().get(&principal, &id).await?))
 }
 
-async fn update_provider(State(app): State<App>, Caller(principal): Caller, Id(id): Id, request: Request) -> Answer {
+async fn update_provider(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    Id(id): Id,
+    request: Request,
+) -> Answer {
     let reading = reading(&app, "identity-providers:UpdateIdentityProvider", PROVIDER);
     let wire::UpdateIdentityProvider { name, client_id, client_secret, scopes, groups_claim } =
         reading.read(&app, &principal, request).await?;
-    let change = ProviderChange { client_id, client_secret: client_secret.map(Secret::new), scopes, groups_claim };
-    json(StatusCode::OK, &provider(app.control.identity_providers().update(&principal, &id, name, change).await?))
+    let change =
+        ProviderChange { client_id, client_secret: client_secret.map(Secret::new), scopes, groups_claim };
+    json(
+        StatusCode::OK,
+        &provider(app.control.identity_providers().update(&principal, &id, name, change).await?),
+    )
 }
 
 async fn delete_provider(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
@@ -105,7 +128,13 @@ async fn delete_provider(State(app): State<App>, Caller(principal): Caller, Id(i
 async fn create_rule(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
     let wire::CreateSignOnRule { name, provider_id, conditions, role, policy_ids, project_id } =
         reading(&app, "sign-on-rules:CreateSignOnRule", RULE).read(&app, &principal, request).await?;
-    let settings = wire::UpdateSignOnRule { name: Some(name), conditions: Some(conditions), role, policy_ids, project_id };
+    let settings = wire::UpdateSignOnRule {
+        name: Some(name),
+        conditions: Some(conditions),
+        role,
+        policy_ids,
+        project_id,
+    };
     let new = NewRule { provider: provider_id, settings: rule_change(settings) };
     json(StatusCode::CREATED, &rule(app.control.sign_on_rules().create(&principal, new).await?))
 }
@@ -120,7 +149,12 @@ async fn get_rule(State(app): State<App>, Caller(principal): Caller, Id(id): Id)
     json(StatusCode::OK, &rule(app.control.sign_on_rules().get(&principal, &id).await?))
 }
 
-async fn update_rule(State(app): State<App>, Caller(principal): Caller, Id(id): Id, request: Request) -> Answer {
+async fn update_rule(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    Id(id): Id,
+    request: Request,
+) -> Answer {
     let body = reading(&app, "sign-on-rules:UpdateSignOnRule", RULE).read(&app, &principal, request).await?;
     json(StatusCode::OK, &rule(app.control.sign_on_rules().update(&principal, &id, rule_change(body)).await?))
 }

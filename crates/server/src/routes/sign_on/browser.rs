@@ -60,7 +60,9 @@ fn destination(return_to: Option<&str>) -> Result<Destination, ApiFailure> {
     if target.starts_with(CONSOLE) && target.len() <= MOST_PATH_BYTES && is_plain && !leaves {
         return Ok(Destination::Page(target.to_owned()));
     }
-    Err(ApiFailure::validation(format!("`return_to` must be a path of the console, which begins with `{CONSOLE}`.")))
+    Err(ApiFailure::validation(format!(
+        "`return_to` must be a path of the console, which begins with `{CONSOLE}`."
+    )))
 }
 
 async fn start(State(app): State<App>, Source(source): Source, query: Query, headers: HeaderMap) -> Response {
@@ -70,7 +72,12 @@ async fn start(State(app): State<App>, Source(source): Source, query: Query, hea
         // Several tabs may sign in at once, so they share the secret.
         let browser = SIGN_IN.read(site, &headers).unwrap_or_else(|| Secret::new(hex(&random_bytes::<32>())));
         let destination = destination(return_to)?;
-        match app.control.sign_in().start(party, query.text("provider"), destination, &browser, &source).await? {
+        match app
+            .control
+            .sign_in()
+            .start(party, query.text("provider"), destination, &browser, &source)
+            .await?
+        {
             Start::Redirect(url) => Ok(SIGN_IN.set(site, Some(&browser), Redirect::to(&url).into_response())),
             Start::Choose(providers) => Ok(Pages(site).choose(&providers, return_to)),
         }
@@ -80,12 +87,18 @@ async fn start(State(app): State<App>, Source(source): Source, query: Query, hea
     or_page(&app, again, answer)
 }
 
-async fn callback(State(app): State<App>, Source(source): Source, query: Query, headers: HeaderMap) -> Response {
+async fn callback(
+    State(app): State<App>,
+    Source(source): Source,
+    query: Query,
+    headers: HeaderMap,
+) -> Response {
     let answer: Answer = async {
         let party = party(&app)?;
         let site = party.public_url();
         let browser = SIGN_IN.read(site, &headers).ok_or_else(|| {
-            let message = "This sign-in has expired, or began in another browser or at another address. Start again.";
+            let message =
+                "This sign-in has expired, or began in another browser or at another address. Start again.";
             ApiFailure::new(WireCode::Unauthorized, message)
         })?;
         let error = query.text("error_description").or(query.text("error"));

@@ -19,11 +19,17 @@ const POLL_SECONDS: u64 = 2;
 
 pub(super) fn endpoints() -> Vec<Endpoint> {
     vec![
-        Endpoint::new(Method::POST, "/auth/device", "startDeviceSignIn", "Begin a CLI's sign-in (RFC 8628)", post(device))
-            .tag("auth")
-            .answers(200, reference("DeviceAuthorization"))
-            .refuses(&[404, 429])
-            .open(),
+        Endpoint::new(
+            Method::POST,
+            "/auth/device",
+            "startDeviceSignIn",
+            "Begin a CLI's sign-in (RFC 8628)",
+            post(device),
+        )
+        .tag("auth")
+        .answers(200, reference("DeviceAuthorization"))
+        .refuses(&[404, 429])
+        .open(),
         Endpoint::new(
             Method::POST,
             "/auth/token",
@@ -53,20 +59,30 @@ async fn device(State(app): State<App>, Source(source): Source) -> Answer {
 }
 
 async fn token(State(app): State<App>, Source(source): Source, request: Request) -> Answer {
-    let TokenRequest { grant_type, device_code, subject_token, subject_token_type } = read(&app, request).await?;
+    let TokenRequest { grant_type, device_code, subject_token, subject_token_type } =
+        read(&app, request).await?;
     let (party, sign_in) = (party(&app)?, app.control.sign_in());
-    let has_type = subject_token_type.is_some_and(|it| TokenRequest::SUBJECT_TOKEN_TYPES.contains(&it.as_str()));
+    let has_type =
+        subject_token_type.is_some_and(|it| TokenRequest::SUBJECT_TOKEN_TYPES.contains(&it.as_str()));
     let outcome = match (grant_type.as_str(), device_code.map(Secret::new), subject_token.map(Secret::new)) {
         (TokenRequest::DEVICE_CODE, Some(code), _) => sign_in.poll(&code, &source).await,
-        (TokenRequest::TOKEN_EXCHANGE, _, Some(token)) if has_type => sign_in.exchange(party, &token, &source).await,
+        (TokenRequest::TOKEN_EXCHANGE, _, Some(token)) if has_type => {
+            sign_in.exchange(party, &token, &source).await
+        }
         (TokenRequest::DEVICE_CODE, ..) => return refusal("invalid_request", "`device_code` is missing."),
         (TokenRequest::TOKEN_EXCHANGE, ..) => {
             let [id_token, _] = TokenRequest::SUBJECT_TOKEN_TYPES;
-            return refusal("invalid_request", &format!("Send `subject_token`, and `{id_token}` as `subject_token_type`."));
+            return refusal(
+                "invalid_request",
+                &format!("Send `subject_token`, and `{id_token}` as `subject_token_type`."),
+            );
         }
         _ => {
             let (poll, exchange) = (TokenRequest::DEVICE_CODE, TokenRequest::TOKEN_EXCHANGE);
-            return refusal("unsupported_grant_type", &format!("`grant_type` must be `{poll}` or `{exchange}`."));
+            return refusal(
+                "unsupported_grant_type",
+                &format!("`grant_type` must be `{poll}` or `{exchange}`."),
+            );
         }
     };
     match outcome {
@@ -95,7 +111,10 @@ async fn read(app: &App, request: Request) -> Result<TokenRequest, ApiFailure> {
 }
 
 fn refusal(code: &str, message: &str) -> Answer {
-    json(StatusCode::BAD_REQUEST, &OAuthError { error: code.to_owned(), error_description: message.to_owned() })
+    json(
+        StatusCode::BAD_REQUEST,
+        &OAuthError { error: code.to_owned(), error_description: message.to_owned() },
+    )
 }
 
 fn issued(SignedIn { login, name }: SignedIn) -> IssuedLogin {
