@@ -7,7 +7,7 @@ use super::lock::{DataLock, Holder};
 use super::need::Need;
 use super::recovery::WaitReporter;
 use super::schema_source::InstalledSchemas;
-use super::{plugins, restored, stores, telemetry};
+use super::{plugins, restored, sign_on, stores, telemetry};
 use crate::context::{BoxFuture, Context, Notice};
 use crate::error::SessionError;
 use formwork_api::Client;

@@ -16,7 +16,7 @@ fn concrete(endpoint: &EndpointInfo) -> String {
 
 fn has_body(endpoint: &EndpointInfo) -> bool {
     // Some say all in their query and their path.
-    let without = ["/purge-", "/check-ttl", "/reap", "/stacks/{stack}/reconcile"];
+    let without = ["/purge-", "/check-ttl", "/reap", "/stacks/{stack}/reconcile", "/auth/device"];
     matches!(endpoint.method.as_str(), "POST" | "PUT" | "PATCH")
         && !without.iter().any(|part| endpoint.path.contains(part))
 }
