@@ -8,7 +8,7 @@ use super::endpoints::{Endpoints, NewEndpoint};
 use super::scopes::recorded;
 use super::{Clearance, Deployer, Places};
 use crate::{ControlError, Principal};
-use formwork_engine::{Endpoint, FreshPrivate, Share};
+use formwork_engine::{Endpoint, FreshPrivate, Share, addresses_differ};
 use formwork_model::{
     Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Observation,
     OperationKind, Path, ProjectId, ResourceDesired, Row, RowId, StackId, TARGET_TYPE, TargetName, WireCode,
@@ -221,7 +221,9 @@ impl RelocationCheck<'_> {
     ) -> Result<Option<Observations>, ControlError> {
         let Some(old_target) = self.endpoints.stored(stack, old.as_str()) else { return Ok(None) };
         let target = self.endpoints.after_plan(stack, new.as_str());
-        let Some((endpoint, sameness)) = self.compare(old_target, &target).await? else { return Ok(None) };
+        let Some((endpoint, sameness)) = self.compare(old_target, &target, rows).await? else {
+            return Ok(None);
+        };
         let seen = self.read(endpoint, rows).await;
         let (why, doubtful) = match &sameness {
             ScopeMatch::Same => ("a read failed", listed(rows, &seen, is_failed)),
@@ -294,7 +296,7 @@ impl RelocationCheck<'_> {
         if rows.is_empty() {
             return Ok(None);
         }
-        let Some((endpoint, sameness)) = self.compare(old, &target).await? else { return Ok(None) };
+        let Some((endpoint, sameness)) = self.compare(old, &target, &rows).await? else { return Ok(None) };
         let seen = self.read(endpoint, &rows).await;
         let ScopeMatch::Unknown(why) = sameness else { return Ok(Some(seen)) };
         let doubtful = listed(&rows, &seen, |seen| !is_gone(seen));
@@ -335,12 +337,13 @@ impl RelocationCheck<'_> {
         Err(self.error(Some(declared), message, missing, hint))
     }
 
-    /// Compares the scope of a stored target with that of a new one. Returns `None` if the scopes differ, the
-    /// plugin has no scopes, or there is nothing to connect to.
+    /// Compares the scope of a stored target with that of a new one. Returns `None` if the places differ, or there is
+    /// nothing to connect to.
     async fn compare<'e>(
         &self,
         old: &Row,
         new: &'e NewEndpoint,
+        rows: &[&Row],
     ) -> Result<Option<(&'e Endpoint, ScopeMatch)>, ControlError> {
         let (deployer, old_endpoint) = (self.deployer, Endpoint::from(old.clone()));
         let recorded = recorded(&*deployer.reader, &old.id).await?;
@@ -349,7 +352,8 @@ impl RelocationCheck<'_> {
             None => deployer.scope(self.project, &old_endpoint).await,
         };
         if first.as_ref().map_or(old.is_reaped(), Scope::is_empty) {
-            return Ok(None);
+            let Some(sameness) = self.compare_configs(old, new, rows) else { return Ok(None) };
+            return Ok(self.connect(new)?.map(|endpoint| (endpoint, sameness)));
         }
         let Some(endpoint) = self.connect(new)? else { return Ok(None) };
         let sameness = match (first, deployer.scope(self.project, endpoint).await) {
@@ -368,6 +372,28 @@ impl RelocationCheck<'_> {
             (Ok(_), Ok(_)) => None,
         };
         Ok(sameness.map(|sameness| (endpoint, sameness)))
+    }
+
+    /// Compares two targets whose plugin reports no scope; `None` if they have different addresses.
+    fn compare_configs(&self, old: &Row, new: &NewEndpoint, rows: &[&Row]) -> Option<ScopeMatch> {
+        let (NewEndpoint::Stored(new) | NewEndpoint::Declared(new)) = new else { return None };
+        let config = |row: &Row| {
+            let config = row.current.as_ref().and_then(|object| object.sent.at(&Path::of(["config"])));
+            config.map(|config| config.comparable()).unwrap_or_default()
+        };
+        let (before, after) = (config(old), config(&new.row));
+        let rules = |row: &&Row| self.deployer.catalog.get(&row.type_name);
+        let plans = rows.iter().filter_map(rules).any(|rules| rules.abilities().plans);
+        // Without reads, a move could not be verified.
+        if old.is_reaped() || !rows.iter().any(|row| self.deployer.can_be_read(row)) {
+            None
+        } else if same(&before, &after) {
+            Some(ScopeMatch::Same)
+        } else {
+            let why =
+                "the configurations differ only in settings or spelling, and their plugin reports no scope";
+            (!addresses_differ(&before, &after, plans)).then(|| ScopeMatch::Unknown(why.to_owned()))
+        }
     }
 
     fn connect<'e>(&self, target: &'e NewEndpoint) -> Result<Option<&'e Endpoint>, ControlError> {

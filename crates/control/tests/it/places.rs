@@ -248,3 +248,19 @@ async fn a_switch_during_the_first_operation_stops_its_calls_and_loses_nothing()
         assert_eq!((world.provider.created(), world.provider.calls(Operation::Delete)), (2, 0));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn without_scopes_a_target_with_the_same_configuration_is_the_same_place() {
+    let at = |target: &str, host: &str| {
+        let mut declared = forma("a", 1);
+        declared["Targets"] = json!([{ "Label": target, "Namespace": "MEM", "Config": { "Host": host } }]);
+        declared["Resources"][0]["Target"] = json!(target);
+        declared
+    };
+    let world = World::with(Cloud::default(), at("here", "localhost")).await;
+    world.apply(at("there", "localhost")).await.unwrap();
+    for respelled in [at("there", "127.0.0.1"), at("third", "127.0.0.1")] {
+        assert_refused(world.apply(respelled).await, "move-not-verified");
+    }
+    assert_eq!((world.provider.created(), world.provider.calls(Operation::Delete)), (1, 0));
+}
