@@ -12,6 +12,7 @@ use formwork_model::{
     Action, Catalog as _, Certainty, Desired, Label, Mode, NativeId, Object, Observation, Plan, ProjectId,
     ResourceDesired, Row, RowId, Secret, StackId, TypeName, is_target_stack,
 };
+use formwork_planner::Move;
 use formwork_plugin::ImportSource;
 use std::collections::BTreeMap;
 
@@ -31,7 +32,9 @@ impl FormaPlanner {
         for stack in &mut input.desired.stacks {
             for resource in &mut stack.resources {
                 let (Some(id), Some(target)) = (&resource.import, &resource.target) else { continue };
-                let managed = managed.get_or_insert_with(|| by_name(&input.rows));
+                let managed = managed.get_or_insert_with(|| {
+                    by_name(&input.desired.project, &input.rows, &input.relocations.moves)
+                });
                 let keys = possible_keys(&input.desired.project, &stack.id, resource);
                 let Some((row, object)) = keys.iter().find_map(|key| managed.get(key)) else { continue };
                 let follows = input.relocations.facts.reachable.get(&((*row).clone(), target.clone()));
@@ -72,10 +75,22 @@ fn possible_keys(project: &ProjectId, stack: &StackId, resource: &ResourceDesire
     keys
 }
 
-/// The row and the current object of each resource that has one.
-fn by_name(rows: &[Row]) -> BTreeMap<ResourceKey, (&RowId, &Object)> {
+/// The row and the current object of each resource that has one. A row that moves is also found under its new name.
+fn by_name<'r>(
+    project: &ProjectId,
+    rows: &'r [Row],
+    moves: &[Move],
+) -> BTreeMap<ResourceKey, (&'r RowId, &'r Object)> {
+    let moves: BTreeMap<&RowId, &Move> = moves.iter().map(|it| (&it.row, it)).collect();
+    let new_key = |row: &Row| {
+        moves
+            .get(&row.id)
+            .map(|to| (stack_id(project, &to.stack.name), row.type_name.clone(), to.label.clone()))
+    };
     let key = |row: &Row| (row.stack.clone(), row.type_name.clone(), row.label.clone());
-    rows.iter().filter_map(|row| Some((key(row), (&row.id, row.current.as_ref()?)))).collect()
+    let moved = rows.iter().filter_map(|row| Some((new_key(row)?, row)));
+    let named = rows.iter().map(|row| (key(row), row)).chain(moved);
+    named.filter_map(|(key, row)| Some((key, (&row.id, row.current.as_ref()?)))).collect()
 }
 
 /// Marks the resources that adopt an instance as imports, and returns the instances. If there are any, every

@@ -188,6 +188,7 @@ async fn an_import_id_may_stay_when_its_target_is_renamed() {
     world.apply(declared.clone()).await.unwrap();
     declared["Targets"][0]["Label"] = json!("there");
     declared["Resources"][0]["Target"] = json!("there");
+    declared["Resources"][0]["Label"] = json!("renamed");
     world.apply(declared).await.unwrap();
     assert_eq!((world.provider.created(), world.provider.calls(Operation::Delete)), (0, 0));
 }
