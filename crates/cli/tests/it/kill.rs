@@ -132,7 +132,12 @@ impl Life for Embedded {
         let last = |home: &Home| {
             let formations = home.json(&["list-formations"]);
             let formation = formations["data"][0]["id"].as_str()?.to_owned();
-            let history = home.json(&["list-formation-events", &formation, "--limit", "100"]);
+            let listed = home.run(&["list-formation-events", &formation, "--limit", "100"]);
+            // A delete may finish between the two commands.
+            if listed.stderr.contains("RESOURCE_NOT_FOUND") {
+                return None;
+            }
+            let history = listed.ok().json();
             let operation = history["data"].as_array()?.last()?["id"].as_str()?.to_owned();
             Some((formation, operation))
         };
