@@ -1,7 +1,7 @@
 //! Compares the configurations of targets, to find a new target that leads where another one does.
 //!
 //! No plugin is called, because that call is what the comparison must prevent. It therefore sees only what the
-//! configurations spell out: two names for one server are two addresses.
+//! configurations spell out: two names for one server are two addresses. Only links in the file system are followed.
 
 use crate::deploy::import_calls::is_secret;
 use formwork_model::{Catalog, Expr, Json, Path, Planned, PlannedLeaf, Stored, Tree, as_text};
@@ -10,6 +10,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The key that only names the kind of a configuration.
 const KIND: &str = "Type";
+
+/// The keys that name the identity with which a target connects.
+const USERS: [&str; 2] = ["User", "Username"];
 
 /// A target's configuration without its secrets.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -28,6 +31,8 @@ enum Setting {
     Secret,
     /// It comes from a reference that is not resolved yet.
     Unknown,
+    /// It is known only when the plan runs.
+    Any,
 }
 
 impl Setting {
@@ -45,7 +50,7 @@ impl Setting {
     fn overlaps(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Unknown, _) | (_, Self::Unknown) => false,
-            (Self::Secret, _) | (_, Self::Secret) => true,
+            (Self::Secret | Self::Any, _) | (_, Self::Secret | Self::Any) => true,
             (Self::Text(one), Self::Text(other)) => {
                 let (left, right) = (std::path::Path::new(one), std::path::Path::new(other));
                 let is_nested = left.starts_with(right) || right.starts_with(left);
@@ -62,7 +67,15 @@ impl Address {
 
     pub(super) fn planned(properties: &Planned, catalog: &dyn Catalog) -> Self {
         let is_secret = |leaf: &PlannedLeaf| !matches!(leaf, PlannedLeaf::Unknown { secret: false, .. });
-        Self::of(properties, catalog, |value| Setting::of(has_leaf(value, is_secret), value.as_plain()))
+        let mut address =
+            Self::of(properties, catalog, |value| Setting::of(has_leaf(value, is_secret), value.as_plain()));
+        // Nothing compares it again during the run, so an unknown value may be any.
+        for setting in address.place.values_mut().chain(address.others.values_mut()) {
+            if *setting == Setting::Unknown {
+                *setting = Setting::Any;
+            }
+        }
+        address
     }
 
     pub(super) fn stored(properties: &Stored, catalog: &dyn Catalog) -> Self {
@@ -91,12 +104,41 @@ impl Address {
         self.place != before.place
     }
 
+    /// The same address, with the links in its absolute paths resolved.
+    pub(super) fn resolved(&self) -> Self {
+        let mut resolved = self.clone();
+        for setting in resolved.place.values_mut() {
+            let Setting::Text(text) = setting else { continue };
+            let path = std::path::Path::new(text.as_str());
+            // The last parts may not exist yet.
+            let found = path.ancestors().filter(|it| it.has_root()).find_map(|start| {
+                let rest = path.strip_prefix(start).ok()?;
+                let start = start.canonicalize().ok()?;
+                Some(if rest.as_os_str().is_empty() { start } else { start.join(rest) })
+            });
+            if let Some(found) = found {
+                *text = found.display().to_string();
+            }
+        }
+        resolved
+    }
+
+    /// [`reaches`](Self::reaches), also through links.
+    pub(super) fn leads_to(&self, stored: &Self) -> bool {
+        self.reaches(stored)
+            || self.namespace == stored.namespace && self.resolved().reaches(&stored.resolved())
+    }
+
     /// Whether a target with this configuration would act at a stored target's place without an identity of its own.
-    /// It has one if it brings a secret and differs in another setting, as a second user of a database server does.
+    /// It has one if it brings a secret and names another user, or differs in another setting where there are no users.
     pub(super) fn reaches(&self, stored: &Self) -> bool {
         let is_spelled =
             |settings: &BTreeMap<String, Setting>| settings.values().any(|it| matches!(it, Setting::Text(_)));
-        let is_alike = overlap(&self.others, &stored.others);
+        let user = stored.others.iter().find(|(key, _)| USERS.iter().any(|it| key.eq_ignore_ascii_case(it)));
+        let is_alike = match user.filter(|_| is_spelled(&stored.place)) {
+            Some((key, user)) => self.others.get(key).is_none_or(|own| own.overlaps(user)),
+            None => overlap(&self.others, &stored.others),
+        };
         let has_secret = self.others.values().any(|it| *it == Setting::Secret);
         self.namespace == stored.namespace
             && overlap(&self.place, &stored.place)
@@ -152,12 +194,25 @@ mod tests {
         }
     }
 
+    #[cfg(unix)]
+    #[test]
+    fn a_link_leads_to_its_directory() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let (prod, link) = (folder.path().join("prod"), folder.path().join("link"));
+        std::fs::create_dir(&prod).expect("it is created");
+        std::os::unix::fs::symlink(&prod, &link).expect("it is linked");
+        let [stored, linked] =
+            [prod, link.join("new")].map(|it| address(&format!("root={}", it.display()), ""));
+        assert!(linked.leads_to(&stored) && !linked.reaches(&stored));
+    }
+
     #[test]
     fn only_another_identity_may_share_a_server() {
         let stored = address("host=db port=1", "user=admin password=!");
         for (place, others, reaches) in [
             ("host=DB port=1", "user=admin password=!", true),
             ("host=db port=1", "user=admin", true),
+            ("host=db port=1", "user=admin password=! timeout=5", true),
             ("host=db port=1", "user=dev", true),
             ("host=db port=1", "user=dev password=!", false),
             ("host=db port=2", "user=admin", false),

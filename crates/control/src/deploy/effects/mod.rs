@@ -328,7 +328,7 @@ fn is_about_target(effect: &Effect) -> bool {
 fn concerns(effect: &Effect, label: &str, stored: &Address) -> bool {
     match effect {
         Effect::UseTarget(name) | Effect::ChangeTarget(name) => name == label,
-        Effect::Place { address, .. } => address.reaches(stored),
+        Effect::Place { address, .. } => address.leads_to(stored),
         Effect::Perhaps(effect) => concerns(effect, label, stored),
         _ => false,
     }

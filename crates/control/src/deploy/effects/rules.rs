@@ -1,4 +1,4 @@
-//! The permission that each effect needs. No I/O.
+//! The permission that each effect needs. Neither the store nor a plugin is called.
 //!
 //! Permission on a stack implies permission on the things that only such stacks depend on. An action of its own grants
 //! the rest, and a statement that denies that action always wins.
@@ -141,7 +141,8 @@ impl Judge<'_> {
                 let is_allowed = !self.purpose.changes() || self.may_expire(stack);
                 on_stack(is_allowed, DESTROY, stack, "a TTL policy would delete resources of that stack")
             }
-            Effect::UseTarget(label) => (!self.may_use(label)).then(|| self.target_lack(USE_TARGET, label)),
+            Effect::UseTarget(label) if self.may_use(label) => self.link_lack(label),
+            Effect::UseTarget(label) => Some(self.target_lack(USE_TARGET, label)),
             // Planning a change shows no more than using the target does.
             Effect::ChangeTarget(label) if !self.purpose.changes() => {
                 self.lack(&Effect::UseTarget(label.clone()))
@@ -233,10 +234,17 @@ impl Judge<'_> {
             .then(|| Lack::new(CHANGE_TARGET, TARGET_SRN_TYPE, label, reason))
     }
 
+    /// A link in a stored target's path may have been pointed at somebody else's directory since it was stored.
+    fn link_lack(self, label: &str) -> Option<Lack> {
+        let stored = &self.targets.get(label)?.address;
+        let resolved = Some(stored.resolved()).filter(|resolved| resolved != stored)?;
+        self.place_lack(label, &resolved, Some(stored))
+    }
+
     /// A target may stay at an address that it already shares.
     fn place_lack(self, target: &str, address: &Address, before: Option<&Address>) -> Option<Lack> {
         let is_reached =
-            |other: &Address| address.reaches(other) && !before.is_some_and(|it| it.reaches(other));
+            |other: &Address| address.leads_to(other) && !before.is_some_and(|it| it.reaches(other));
         let reason = |whose: &str| format!("the target `{target}` has the address of {whose}");
         let mut shared = self.targets.iter().filter(|(_, it)| is_reached(&it.address));
         if let Some((label, _)) = shared.find(|(label, _)| !self.may_use(label)) {
