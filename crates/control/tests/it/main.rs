@@ -5,6 +5,7 @@
 
 mod architecture;
 mod contents;
+mod effects;
 mod locks;
 mod one_owner;
 mod opinions;

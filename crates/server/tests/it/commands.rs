@@ -66,6 +66,21 @@ async fn only_somebody_who_may_apply_has_a_terraform_state_read() {
     }
 }
 
+#[tokio::test]
+async fn a_refused_read_names_its_action_and_is_audited_once() {
+    let world = World::new().await;
+    let project = world.default_project().await;
+    let refused =
+        person(&world, "ada", &["formations:*"]).await.get(&format!("/drift?project_id={project}")).await;
+    let denied = json!([{ "action": "stacks:PlanStack", "resource": format!("srn:{project}:stack:*") }]);
+    assert_eq!(refused.body["error"]["meta"]["denied_actions"], denied, "{}", refused.text);
+    let log = world.get("/audit").await.body;
+    let entries = log["data"].as_array().expect("a page").iter();
+    let refusals: Vec<_> =
+        entries.filter(|it| it["allowed"] == false).map(|it| it["action"].clone()).collect();
+    assert_eq!(refusals, [json!("stacks:PlanStack")]);
+}
+
 async fn person(world: &World, name: &str, actions: &[&str]) -> World {
     world.person(name, &[allow(actions, &["*"])]).await.world
 }

@@ -11,6 +11,7 @@ mod commands;
 mod containment;
 mod deployed;
 mod drift;
+mod effects;
 mod environments;
 mod extract;
 mod formae;

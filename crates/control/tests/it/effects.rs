@@ -1,0 +1,262 @@
+//! A limited caller reaches only what its permissions cover, whatever its forma names.
+
+use crate::world::{Cloud, World, forma};
+use formwork_control::{
+    ApplyPlanFile, ControlError, Decisions, DestroyForma, DestroySelector, InventoryQuery, Origin, Principal,
+    Role,
+};
+use formwork_iam::{Layer, Policy, PolicyDocument, Subject};
+use formwork_model::{Json, WireCode};
+use serde_json::json;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A stack of one resource, at a target with the same label and a zone of its own.
+fn site(stack: &str) -> Json {
+    let mut site = forma(stack, 1);
+    site["Targets"] =
+        json!([{ "Label": stack, "Namespace": "MEM", "Config": { "Zone": stack, "Token": "hush-hush" } }]);
+    site["Resources"][0]["Target"] = stack.into();
+    site
+}
+
+fn with(mut forma: Json, pointer: &str, value: Json) -> Json {
+    let (parent, key) = pointer.rsplit_once('/').unwrap();
+    forma.pointer_mut(parent).unwrap()[key] = value;
+    forma
+}
+
+fn referring(stack: &str, to: &str, visibility: &str) -> Json {
+    let reference = json!({
+        "$res": true, "$label": format!("{to}0"), "$type": "MEM::Test::Thing", "$stack": to, "$property": "value",
+        "$visibility": visibility,
+    });
+    with(site(stack), "/Resources/0/Properties/uses", reference)
+}
+
+fn at_prod() -> Json {
+    with(with(site("a-dev"), "/Targets", json!([])), "/Resources/0/Target", "prod".into())
+}
+
+fn ttl(seconds: u32, dependents: &str) -> Json {
+    json!({ "Type": "ttl", "Label": "life", "TTLSeconds": seconds, "OnDependents": dependents })
+}
+
+fn allow(action: &str, resource: &str) -> Json {
+    json!({ "effect": "Allow", "action": [action], "resource": [format!("srn:*:{resource}")] })
+}
+
+/// The missing permissions of a refusal, as `action type:name`.
+fn missing<T>(result: Result<T, ControlError>) -> Vec<String> {
+    let error = result.err().expect("it is refused");
+    assert_eq!(error.code, WireCode::Forbidden, "{error:?}");
+    let words = |denied: &Json| {
+        let (action, resource) = (denied["action"].as_str().unwrap(), denied["resource"].as_str().unwrap());
+        assert!(error.message.contains(&format!("`{action}` on `{resource}`")), "{error}");
+        format!("{action} {}", resource.splitn(3, ':').last().unwrap())
+    };
+    error.meta.as_ref().unwrap()["denied_actions"].as_array().unwrap().iter().map(words).collect()
+}
+
+impl World {
+    async fn with_prod() -> Self {
+        let prod = with(site("prod"), "/Stacks/0/Policies", json!([{ "$ref": "policy://life" }]));
+        Self::with(Cloud::default(), with(prod, "/Policies", json!([ttl(9_000_000, "abort")]))).await
+    }
+
+    fn caller(&self, name: &str, statements: &[Json]) -> Principal {
+        let document = PolicyDocument::parse(&json!({ "statement": statements })).unwrap();
+        let layer = Layer::Policies(vec![Policy { id: name.to_owned(), document: Some(Arc::new(document)) }]);
+        Principal {
+            actor: name.into(),
+            role: Role::User,
+            subject: Arc::new(Subject::new(layer)),
+            ..self.admin.clone()
+        }
+    }
+
+    /// A caller who may do everything to the stacks `*-dev`, and `more`.
+    fn developer(&self, more: &[Json]) -> Principal {
+        self.caller("dev", &[&[allow("stacks:*", "stack:*-dev")], more].concat())
+    }
+
+    async fn apply_for(&self, p: &Principal, forma: Json) -> Result<(), ControlError> {
+        if let Some(operation) = self.control.formae().apply(p, self.request(forma)).await?.operation {
+            self.succeeds(&operation).await;
+        }
+        Ok(())
+    }
+
+    /// The audit entries of a caller, oldest first.
+    async fn audited(&self, actor: &str) -> Vec<(String, String, bool)> {
+        let log = self.control.audit_log().entries(&self.admin, None, 100, 0).await.unwrap().items;
+        log.into_iter()
+            .rev()
+            .filter(|it| it.actor == actor)
+            .map(|it| (it.action, it.subject, it.allowed))
+            .collect()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn whatever_names_another_stack_is_refused_and_audited_before_any_call() {
+    let world = World::with_prod().await;
+    let dev = world.developer(&[]);
+    let own = || site("a-dev");
+    let declaring = |token: &str| {
+        let target = with(site("prod")["Targets"][0].clone(), "/Config/Token", token.into());
+        with(own(), "/Targets", json!([own()["Targets"][0], target]))
+    };
+    let cases = [
+        (at_prod(), &["targets:UseTarget target:prod"][..]),
+        (declaring("hush-hush"), &["targets:UseTarget target:prod"]),
+        (declaring("a guess"), &["targets:ChangeTarget target:prod"]),
+        (with(own(), "/Targets/0/Config/Zone", "prod".into()), &["targets:UseTarget target:prod"]),
+        (referring("a-dev", "prod", "Clear"), &["stacks:ListStacks stack:prod"]),
+        (
+            referring("a-dev", "prod", "Opaque"),
+            &["stack-secrets:ReadStackSecrets stack:prod", "stacks:ListStacks stack:prod"],
+        ),
+        (with(own(), "/Resources/0/Alias", "prod/prod0".into()), &["stacks:PlanStack stack:prod"]),
+        (
+            with(own(), "/Policies", json!([ttl(5, "abort")])),
+            &["stack-policies:ChangeStackPolicy stack-policy:life"],
+        ),
+    ];
+    let mut refusals = 0;
+    for (forma, expected) in cases {
+        assert_eq!(missing(world.apply_for(&dev, forma).await), expected);
+        refusals += expected.len();
+    }
+    assert_eq!(world.cloud().calls, 0);
+    let audited = world.audited("dev").await;
+    assert_eq!((audited.len(), audited.iter().any(|(_, _, allowed)| *allowed)), (refusals, false));
+    world.apply_for(&dev, own()).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_plan_does_not_tell_a_right_guess_from_a_wrong_one() {
+    let world = World::with_prod().await;
+    for (caller, lack) in [
+        (world.caller("nobody", &[]), "stacks:PlanStack stack:*"),
+        (world.developer(&[]), "targets:UseTarget target:prod"),
+    ] {
+        for token in ["hush-hush", "a guess"] {
+            let target = with(site("prod")["Targets"][0].clone(), "/Config/Token", token.into());
+            let request = world.request(json!({ "Targets": [target] }));
+            assert_eq!(missing(world.control.formae().plan(&caller, &request).await), [lack]);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_action_grants_the_rest_and_a_read_of_a_secret_is_audited() {
+    let world = World::with_prod().await;
+    world.apply_for(&world.developer(&[allow("targets:UseTarget", "target:prod")]), at_prod()).await.unwrap();
+    // Deleting its own objects needs nothing on their target.
+    let destroy = DestroyForma {
+        project_id: None,
+        what: DestroySelector::Stack("a-dev".to_owned()),
+        cascade: false,
+        simulate: false,
+        plan_hash: None,
+        origin: Origin::default(),
+    };
+    let destroyed = world.control.formae().destroy(&world.developer(&[]), &destroy).await.unwrap();
+    world.succeeds(&destroyed.operation.unwrap()).await;
+
+    let reader =
+        world.developer(&[allow("stacks:ListStacks", "stack:prod"), allow("stack-secrets:*", "stack:prod")]);
+    world.apply_for(&reader, referring("b-dev", "prod", "Opaque")).await.unwrap();
+    let read = ("stack-secrets:ReadStackSecrets".to_owned(), "prod".to_owned(), true);
+    assert_eq!(world.audited("dev").await.iter().filter(|it| **it == read).count(), 1);
+
+    let keeper = world.developer(&[allow("stack-policies:*", "stack-policy:life")]);
+    let request = world.request(with(site("c-dev"), "/Policies", json!([ttl(86_400, "abort")])));
+    let settings = world.control.formae().plan(&keeper, &request).await.unwrap().settings;
+    let effects: Vec<_> = settings.into_iter().filter_map(|it| it.effect).collect();
+    assert_eq!(effects, ["destroys each stack that uses it 1 day after its creation; used by prod"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unused_target_belongs_to_whoever_last_configured_it() {
+    let world = World::with_prod().await;
+    let (dev, other) = (world.developer(&[]), world.caller("other", &[allow("stacks:*", "stack:*-dev")]));
+    let target = |token: &str| json!({ "Targets": with(site("a-dev"), "/Targets/0/Config/Token", token.into())["Targets"] });
+    world.apply_for(&dev, target("hush-hush")).await.unwrap();
+    assert_eq!(missing(world.apply_for(&other, site("a-dev")).await), ["targets:UseTarget target:a-dev"]);
+    world.apply_for(&dev, target("hush-hush")).await.unwrap();
+    world.apply(target("the admin's")).await.unwrap();
+    assert_eq!(missing(world.apply_for(&dev, site("a-dev")).await), ["targets:ChangeTarget target:a-dev"]);
+    let everywhere = world.caller("ci", &[allow("stacks:ApplyStack", "stack:*")]);
+    world.apply_for(&everywhere, site("a-dev")).await.unwrap();
+    world.apply_for(&other, site("a-dev")).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_policy_that_allows_everything_but_one_stack_does_not_open_its_target() {
+    let world = World::with_prod().await;
+    let deny = json!({ "effect": "Deny", "action": ["stacks:*"], "resource": ["srn:*:stack:prod"] });
+    let most = world.caller("most", &[allow("*", "*:*"), deny]);
+    assert_eq!(missing(world.apply_for(&most, at_prod()).await), ["targets:UseTarget target:prod"]);
+    world.apply_for(&most, site("a-dev")).await.unwrap();
+    let listed = world.control.inventory().targets(&most, &InventoryQuery::default()).await.unwrap();
+    assert_eq!(Vec::from_iter(listed.into_iter().map(|it| it.label)), ["a-dev"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_plan_only_caller_imports_only_at_a_stored_target() {
+    let world = World::with_prod().await;
+    world.put("stray", "found");
+    let planner = world.caller("pr", &[allow("stacks:PlanStack", "stack:*")]);
+    let importing = |forma| {
+        let named = with(forma, "/Resources/0/Properties/name", "stray".into());
+        world.request(with(named, "/Resources/0/ImportId", "stray".into()))
+    };
+    let refused = world.control.formae().plan(&planner, &importing(site("a-dev"))).await;
+    assert_eq!(
+        (missing(refused), world.cloud().calls),
+        (vec!["stacks:ApplyStack stack:a-dev".to_owned()], 0)
+    );
+    world.control.formae().plan(&planner, &importing(at_prod())).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_plan_file_is_authorised_for_whoever_applies_it() {
+    let world = World::with_prod().await;
+    let dev = world.developer(&[]);
+    for (forma, lack) in [
+        (at_prod(), "targets:UseTarget target:prod"),
+        (referring("a-dev", "prod", "Clear"), "stacks:ListStacks stack:prod"),
+        (
+            with(site("a-dev"), "/Policies", json!([ttl(5, "abort")])),
+            "stack-policies:ChangeStackPolicy stack-policy:life",
+        ),
+    ] {
+        let (_, text) = world.control.formae().seal_plan(&world.admin, &world.request(forma)).await.unwrap();
+        let file = ApplyPlanFile { project_id: None, text, simulate: false };
+        assert_eq!(
+            missing(world.control.formae().apply_plan_file(&dev, file, &Decisions::new()).await),
+            [lack]
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn neither_a_cascade_nor_a_ttl_reaches_a_stack_that_is_closed_to_its_author() {
+    let world = World::with_prod().await;
+    let dev = world.developer(&[]);
+    let expiring = |seconds| with(site("a-dev"), "/Stacks/0/Policies", json!([ttl(seconds, "cascade")]));
+    world.apply_for(&dev, expiring(60)).await.unwrap();
+    world.apply(referring("live", "a-dev", "Clear")).await.unwrap();
+    assert_eq!(missing(world.apply_for(&dev, expiring(30)).await), ["stacks:DestroyStack stack:live"]);
+
+    let relabelled = with(expiring(60), "/Resources/0/Label", "other".into());
+    let request = world.request(with(relabelled, "/Resources/0/Properties/name", "other".into()));
+    assert_eq!(missing(world.control.formae().plan(&dev, &request).await), ["stacks:PlanStack stack:live"]);
+
+    tokio::time::sleep(Duration::from_secs(61)).await;
+    let expired = world.control.stack_policies().check_ttl(&world.admin, None).await.unwrap().remove(0);
+    assert_eq!(missing(expired.outcome), ["stacks:DestroyStack stack:live"]);
+    assert_eq!(world.cloud().objects.len(), 3);
+}
