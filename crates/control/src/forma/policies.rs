@@ -75,7 +75,7 @@ impl FormaStacks {
                 continue;
             };
             let stacks = self.stack_records(project, &Query::default(), "stack").await?;
-            change.name_users(&Vec::from_iter(users_of(&policy.label, &stacks)));
+            change.name_users(&users_of(&policy.label, &stacks).collect::<Vec<_>>());
             settings.push(change);
             let doc = serde_json::to_value(&after).unwrap_or_default();
             let keys = vec![UniqueKey { key: "label".to_owned(), value: after.label }];

@@ -201,7 +201,7 @@ async fn a_policy_that_allows_everything_but_one_stack_does_not_open_its_target(
     assert_eq!(missing(world.apply_for(&most, at_prod()).await), ["targets:UseTarget target:prod"]);
     world.apply_for(&most, site("a-dev")).await.unwrap();
     let listed = world.control.inventory().targets(&most, &InventoryQuery::default()).await.unwrap();
-    assert_eq!(Vec::from_iter(listed.into_iter().map(|it| it.label)), ["a-dev"]);
+    assert_eq!(listed.into_iter().map(|it| it.label).collect::<Vec<_>>(), ["a-dev"]);
 }
 
 #[tokio::test(start_paused = true)]
