@@ -5,7 +5,7 @@
 //! - `cargo xtask check` fails if they are out of date, or if the workspace breaks its rules or conventions;
 //! - `cargo xtask test [FILTER…]` runs the tests of `cargo test --workspace`, several programs at a time;
 //! - `cargo xtask quick [REVISION]` formats, lints and tests the crates that differ from a revision (`HEAD`);
-//! - `cargo xtask rig [all | terraform | moto | kubernetes-1.NN…]` installs the providers and servers that tests use;
+//! - `cargo xtask rig [all | terraform | moto | sign-on | kubernetes-1.NN…]` installs the providers and servers that tests use;
 //! - `cargo xtask kubernetes-table` writes the K8S plugin's table of kinds and fields from the rig's API servers;
 //! - `cargo xtask dist [--bin PATH] [--out DIR]` builds the release archive, or packs an existing binary into one;
 //! - `cargo xtask bench` measures the figures of `docs/performance.md` (`--write` puts them there), `cargo xtask

@@ -100,7 +100,11 @@ fn only_a_published_signing_key_is_believed() {
     assert_eq!(check(&token, &[unusable, json!(7), signer.public()], None), Ok(()));
 
     let shared = json!({ "kty": "oct", "k": URL_SAFE_NO_PAD.encode("secret") });
-    let symmetric = jsonwebtoken::encode(&Header::default(), &valid, &EncodingKey::from_secret(b"secret"));
+    let symmetric = jsonwebtoken::encode(
+        &Header::default(),
+        &valid,
+        &EncodingKey::from_secret(b"secret").expect("a key"),
+    );
     assert_eq!(check(&symmetric.expect("signed"), &[shared], None), Err(Refusal::Algorithm));
     let [header, payload] =
         [json!({ "alg": "none" }), valid].map(|part| URL_SAFE_NO_PAD.encode(part.to_string()));
@@ -139,7 +143,8 @@ impl Issuer {
     async fn verify(&self, signer: &Signer, after: i64) -> (Result<(), OidcError>, usize) {
         let token = signer.sign(&claims(&json!({ "iss": self.server.url(), "exp": SECONDS + after })));
         let token = Unverified::parse(&token).expect("well formed");
-        let outcome = self.party.verify_job(self.server.url(), token, NOW.plus(after * 1_000)).await;
+        let outcome =
+            self.party.verify_job(self.server.url(), token, Timestamp((SECONDS + after) * 1_000)).await;
         (outcome.map(drop), self.server.take_requests().len())
     }
 }

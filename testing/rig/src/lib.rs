@@ -1,4 +1,4 @@
-//! The real programs that tests run against: OpenTofu and its providers, an AWS emulator and Kubernetes.
+//! The real programs that tests run against: OpenTofu and its providers, an AWS emulator, Kubernetes and an OpenID provider.
 //!
 //! `cargo xtask rig` installs them. Every server listens on loopback and ends with the process that started it, even after
 //! a SIGKILL. A test passes the result of a constructor to [`or_skip`].
@@ -10,6 +10,7 @@ mod moto;
 mod part;
 mod project;
 mod server;
+mod sign_on;
 mod sweep;
 mod terraform;
 
@@ -19,6 +20,7 @@ pub use forward::forward_to;
 pub use moto::Moto;
 pub use part::{KUBERNETES_MINORS, Part};
 pub use project::Project;
+pub use sign_on::OpenIdProvider;
 pub use sweep::sweep_bridge;
 pub use terraform::Terraform;
 
@@ -28,6 +30,9 @@ pub enum RigError {
     /// It is not in the cache directory.
     #[error("`{0}` is not installed: run `cargo xtask rig {0}`")]
     NotInstalled(Part),
+    /// There is no browser.
+    #[error("Chromium is not installed: run `apt-get install chromium`")]
+    NoBrowser,
     /// A command failed, or a server did not start.
     #[error("`{program}` failed:\n{output}")]
     Failed {
@@ -51,7 +56,9 @@ pub enum RigError {
 pub fn or_skip<T>(result: Result<T, RigError>) -> Option<T> {
     match result {
         Ok(value) => Some(value),
-        Err(error @ RigError::NotInstalled(_)) if std::env::var_os("FORMWORK_TEST_REQUIRE_ALL").is_none() => {
+        Err(error @ (RigError::NotInstalled(_) | RigError::NoBrowser))
+            if std::env::var_os("FORMWORK_TEST_REQUIRE_ALL").is_none() =>
+        {
             eprintln!("skipped: {error}");
             None
         }

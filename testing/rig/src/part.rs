@@ -1,4 +1,4 @@
-//! The programs, their pinned versions, and their installation from conda-forge and PyPI.
+//! The programs, their pinned versions, and their installation from conda-forge, PyPI and npm.
 
 use crate::{RigError, output_of};
 use std::fmt;
@@ -18,6 +18,8 @@ const TERRAFORM_PACKAGES: [&str; 6] = [
     "terraform-provider-random=3.9.0",
 ];
 const MOTO: &str = "moto[server]==5.2.7";
+const SIGN_ON_PACKAGES: [&str; 4] =
+    ["oidc-provider@9.16.1", "playwright-core@1.66.1", "@actions/core@3.0.1", "oxlint@1.99.0"];
 /// Written last, so that an interrupted installation is repeated. It lists the packages, so that a new pin is installed.
 const MARKER: &str = ".installed";
 
@@ -28,18 +30,20 @@ pub enum Part {
     Terraform,
     /// The AWS emulator.
     Moto,
+    /// An OpenID provider, a driver of browsers, GitHub's client of its runner, and the linter of the scripts that use them.
+    SignOn,
     /// etcd, the control plane and kubectl of a minor version, such as 34.
     Kubernetes(u8),
 }
 
 impl Part {
     /// What the tests need.
-    pub const FOR_TESTS: [Self; 4] =
-        [Self::Terraform, Self::Moto, Self::Kubernetes(30), Self::Kubernetes(34)];
+    pub const FOR_TESTS: [Self; 5] =
+        [Self::Terraform, Self::Moto, Self::SignOn, Self::Kubernetes(30), Self::Kubernetes(34)];
 
     /// Every part.
     pub fn all() -> impl Iterator<Item = Self> {
-        [Self::Terraform, Self::Moto].into_iter().chain(KUBERNETES_MINORS.map(Self::Kubernetes))
+        [Self::Terraform, Self::Moto, Self::SignOn].into_iter().chain(KUBERNETES_MINORS.map(Self::Kubernetes))
     }
 
     /// The directory that it is installed in.
@@ -53,7 +57,7 @@ impl Part {
         }
     }
 
-    /// Installs it unless it is there. The emulator needs `python3`, the others `micromamba`.
+    /// Installs it unless it is there. The emulator needs `python3`, sign-on `npm` with Node 20 or later, the others `micromamba`.
     pub fn install(self) -> Result<PathBuf, RigError> {
         if let Ok(prefix) = self.locate() {
             return Ok(prefix);
@@ -67,6 +71,13 @@ impl Part {
             output_of(
                 Command::new(prefix.join("bin/pip")).args(["install", "--no-compile"]).args(&packages),
             )?;
+        } else if self == Self::SignOn {
+            std::fs::create_dir_all(prefix.join("bin"))?;
+            let install = ["install", "--no-audit", "--no-fund", "--ignore-scripts", "--prefix"];
+            output_of(Command::new("npm").args(install).arg(&prefix).args(&packages))?;
+            // Tests run it with a closed `PATH`.
+            let node = output_of(Command::new("node").args(["--print", "process.execPath"]))?;
+            std::os::unix::fs::symlink(node.trim(), prefix.join("bin/node"))?;
         } else {
             let create = ["create", "--yes", "--channel", "conda-forge", "--prefix"];
             output_of(Command::new("micromamba").args(create).arg(&prefix).args(&packages))?;
@@ -85,6 +96,7 @@ impl Part {
         match self {
             Self::Terraform => TERRAFORM_PACKAGES.map(str::to_owned).to_vec(),
             Self::Moto => vec![MOTO.to_owned()],
+            Self::SignOn => SIGN_ON_PACKAGES.map(str::to_owned).to_vec(),
             Self::Kubernetes(minor) => {
                 let series = format!("1.{minor}.");
                 let pinned = KUBERNETES_RELEASES.into_iter().find(|release| release.starts_with(&series));
@@ -102,6 +114,7 @@ impl fmt::Display for Part {
         match self {
             Self::Terraform => formatter.write_str("terraform"),
             Self::Moto => formatter.write_str("moto"),
+            Self::SignOn => formatter.write_str("sign-on"),
             Self::Kubernetes(minor) => write!(formatter, "kubernetes-1.{minor}"),
         }
     }

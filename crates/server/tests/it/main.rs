@@ -32,6 +32,7 @@ mod routes;
 mod saved_plans;
 mod secrecy;
 mod shapes;
+mod sign_on;
 mod soat;
 mod sockets;
 mod tags;

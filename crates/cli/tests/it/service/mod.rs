@@ -2,6 +2,7 @@
 
 mod metrics;
 mod remote;
+mod sign_on;
 mod tls;
 mod traces;
 
