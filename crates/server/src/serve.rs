@@ -88,7 +88,7 @@ impl ListenError {
 pub enum Exposure {
     /// This machine only.
     Loopback,
-    /// Anyone: there are users, whose permissions say what each may do.
+    /// Anyone: there are users or identity providers, and permissions say what each may do.
     Network,
 }
 
