@@ -63,7 +63,7 @@ impl PausedWork {
             kind: Self::STACK_POLICY.to_owned(),
             id: object.id,
             project_id: object.project,
-            details: Map::from_iter(details),
+            details: details.into_iter().collect(),
         }
     }
 
