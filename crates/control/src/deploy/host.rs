@@ -44,7 +44,7 @@ impl Deployer {
         let refusal = |stack: &StackId, label: &str| {
             let NewEndpoint::Declared(endpoint) = endpoints.after_plan(stack, label) else { return None };
             let before = endpoints.stored(stack, label).and_then(sent);
-            let change = self.change(Config::declared(sent(&endpoint.row)?, before), before);
+            let change = self.target_change(Config::declared(sent(&endpoint.row)?, before), before);
             refusal_to_connect(host, &change, may_connect && is_limited(p))
         };
         let refused = desired.stacks.iter().find_map(|stack| {
@@ -73,7 +73,7 @@ impl Deployer {
             let is_visible = |row: &&Row| row.stack == question.stack || is_target_stack(&row.stack);
             let before =
                 rows.iter().filter(is_visible).find(|row| is_target_named(row, label)).and_then(sent);
-            let change = self.change(Config::planned(&declared.planned), before);
+            let change = self.target_change(Config::planned(&declared.planned), before);
             Some((label, refusal_to_connect(host, &change, is_limited(p))?))
         });
         self.refuse_host(p, project, refused).await
@@ -96,7 +96,7 @@ impl Deployer {
             let row = rows.iter().find(|row| matches!(&step.row, RowRef::Existing(id) if *id == row.id));
             let (label, before) = (step.label.as_str(), row.and_then(sent));
             let after = step.after.as_ref().map_or_else(|| Config::sent(Json::Null), Config::planned);
-            let change = self.change(after, before);
+            let change = self.target_change(after, before);
             match host
                 .private(&change)
                 .map(Verdict::Refused)
@@ -120,7 +120,7 @@ impl Deployer {
         }))
     }
 
-    fn change(&self, after: Config, before: Option<&Stored>) -> TargetChange<'_> {
+    fn target_change(&self, after: Config, before: Option<&Stored>) -> TargetChange<'_> {
         TargetChange { after, before: before.map(Config::stored), key: &self.key }
     }
 

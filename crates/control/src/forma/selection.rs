@@ -1,8 +1,8 @@
 //! `--only` and `--replace`: selecting individual resources of a forma.
 
 use super::address::{Address, find};
-use super::plan::each_ref;
 use crate::ControlError;
+use crate::deploy::each_ref;
 use formwork_forma_model::{Forma, Resource};
 use formwork_model::{
     Desired, Diagnostic, DiagnosticCode, ErrorCode, Expr, Label, Mode, Path, RefTarget, TypeName,
