@@ -23,7 +23,9 @@ impl ObjectName {
         let (mut paths, is_unique) = match (unique_paths(rules), without_id_suffix(id)) {
             (unique @ [_, ..], _) => (unique.to_vec(), true),
             _ if !rules.abilities().plans => (identifying(rules, object)?, true),
-            (_, Some(id)) => (spelling(id, &strings(&object.sent))?, false),
+            (_, Some(id)) => {
+                (spelling(id, &strings(&object.sent)).or_else(|| joined(id, &object.sent))?, false)
+            }
             (_, None) => (of_identity(object)?, true),
         };
         paths.sort_unstable();
@@ -87,6 +89,46 @@ fn of_identity(object: &Object) -> Option<Vec<Path>> {
 fn spelling(text: &str, sent: &[(&str, &str)]) -> Option<Vec<Path>> {
     let is_named = sent.iter().any(|(key, value)| !is_place_key(key) && ends_id(value, text));
     is_named.then(|| parts_of(text, sent))
+}
+
+/// The string properties of an id that is nothing but declared values joined by `_`, as that of a grant is. The elements
+/// of lists are in the id but not in the name, since two objects whose lists differ may still overlap.
+fn joined(id: &str, sent: &Stored) -> Option<Vec<Path>> {
+    /// The rest of an id that starts with a value.
+    fn after<'a>(id: &'a str, value: &str) -> Option<&'a str> {
+        let rest = id.strip_prefix(value).filter(|_| !value.is_empty())?;
+        if rest.is_empty() { Some(rest) } else { rest.strip_prefix('_') }
+    }
+    let named = strings(sent);
+    named.iter().find(|(_, value)| after(id, value).is_some())?;
+    let all = sent.comparable();
+    let elements = all.as_object()?.values().filter_map(Json::as_array).flatten().filter_map(Json::as_str);
+    let values: Vec<&str> = named.iter().map(|(_, value)| *value).chain(elements).collect();
+    let (mut rest, mut parts) = (id, Vec::new());
+    while !rest.is_empty() {
+        let splits = values.iter().filter_map(|value| Some((*value, after(rest, value)?)));
+        let (part, next) = splits.max_by_key(|(value, _)| value.len())?;
+        parts.push(part);
+        rest = next;
+    }
+    let paths: Vec<Path> =
+        named.iter().filter(|(_, value)| parts.contains(value)).map(|(key, _)| Path::of([*key])).collect();
+    (paths.len() > 1).then_some(paths)
+}
+
+/// A value that may be a file's path, without the `.`, `..` and doubled slashes that only respell it.
+pub fn with_plain_path(value: Json) -> Json {
+    let Some(text) = value.as_str().filter(|text| text.contains('/')) else { return value };
+    let mut parts: Vec<&str> = Vec::new();
+    for part in text.split('/').filter(|part| !["", "."].contains(part)) {
+        if part == ".." && parts.last().is_some_and(|last| *last != "..") {
+            parts.pop();
+        } else {
+            parts.push(part);
+        }
+    }
+    let [start, end] = [text.starts_with('/'), text.ends_with('/')].map(|has| if has { "/" } else { "" });
+    Json::String(format!("{start}{}{end}", parts.join("/")))
 }
 
 fn parts_of(text: &str, sent: &[(&str, &str)]) -> Vec<Path> {
@@ -182,6 +224,14 @@ mod tests {
         let of = |native_id| name(&[], native_id, &sent, &Json::Null);
         assert_eq!(of("shop.sales~0123abcd").as_deref(), Some("database name"));
         assert_eq!(["shop/17~0123abcd", "none~0123abcd", "~0123abcd"].map(of), [None, None, None]);
+    }
+
+    #[test]
+    fn an_id_of_joined_values_names_an_object_without_its_lists() {
+        let sent = json!({ "role": "app_ro", "schema": "app", "objects": ["a", "b"], "note": "x" });
+        let of = |native_id| name(&[], native_id, &sent, &Json::Null);
+        assert_eq!(of("app_ro_app_b_a~0123abcd").as_deref(), Some("role schema"));
+        assert_eq!(["app_ro_app_17~0123abcd", "app_a~0123abcd"].map(of), [None, None]);
     }
 
     #[test]

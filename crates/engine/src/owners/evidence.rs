@@ -1,6 +1,7 @@
 //! Decides from their properties whether two objects are one, where their native ids do not.
 
 use formwork_model::{Json, Object, PinnedType, canonical_bytes, sha256_hex};
+use formwork_planner::with_plain_path;
 use formwork_rules::{is_in_id, is_place_key, without_id_suffix};
 
 /// The shortest id that counts as generated if it has a digit.
@@ -26,7 +27,7 @@ pub(super) fn is_specific(id: &str, properties: &Json) -> bool {
 ///
 /// With a specific id, the optional properties do not count: a provider repeats those that it cannot read, such as a
 /// file's mode, from the last write. The required ones do, because an id may be unique only within a parent, or be a
-/// hash of the content. Without such an id everything counts.
+/// hash of the content, and a path among them may have any spelling. Without such an id everything counts.
 pub(super) fn mark(pinned: &PinnedType, properties: &Json) -> Option<String> {
     let has_id = is_specific(properties["id"].as_str().unwrap_or_default(), properties);
     let is_output = |key: &str| pinned.schema.property(key).is_none();
@@ -39,8 +40,9 @@ pub(super) fn mark(pinned: &PinnedType, properties: &Json) -> Option<String> {
     };
     let counts = |key: &str| !has_id || key == "id" || is_place_key(key) || !is_optional(key);
     let members = properties.as_object()?.iter().filter(|(key, _)| counts(key));
+    let spelled = |key: &str, value: Json| if has_id && key != "id" { with_plain_path(value) } else { value };
     let set: serde_json::Map<_, _> =
-        members.filter_map(|(key, it)| Some((key.clone(), without_zeros(it)?))).collect();
+        members.filter_map(|(key, it)| Some((key.clone(), spelled(key, without_zeros(it)?)))).collect();
     (!set.is_empty()).then(|| sha256_hex(&canonical_bytes(&Json::Object(set))))
 }
 
@@ -83,6 +85,9 @@ mod tests {
     fn an_id_is_evidence_only_together_with_the_required_values_and_the_place() {
         let file = |name, mode| json!({ "id": "aaf4c61ddcc5e8a2", "name": name, "mode": mode });
         assert!(are_one(false, [file("page", "0644"), file("page", "0600")]));
+        assert!(are_one(false, [file("out/page", "0644"), file("./out//sub/../page", "0644")]));
+        assert!(!are_one(false, [file("page", "0644"), file("../page", "0644")]));
+        assert!(!are_one(false, [file("page", "0644"), file("/page", "0644")]));
         assert!(!are_one(false, [file("page", "0644"), file("copy", "0644")]));
         assert!(!are_one(
             false,
