@@ -69,6 +69,9 @@ impl Operation {
     /// Handles the answer of the current attempt.
     fn conclude(&mut self, now: Timestamp, key: Key, answer: Answer) {
         let answer = self.normalize_id(key, answer);
+        if code_of(&answer) == Some(Code::AlreadyExists) && self.release_taken_over(now, key) {
+            return;
+        }
         match self.class(key, &answer) {
             Class::Done => self.succeed(now, key, answer),
             Class::Poll => self.accept(now, key, answer),

@@ -4,8 +4,8 @@ use crate::durable_state::{CancelMode, End, Ending, Key};
 use crate::live::PendingCall;
 use crate::operation::Operation;
 use formwork_model::{
-    Action, Failure, InputLeaf, Inputs, NativeId, Outcome, Path, Segment, Step, StepId, Timestamp, Undo,
-    WireCode,
+    Action, Event, Failure, InputLeaf, Inputs, NativeId, Outcome, Path, Segment, Step, StepId, Timestamp,
+    Undo, WireCode,
 };
 use formwork_rules::Law;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -267,6 +267,20 @@ impl Operation {
         if !self.find_owners(now, key, &native_id) {
             self.request_permit(now, key, PendingCall::Delete(native_id));
         }
+    }
+
+    /// Ends an undo whose delete was answered with `ALREADY_EXISTS`. For a provider that plans, this says that the create
+    /// took over an object, which stays. Returns `false` for any other call.
+    pub(crate) fn release_taken_over(&mut self, now: Timestamp, key: Key) -> bool {
+        if !key.undo || !self.step(key.step).is_some_and(|step| self.abilities(&step.type_name).plans) {
+            return false;
+        }
+        let reported = self.out.events.len();
+        self.settle(now, key, Outcome::Forgotten);
+        if let Some(event) = self.out.events.get_mut(reported) {
+            event.note = Some(format!("{} the object existed before this operation", Event::SHARED));
+        }
+        true
     }
 
     /// The reason to keep an object whose dependent was not undone and still needs it. It names the root

@@ -70,7 +70,12 @@ impl Declared {
     pub(crate) fn notes(&self, state: &Value) -> Notes {
         let mut hidden = self.hidden.clone();
         hidden.add_copies(state, &self.traced.texts().collect::<Vec<_>>());
-        Notes { hidden, config: Some(self.digest.clone()), write_only: self.write_only.clone(), token: None }
+        Notes {
+            hidden,
+            config: Some(self.digest.clone()),
+            write_only: self.write_only.clone(),
+            ..Notes::default()
+        }
     }
 }
 

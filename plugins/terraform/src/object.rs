@@ -40,6 +40,9 @@ pub(crate) struct Notes {
     pub(crate) write_only: Option<String>,
     /// The token of the write. When Formwork passes these notes back, it has stored that write's outcome.
     pub(crate) token: Option<ClientToken>,
+    /// The step whose create found the object there already.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) taken_over_in: Option<String>,
 }
 
 /// The content of private bytes.

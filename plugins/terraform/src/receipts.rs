@@ -27,6 +27,9 @@ const PRUNE_AFTER: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 pub(crate) struct Start {
     /// The identity of an object to be created that was seen not to exist.
     pub(crate) absent: Option<Json>,
+    /// Whether the object to be created was seen to exist.
+    #[serde(default)]
+    pub(crate) existed: bool,
     /// The places of the declaration's secrets.
     pub(crate) hidden: crate::value::paths::Hidden,
 }

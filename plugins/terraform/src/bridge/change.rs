@@ -1,6 +1,7 @@
 //! Creates, updates and deletes: plan with final values, record the start, apply, and judge the answer.
 
 use super::Bridge;
+use super::existing::is_found_by_name;
 use super::jobs::Job;
 use super::opinion::plan;
 use crate::calls::{Applied, Planned, Session};
@@ -67,12 +68,15 @@ impl Bridge {
         let identity = declared_identity(&session, &declared.config);
         // Of two creates with one identity, the second must see the first's object, or it would claim it.
         let _turn = self.0.jobs.turn_for(&session.kind.name, identity.as_ref()).await;
-        let start = Start { absent: identity, hidden: declared.notes(&planned.object.state).hidden };
+        let existed = is_found_by_name(&session, &planned).await;
+        let start = Start { absent: identity, existed, hidden: declared.notes(&planned.object.state).hidden };
         let (start, answer) = job.apply(&mut session, &nothing, &planned, start).await?;
         let unique = job.token.to_string();
         let (message, is_answered) = match answer {
             Ok(Applied { mut object, errors }) if !object.state.is_null() => {
-                object.notes = Notes { token: Some(job.token), ..declared.notes(&object.state) };
+                let taken_over_in = job.step.clone().filter(|_| start.existed);
+                object.notes =
+                    Notes { token: Some(job.token), taken_over_in, ..declared.notes(&object.state) };
                 let native_id = session.native_id(&object, &unique);
                 return Ok(if errors.is_empty() {
                     succeeded(&session, Operation::Create, native_id, &object)
@@ -164,6 +168,10 @@ impl Bridge {
         let mut session = self.session(self.kind(&request.resource_type)?, &request.target_config).await?;
         let deleted = Outcome { result: ProgressResult::deleted(request.native_id.clone()), stored: None };
         let Some(prior) = session.find(&request.native_id, private).await? else { return Ok(deleted) };
+        if job.step.is_some() && job.step == prior.notes.taken_over_in {
+            let message = "the object existed before its create, so it was not deleted".to_owned();
+            return Ok(failed(Operation::Delete, Code::AlreadyExists, message));
+        }
         let planned = if self.0.installed.index.capabilities.plan_destroy {
             session.plan(&prior, Value::Null).await?
         } else {

@@ -2,6 +2,7 @@
 
 use super::Bridge;
 use super::change::{Change, claim_leftover, failed};
+use super::existing::step_of;
 use crate::calls::{Applied, Planned, Session};
 use crate::failure::Failure;
 use crate::object::{ImportKey, Object};
@@ -52,6 +53,8 @@ enum Progress {
 /// One change, as its task sees it.
 pub(super) struct Job {
     pub(super) token: ClientToken,
+    /// The step that asked for it.
+    pub(super) step: Option<String>,
     target_config: Secret<Json>,
     bridge: Bridge,
     receipts: Arc<Receipts>,
@@ -119,8 +122,9 @@ impl Job {
         if let Some(identity) = start.absent.take() {
             // A session of its own, so that the probe's warnings are not shown.
             let mut probe = Session { deadline: self.bridge.deadline(), ..session.clone() };
-            let is_absent = matches!(probe.import(ImportKey::Identity(identity.clone())).await, Ok(None));
-            start.absent = is_absent.then_some(identity);
+            let found = probe.import(ImportKey::Identity(identity.clone())).await;
+            start.existed |= matches!(found, Ok(Some(_)));
+            start.absent = matches!(found, Ok(None)).then_some(identity);
         }
         if process.has_exited() {
             return Err(Failure::Unavailable(
@@ -241,7 +245,7 @@ impl Bridge {
                 Err(error) => return unsent(unwritable(&receipts, &error).to_string()),
             }
         };
-        let mut progress = self.spawn(token, receipts, receipt, change);
+        let mut progress = self.spawn((token, step_of(context)), receipts, receipt, change);
         // A change that still waits for its turn gets no request id: after a crash it is then sent again, and not polled.
         let _ =
             timeout_at(latest, progress.wait_for(|progress| !matches!(progress, Progress::Waiting))).await;
@@ -250,13 +254,14 @@ impl Bridge {
 
     fn spawn(
         &self,
-        token: ClientToken,
+        (token, step): (ClientToken, Option<String>),
         receipts: Arc<Receipts>,
         receipt: Receipt,
         change: Change,
     ) -> watch::Receiver<Progress> {
         let job = Job {
             token,
+            step,
             target_config: change.place().1.clone(),
             bridge: self.clone(),
             receipts,

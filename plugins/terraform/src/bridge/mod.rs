@@ -3,6 +3,7 @@
 mod change;
 mod contents;
 mod declaration;
+mod existing;
 mod import;
 mod jobs;
 mod listing;
