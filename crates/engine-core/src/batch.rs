@@ -54,6 +54,8 @@ pub enum Act {
     Find(Box<LookupCall>),
     /// Find the other rows that have an object which is about to be deleted.
     FindOwners(crate::OwnerQuery),
+    /// Find out whether the deletes have damaged an object that stays.
+    CheckBystanders,
     /// Request a permit to make a call.
     RequestPermit {
         /// The step.

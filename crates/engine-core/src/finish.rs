@@ -17,7 +17,7 @@ impl Operation {
     /// Ends the operation if nothing is left to do or to wait for.
     pub(crate) fn finish_if_done(&mut self, now: Timestamp) -> bool {
         let idle = self.live.is_empty() && self.again.is_empty();
-        if self.schedule.open > 0 || !idle || self.undo_is_open() {
+        if self.schedule.open > 0 || !idle || self.undo_is_open() || self.awaits_bystanders() {
             return false;
         }
         let (status, failure) = self.verdict();
@@ -40,7 +40,10 @@ impl Operation {
                 (OperationStatus::Failed, Some(self.destroy_failure()))
             }
             Some(FirstFailure::Step(step)) => (OperationStatus::Failed, Some(self.failed_at(*step))),
-            None => (OperationStatus::Succeeded, self.leaks()),
+            None => match self.damage() {
+                Some(damage) => (OperationStatus::Failed, Some(damage)),
+                None => (OperationStatus::Succeeded, self.leaks()),
+            },
         }
     }
 

@@ -53,6 +53,8 @@ pub enum Input {
         /// The owners, or why they could not be determined.
         found: Result<Vec<crate::OtherOwner>, Failure>,
     },
+    /// The objects that stay have been read after the deletes. Has the failure if one was damaged.
+    BystandersChecked(Option<Failure>),
     /// A call may be made: concurrency and rate limit allow it.
     PermitGranted {
         /// The step.

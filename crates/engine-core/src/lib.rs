@@ -9,6 +9,7 @@
 mod answer;
 mod backoff;
 mod batch;
+mod bystanders;
 mod call;
 mod classify;
 mod decision;
@@ -46,6 +47,7 @@ pub use batch::{
     Act, Batch, Call, CallKind, ListParameters, LookupCall, PermitRequest, ReadCall, Records, SecretFill,
     SecretOutput, SecretPiece, Timer, TimerKey,
 };
+pub use bystanders::may_overlap;
 pub use classify::{Class, classify};
 pub use decision::{decision_names, needs_decision, shortest_name};
 pub use fold::fold;

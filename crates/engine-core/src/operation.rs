@@ -1,5 +1,6 @@
 //! The operation: its durable state, its outstanding work, and the loop that advances it.
 
+use crate::bystanders::BystanderCheck;
 use crate::draft::Draft;
 use crate::durable_state::{CancelMode, Facts, Key, Phase};
 use crate::fold::fold;
@@ -56,6 +57,7 @@ pub struct Operation {
     /// For each stack, whether no more steps may start in it.
     pub(crate) stopped: Vec<bool>,
     pub(crate) undoing: Rollback,
+    pub(crate) bystanders: BystanderCheck,
     /// The user's decisions on unknown creates of earlier operations: the object to adopt, or `None` to
     /// discard.
     pub(crate) decisions: FxHashMap<StepId, Option<(NativeId, Stored)>>,
@@ -118,6 +120,7 @@ impl Operation {
             decisions: FxHashMap::default(),
             refused: FxHashMap::default(),
             undoing: Rollback::default(),
+            bystanders: BystanderCheck::default(),
             restored: false,
             out: Draft::default(),
             stacks: spec.plan.stacks.iter().map(|stack| stack.id.clone()).collect(),
@@ -306,6 +309,7 @@ impl Operation {
             Input::Noted { call, note } => self.on_note(now, call, &note),
             Input::LookupDone { step, found } => self.on_found(now, step, found),
             Input::OwnersFound { step, kind, found } => self.on_owners(now, Key::of(step, kind), found),
+            Input::BystandersChecked(damage) => self.on_bystanders(damage),
             Input::PermitGranted { step, kind } => self.on_permit(now, Key::of(step, kind)),
             Input::Answered { call, answer } => self.on_answer(now, call, answer),
             Input::TimerDue(timer) => self.on_timer(now, timer),

@@ -5,7 +5,7 @@ use crate::handle::TaskChannels;
 use crate::hooks::Ending;
 use crate::lease::{Lease, LeaseEnd};
 use crate::lookup::OwnedIds;
-use crate::owners::OwnerSearch;
+use crate::owners::{Bystanders, OwnerSearch};
 use crate::place::PlaceChecks;
 use crate::private::{PendingPrivate, PrivateSlots};
 use crate::receipts::Receipts;
@@ -45,6 +45,7 @@ pub(crate) struct Driver {
     private_slots: PrivateSlots,
     receipts: Receipts,
     owners: Arc<OwnerSearch>,
+    bystanders: Arc<Bystanders>,
     work: Work,
     start_mode: StartMode,
     /// A cache of the rows of the targets used so far.
@@ -157,11 +158,14 @@ impl Driver {
             options.limits.concurrency,
             options.missing_plugin_millis,
         );
+        let owners = Arc::new(crate::engine::owner_search(shared, Arc::clone(&plan), calls.actor.clone()));
+        let resumed = (start_mode != StartMode::Start).then_some(&operation);
         Self {
             shared: Arc::clone(shared),
             private_slots: PrivateSlots::of(operation.rows(), &shared.registry),
             receipts: Receipts::of(operation.rows(), Arc::clone(&shared.registry)),
-            owners: Arc::new(crate::engine::owner_search(shared, Arc::clone(&plan), calls.actor.clone())),
+            bystanders: Arc::new(Bystanders::new(Arc::clone(&owners), resumed)),
+            owners,
             plan,
             operation,
             calls,
@@ -286,6 +290,7 @@ impl Driver {
         let mut row_slots = self.stored_slots.follow(&batch.rows, &self.calls.slots, key);
         row_slots.extend(self.private_slots.follow(&batch.rows, &self.calls.private, registry, key));
         self.owners.follow(&batch.rows);
+        self.bystanders.follow(&batch.entries);
         let given_up = self.receipts.follow(&batch.entries, &batch.rows);
         let store = &self.shared.store;
         let guard = self.lease.guard();
@@ -353,7 +358,12 @@ impl Driver {
                 Act::SetTimer(timer) => self.work.set_timer(&timer),
                 // No new query starts during shutdown; recovery starts it later. A call whose intent is durable is
                 // still made, because skipping it would look like an unknown outcome.
-                Act::Poll { .. } | Act::Read(_) | Act::Ask(_) | Act::Find(_) | Act::FindOwners(_)
+                Act::Poll { .. }
+                | Act::Read(_)
+                | Act::Ask(_)
+                | Act::Find(_)
+                | Act::FindOwners(_)
+                | Act::CheckBystanders
                     if !open => {}
                 Act::Call(call) => {
                     let location = self.locate(Some(&call.stack), &call.target);
@@ -404,8 +414,10 @@ impl Driver {
                 }
                 Act::FindOwners(query) => {
                     let row = self.operation.row(&query.row).cloned();
-                    self.work.find_owners(query, row, Arc::clone(&self.owners));
+                    let reads = self.bystanders.before_delete(&self.operation, &query);
+                    self.work.find_owners(query, row, Arc::clone(&self.owners), reads);
                 }
+                Act::CheckBystanders => self.work.check_bystanders(self.bystanders.check(&self.operation)),
                 // Permit requests were removed from the batch before the commit.
                 Act::RequestPermit { .. } => {}
             }

@@ -18,6 +18,7 @@ use formwork_engine_core::{
 };
 use formwork_model::{Failure, Fence, IntentKind, Plan, Row, StepId, Timestamp, TypeName, WireCode};
 use formwork_plugin::ResourcePlugin;
+use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -53,6 +54,7 @@ enum TaskKind {
     Ask(StepId),
     Find(StepId),
     Owners(StepId, IntentKind),
+    Bystanders,
     /// Waits for the rate limit or for a plugin.
     Wait,
 }
@@ -203,16 +205,34 @@ impl Work {
         });
     }
 
-    /// Starts a search for the other owners of a row's object. Its reads apply the rate limit themselves.
-    pub(crate) fn find_owners(&mut self, query: OwnerQuery, row: Option<Row>, search: Arc<OwnerSearch>) {
+    /// Starts a search for the other owners of a row's object, and the `reads` that precede its delete. All apply the
+    /// rate limit themselves.
+    pub(crate) fn find_owners(
+        &mut self,
+        query: OwnerQuery,
+        row: Option<Row>,
+        search: Arc<OwnerSearch>,
+        reads: Option<BoxFuture<'static, ()>>,
+    ) {
         let OwnerQuery { step, kind, native_id, .. } = query;
         self.spawn(TaskKind::Owners(step, kind), async move {
             let found = match &row {
                 Some(row) => search.find(row, &native_id).await,
                 None => Ok(Vec::new()),
             };
+            if let Some(reads) = reads {
+                reads.await;
+            }
             TaskOutput::Input(Input::OwnersFound { step, kind, found })
         });
+    }
+
+    /// Starts the reads that follow an operation's deletes.
+    pub(crate) fn check_bystanders(&mut self, check: BoxFuture<'static, Option<Failure>>) {
+        self.spawn(
+            TaskKind::Bystanders,
+            async move { TaskOutput::Input(Input::BystandersChecked(check.await)) },
+        );
     }
 
     /// Queues a request for a permit.
@@ -474,6 +494,7 @@ fn panic_input(task_kind: TaskKind) -> Option<Input> {
         TaskKind::Ask(step) => Some(Input::AskDone { step, answer: AskAnswer::Failed(failure) }),
         TaskKind::Find(step) => Some(Input::LookupDone { step, found: Found::Failed { failure } }),
         TaskKind::Owners(step, kind) => Some(Input::OwnersFound { step, kind, found: Err(failure) }),
+        TaskKind::Bystanders => Some(Input::BystandersChecked(Some(failure))),
         TaskKind::Wait => None,
     }
 }

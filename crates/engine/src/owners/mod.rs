@@ -3,12 +3,14 @@
 //! Two objects are one only on evidence: the same type, the same place (`places.rs`), and an equal native id or equal
 //! properties (`evidence.rs`). The rows come from the store, so a search gives the same result after a crash.
 
+mod bystanders;
 mod evidence;
 mod index;
 mod places;
 
 use crate::Hooks;
 use crate::observe::Observer;
+pub(crate) use bystanders::Bystanders;
 use evidence::{is_specific, mark, provider_id};
 use formwork_engine_core::OtherOwner;
 use formwork_model::{
@@ -273,16 +275,20 @@ impl OwnerSearch {
         pinned: &PinnedType,
         held: Held<'_>,
     ) -> Result<Result<Option<Json>, String>, StoreError> {
+        Ok(match self.observe(pinned, held).await? {
+            Observation::Present { properties, .. } => Ok(Some(properties.comparable())),
+            Observation::Gone { .. } => Ok(None),
+            Observation::Failed { message, .. } => Err(message),
+        })
+    }
+
+    async fn observe(&self, pinned: &PinnedType, held: Held<'_>) -> Result<Observation, StoreError> {
         let project = &self.plan.project;
         let target = self.target_of(held, project).await?;
         let context = CallContext::observing(project.clone(), self.actor.clone(), self.observer.clock.now());
         let reading =
             self.observer.observe_one(held.row, held.object, target.as_ref(), &pinned.capabilities, context);
-        Ok(match Box::pin(reading).await {
-            Observation::Present { properties, .. } => Ok(Some(properties.comparable())),
-            Observation::Gone { .. } => Ok(None),
-            Observation::Failed { message, .. } => Err(message),
-        })
+        Ok(Box::pin(reading).await)
     }
 
     fn index(&self) -> MutexGuard<'_, Index> {

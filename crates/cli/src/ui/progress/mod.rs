@@ -313,6 +313,11 @@ impl Progress {
         self.marked(word, self.style.error, &format!("after {took}   {counts}"));
         if !self.failures.is_empty() {
             self.say(&Line::plain(format!("  failed: {}", self.failures.join(", "))));
+        } else if let Some(error) =
+            end.error.as_ref().filter(|it| it.code == formwork_model::ErrorCode::SharedObject.as_str())
+        {
+            // No step has failed, so nothing above says why. The message names the next command.
+            return self.say(&Line::plain(clean(&format!("  {}: {}", error.code, error.message))));
         }
         if let Some(next) = next.filter(|_| !self.unknown.is_empty()) {
             for line in unknown_outcome::advice(&self.unknown, next) {

@@ -443,6 +443,7 @@ impl Run {
                 let found = Ok(self.rows.values().filter(has_it).map(owner).collect());
                 self.later(0, Input::OwnersFound { step, kind, found });
             }
+            Act::CheckBystanders => self.later(0, Input::BystandersChecked(None)),
             Act::SetTimer(timer) => self.at(timer.at, Input::TimerDue(timer.key)),
             Act::Ask(_) | Act::CancelCall(_) | Act::Finish { .. } => {}
         }

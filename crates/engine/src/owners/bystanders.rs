@@ -1,0 +1,225 @@
+//! Finds the objects that an operation's deletes have damaged.
+//!
+//! Each is read before a delete of its type and again at the end, so that neither older drift nor a provider's own
+//! spelling of a value counts.
+
+use super::{Held, OwnerSearch};
+use formwork_engine_core::{Operation, OwnerQuery, may_overlap};
+use formwork_model::{
+    Action, Entry, ErrorCode, Failure, Generation, IntentKind, JournalEntry, Json, Object, Observation,
+    Outcome, Path, Row, RowId, TargetName, TypeName,
+};
+use formwork_planner::{drift, observed_as_declared};
+use formwork_rules::shell_word;
+use futures_util::future::{BoxFuture, join_all};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// The most objects of a type and target that are watched although the operation does not write them.
+const MAX_KEPT: usize = 100;
+/// How many objects are read at once.
+const PARALLEL: usize = 16;
+/// The most resources that the failure names.
+const MAX_NAMED: usize = 5;
+
+/// The objects that stay while one operation deletes others of their types.
+pub(crate) struct Bystanders {
+    search: Arc<OwnerSearch>,
+    queue: Mutex<Queue>,
+    /// Locked while it is filled, so that no delete overtakes those reads.
+    before: tokio::sync::Mutex<BTreeMap<RowId, Baseline>>,
+}
+
+#[derive(Default)]
+struct Queue {
+    /// The rows to read before the next delete of their type.
+    unread: BTreeMap<TypeName, BTreeSet<RowId>>,
+    /// The types and targets whose kept rows have been queued.
+    chosen: BTreeSet<(TypeName, TargetName)>,
+}
+
+/// An object that existed before the deletes.
+struct Baseline {
+    generation: Generation,
+    /// The declared properties that had drifted already.
+    drifted: Vec<Path>,
+}
+
+/// The declared properties of an object that have drifted, `None` if it is gone, or why it could not be read.
+type Sight = Result<Option<Vec<Path>>, String>;
+
+impl Bystanders {
+    /// In a resumed operation, the earlier reads are lost. The objects that it has written must then be as it left them.
+    pub(crate) fn new(search: Arc<OwnerSearch>, resumed: Option<&Operation>) -> Self {
+        let plan = &search.plan;
+        let written = plan.steps.iter().filter(|step| {
+            matches!(step.action, Action::Create | Action::Update | Action::Replace)
+                && plan.types.get(&step.type_name).is_some_and(may_overlap)
+        });
+        let rows = written.filter_map(|step| resumed?.written_by(step));
+        let intact =
+            |row: &Row| (row.id.clone(), Baseline { generation: row.generation, drifted: Vec::new() });
+        let before = tokio::sync::Mutex::new(rows.map(intact).collect::<BTreeMap<_, _>>());
+        Self { search, queue: Mutex::default(), before }
+    }
+
+    /// Notes the objects that the operation has written.
+    pub(crate) fn follow(&self, entries: &[JournalEntry]) {
+        for entry in entries {
+            if let Entry::Settled { row, outcome: Outcome::Present { object, .. }, .. } = &entry.entry
+                && self.search.plan.types.get(&object.type_name).is_some_and(may_overlap)
+            {
+                self.queue().unread.entry(object.type_name.clone()).or_default().insert(row.clone());
+            }
+        }
+    }
+
+    /// The reads that must end before a delete is sent. A rollback has none, since its operation fails anyway.
+    pub(crate) fn before_delete(
+        self: &Arc<Self>,
+        operation: &Operation,
+        query: &OwnerQuery,
+    ) -> Option<BoxFuture<'static, ()>> {
+        let row = operation.row(&query.row).filter(|_| query.kind != IntentKind::Undo)?;
+        let doomed = row.current.iter().chain(&row.deposed).find(|it| it.native_id == query.native_id)?;
+        self.search.plan.types.get(&doomed.type_name).filter(|it| may_overlap(it))?;
+        let type_name = doomed.type_name.clone();
+        let mut queue = self.queue();
+        if queue.chosen.insert((type_name.clone(), doomed.target.name.clone())) {
+            queue.unread.entry(type_name.clone()).or_default().extend(nearest_kept(operation, doomed));
+        }
+        let this = Arc::clone(self);
+        Some(Box::pin(async move { this.read_queued(&type_name).await }))
+    }
+
+    async fn read_queued(&self, type_name: &TypeName) {
+        let mut before = self.before.lock().await;
+        let ids = self.queue().unread.remove(type_name).unwrap_or_default();
+        let reader = self.search.observer.store.reader();
+        let mut rows = Vec::new();
+        for id in ids {
+            rows.extend(reader.row(&id).await.ok().flatten().filter(|row| row.intent.is_none()));
+        }
+        let sights = self.read_all(&rows).await;
+        for (row, sight) in rows.iter().zip(sights) {
+            let known = before.get(&row.id).is_some_and(|it| it.generation == row.generation);
+            if let (Ok(Some(drifted)), false) = (sight, known) {
+                before.insert(row.id.clone(), Baseline { generation: row.generation, drifted });
+            }
+        }
+    }
+
+    /// The failure of an operation whose deletes have damaged an object, or may have.
+    pub(crate) fn check(self: &Arc<Self>, operation: &Operation) -> BoxFuture<'static, Option<Failure>> {
+        let may_be_watched = |row: &&Row| {
+            row.current.is_some() && self.search.plan.types.get(&row.type_name).is_some_and(may_overlap)
+        };
+        let generations: BTreeMap<RowId, Generation> =
+            operation.rows().filter(may_be_watched).map(|row| (row.id.clone(), row.generation)).collect();
+        let this = Arc::clone(self);
+        Box::pin(async move { this.damage(generations).await })
+    }
+
+    async fn damage(&self, generations: BTreeMap<RowId, Generation>) -> Option<Failure> {
+        let mut before = std::mem::take(&mut *self.before.lock().await);
+        // An object that was written after the deletes is as that write left it.
+        before.retain(|id, baseline| generations.get(id) == Some(&baseline.generation));
+        let reader = self.search.observer.store.reader();
+        let mut rows = Vec::new();
+        for id in before.keys() {
+            match reader.row(id).await {
+                Ok(row) => rows.extend(row),
+                Err(error) => return Some(unchecked("the other objects", &error.to_string())),
+            }
+        }
+        let sights = self.read_all(&rows).await;
+        let (mut damaged, mut unread) = (Vec::new(), None);
+        for (row, sight) in rows.iter().zip(sights) {
+            let label = row.label.as_str();
+            let is_new = |path: &&Path| before.get(&row.id).is_some_and(|it| !it.drifted.contains(*path));
+            match sight {
+                Ok(None) => damaged.push((label, format!("`{label}` is gone"))),
+                Ok(Some(drifted)) => {
+                    let changed = drifted.iter().find(is_new);
+                    damaged.extend(changed.map(|path| (label, format!("`{label}.{path}` has changed"))));
+                }
+                Err(reason) => unread = Some(unchecked(&format!("`{label}`"), &reason)),
+            }
+        }
+        if damaged.is_empty() { unread } else { Some(report(&damaged)) }
+    }
+
+    async fn read_all(&self, rows: &[Row]) -> Vec<Sight> {
+        let mut sights = Vec::with_capacity(rows.len());
+        for batch in rows.chunks(PARALLEL) {
+            let reads: Vec<_> = batch.iter().map(|row| self.read(row)).collect();
+            sights.extend(join_all(reads).await);
+        }
+        sights
+    }
+
+    async fn read(&self, row: &Row) -> Sight {
+        let Some(object) = &row.current else { return Ok(None) };
+        let Some(pinned) = self.search.plan.types.get(&object.type_name) else { return Ok(None) };
+        match self.search.observe(pinned, Held { row, object }).await.map_err(|error| error.to_string())? {
+            Observation::Present { properties, .. } => {
+                let seen = observed_as_declared(object, &properties);
+                let changes = drift(&pinned.schema, &pinned.capabilities, object, &seen, Some(&object.sent));
+                Ok(Some(changes.into_iter().map(|change| change.path).collect()))
+            }
+            Observation::Gone { .. } => Ok(None),
+            Observation::Failed { message, .. } => Err(message),
+        }
+    }
+
+    fn queue(&self) -> MutexGuard<'_, Queue> {
+        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The rows of the plan's stacks that keep an object of this one's type at its target, the most similar first.
+fn nearest_kept(operation: &Operation, doomed: &Object) -> Vec<RowId> {
+    let plan = operation.plan();
+    let removals = plan.steps.iter().filter(|it| matches!(it.action, Action::Delete { .. } | Action::Forget));
+    let going: BTreeSet<&RowId> = removals.filter_map(|it| Some(&operation.row_for(&it.row)?.id)).collect();
+    let own = doomed.echo.comparable();
+    let mut kept = Vec::new();
+    for row in operation.rows().filter(|row| !going.contains(&row.id)) {
+        let is_near = |it: &&Object| it.type_name == doomed.type_name && it.target.name == doomed.target.name;
+        if let Some(object) = row.current.as_ref().filter(is_near)
+            && plan.stacks.iter().any(|stack| stack.id == row.stack)
+        {
+            kept.push((Reverse(equal_members(&own, &object.echo.comparable())), &row.id));
+        }
+    }
+    kept.sort_unstable();
+    kept.into_iter().take(MAX_KEPT).map(|(_, id)| id.clone()).collect()
+}
+
+fn equal_members(one: &Json, other: &Json) -> usize {
+    one.as_object().into_iter().flatten().filter(|(key, value)| other[key.as_str()] == **value).count()
+}
+
+/// The failure for damaged resources, each with its label and what happened to it.
+fn report(damaged: &[(&str, String)]) -> Failure {
+    let named = &damaged[..damaged.len().min(MAX_NAMED)];
+    let mut facts: Vec<String> = named.iter().map(|(_, fact)| fact.clone()).collect();
+    facts.extend((damaged.len() > MAX_NAMED).then(|| format!("and {} more", damaged.len() - MAX_NAMED)));
+    let flags: Vec<String> =
+        named.iter().map(|(label, _)| format!("--force={}", shell_word(label))).collect();
+    failure(format!(
+        "A delete also affected what is still declared: {}. To restore what the source declares, apply again with `{}`.",
+        facts.join(", "),
+        flags.join(" ")
+    ))
+}
+
+fn unchecked(what: &str, reason: &str) -> Failure {
+    let reason = reason.trim_end_matches('.');
+    failure(format!("Cannot tell whether a delete also affected {what}: {reason}. Plan again to find out."))
+}
+
+fn failure(message: String) -> Failure {
+    Failure { code: ErrorCode::SharedObject.as_str().to_owned(), message, meta: None }
+}
