@@ -54,6 +54,7 @@ impl Deployer {
             RowRef::Existing(id) => rows.get(id).map_or_else(|| id.to_string(), |row| row.label.to_string()),
             RowRef::New(_) => new_labels.get(row).map(ToString::to_string).unwrap_or_default(),
         };
+        let recreated = super::safety::recreated(prepared);
         // A fallback step for a name collision is part of the change of the step that collided.
         for step in prepared.plan.steps.iter().filter(|step| !matches!(step.when, Condition::Collided(_))) {
             let row = match &step.row {
@@ -80,7 +81,11 @@ impl Deployer {
                 {
                     last.details.settings.clear();
                 }
-                changes.push(PlanChange { details, ..self.change(step, action, row, observed) });
+                let mut change = PlanChange { details, ..self.change(step, action, row, observed) };
+                if recreated.contains(&step.id) {
+                    change.drift = Some(Unabsorbed::Gone);
+                }
+                changes.push(change);
             }
         }
         changes

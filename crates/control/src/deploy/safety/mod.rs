@@ -12,11 +12,13 @@ mod one_owner;
 mod overwrite;
 mod place;
 mod preview;
+mod relabelled;
 mod unread;
 
 pub(crate) use overwrite::{Overwrite, ResourceKey, key_of};
 pub(super) use place::demand_none_redirected;
 pub(crate) use preview::{Forecast, Run};
+pub(super) use relabelled::recreated;
 
 use super::{Clearance, Deployer, Places};
 use crate::ControlError;

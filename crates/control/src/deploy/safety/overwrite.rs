@@ -85,8 +85,13 @@ impl Deployer {
         let _timer = super::Timer::start();
         let attempts = self.attempts(prepared).await?;
         let mut effects: BTreeMap<&RowId, Vec<&Step>> = BTreeMap::new();
-        for (row, step) in prepared.plan.steps.iter().filter_map(|step| Some((written_row(step)?, step))) {
-            effects.entry(row).or_default().push(step);
+        let recreated = super::recreated(prepared);
+        for step in &prepared.plan.steps {
+            if let RowRef::Existing(row) = &step.row
+                && (writes(step) || recreated.contains(&step.id))
+            {
+                effects.entry(row).or_default().push(step);
+            }
         }
         let touched = prepared.rows.iter().filter_map(|row| Some((row, effects.get(&row.id)?)));
         let found = touched.filter_map(|(row, steps)| {
@@ -179,12 +184,9 @@ fn final_patch(step: &Step) -> Option<&[PatchOp]> {
     if let Patch::Final(patch) = &step.patch { Some(patch) } else { None }
 }
 
-/// The row whose object a step overwrites.
-fn written_row(step: &Step) -> Option<&RowId> {
-    let RowRef::Existing(row) = &step.row else { return None };
-    let writes =
-        matches!(step.action, Action::Create | Action::Update | Action::Replace | Action::Delete { .. });
-    writes.then_some(row)
+/// Whether a step overwrites the object of its row.
+fn writes(step: &Step) -> bool {
+    matches!(step.action, Action::Create | Action::Update | Action::Replace | Action::Delete { .. })
 }
 
 /// Whether an interrupted operation was deleting the object, or it is the remains of a failed create.
