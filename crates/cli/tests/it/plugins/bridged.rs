@@ -7,32 +7,32 @@ use std::path::Path;
 
 const FORMWORK: &str = env!("CARGO_BIN_EXE_formwork");
 
-struct Life(Project);
+pub(super) struct Life(pub(super) Project);
 
 impl Life {
-    fn with(providers: &[&str], forma: &str) -> Option<Self> {
+    pub(super) fn with(providers: &[&str], forma: &str) -> Option<Self> {
         let project = or_skip(Project::new(Path::new(FORMWORK), providers, &[]))?;
         let header = "amends \"@formae/forma.pkl\"\nimport \"@formae/formae.pkl\"\n";
         project.declare(&format!("{header}{forma}")).expect("a file");
         Some(Self(project))
     }
 
-    fn run(&self, code: i32, line: &str) -> String {
+    pub(super) fn run(&self, code: i32, line: &str) -> String {
         self.0.run_to(code, line).unwrap_or_else(|error| panic!("{error}"))
     }
 
-    fn read(&self, file: &str) -> Option<String> {
+    pub(super) fn read(&self, file: &str) -> Option<String> {
         std::fs::read_to_string(self.0.directory().join(file)).ok()
     }
 
-    fn edit(&self, old: &str, new: &str) {
+    pub(super) fn edit(&self, old: &str, new: &str) {
         let forma = self.read("main.pkl").expect("the forma");
         assert!(forma.contains(old), "{forma}");
         self.0.declare(&forma.replace(old, new)).expect("a file");
     }
 
     /// Applies a plan with this summary, after which the plan must be empty. Returns what the apply printed.
-    fn apply(&self, summary: &str) -> String {
+    pub(super) fn apply(&self, summary: &str) -> String {
         let said = self.run(0, "apply --yes");
         assert!(said.contains(summary), "{said}");
         self.run(0, "plan --detailed-exitcode");

@@ -30,6 +30,7 @@ mod mixed;
 mod moves;
 #[cfg(feature = "terraform")]
 mod opinions;
+mod overlaps;
 mod overwriting;
 mod patches;
 mod places;

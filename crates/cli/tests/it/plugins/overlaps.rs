@@ -1,0 +1,97 @@
+//! Objects of real providers that overlap or exist already, although their ids do not show it.
+
+use super::bridged::Life;
+use formwork_rig::forward_to;
+use formwork_store::testing::TestPostgres;
+
+#[test]
+fn a_relabelled_file_is_neither_lost_nor_overwritten_silently() {
+    let forma = r#"
+import "@tflocal/file/file.pkl"
+import "@tflocal/tflocal.pkl"
+
+forma {
+  new formae.Stack { label = "s" }
+  new formae.Target { label = "disk"; config = new tflocal.Config {} }
+  new file.File { label = "first"; filename = "out/a"; content = "A" }
+}
+"#;
+    let Some(life) = Life::with(&["local"], forma) else { return };
+    let directory = life.0.directory();
+    life.run(0, "apply --yes");
+    life.edit(r#""first"; filename = "out/a""#, r#""second"; filename = "out/./a""#);
+    life.apply("forgotten, because `second` has the same object");
+
+    std::fs::write(directory.join("out/a"), "by hand").expect("the file");
+    life.edit(r#""second"; filename = "out/./a""#, r#""third"; filename = "out/a""#);
+    let said = life.run(3, "apply --yes");
+    assert!(said.contains("--force=second"), "{said}");
+    assert_eq!(life.read("out/a").as_deref(), Some("by hand"));
+    life.run(0, "apply --yes --force=second");
+
+    // Only the delete shows that a link leads to the same file.
+    std::os::unix::fs::symlink("out", directory.join("link")).expect("a link");
+    life.edit(r#""third"; filename = "out/a""#, r#""fourth"; filename = "link/a""#);
+    let said = life.run(1, "apply --yes");
+    assert!(said.contains("`fourth` is gone") && said.contains("--force=fourth"), "{said}");
+    life.run(0, "apply --yes --force=fourth");
+
+    // The same holds for a file that the plan leaves alone.
+    let twin = r#"new file.File { label = "twin"; filename = "out/a"; content = "A" }; new formae.Stack"#;
+    life.edit("new formae.Stack", twin);
+    life.run(0, "apply --yes");
+    life.edit(twin, "new formae.Stack");
+    assert!(life.run(1, "apply --yes").contains("`fourth` is gone"));
+}
+
+#[test]
+fn a_grant_survives_its_relabel_and_a_schema_the_rollback_of_its_create() {
+    let forma = r#"
+import "@tfpostgresql/database/database.pkl" as databases
+import "@tfpostgresql/grant/grant.pkl"
+import "@tfpostgresql/schema/schema.pkl" as schemas
+import "@tfpostgresql/tfpostgresql.pkl"
+
+forma {
+  new formae.Stack { label = "s" }
+  new formae.Target {
+    label = "server"
+    config = new tfpostgresql.Config {
+      host = "127.0.0.1"; port = PORT; username = "postgres"; sslmode = "disable"; database = "overlap_db"
+    }
+  }
+  new grant.Grant {
+    label = "narrow"; objects { "a" }
+    database = "overlap_db"; schema = "public"; role = "overlapping"; objectType = "table"; privileges { "SELECT" }
+  }
+  // MORE
+}
+"#;
+    let Some(server) = TestPostgres::shared() else { return };
+    let port = forward_to(server.directory().join(".s.PGSQL.5432")).expect("a port");
+    let Some(life) = Life::with(&["postgresql"], &forma.replace("PORT", &port.to_string())) else { return };
+    server.execute("postgres", "CREATE DATABASE overlap_db");
+    server.execute(
+        "overlap_db",
+        "CREATE ROLE overlapping; CREATE TABLE a(); CREATE TABLE b(); CREATE SCHEMA s_old; CREATE TABLE s_old.t()",
+    );
+    life.run(0, "apply --yes");
+    life.edit(r#""narrow"; objects { "a" }"#, r#""wide"; objects { "a"; "b" }"#);
+    life.apply("");
+    let granted =
+        "SELECT count(*)::text FROM information_schema.table_privileges WHERE grantee = 'overlapping'";
+    assert_eq!(server.ask("overlap_db", granted), "2");
+
+    let failing = r#"
+  local old = new schemas.Schema { label = "old"; name = "s_old"; dropCascade = true }
+  local fresh = new schemas.Schema { label = "fresh"; name = "s_fresh" }
+  old
+  fresh
+  new databases.Database { label = "bad"; name = "overlap_db"; owner = old.res.name; template = fresh.res.name }
+"#;
+    life.edit("// MORE", failing);
+    let said = life.run(1, "apply --yes --on-failure rollback");
+    assert!(said.contains("forgotten, because the object existed before this operation"), "{said}");
+    let schemas = r"SELECT string_agg(nspname::text, ' ') FROM pg_namespace WHERE nspname LIKE 's\_%'";
+    assert_eq!(server.ask("overlap_db", schemas), "s_old");
+}
