@@ -100,7 +100,7 @@ pub(crate) fn database_target(label: &str, port: u16, password: Value) -> Value 
 
 /// A target of Terraform's `local` provider, which reads any file that the server can.
 pub(crate) fn provider_target(label: &str) -> Value {
-    target(label, "TFLOCAL", json!({}))
+    json!({ "Label": label, "Namespace": "TFLOCAL", "Config": {}, "Discoverable": false })
 }
 
 pub(crate) fn secret(value: &str) -> Value {

@@ -72,7 +72,7 @@ impl Turn<'_> {
                 (1, Caller::Nobody),
             ]);
             let kinds = if on_command_line { kinds::COMMANDS } else { kinds::KINDS };
-            let kind = self.weighted(&Vec::from_iter(kinds.iter().map(|kind| (kind.weight, kind))));
+            let kind = self.weighted(&kinds.iter().map(|kind| (kind.weight, kind)).collect::<Vec<_>>());
             self.tell(format!("\n# {}: {}", self.name, kind.name));
             (kind.play)(self)?;
             for (path, content) in files::listing(&self.own.home)? {

@@ -63,7 +63,7 @@ pub(super) fn any(turn: &mut Turn<'_>) -> Result<(), Error> {
         .iter()
         .filter(|(id, route)| route.method == "GET" && !skipped.contains(&id.as_str()));
     let known = routes.filter(|(_, route)| route.parameters().all(|name| world.ids.contains_key(name)));
-    let (id, route) = turn.one_of(&Vec::from_iter(known));
+    let (id, route) = turn.one_of(&known.collect::<Vec<_>>());
     let call = route.parameters().fold(Call::to(id), |call, name| call.of(&world.ids[name]));
     turn.send(&call, Prediction::Either).map(drop)
 }
