@@ -133,13 +133,11 @@ impl LocalType for FileType {
     }
 
     fn list(&self, site: &Site, page: Page<'_>) -> Result<ListResult, Fault> {
-        match page.parameters.get(NATIVE_IDS) {
-            Some(ids) => named_files::page(site, ids, page),
-            None => {
-                let mut listed = page_of(site, Kind::File, page)?;
-                owner_only::describe(&site.root, &mut listed);
-                Ok(listed)
-            }
+        if let Some(ids) = page.parameters.get(NATIVE_IDS) {
+            return named_files::page(site, ids, page);
         }
+        let mut listed = page_of(site, Kind::File, page)?;
+        owner_only::describe(&site.root, &mut listed);
+        Ok(listed)
     }
 }
