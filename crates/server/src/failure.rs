@@ -138,7 +138,7 @@ impl ApiFailure {
 
     /// The status and the error as a client may see it.
     pub(crate) fn into_public(self) -> (StatusCode, ErrorDetail) {
-        let Self { status, mut body, refusal } = self;
+        let Self { status, mut body, .. } = self;
         if body.code == WireCode::InternalError.as_str() {
             // What went wrong inside is nobody's business outside; the log has it under this id.
             let id = context::request_id();
@@ -151,7 +151,8 @@ impl ApiFailure {
 }
 
 impl IntoResponse for ApiFailure {
-    fn into_response(self) -> Response {
+    fn into_response(mut self) -> Response {
+        let refusal = self.refusal.take();
         let (status, body) = self.into_public();
         let retry_after = body.meta.as_ref().and_then(|meta| meta["retry_after_seconds"].as_u64());
         let mut response = (status, axum::Json(ErrorBody { error: body })).into_response();
