@@ -187,6 +187,23 @@ pub(crate) fn type_schema(type_name: &str, suffix: &str) -> String {
     name
 }
 
+fn add_access(all: &mut Map<String, Json>) {
+    add::<wire::CreateToken>(all);
+    add::<wire::Token>(all);
+    add::<wire::NewToken>(all);
+    add::<wire::User>(all);
+    add::<wire::Credentials>(all);
+    add::<wire::Login>(all);
+    add::<wire::CreateUser>(all);
+    add::<wire::AttachPolicies>(all);
+    add::<wire::UpdateUser>(all);
+    add::<wire::ChangePassword>(all);
+    add::<wire::CreateServiceAccount>(all);
+    add::<wire::LoginEntry>(all);
+    add::<wire::Identity>(all);
+    add::<wire::AuditEntry>(all);
+}
+
 fn add_sign_on(all: &mut Map<String, Json>) {
     add::<wire::IdentityProvider>(all);
     add::<wire::CreateIdentityProvider>(all);
@@ -260,20 +277,7 @@ fn schemas() -> Map<String, Json> {
     add::<wire::CreateProject>(&mut all);
     add::<wire::UpdateProject>(&mut all);
     add::<wire::Project>(&mut all);
-    add::<wire::CreateToken>(&mut all);
-    add::<wire::Token>(&mut all);
-    add::<wire::NewToken>(&mut all);
-    add::<wire::User>(&mut all);
-    add::<wire::Credentials>(&mut all);
-    add::<wire::Login>(&mut all);
-    add::<wire::CreateUser>(&mut all);
-    add::<wire::AttachPolicies>(&mut all);
-    add::<wire::UpdateUser>(&mut all);
-    add::<wire::ChangePassword>(&mut all);
-    add::<wire::CreateServiceAccount>(&mut all);
-    add::<wire::LoginEntry>(&mut all);
-    add::<wire::Identity>(&mut all);
-    add::<wire::AuditEntry>(&mut all);
+    add_access(&mut all);
     add_sign_on(&mut all);
     // Last, because adding a type adds the schemas that it refers to again.
     extend::<wire::PlanDetails>(&mut all, "PlanResult");
