@@ -10,7 +10,7 @@ use crate::query::Query;
 use crate::{ControlError, Principal, Role};
 use formwork_forma_model::{Forma, is_forma_stack, stack_id};
 use formwork_identity::IdentityError;
-use formwork_model::{ActorId, Json, Mode, ProjectId, StackId, is_target_stack, same};
+use formwork_model::{ActorId, Json, Mode, ProjectId, Row, StackId, is_target_stack, same};
 use formwork_store_core::{NewObject, ObjectChange, ObjectWrite};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -129,7 +129,7 @@ impl FormaStacks {
     async fn dependent_stacks(&self, stack: &StackId) -> Result<BTreeSet<String>, ControlError> {
         let mut ids = BTreeSet::new();
         for (referrer, _) in self.reader.inbound(stack).await? {
-            ids.extend(self.reader.row(&referrer).await?.filter(|row| row.is_live()).map(|row| row.stack));
+            ids.extend(self.reader.row(&referrer).await?.filter(Row::is_live).map(|row| row.stack));
         }
         ids.retain(|id| !is_target_stack(id));
         let mut labels = BTreeSet::new();
