@@ -162,7 +162,7 @@ async fn the_holder_is_named_only_to_those_who_may_see_its_stacks() {
     assert_eq!(named.message, expected);
 
     let statements = json!({ "statement": [
-        { "effect": "Allow", "action": ["*"] },
+        { "effect": "Allow", "action": ["stacks:*", "targets:UseTarget", "targets:ChangeTarget"] },
         { "effect": "Deny", "action": ["stacks:*"], "resource": [format!("srn:{}:stack:prod", world.project)] },
     ] });
     let policy = Policy {
