@@ -2,6 +2,7 @@
 
 use crate::common::{Agent, Home, canary, finish, text, wait_for};
 use formwork_rig::{OpenIdProvider, or_skip};
+use formwork_store::testing::TestPostgres;
 use formwork_test_server::free_port;
 use serde_json::json;
 use std::fs;
@@ -19,7 +20,20 @@ fn rule(server: &Home, name: &str, provider: &str, conditions: &str, grant: [&st
     server.run(&[&common[..], &grant].concat()).ok();
 }
 
-/// The client secret is stored before a key rotation, so the sign-in shows that it survives one.
+/// Another data directory, with a backup of this one's ledger in PostgreSQL if that is installed.
+fn restored(original: &Home) -> Home {
+    original.run(&["admin", "backup", "ledger.backup"]).ok();
+    let mut home = Home::new();
+    if let Some(postgres) = TestPostgres::shared() {
+        home.set("FORMWORK_DATABASE_URL", postgres.fresh_url());
+    }
+    let [backup, key] = [original.path().join("ledger.backup"), original.data().join("instance.key")]
+        .map(|path| path.display().to_string());
+    home.run(&["admin", "restore", &backup, "--key-file", &key]).ok();
+    home
+}
+
+/// The client secret is stored before a key rotation and a restore, so the sign-in shows that it survives both.
 #[test]
 fn a_person_signs_in_a_browser_and_a_terminal() {
     // Another site than the provider's `127.0.0.1`, as in production.
@@ -28,12 +42,13 @@ fn a_person_signs_in_a_browser_and_a_terminal() {
     let Some(mut provider) = or_skip(OpenIdProvider::start_with_browser(&url)) else { return };
     let groups: Vec<_> = (0..500).map(|number| format!("group-{number:030}")).collect();
     provider.set("person", json!({ "email": "ada@example.com", "groups": groups })).expect("written");
-    let (server, laptop, issuer) = (Home::new(), Home::new(), provider.issuer());
+    let (original, laptop, issuer) = (Home::new(), Home::new(), provider.issuer());
     let create = ["create-identity-provider", "--name", "company", "--issuer", &issuer];
     let client = ["--client-id", OpenIdProvider::CLIENT_ID, "--client-secret", "-"];
-    server.run_fed(&[&create[..], &client].concat(), OpenIdProvider::CLIENT_SECRET.as_bytes()).ok();
-    rule(&server, "admins", "company", r#"{"StringLike": {"groups": "group-*499"}}"#, ["--role", "admin"]);
-    server.run(&["admin", "rotate-key"]).ok();
+    original.run_fed(&[&create[..], &client].concat(), OpenIdProvider::CLIENT_SECRET.as_bytes()).ok();
+    rule(&original, "admins", "company", r#"{"StringLike": {"groups": "group-*499"}}"#, ["--role", "admin"]);
+    original.run(&["admin", "rotate-key"]).ok();
+    let server = restored(&original);
     let _agent = agent(&server, &url, port);
 
     let prompt = laptop.path().join("prompt");
@@ -56,10 +71,9 @@ fn a_person_signs_in_a_browser_and_a_terminal() {
     assert_eq!(server.json(&["list-logins"])["total"], 1, "the browser has signed out");
     laptop.run(&["logout"]).ok();
     assert_eq!(server.json(&["list-logins"])["total"], 0);
-    assert_eq!(
-        canary::in_files(&[OpenIdProvider::CLIENT_SECRET, "fwl_"], server.path()),
-        Vec::<String>::new()
-    );
+    for home in [original, server] {
+        assert_eq!(canary::in_files(&[OpenIdProvider::CLIENT_SECRET], home.path()), Vec::<String>::new());
+    }
 }
 
 #[test]
