@@ -2,9 +2,10 @@
 
 use super::Resources;
 use crate::access::actions::{Access, Target, Verb};
-use crate::access::authorise::Permit;
+use crate::access::authorise::{AccessRequest, Permit, forbidden};
 use crate::access::write_check::{CheckedObject, WriteCheck};
 use crate::{ControlError, JsonMap, Principal, access};
+use formwork_iam::Srn;
 use formwork_model::{ErrorCode, Json, ProjectId, TypeName, WireCode};
 use formwork_platform::{
     ActionMethod, Caller, CallerKind, Listed, Made, MaySee, Platform, PlatformError, RestAction, RestList,
@@ -58,7 +59,14 @@ impl Resources {
                 // A create must not reveal an existing object to a caller who may not read it.
                 let id = made.shown["id"].as_str().unwrap_or_default();
                 let object = self.resource(p, type_name, id).await?;
-                access::demand(p, &access.getting(p, &object))?;
+                let reading = access.getting(p, &object);
+                if !access::may(p, &reading) {
+                    let srn = project.as_ref().map_or_else(
+                        || Srn::any_global(access.srn_type()),
+                        |project| Srn::unknown(project, access.srn_type()),
+                    );
+                    return Err(forbidden(p, &AccessRequest { srn, ..reading }));
+                }
             }
             Ok(made)
         })

@@ -187,7 +187,10 @@ async fn an_unused_target_belongs_to_whoever_last_configured_it() {
     assert_eq!(missing(world.apply_for(&other, site("a-dev")).await), ["targets:UseTarget target:a-dev"]);
     world.apply_for(&dev, target("hush-hush")).await.unwrap();
     world.apply(target("the admin's")).await.unwrap();
-    assert_eq!(missing(world.apply_for(&dev, site("a-dev")).await), ["targets:ChangeTarget target:a-dev"]);
+    assert_eq!(
+        missing(world.apply_for(&dev, site("a-dev")).await),
+        ["targets:ChangeTarget target:a-dev", "targets:UseTarget target:a-dev"]
+    );
     let everywhere = world.caller("ci", &[allow("stacks:ApplyStack", "stack:*")]);
     world.apply_for(&everywhere, site("a-dev")).await.unwrap();
     world.apply_for(&other, site("a-dev")).await.unwrap();
