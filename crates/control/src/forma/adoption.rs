@@ -29,6 +29,9 @@ impl FormaPlanner {
     ) -> Result<(), ControlError> {
         let (mut doubtful, mut probes) = (Vec::new(), Vec::new());
         let mut managed = None;
+        let declared = input.desired.stacks.iter().map(|stack| (&stack.key, &stack.id));
+        let names: BTreeMap<StackId, _> =
+            declared.chain(&input.known).map(|(key, id)| (id.clone(), key.name.clone())).collect();
         for stack in &mut input.desired.stacks {
             for resource in &mut stack.resources {
                 let (Some(id), Some(target)) = (&resource.import, &resource.target) else { continue };
@@ -37,9 +40,15 @@ impl FormaPlanner {
                 });
                 let keys = possible_keys(&input.desired.project, &stack.id, resource);
                 let Some((row, object)) = keys.iter().find_map(|key| managed.get(key)) else { continue };
-                let follows = input.relocations.facts.reachable.get(&((*row).clone(), target.clone()));
+                let follows = input.relocations.facts.reachable.get(&(row.id.clone(), target.clone()));
                 if object.target.name != *target && follows != Some(&true) {
                     continue;
+                }
+                // The id may be all that ties a relabelled resource to its row.
+                if let Some(name) =
+                    names.get(&row.stack).filter(|_| (&row.stack, &row.label) != (&stack.id, &resource.label))
+                {
+                    resource.alias.get_or_insert_with(|| format!("{name}/{}", row.label).as_str().into());
                 }
                 // A plugin that imports by itself takes other ids than native ones.
                 let imports = self.catalog.get(&resource.type_name).is_some_and(|it| it.abilities().imports);
@@ -80,7 +89,7 @@ fn by_name<'r>(
     project: &ProjectId,
     rows: &'r [Row],
     moves: &[Move],
-) -> BTreeMap<ResourceKey, (&'r RowId, &'r Object)> {
+) -> BTreeMap<ResourceKey, (&'r Row, &'r Object)> {
     let moves: BTreeMap<&RowId, &Move> = moves.iter().map(|it| (&it.row, it)).collect();
     let new_key = |row: &Row| {
         moves
@@ -90,7 +99,7 @@ fn by_name<'r>(
     let key = |row: &Row| (row.stack.clone(), row.type_name.clone(), row.label.clone());
     let moved = rows.iter().filter_map(|row| Some((new_key(row)?, row)));
     let named = rows.iter().map(|row| (key(row), row)).chain(moved);
-    named.filter_map(|(key, row)| Some((key, (&row.id, row.current.as_ref()?)))).collect()
+    named.filter_map(|(key, row)| Some((key, (row, row.current.as_ref()?)))).collect()
 }
 
 /// Marks the resources that adopt an instance as imports, and returns the instances. If there are any, every
