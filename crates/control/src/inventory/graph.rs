@@ -119,7 +119,7 @@ impl FormaGraphs {
             let project = access::project_of(p, project)?;
             let p = self.planner.clear(p, &project, Purpose::Plan, forma).await?;
             self.projects.demand_project(&project).await?;
-            let desired = desired(
+            let mut desired = desired(
                 forma,
                 &DesireRequest {
                     project: &project,
@@ -129,6 +129,10 @@ impl FormaGraphs {
                 },
             );
             p.cover_declared(&desired, &self.reader.rows(&target_stack(&project)).await?).await?;
+            // No object is read, so an imported resource is drawn like a new one.
+            for resource in desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources) {
+                resource.import = None;
+            }
             let rows = self.referenced_rows(&desired).await?;
             let known = referred(&desired);
             let input = FormaPlanInput { rows, known, ..FormaPlanInput::new(desired) };
