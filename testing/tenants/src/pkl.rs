@@ -80,7 +80,9 @@ fn policy(policy: &Value) -> String {
 fn stack(stack: &Value) -> String {
     let mut body = members(stack, &["Label", "Alias", "Description"]);
     body.extend(
-        stack["Policies"].as_array().map(|all| block("policies", &all.iter().map(policy).collect::<Vec<_>>())),
+        stack["Policies"]
+            .as_array()
+            .map(|all| block("policies", &all.iter().map(policy).collect::<Vec<_>>())),
     );
     body.extend(stack.get("Outputs").map(|outputs| block("outputs", &all_members(outputs))));
     block("new formae.Stack", &body)

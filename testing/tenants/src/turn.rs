@@ -4,7 +4,7 @@ use crate::api::{Call, Reply};
 use crate::estate::{self, Estate, Formation, ORDINARY};
 use crate::forma::Forma;
 use crate::rights::{Caller, Mode, Need, Prediction, Side};
-use crate::world::World;
+use crate::world::{TOOLS, World};
 use crate::{Error, Report, files, kinds};
 use formwork_edits::Dice;
 use serde_json::{Value, json};
@@ -31,7 +31,9 @@ pub(crate) struct Turn<'a> {
     spent: BTreeSet<&'static str>,
     /// The developer's targets and named policies, which the seed removes at its end.
     declared: Forma,
-    /// The developer's formations, likewise.
+    /// The developer's stacks that would outlast those targets, because they also use another.
+    guests: Vec<String>,
+    /// The developer's formations.
     pub(crate) formations: Vec<String>,
     site: Option<Formation>,
     report: Report,
@@ -46,6 +48,7 @@ pub(crate) fn play(world: &World<'_>, seed: u64) -> Report {
         own: Estate::of_seed(&world.sites, seed),
         spent: BTreeSet::new(),
         declared: Forma::default(),
+        guests: Vec::new(),
         formations: Vec::new(),
         site: None,
         report: Report { seed, ..Report::default() },
@@ -83,6 +86,10 @@ impl Turn<'_> {
         self.tell("\n# The developer removes all that the seed made".to_owned());
         for id in std::mem::take(&mut self.formations) {
             self.prepare(&Call::to("deleteFormation").of(&id))?;
+        }
+        for stack in std::mem::take(&mut self.guests) {
+            let query = format!("stack:{stack}");
+            self.prepare(&Call::to("submitCommand").body(json!({ "command": "destroy", "query": query })))?;
         }
         let forma = self.world.applying(&self.declared)["forma"].take();
         self.prepare(
@@ -160,8 +167,10 @@ impl Turn<'_> {
         }
     }
 
-    /// Notes the developer's targets and policies of a forma that was applied.
+    /// Notes the developer's targets, policies and stacks of a forma that was applied.
     pub(crate) fn remember(&mut self, forma: &Forma) {
+        let guests = forma.resources.iter().filter(|it| it["Target"] == TOOLS);
+        self.guests.extend(guests.filter_map(|it| it["Stack"].as_str()).map(str::to_owned));
         for (known, declared) in
             [(&mut self.declared.targets, &forma.targets), (&mut self.declared.policies, &forma.policies)]
         {

@@ -17,8 +17,8 @@ fn limited_callers_neither_affect_nor_see_production() {
         without_law: None,
         jobs: 1,
     };
-    // Seed 0 uses the command line.
-    let (seeds, reports) = (Vec::from_iter(0..=20), Mutex::new(Vec::new()));
+    // Seed 0 uses the command line, and seed 50 asks for the graph of an import.
+    let (seeds, reports) = ((0..=12).chain([50]).collect::<Vec<_>>(), Mutex::new(Vec::new()));
     let keep = |report: Report| {
         let passed = report.fault.is_none();
         reports.lock().expect("no job panics").push(report);

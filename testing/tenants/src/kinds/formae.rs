@@ -121,7 +121,8 @@ pub(super) fn destroy(turn: &mut Turn<'_>) -> Result<(), Error> {
     let mut queries = vec![format!("stack:{stack}"), format!("label:spare target:{}", estate.label("files"))];
     let mut formae = vec![declared];
     if side == Production {
-        queries.extend(["stack:*", "stack:*-prod", "type:POSTGRES::*", "native_id:conf"].map(str::to_owned));
+        queries
+            .extend(["-label:conf", "stack:*-prod", "type:POSTGRES::*", "native_id:conf"].map(str::to_owned));
         let policies = vec![forma::named_ttl(&estate.label("idle"), LONG)];
         formae.push(Forma { policies, ..Forma::default() });
         for target in [estate.files_target(), estate.idle_target()] {

@@ -57,7 +57,7 @@ pub(super) fn upkeep(turn: &mut Turn<'_>) -> Result<(), Error> {
     let (side, estate) = turn.side();
     let shop = estate.label("shop");
     let synced = if side == Production && turn.may_name_database() {
-        "stack:*".to_owned()
+        "stack:*-prod".to_owned()
     } else {
         format!("stack:{shop}")
     };
