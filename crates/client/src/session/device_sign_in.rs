@@ -64,7 +64,7 @@ impl DeviceSignIn {
                     _ if is_over => return Ok(None),
                     Ok(DevicePoll::Pending) => {}
                     Ok(DevicePoll::SlowDown) | Err(_) => {
-                        self.interval = (self.interval + SLOWER).min(MAX_INTERVAL)
+                        self.interval = (self.interval + SLOWER).min(MAX_INTERVAL);
                     }
                 }
             }

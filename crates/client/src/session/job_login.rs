@@ -38,7 +38,7 @@ enum Source {
     /// `FORMWORK_ID_TOKEN`.
     Variable(Secret<String>),
     /// GitHub's runner, which issues a new token for each request.
-    Runner(Runner),
+    Runner(Box<Runner>),
 }
 
 struct Runner {
@@ -67,11 +67,11 @@ impl JobLogin {
     ) -> Option<Self> {
         let source = match environment.secret(name::ID_TOKEN) {
             Some(token) => Source::Variable(Secret::new(token.expose().trim().to_owned())),
-            None => Source::Runner(Runner {
+            None => Source::Runner(Box::new(Runner {
                 url: environment.secret(name::ACTIONS_TOKEN_URL)?,
                 bearer: environment.secret(name::ACTIONS_TOKEN)?,
                 proxies: crate::settings::proxies(environment).except_loopback(),
-            }),
+            })),
         };
         let audience = url.trim_end_matches('/').to_owned();
         Some(Self { server: server.clone(), audience, source, issued: issued.clone() })

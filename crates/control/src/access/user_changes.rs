@@ -49,12 +49,12 @@ impl Users {
         Box::pin(async move {
             let question = AccessRequest::global("users:UpdateUser", Srn::global(TYPE, id));
             let permit = self.authoriser.permit(p, &question, id).await?;
+            let seen = self.user(id).await?;
+            demand_local(&seen)?;
             let UserChange { role, password } = change;
             if role.is_none() && password.is_none() {
                 return Err(ControlError::validation("Nothing to change: pass `role` or `password`"));
             }
-            let seen = self.user(id).await?;
-            demand_local(&seen)?;
             let password = match password {
                 Some(password) => Some(self.hash_for(&seen, password).await?),
                 None => None,

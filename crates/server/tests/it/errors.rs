@@ -119,11 +119,11 @@ async fn every_list_shortens_a_page_that_is_too_large() {
 async fn every_collection_names_unknown_and_missing_fields() {
     let world = World::new().await;
     for endpoint in endpoints().iter().filter(|endpoint| has_body(endpoint) && !has_id(endpoint)) {
-        let reply = world.post(&endpoint.path, json!({ "nonsense": 1 })).await;
+        let reply = world.send(&endpoint.method, &endpoint.path, Some(&json!({ "nonsense": 1 }))).await;
         assert_eq!(reply.outcome(), (400, "VALIDATION_FAILED"), "{endpoint:?}");
         assert_eq!(reply.message(), "Unknown field(s): nonsense", "{endpoint:?}");
         assert_eq!(reply.meta()["unknownFields"], json!(["nonsense"]), "{endpoint:?}");
-        let reply = world.post(&endpoint.path, json!({})).await;
+        let reply = world.send(&endpoint.method, &endpoint.path, Some(&json!({}))).await;
         let free = [
             "/tools",
             "/agents",
