@@ -115,8 +115,14 @@ impl Control {
             let platform = Platform::new(store.clone(), key.clone());
             let PluginTypes { catalog: declared, served, namespaces, schemas, writer, installed } = plugins;
             let guard = host.clone().map(|host| HostGuard { host, reader: reader.clone(), key: key.clone() });
-            let registry =
-                Arc::new(registry(&platform, TargetPlugin(guard), &custom, served, &clock, &options.engine)?);
+            let registry = Arc::new(registry(
+                &platform,
+                TargetPlugin(guard.map(|guard| Box::new(guard) as _)),
+                &custom,
+                served,
+                &clock,
+                &options.engine,
+            )?);
             for plugin in &namespaces {
                 registry.register_namespace(plugin.clone());
             }

@@ -44,6 +44,7 @@ mod finish;
 mod forma;
 mod formation;
 mod gate;
+mod host_access;
 mod ids;
 mod input;
 mod instance;
@@ -57,7 +58,6 @@ mod tally;
 mod target_config;
 mod target_type;
 
-pub use access::host::HostAccess;
 pub use access::sign_on;
 pub use access::{
     AuditEntry, AuditLog, Authentication, Identity, Logins, PlatformDirectory, Project, Tokens, UserChange,
@@ -88,6 +88,7 @@ pub use formation::{
     PurgedFormation, RevisionView, SavedPlanView, Templates, UpdateFormation, ValidateFormation, Validation,
 };
 pub use gate::{Gate, Gatekeeper};
+pub use host_access::HostAccess;
 pub use input::{JsonMap, Parameters, TemplateInput};
 pub use instance::{Instance, key_of_store, with_inheritance};
 pub use inventory::{

@@ -4,7 +4,6 @@
 //! configuration may refer to other resources, and its secrets are encrypted with the row. Creating one calls
 //! no provider. The engine passes a plugin the `config` of each object's target.
 
-use crate::deploy::host::HostGuard;
 use async_trait::async_trait;
 use formwork_model::{
     CheckContext, Diagnostic, DiagnosticCode, Expr, ExprLeaf, ImmutableRule, Json, Kind, LookupRule, Part,
@@ -163,8 +162,15 @@ fn is_namespace(text: &str) -> bool {
         && letters.all(|letter| letter.is_ascii_alphanumeric())
 }
 
+/// A check of a target's final configuration, during the run.
+#[async_trait]
+pub(crate) trait TargetGuard: Send + Sync {
+    /// Why a call must not store a target.
+    async fn objection(&self, context: &CallContext, properties: &Json) -> Option<String>;
+}
+
 /// The plugin for targets. It calls no provider, so its calls are idempotent, and fail only if its guard objects.
-pub(crate) struct TargetPlugin(pub(crate) Option<HostGuard>);
+pub(crate) struct TargetPlugin(pub(crate) Option<Box<dyn TargetGuard>>);
 
 impl TargetPlugin {
     async fn refusal(

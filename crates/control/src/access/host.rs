@@ -4,28 +4,14 @@
 //! parts that the operator lists, or that the stored target reaches already.
 
 use super::host_config::{Config, Opaque};
-use crate::Principal;
+use crate::{HostAccess, Principal};
 use formwork_model::{InstanceKey, Json, Tree};
-use formwork_plugin::HostPaths;
 use std::path::{Component, Path, PathBuf};
 
 const LOCAL_ROOTS: &str = "FORMWORK_ALLOWED_LOCAL_ROOTS";
 const KUBECONFIGS: &str = "FORMWORK_ALLOWED_KUBECONFIGS";
 const POSTGRES_SOCKETS: &str = "FORMWORK_ALLOWED_POSTGRES_SOCKETS";
 const PROVIDERS: &str = "FORMWORK_ALLOWED_PROVIDERS";
-
-/// The parts of the server's machine that callers who are not admins may name in a target.
-#[derive(Clone, Debug, Default)]
-pub struct HostAccess {
-    /// Formwork's own files, and the directories in which a LOCAL root may be.
-    pub paths: HostPaths,
-    /// The kubeconfig files, `default` and `in-cluster`.
-    pub kubeconfigs: Vec<PathBuf>,
-    /// The directories in which PostgreSQL's sockets may be.
-    pub postgres_sockets: Vec<PathBuf>,
-    /// The namespaces of other plugins, or `*`.
-    pub providers: Vec<String>,
-}
 
 /// A target as a request would make it, and as it is stored.
 pub(crate) struct TargetChange<'a> {
@@ -215,6 +201,7 @@ fn is_within(path: &str, directories: &[PathBuf]) -> bool {
 mod tests {
     use super::*;
     use formwork_model::{Planned, PlannedLeaf, Stored, StoredLeaf, digest_of};
+    use formwork_plugin::HostPaths;
     use serde_json::json;
 
     /// The verdict as a word, or as the variable that it names. The string `?` is unknown; `Token` is stored as a secret.

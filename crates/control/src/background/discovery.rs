@@ -2,14 +2,14 @@
 //! imports it.
 
 use super::HealthMonitor;
-use super::local_files::{is_inside, root_of, withhold_content};
+use super::local_files::{is_inside, root_of};
 use crate::access::actors::system_principal;
 use crate::access::stacks::stack_request;
 use crate::access::{Authoriser, ProjectRecords};
 use crate::deploy::scopes::Scopes;
 use crate::deploy::{Deployer, Effect, Effects, Purpose};
 use crate::forma::reaped::ReapedTargets;
-use crate::forma::unmanaged::{UnmanagedDoc, records};
+use crate::forma::unmanaged::{UnmanagedDoc, records, withhold_content};
 use crate::services::Services;
 use crate::{ControlError, Principal, TypeCatalog, access};
 use formwork_engine::{Clock, DiscoverRequest, Undiscovered};

@@ -3,7 +3,7 @@
 mod discovery;
 mod health;
 mod job_leases;
-pub(crate) mod local_files;
+mod local_files;
 mod policy_schedule;
 mod reap;
 mod restored;

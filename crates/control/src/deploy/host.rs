@@ -3,15 +3,18 @@
 
 use super::Deployer;
 use super::endpoints::{Endpoints, NewEndpoint};
+use super::import::is_stand_in;
 use super::scopes::is_target_named;
 use super::target_replacement::is_target;
-use crate::access::host::{HostAccess, Refusal, TargetChange, Verdict, is_limited};
+use crate::access::host::{Refusal, TargetChange, Verdict, is_limited};
 use crate::access::host_config::Config;
-use crate::{ControlError, Principal};
+use crate::target_type::TargetGuard;
+use crate::{ControlError, HostAccess, Principal};
+use async_trait::async_trait;
 use formwork_engine::Ending;
 use formwork_model::{
     Action, Desired, Expr, InstanceKey, Json, OperationId, Path, Plan, ProjectId, Row, RowRef, StackDesired,
-    StackId, Step, Stored, TARGET_TYPE, WireCode, is_target_stack,
+    StackId, Step, Stored, TARGET_TYPE, TargetName, TypeName, WireCode, is_target_stack,
 };
 use formwork_planner::{Move, Question};
 use formwork_plugin::CallContext;
@@ -75,6 +78,30 @@ impl Deployer {
                 rows.iter().filter(is_visible).find(|row| is_target_named(row, label)).and_then(sent);
             let change = self.target_change(Config::planned(&declared.planned), before);
             Some((label, refusal_to_connect(host, &change, is_limited(p))?))
+        });
+        self.refuse_host(p, project, refused).await
+    }
+
+    /// Checks the new targets, among `targets`, through which objects are imported. `uses` has the target and the type of
+    /// each object that no front end has checked.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, after auditing it.
+    pub(crate) async fn demand_host_to_import(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        targets: &[Row],
+        uses: &[(&TargetName, &TypeName)],
+    ) -> Result<(), ControlError> {
+        let Some(host) = &self.host else { return Ok(()) };
+        let refused = targets.iter().find_map(|row| {
+            let (label, properties) = (row.label.as_str(), sent(row)?);
+            let change = is_stand_in(row).then(|| self.change(Config::stored(properties), None));
+            let refusal = change.and_then(|change| refusal_to_connect(host, &change, is_limited(p)));
+            let namespace = properties.at(&Path::of(["namespace"])).and_then(Stored::into_plain);
+            let mut types = uses.iter().filter(|(target, _)| is_limited(p) && target.as_str() == label);
+            Some((label, refusal.or_else(|| types.find_map(|(_, it)| mismatch(namespace.as_ref(), it)))?))
         });
         self.refuse_host(p, project, refused).await
     }
@@ -153,9 +180,9 @@ pub(crate) struct HostGuard {
     pub(crate) key: InstanceKey,
 }
 
-impl HostGuard {
-    /// Why a call must not store a target.
-    pub(crate) async fn objection(&self, context: &CallContext, properties: &Json) -> Option<String> {
+#[async_trait]
+impl TargetGuard for HostGuard {
+    async fn objection(&self, context: &CallContext, properties: &Json) -> Option<String> {
         let (operation, label) = context.operation.as_ref().zip(context.label.as_ref())?;
         let mut unchecked: Unchecked = match self.reader.object(&record_id(operation)).await {
             Ok(record) => serde_json::from_value(record?.doc).ok()?,
@@ -189,12 +216,18 @@ fn misused(stack: &StackDesired) -> Option<(&str, Refusal)> {
         targets.map(|it| (it.label.as_str(), it.properties.at(&Path::of(["namespace"])))).collect();
     stack.resources.iter().find_map(|resource| {
         let (label, namespace) = namespaces.get_key_value(resource.target.as_ref()?.as_str())?;
-        let (needed, _) = resource.type_name.as_str().split_once("::")?;
-        let namespace = namespace.as_ref().and_then(Expr::as_plain).and_then(Json::as_str);
-        (!namespace.is_some_and(|namespace| namespace.eq_ignore_ascii_case(needed))).then(|| {
-            let reason = format!("is used by `{}`, so its `namespace` must be `{needed}`", resource.label);
-            (*label, Refusal { reason, setting: None })
-        })
+        Some((*label, mismatch(namespace.as_ref().and_then(Expr::as_plain), &resource.type_name)?))
+    })
+}
+
+/// The refusal of a target with this namespace for a type of another.
+fn mismatch(namespace: Option<&Json>, type_name: &TypeName) -> Option<Refusal> {
+    let (needed, _) = type_name.as_str().split_once("::")?;
+    let fits =
+        namespace.and_then(Json::as_str).is_some_and(|namespace| namespace.eq_ignore_ascii_case(needed));
+    (!fits).then(|| Refusal {
+        reason: format!("is used for `{type_name}`, so its `namespace` must be `{needed}`"),
+        setting: None,
     })
 }
 

@@ -59,6 +59,7 @@ impl Deployer {
         p.cover_imports(desired, rows).await?;
         let mut targets = self.matching_shared_targets(p, desired).await?;
         targets.extend(rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned());
+        self.demand_host_to_import(p, &desired.project, &targets, &[]).await?;
         let mut answers = self.call_imports(p, desired, (rows, &targets), (instances, &known), fresh).await?;
         let (desired, mut imports) = (&*desired, known);
         let mut free: BTreeMap<RowId, ImportRequest<'_>> = BTreeMap::new();

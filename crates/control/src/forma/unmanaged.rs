@@ -8,8 +8,8 @@ use crate::deploy::import_calls::Instances;
 use crate::deploy::scopes::{Location, Scopes};
 use formwork_engine::Discovered;
 use formwork_model::{
-    Action, Label, NativeId, Plan, ProjectId, ResourceDesired, Row, RowRef, StackId, Stored, TARGET_TYPE,
-    TargetName, TypeName, sha256_hex, target_stack,
+    Action, Json, Label, NativeId, Plan, ProjectId, ResourceDesired, Row, RowRef, StackId, Stored,
+    TARGET_TYPE, TargetName, TypeName, sha256_hex, target_stack,
 };
 use formwork_planner::{Import, ImportKey, PlanOutput};
 use formwork_store_core::{
@@ -23,6 +23,9 @@ const FOUND: &str = "forma_found";
 
 /// The maximum number of records that one query lists.
 const MAX_RECORDS: usize = 1_000_000;
+
+/// The properties of a LOCAL file that tell of its content.
+const CONTENT: [&str; 4] = ["content", "contentBase64", "sha256", "size"];
 
 /// The stored record of an unmanaged object that discovery found.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -164,7 +167,7 @@ impl UnmanagedDoc {
     /// Parses a record. One of an unknown shape is ignored.
     pub(crate) fn read(record: &StoredObject) -> Option<Self> {
         let mut doc = serde_json::from_value(record.doc.clone()).ok()?;
-        crate::background::local_files::withhold_content(&mut doc);
+        withhold_content(&mut doc);
         Some(doc)
     }
 
@@ -179,6 +182,23 @@ impl UnmanagedDoc {
             links: vec![at_target(self.target.as_str())],
         }
     }
+}
+
+/// Removes the content of a file that only its owner may read, and returns whether there was any. The plugin lists none,
+/// but those of earlier releases did.
+pub(crate) fn withhold_content(doc: &mut UnmanagedDoc) -> bool {
+    let (true, Stored::Plain(Json::Object(properties))) =
+        (doc.type_name.as_str() == "LOCAL::FS::File", &mut doc.properties)
+    else {
+        return false;
+    };
+    let mode =
+        properties.get("mode").and_then(Json::as_str).and_then(|mode| u32::from_str_radix(mode, 8).ok());
+    let count = properties.len();
+    if mode.is_some_and(|mode| mode & 0o044 == 0) {
+        properties.retain(|name, _| !CONTENT.contains(&name.as_str()));
+    }
+    properties.len() < count
 }
 
 /// The id of the record of a found object.

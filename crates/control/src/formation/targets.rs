@@ -91,7 +91,7 @@ impl Formations {
     ) -> Result<(Relocations, BTreeMap<RowId, Observation>), ControlError> {
         let p = plan_input.principal;
         let mut observed = BTreeMap::new();
-        self.deployer.demand_host(p, desired, (rows, &[]), false).await?;
+        self.deployer.demand_host(p, desired, (rows, &[]), p.may_connect()).await?;
         let (Some(_), ObservePolicy::Live) = (plan_input.existing, plan_input.observe) else {
             return Ok((Relocations::default(), observed));
         };

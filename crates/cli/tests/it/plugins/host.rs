@@ -77,6 +77,16 @@ fn a_limited_caller_reaches_only_the_listed_parts_of_the_server() {
     create(Some(&*key), "listed", json!({ "Here": local(&path("shared/app")), "F": file("Here", "f", "") }))
         .ok();
 
+    // A parameter must not make a target pass as another plugin's.
+    let mut disguised = target("LOCAL", json!({ "Host": "db", "User": "u" }));
+    disguised["properties"]["namespace"] = json!({ "param": "Kind" });
+    let parameters = json!({ "Kind": { "type": "string", "default": "POSTGRES" } });
+    let resources = json!({ "Here": disguised, "F": file("Here", "f", "") });
+    home.write("disguised.json", json!({ "parameters": parameters, "resources": resources }).to_string());
+    let disguised = ["create-formation", "--name", "disguised", "--template-file", "disguised.json"];
+    let ran = home.run_with(&disguised, &[("FORMWORK_TOKEN", &key)]);
+    assert!(ran.stderr.contains("its `namespace` must be `LOCAL`"), "{}", ran.shown());
+
     // An admin's target stays usable, but cannot be pointed elsewhere.
     let made = create(None, "stored", json!({ "Here": local(&path("other")) })).ok().json();
     let update = |root: &str| {

@@ -163,6 +163,8 @@ impl Extractor {
             ));
         }
         p.cover(self.deployer.new_target_effects(&targets[stored..])).await?;
+        let uses: Vec<_> = request.objects.iter().map(|it| (&it.target, &it.type_name)).collect();
+        self.deployer.demand_host_to_import(p, project, &targets, &uses).await?;
         let stack = stack_id(project, &request.stack);
         let id = |position: usize| RowId::from(position.to_string());
         let asked = request.objects.iter().enumerate().map(|(position, object)| {
