@@ -97,7 +97,7 @@ impl Deployer {
         let Some(host) = &self.host else { return Ok(()) };
         let refused = targets.iter().find_map(|row| {
             let (label, properties) = (row.label.as_str(), sent(row)?);
-            let change = is_stand_in(row).then(|| self.change(Config::stored(properties), None));
+            let change = is_stand_in(row).then(|| self.target_change(Config::stored(properties), None));
             let refusal = change.and_then(|change| refusal_to_connect(host, &change, is_limited(p)));
             let namespace = properties.at(&Path::of(["namespace"])).and_then(Stored::into_plain);
             let mut types = uses.iter().filter(|(target, _)| is_limited(p) && target.as_str() == label);
