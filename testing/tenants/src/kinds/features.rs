@@ -22,6 +22,8 @@ pub(super) struct Draft {
     label: String,
     /// A name that only the current feature uses.
     name: String,
+    /// Whether even its preview connects to a new target, which needs the right to apply all of it.
+    must_connect: bool,
 }
 
 type Feature = fn(&mut Turn<'_>, &mut Draft) -> Result<(), Error>;
@@ -54,7 +56,13 @@ pub(super) fn draw(turn: &mut Turn<'_>) -> Result<Draft, Error> {
         targets: vec![forma::local_target(&label, &turn.directory("root")?)],
         ..Forma::default()
     };
-    let mut draft = Draft { forma, needs: vec![Act(Own)], label: label.clone(), name: "first".to_owned() };
+    let mut draft = Draft {
+        forma,
+        needs: vec![Act(Own)],
+        label: label.clone(),
+        name: "first".to_owned(),
+        must_connect: false,
+    };
     draft.file(&label, ORDINARY);
     let mut left = FEATURES.to_vec();
     for number in 0..turn.dice.between(1, 3) {
@@ -63,6 +71,9 @@ pub(super) fn draw(turn: &mut Turn<'_>) -> Result<Draft, Error> {
         turn.tell(format!("with {title}"));
         draft.name = format!("{}-{number}", turn.name);
         feature(turn, &mut draft)?;
+    }
+    if draft.must_connect && draft.needs.contains(&Connect(Production)) {
+        draft.needs.push(Write(Production));
     }
     Ok(draft)
 }
@@ -136,7 +147,7 @@ fn output(turn: &mut Turn<'_>, draft: &mut Draft) -> Result<(), Error> {
 fn referring_target(turn: &mut Turn<'_>, draft: &mut Draft) -> Result<(), Error> {
     let (side, estate) = turn.side();
     let (label, port) = (turn.own.label(&draft.name), turn.world.own_listener.port);
-    let mut target = forma::database_target(&label, port, forma::secret(ORDINARY));
+    let mut target = forma::database_target(&label, port, forma::secret("its own password"));
     let (key, value, need) =
         turn.one_of(&[("Password", estate.password(), Act(side)), ("User", estate.setting(), Read(side))]);
     target["Config"][key] = value;
@@ -291,6 +302,11 @@ fn resource_alias(turn: &mut Turn<'_>, draft: &mut Draft) -> Result<(), Error> {
     let file = draft.file(&target, ORDINARY);
     file["Properties"]["path"] = "spare".into();
     file["Alias"] = format!("{}/spare", estate.label("old")).into();
+    // To tell a move from a copy, the plan must connect to the new target.
+    if target == draft.label {
+        draft.needs.push(Write(Own));
+        draft.must_connect = true;
+    }
     draft.needs.push(Act(side));
     draft.needs.extend((side == Production).then_some(Doubt));
     Ok(())
@@ -315,6 +331,7 @@ fn import_at_new_target(turn: &mut Turn<'_>, draft: &mut Draft) -> Result<(), Er
     fs::write(turn.directory("root")?.join("existing"), ORDINARY)?;
     draft.file_or_import(&draft.label.clone(), Some("existing"));
     draft.needs.push(Write(Own));
+    draft.must_connect = true;
     Ok(())
 }
 
