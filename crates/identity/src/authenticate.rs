@@ -142,8 +142,10 @@ impl Authenticator {
         if let Some(user) = UserRecord::from_object(object.clone()) {
             return Ok(self.principal_of_user(user, Limits::default(), now).await?);
         }
-        let grant = self.grant_of_rule(Rule::from_object(object).ok_or(InvalidToken)?).await?;
-        let mut principal = granted(actor, grant, None, Limits::default())?;
+        let rule = Rule::from_object(object).ok_or(InvalidToken)?;
+        let layers = self.denies_beside(&rule).await?.into_iter().collect();
+        let grant = self.grant_of_rule(rule).await?;
+        let mut principal = granted(actor, grant, None, Limits { layers, ..Limits::default() })?;
         principal.via.is_job = true;
         Ok(principal)
     }

@@ -7,9 +7,10 @@ use crate::{
     ApiKey, Authenticator, Directory, IdentityError, NewUser, Person, Principal, Proof, Role, Standing,
     TokenRecord, jwt, logins,
 };
+use formwork_iam::{Context, Srn, decide};
 use formwork_model::{InstanceKey, Json, Secret, Timestamp};
 use formwork_store_core::{
-    DomainError, DomainTx, MemOptions, MemStore, Store as _, StoreError, StoredObject,
+    DomainError, DomainTx, MemOptions, MemStore, NewObject, Store as _, StoreError, StoredObject,
 };
 use serde_json::json;
 use std::sync::Arc;
@@ -18,11 +19,11 @@ const NOW: Timestamp = Timestamp(1_750_000_000_000);
 const HOUR: u64 = 3_600_000;
 const DAY: u64 = 24 * HOUR;
 
-/// These tests have no API keys and no policies.
-struct Empty;
+/// These tests have no API keys, and a policy's object is its document.
+struct Plain;
 
 #[async_trait::async_trait]
-impl Directory for Empty {
+impl Directory for Plain {
     async fn find_api_key(&self, _: &Secret<String>) -> Result<Option<ApiKey>, StoreError> {
         Ok(None)
     }
@@ -35,8 +36,8 @@ impl Directory for Empty {
         None
     }
 
-    fn policy_document(&self, _: &StoredObject) -> Option<Json> {
-        None
+    fn policy_document(&self, object: &StoredObject) -> Option<Json> {
+        Some(object.doc.clone())
     }
 }
 
@@ -61,7 +62,7 @@ impl World {
     async fn new() -> Self {
         let store = MemStore::new(MemOptions::default());
         let authenticator =
-            Authenticator::new(store.reader(), InstanceKey::from_bytes([7; 32]), Arc::new(Empty));
+            Authenticator::new(store.reader(), InstanceKey::from_bytes([7; 32]), Arc::new(Plain));
         let world = Self { store, authenticator };
         let rule = RuleDoc {
             name: "ops".to_owned(),
@@ -184,6 +185,43 @@ async fn a_job_acts_as_its_rule_for_an_hour_and_owns_no_credential() {
         assert!(via.forbids("api-keys:CreateApiKey") && !via.forbids("stacks:ApplyStack"));
     }
     assert_eq!(world.who(&world.token("token_1", "rule_1", None).await, NOW).await, None);
+}
+
+#[tokio::test]
+async fn the_work_of_a_job_keeps_the_denies_of_each_rule_that_may_have_matched_it() {
+    for (other, is_denied) in [
+        (json!({ "StringEquals": { "repository_owner_id": "7" } }), true),
+        (json!({ "StringEquals": { "repository_id": "42" }, "StringLike": { "ref": "ma*" } }), true),
+        (json!({ "StringEquals": { "repository_id": "42" }, "StringLike": { "ref": "pull/*" } }), false),
+        (json!({ "StringEquals": { "repository_id": "43" } }), false),
+    ] {
+        let world = World::new().await;
+        let rule = |id: &str, conditions: &Json, role, policy_ids| {
+            let conditions = serde_json::from_value(conditions.clone()).expect("maps");
+            let (name, provider) = (id.to_owned(), "idp_2".to_owned());
+            RuleDoc { name, provider, conditions, role, policy_ids, project: None }.object(id)
+        };
+        let own = json!({ "StringEquals": { "repository_id": "42", "ref": "main" } });
+        let deny = json!({ "effect": "Deny", "action": ["tools:GetTool"], "resource": ["*"] });
+        for object in [
+            rule("rule_own", &own, Role::Admin, Vec::new()),
+            rule("rule_other", &other, Role::User, vec!["pol_1".to_owned()]),
+            NewObject {
+                id: "pol_1".to_owned(),
+                type_name: "policy".to_owned(),
+                project: None,
+                doc: json!({ "statement": [deny] }),
+                keys: Vec::new(),
+                links: Vec::new(),
+            },
+        ] {
+            world.write(move |tx| tx.insert(object)).await;
+        }
+        let work = world.authenticator.resume(&"rule_own".into(), NOW).await.expect("it goes on");
+        let tool = Srn::new(&"proj_1".into(), "tool", "tool_1");
+        let may = |action: &str| decide(&work.subject, action, &tool, &Context::new()).allowed;
+        assert_eq!((may("tools:GetTool"), may("tools:CallTool")), (!is_denied, true), "{other}");
+    }
 }
 
 #[tokio::test]

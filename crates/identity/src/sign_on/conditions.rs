@@ -12,6 +12,8 @@ const MOST_CONDITIONS: usize = 20;
 const MOST_BYTES: usize = 1024;
 /// The numeric ids of GitHub and of GitLab. Unlike a name, an id is never given to another owner.
 const NUMERIC_IDS: [&str; 4] = ["repository_id", "repository_owner_id", "project_id", "namespace_id"];
+/// The claims of a job that are lists, so that conditions on different values can hold together.
+const LISTS: [&str; 3] = ["aud", "groups", "groups_direct"];
 
 /// Values by operator and claim. All must hold.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,16 +85,33 @@ impl Conditions {
 
     /// Whether all hold. One on a list holds if any element matches, and one on a missing claim does not.
     pub fn hold_for(&self, signed_on: &SignedOn) -> bool {
-        let matches = |operator: &str, wanted: &str, value: &str| match operator {
-            EQUALS => wanted == value,
-            LIKE => Wildcards::StarAndQuestionMark.matches(wanted, value),
-            _ => false,
-        };
         self.0.iter().all(|(operator, tests)| {
             tests.iter().all(|(claim, wanted)| {
                 signed_on.values(claim).iter().any(|value| matches(operator, wanted, value))
             })
         })
+    }
+
+    /// Whether no job can meet both: one fixes a claim to a value that the other rejects.
+    pub(super) fn exclude(&self, other: &Self) -> bool {
+        self.fix_a_value_rejected_by(other) || other.fix_a_value_rejected_by(self)
+    }
+
+    fn fix_a_value_rejected_by(&self, other: &Self) -> bool {
+        let fixed = self.0.get(EQUALS).into_iter().flatten();
+        fixed.filter(|(claim, _)| !LISTS.contains(&claim.as_str())).any(|(claim, value)| {
+            other.0.iter().any(|(operator, tests)| {
+                tests.get(claim).is_some_and(|wanted| !matches(operator, wanted, value))
+            })
+        })
+    }
+}
+
+fn matches(operator: &str, wanted: &str, value: &str) -> bool {
+    match operator {
+        EQUALS => wanted == value,
+        LIKE => Wildcards::StarAndQuestionMark.matches(wanted, value),
+        _ => false,
     }
 }
 

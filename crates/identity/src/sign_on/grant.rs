@@ -27,12 +27,7 @@ impl Authenticator {
     /// # Errors
     /// Faults of the store, including a rule that cannot be read: it might deny something.
     pub async fn grant(&self, signed_on: &SignedOn) -> Result<Option<Grant>, IdentityError> {
-        let mut rules = Vec::new();
-        for object in self.reader.objects(&rules_of(&signed_on.provider, MOST_RULES)).await?.items {
-            let record = object.id.clone();
-            let unreadable = || StoreError::Unreadable { record, reason: "it is not a rule".to_owned() };
-            rules.push(Rule::from_object(object).ok_or_else(unreadable)?);
-        }
+        let mut rules = self.rules(&signed_on.provider).await?;
         rules.retain(|rule| rule.doc.conditions.hold_for(signed_on));
         if rules.is_empty() {
             return Ok(None);
@@ -49,6 +44,36 @@ impl Authenticator {
         self.combine(vec![rule]).await
     }
 
+    /// The limit that the denies of other rules put on the work of a rule's job; `None` if there is none. That work no
+    /// longer has the job's claims, so every rule that may have matched the job counts.
+    pub(crate) async fn denies_beside(&self, rule: &Rule) -> Result<Option<Layer>, IdentityError> {
+        let mut policies = Vec::new();
+        for other in self.rules(&rule.doc.provider).await? {
+            if other.id == rule.id || other.doc.conditions.exclude(&rule.doc.conditions) {
+                continue;
+            }
+            let mut denying = self.policies(&other.doc.policy_ids).await?;
+            denying.retain(may_deny);
+            confine(&mut denying, other.doc.project.as_ref());
+            policies.extend(denying);
+        }
+        if policies.is_empty() {
+            return Ok(None);
+        }
+        policies.insert(0, allowing_all(rule));
+        Ok(Some(Layer::Policies(policies)))
+    }
+
+    async fn rules(&self, provider: &str) -> Result<Vec<Rule>, IdentityError> {
+        let mut rules = Vec::new();
+        for object in self.reader.objects(&rules_of(provider, MOST_RULES)).await?.items {
+            let record = object.id.clone();
+            let unreadable = || StoreError::Unreadable { record, reason: "it is not a rule".to_owned() };
+            rules.push(Rule::from_object(object).ok_or_else(unreadable)?);
+        }
+        Ok(rules)
+    }
+
     /// A rule with a project counts only there. The admin role is a policy that allows everything if it has to give way
     /// to another rule's deny, or holds in only one of the caller's projects.
     async fn combine(&self, rules: Vec<Rule>) -> Result<Grant, IdentityError> {
@@ -59,22 +84,33 @@ impl Authenticator {
             let mut granted = self.policies(&rule.doc.policy_ids).await?;
             let confined = rule.doc.project.as_ref().filter(|_| scope.is_none());
             if rule.doc.role == Role::Admin {
-                let document = Some(Arc::new(PolicyDocument::allowing_all()));
-                granted.push(Policy { id: rule.id.clone(), document });
+                granted.push(allowing_all(rule));
                 if confined.is_none() {
                     role = Role::Admin;
                 }
             }
-            if let Some(project) = confined {
-                for document in granted.iter_mut().filter_map(|policy| policy.document.as_mut()) {
-                    *document = Arc::new(document.within(project));
-                }
-            }
+            confine(&mut granted, confined);
             policies.extend(granted);
         }
-        let may_deny = |policy: &Policy| policy.document.as_ref().is_none_or(|document| document.has_deny());
         let is_unlimited = role == Role::Admin && !policies.iter().any(may_deny);
         let layer = if is_unlimited { Layer::Admin } else { Layer::Policies(policies) };
         Ok(Grant { role, layer, scope, rules })
+    }
+}
+
+/// A policy that allows everything, named after a rule.
+fn allowing_all(rule: &Rule) -> Policy {
+    Policy { id: rule.id.clone(), document: Some(Arc::new(PolicyDocument::allowing_all())) }
+}
+
+fn may_deny(policy: &Policy) -> bool {
+    policy.document.as_ref().is_none_or(|document| document.has_deny())
+}
+
+/// Makes policies count in one project only, if one is given.
+fn confine(policies: &mut [Policy], project: Option<&ProjectId>) {
+    let Some(project) = project else { return };
+    for document in policies.iter_mut().filter_map(|policy| policy.document.as_mut()) {
+        *document = Arc::new(document.within(project));
     }
 }
