@@ -43,6 +43,26 @@ pub(crate) fn declared(forma: &Forma, stack: &str) -> OutputDeclarations {
     public.map(|it| (it.name.to_owned(), wire::write_value(it.value))).collect()
 }
 
+/// Rejects the removal of a stack's outputs by a forma whose top-level `outputs` is ignored: it may still declare them.
+///
+/// # Errors
+/// `VALIDATION_FAILED`.
+pub(super) fn demand_none_lost(
+    forma: &Forma,
+    stack: &str,
+    [before, after]: [&OutputDeclarations; 2],
+) -> Result<(), ControlError> {
+    let lost = before.keys().find(|name| forma.has_ignored_outputs && !after.contains_key(*name));
+    let Some(name) = lost else { return Ok(()) };
+    let message = format!(
+        "The stack `{stack}` would lose its output `{name}`, because the top-level `outputs` is ignored"
+    );
+    let error = Diagnostic::error(DiagnosticCode::WrongType, Path::root(), message);
+    let mut found = Diagnostics::default();
+    found.push(error.hint("correct `outputs`; or, if it is a helper value, mark it `local` or `hidden`"));
+    Err(ControlError::invalid_template(&found))
+}
+
 fn is_secret(value: &Expr) -> bool {
     let mut found = false;
     value.for_each_leaf(&mut |_, leaf| {

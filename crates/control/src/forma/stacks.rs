@@ -276,7 +276,7 @@ impl FormaStacks {
     /// The writes that update stack records to match a forma. `shared` holds the named policies.
     ///
     /// # Errors
-    /// A record that can't be read.
+    /// A record that can't be read; `VALIDATION_FAILED` if outputs would be lost to a mistake in the forma.
     pub(super) fn record_writes(
         &self,
         project: &ProjectId,
@@ -294,6 +294,7 @@ impl FormaStacks {
             let mut after = StackDoc::declared(label, declared, mode, before.as_ref());
             after.outputs.extend(super::outputs::declared(forma, label));
             let before = before.unwrap_or_default();
+            super::outputs::demand_none_lost(forma, label, [&before.outputs, &after.outputs])?;
             let place = |member: &str| forma.source_map.place(&declared?.path.key(member));
             // A new origin alone is not a change, so a forma that matches its stack has an empty plan from anywhere.
             let records_origin = mode == Mode::Reconcile

@@ -67,6 +67,8 @@ struct Document {
     #[serde(default)]
     outputs: IndexMap<Arc<str>, Json>,
     #[serde(default)]
+    has_ignored_outputs: bool,
+    #[serde(default)]
     selection: Selection,
     source_inputs: Option<crate::SourceInputs>,
 }
@@ -170,6 +172,7 @@ fn from_document(document: Document, project: &ProjectId) -> Result<Forma, WireE
     let stacks = document.stacks.into_iter().enumerate();
     Ok(Forma {
         outputs: reader.outputs(document.outputs, &Path::root())?,
+        has_ignored_outputs: document.has_ignored_outputs,
         selection: document.selection,
         inputs: document.source_inputs,
         description: document.description.map(|said| Description { text: said.text, confirm: said.confirm }),

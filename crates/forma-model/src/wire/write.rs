@@ -69,6 +69,7 @@ fn written(forma: &Forma, secrets: Secrets) -> Json {
         ("KnownStacks", json!(known(&forma.known_stacks))),
         ("KnownTargets", json!(known(&forma.known_targets))),
         ("Outputs", outputs(&forma.outputs, secrets)),
+        ("HasIgnoredOutputs", json!(forma.has_ignored_outputs.then_some(true))),
         ("SourceInputs", json!(forma.inputs.as_ref().filter(|_| secrets == Secrets::Clear))),
         ("Selection", json!((forma.selection != crate::Selection::default()).then_some(&forma.selection))),
     ])

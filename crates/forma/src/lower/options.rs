@@ -72,7 +72,7 @@ impl Walk<'_, '_, '_> {
             let others = others.filter_map(|key| Some((key, own.child(&Segment::Key(key.into()))?.clone())));
             own.children = children(others.chain([("Outputs", outputs.node)]));
         }
-        let Some(outputs) = self.top_level_outputs()? else { return Ok(false) };
+        let Some(outputs) = self.top_level_outputs(forma)? else { return Ok(false) };
         forma.outputs = outputs.value.members().unwrap_or_default().into_iter().collect();
         self.nodes.outputs = outputs.node;
         Ok(true)
@@ -80,7 +80,7 @@ impl Walk<'_, '_, '_> {
 
     /// The module's `outputs`. If any part of it cannot be stored, all of it is ignored with a warning: it may be a
     /// helper value of a forma that is older than outputs.
-    fn top_level_outputs(&mut self) -> Result<Option<Lowered>, Stop> {
+    fn top_level_outputs(&mut self, forma: &mut Forma) -> Result<Option<Lowered>, Stop> {
         let outer = (std::mem::take(&mut self.found), self.reported.clone());
         let lowered = self.outputs_block(self.contents, self.session.module());
         let lowered = self.recovered(lowered, Span::default());
@@ -101,6 +101,7 @@ impl Walk<'_, '_, '_> {
             return Ok(lowered);
         };
         self.reported = outer.1;
+        forma.has_ignored_outputs = true;
         // No excerpt is shown, since the secrets of an ignored value are not masked.
         let message = "The top-level `outputs` is ignored, because it cannot be stored";
         let warning = Diagnostic::warning(DiagnosticCode::WrongType, Path::root(), message).note(problem);

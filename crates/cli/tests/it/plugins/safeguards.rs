@@ -266,6 +266,10 @@ fn a_top_level_outputs_that_cannot_be_stored_is_ignored_with_a_warning() {
         ),
     );
     says(&apply(&home, &[]).ok(), "which does not exist");
+
+    home.write("main.pkl", format!("{uses}outputs {{ size = 2; name = mistyped }}"));
+    says(&apply(&home, &[]), "would lose its output `size`");
+    assert_eq!(home.run(&["output", "size"]).ok().stdout, "2\n");
 }
 
 #[test]
