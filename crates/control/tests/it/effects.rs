@@ -2,11 +2,12 @@
 
 use crate::world::{Cloud, World, forma};
 use formwork_control::{
-    ApplyPlanFile, ControlError, Decisions, DestroyForma, DestroySelector, InventoryQuery, Origin, Principal,
-    Role,
+    ApplyPlanFile, ControlError, Decisions, DestroyForma, DestroySelector, HostAccess, InventoryQuery,
+    Origin, Principal, Role,
 };
 use formwork_iam::{Layer, Policy, PolicyDocument, Subject};
 use formwork_model::{Json, WireCode};
+use formwork_store::{MemOptions, MemStore};
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
@@ -262,4 +263,24 @@ async fn neither_a_cascade_nor_a_ttl_reaches_a_stack_that_is_closed_to_its_autho
     let expired = world.control.stack_policies().check_ttl(&world.admin, None).await.unwrap().remove(0);
     assert_eq!(missing(expired.outcome), ["stacks:DestroyStack stack:live"]);
     assert_eq!(world.cloud().objects.len(), 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_import_never_connects_to_a_target_that_the_operator_does_not_allow() {
+    let clock = Arc::new(crate::Paused(tokio::time::Instant::now()));
+    let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
+    let nothing = Some(HostAccess::default());
+    let world = World::on_host("things", store, clock, (Cloud::default(), true), nothing).await;
+    let once = json!({ "$value": "hush-hush", "$visibility": "Opaque", "$strategy": "SetOnce" });
+    let prod = with(site("prod"), "/Targets/0/Config/Token", once);
+    world.apply(prod.clone()).await.unwrap();
+    world.put("stray", "found");
+
+    // The caller may not change `prod`, and only the plan tells whether it does. Until then nothing else connects.
+    let own = with(site("a-dev"), "/Targets", json!([site("a-dev")["Targets"][0], prod["Targets"][0]]));
+    let own = with(own, "/Resources/0/Properties/name", "stray".into());
+    let request = world.request(with(own, "/Resources/0/ImportId", "stray".into()));
+    let dev = world.developer(&[allow("targets:UseTarget", "target:prod")]);
+    let error = world.control.formae().plan(&dev, &request).await.expect_err("it is refused");
+    assert!(error.message.contains("FORMWORK_ALLOWED_PROVIDERS"), "{error}");
 }

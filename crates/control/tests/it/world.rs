@@ -91,7 +91,15 @@ pub(crate) async fn open(
     clock: Arc<dyn Clock>,
     plugins: PluginTypes,
 ) -> (Arc<Control>, Principal, ProjectId) {
-    let outside = OutsideTypes { plugins, ..OutsideTypes::default() };
+    open_over(name, store, clock, OutsideTypes { plugins, ..OutsideTypes::default() }).await
+}
+
+async fn open_over(
+    name: &str,
+    store: Arc<dyn Store>,
+    clock: Arc<dyn Clock>,
+    outside: OutsideTypes,
+) -> (Arc<Control>, Principal, ProjectId) {
     let options = ControlOptions {
         limits: formwork_formation::Limits::default(),
         engine: EngineOptions::new("one".into()),
@@ -134,6 +142,17 @@ impl World {
         cloud: Cloud,
         is_readable: bool,
     ) -> Self {
+        Self::on_host(name, store, clock, (cloud, is_readable), None).await
+    }
+
+    /// With a `host`, callers who are not admins may configure only what it lists.
+    pub(crate) async fn on_host(
+        name: &str,
+        store: Arc<dyn Store>,
+        clock: Arc<dyn Clock>,
+        (cloud, is_readable): (Cloud, bool),
+        host: Option<formwork_control::HostAccess>,
+    ) -> Self {
         let labels = LabelConfig { default_query: "$.value".to_owned(), ..LabelConfig::default() };
         let provider = ScriptedPlugin::new("MEM", Cloud { id_property: Some("name"), labels, ..cloud });
         let plugins = PluginTypes {
@@ -141,7 +160,8 @@ impl World {
             served: vec![(provider.clone(), vec![THING.into()])],
             ..PluginTypes::default()
         };
-        let (control, admin, project) = open(name, store, clock, plugins).await;
+        let outside = OutsideTypes { plugins, host, ..OutsideTypes::default() };
+        let (control, admin, project) = open_over(name, store, clock, outside).await;
         Self { control, admin, project, provider }
     }
 

@@ -20,6 +20,7 @@ pub(crate) use targets::forgotten_keeper;
 pub(super) use targets::keeper_writes;
 pub(crate) use visibility::HIDDEN_RESOURCE;
 
+use super::import::is_stand_in;
 use super::places::{Finding, Places, Reason};
 use super::{DeniedAction, Deployer};
 use crate::access::authorise::{Permit, Permits, audit_record, forbidden_all};
@@ -143,7 +144,15 @@ impl Clearance {
 
     /// Authorises reading the objects that a desired state imports.
     pub(super) async fn cover_imports(&self, desired: &Desired, rows: &[Row]) -> Result<(), ControlError> {
-        self.cover(self.deployer.import_effects(desired, rows)).await
+        let effects = self.deployer.import_effects(desired, rows);
+        let connects = !effects.0.is_empty();
+        self.cover(effects).await?;
+        if connects && !self.may_connect() {
+            // So far the declared targets have passed as ones that nothing connects to.
+            let stored: Vec<Row> = rows.iter().filter(|row| !is_stand_in(row)).cloned().collect();
+            self.deployer.demand_host(self, desired, (&stored, &[]), true).await?;
+        }
+        Ok(())
     }
 
     /// Authorises a finished plan.
