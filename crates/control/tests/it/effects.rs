@@ -284,3 +284,17 @@ async fn an_import_never_connects_to_a_target_that_the_operator_does_not_allow()
     let error = world.control.formae().plan(&dev, &request).await.expect_err("it is refused");
     assert!(error.message.contains("FORMWORK_ALLOWED_PROVIDERS"), "{error}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_target_within_a_directory_of_another_cannot_be_widened() {
+    let world = World::with_prod().await;
+    let at = |stack: &str, zone: &str| with(site(stack), "/Targets/0/Config/Zone", zone.into());
+    world.apply(at("live", "/srv/live")).await.unwrap();
+    world.apply(at("a-dev", "/srv/live/dev")).await.unwrap();
+    let dev = world.developer(&[]);
+    world.apply_for(&dev, at("a-dev", "/srv/live/dev")).await.unwrap();
+    assert_eq!(
+        missing(world.apply_for(&dev, at("a-dev", "/srv/live")).await),
+        ["targets:UseTarget target:live"]
+    );
+}

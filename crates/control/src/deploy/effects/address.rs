@@ -104,6 +104,23 @@ impl Address {
         self.place != before.place
     }
 
+    /// Whether it is not known to reach more than `before` did: a wider directory, another place or another user.
+    pub(super) fn stays_within(&self, before: &Self) -> bool {
+        let (now, was) = (self.resolved(), before.resolved());
+        let stays = |own: &Setting, old: Option<&Setting>| match (own, old) {
+            (Setting::Any, _) => false,
+            (Setting::Text(own), Some(Setting::Text(old))) => {
+                own.eq_ignore_ascii_case(old)
+                    || old.starts_with('/') && std::path::Path::new(own).starts_with(old)
+            }
+            _ => true,
+        };
+        let mut users =
+            now.others.iter().filter(|(key, _)| USERS.iter().any(|it| key.eq_ignore_ascii_case(it)));
+        now.place.iter().all(|(key, own)| stays(own, was.place.get(key)))
+            && users.all(|(key, own)| stays(own, was.others.get(key)))
+    }
+
     /// The same address, with the links in its absolute paths resolved.
     pub(super) fn resolved(&self) -> Self {
         let mut resolved = self.clone();

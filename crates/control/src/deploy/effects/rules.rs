@@ -152,7 +152,7 @@ impl Judge<'_> {
             }
             Effect::MoveSecrets(label) if self.purpose.changes() => self.secrets_lack(label),
             Effect::Place { target, address, before } if self.purpose.changes() => {
-                self.place_lack(target, address, before.as_ref())
+                self.place_lack(target, address, before.as_ref().filter(|it| address.stays_within(it)))
             }
             Effect::Policy { label, users, author, destroys } => {
                 self.policy_lack(label, users, author.as_ref(), *destroys)
