@@ -7,11 +7,11 @@
 use super::endpoints::{Endpoints, NewEndpoint};
 use super::scopes::recorded;
 use super::{Clearance, Deployer, Places};
-use crate::{ControlError, Principal};
+use crate::ControlError;
 use formwork_engine::{Endpoint, FreshPrivate, Share, addresses_differ};
 use formwork_model::{
     Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Observation,
-    OperationKind, Path, ProjectId, ResourceDesired, Row, RowId, StackId, TARGET_TYPE, TargetName, WireCode,
+    OperationKind, Path, ProjectId, ResourceDesired, Row, RowId, StackId, TARGET_TYPE, TargetName,
     is_target_stack, same,
 };
 use formwork_planner::{Imports, KnownStacks, Move, MoveFacts, PlanRequest, possible_moves};
@@ -55,7 +55,7 @@ enum ScopeMatch {
 /// One round of checks.
 struct RelocationCheck<'a> {
     deployer: &'a Deployer,
-    principal: &'a Principal,
+    principal: &'a Clearance,
     project: &'a ProjectId,
     endpoints: Endpoints<'a>,
     may_connect: bool,
@@ -319,7 +319,7 @@ impl RelocationCheck<'_> {
         rows: &[&Row],
     ) -> Result<Observations, ControlError> {
         let name = &declared.label;
-        let Some(endpoint) = self.connect(target)? else {
+        let Some(endpoint) = self.connect(target).await? else {
             let message = format!(
                 "Cannot readdress target `{name}`: its configuration refers to resources that do not exist yet"
             );
@@ -353,9 +353,9 @@ impl RelocationCheck<'_> {
         };
         if first.as_ref().map_or(old.is_reaped(), Scope::is_empty) {
             let Some(sameness) = self.compare_configs(old, new, rows) else { return Ok(None) };
-            return Ok(self.connect(new)?.map(|endpoint| (endpoint, sameness)));
+            return Ok(self.connect(new).await?.map(|endpoint| (endpoint, sameness)));
         }
-        let Some(endpoint) = self.connect(new)? else { return Ok(None) };
+        let Some(endpoint) = self.connect(new).await? else { return Ok(None) };
         let sameness = match (first, deployer.scope(self.project, endpoint).await) {
             (_, Ok(new)) if new.is_empty() => None,
             (_, Err(failure)) => {
@@ -396,15 +396,11 @@ impl RelocationCheck<'_> {
         }
     }
 
-    fn connect<'e>(&self, target: &'e NewEndpoint) -> Result<Option<&'e Endpoint>, ControlError> {
+    async fn connect<'e>(&self, target: &'e NewEndpoint) -> Result<Option<&'e Endpoint>, ControlError> {
         match target {
             NewEndpoint::Unknown => Ok(None),
             NewEndpoint::Declared(endpoint) if !self.may_connect => {
-                let name = &endpoint.row.label;
-                let message = format!(
-                    "This plan has to connect to the new address of target `{name}`, which requires permission to apply it."
-                );
-                Err(ControlError::new(WireCode::Forbidden, message))
+                Err(self.principal.refusal_to_connect(endpoint.row.label.as_str()).await?)
             }
             NewEndpoint::Stored(endpoint) | NewEndpoint::Declared(endpoint) => Ok(Some(endpoint)),
         }

@@ -24,7 +24,9 @@ use super::import::is_stand_in;
 use super::places::{Finding, Places, Reason};
 use super::{DeniedAction, Deployer};
 use crate::access::authorise::{Permit, Permits, audit_record, forbidden_all};
-use crate::access::stacks::{APPLY, DESTROY, READ_SECRETS, STACK_SRN_TYPE, stack_request};
+use crate::access::stacks::{
+    APPLY, CHANGE_TARGET, DESTROY, READ_SECRETS, STACK_SRN_TYPE, TARGET_SRN_TYPE, stack_request,
+};
 use crate::{ControlError, Principal};
 use address::Address;
 use formwork_iam::{Context, Srn};
@@ -178,6 +180,22 @@ impl Clearance {
     pub(crate) fn may_connect(&self) -> bool {
         let covered = self.covered();
         covered.lacks_to_run.is_empty() && !covered.is_doubtful
+    }
+
+    /// The audited error for a plan that has to connect to a declared target, and [may not](Self::may_connect).
+    pub(super) async fn refusal_to_connect(&self, target: &str) -> Result<ControlError, ControlError> {
+        let reason = format!("its plan has to connect to the new address of the target `{target}`");
+        let mut lacks = self.covered().lacks_to_run.clone();
+        if lacks.is_empty() {
+            let name = target.to_owned();
+            lacks.insert(Lack {
+                action: CHANGE_TARGET,
+                srn_type: TARGET_SRN_TYPE,
+                name,
+                reason: String::new(),
+            });
+        }
+        self.refusal(&lacks.into_iter().map(|it| Lack { reason: reason.clone(), ..it }).collect()).await
     }
 
     /// The further permissions that a caller who may apply the request's stacks would need to apply its plan.
