@@ -9,6 +9,9 @@ use std::collections::BTreeSet;
 /// The members of a statement.
 const MEMBERS: [&str; 4] = ["effect", "action", "resource", "condition"];
 
+/// The resource types on which a misspelt `Deny` would leave infrastructure open.
+const GUARDED_TYPES: [&str; 4] = ["formation", "stack", "stack-policy", "target"];
+
 /// What is wrong with one place of a document.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
@@ -59,9 +62,10 @@ impl PolicyDocument {
     }
 }
 
-/// Everything that is wrong with a document, as far as it is known.
+/// Everything that is wrong with a document, as far as it is known. This is stricter than
+/// [`PolicyDocument::parse`], which must accept every stored document.
 pub fn check_document<'a>(document: impl Look<'a>) -> Vec<Violation> {
-    let mut reader = Reader::default();
+    let mut reader = Reader { is_strict: true, ..Reader::default() };
     reader.document(document);
     reader.found
 }
@@ -70,6 +74,7 @@ pub fn check_document<'a>(document: impl Look<'a>) -> Vec<Violation> {
 struct Reader {
     found: Vec<Violation>,
     suggest: Suggest,
+    is_strict: bool,
 }
 
 /// A part of the document that is read.
@@ -155,6 +160,9 @@ impl Reader {
         let effect = self.effect(&at.key("effect"), member(&members, "effect"));
         let actions = self.actions(&at.key("action"), member(&members, "action"));
         let resources = self.resources(&at.key("resource"), member(&members, "resource"));
+        if self.is_strict && effect == Some(Effect::Deny) {
+            self.refuse_misspelt_types(&at.key("resource"), member(&members, "resource"));
+        }
         let conditions = self.conditions(&at.key("condition"), member(&members, "condition"));
         Some(Statement { effect: effect?, actions, resources, conditions })
     }
@@ -230,6 +238,19 @@ impl Reader {
             }
         }
         patterns
+    }
+
+    /// Types are an open set, so only the plurals and other cases of the guarded ones count as misspelt.
+    fn refuse_misspelt_types<'a>(&mut self, at: &At, resources: Option<impl Look<'a>>) {
+        for (index, resource) in resources.and_then(Look::items).into_iter().flatten().enumerate() {
+            let Some(written) = resource.text().and_then(|srn| srn.split(':').nth(2)) else { continue };
+            let plain = written.to_ascii_lowercase().replace('_', "-").replace("policies", "policy");
+            let meant = GUARDED_TYPES.into_iter().find(|it| *it == plain.trim_end_matches('s'));
+            if let Some(meant) = meant.filter(|meant| *meant != written) {
+                let problem = format!("{} denies nothing — the type is \"{meant}\"", resource.quoted());
+                self.report_in(at, &at.index(index), problem, None);
+            }
+        }
     }
 
     fn conditions<'a>(&mut self, at: &At, conditions: Option<impl Look<'a>>) -> Vec<Test> {
@@ -393,6 +414,19 @@ mod tests {
             })
             .collect();
         insta::assert_snapshot!(lines.join("\n"));
+    }
+
+    #[test]
+    fn a_new_deny_of_a_misspelt_type_is_rejected_and_a_stored_one_still_loads() {
+        for (name, count) in
+            [("stacks", 1), ("Target", 1), ("stack_policies", 1), ("stack", 0), ("widget", 0)]
+        {
+            let resource = [format!("srn:*:{name}:*-prod")];
+            let document =
+                json!({ "statement": [{ "effect": "Deny", "action": ["*"], "resource": resource }] });
+            assert_eq!(check_document(&document).len(), count, "{name}");
+            assert!(PolicyDocument::parse(&document).is_ok());
+        }
     }
 
     #[test]
