@@ -40,7 +40,7 @@ impl Connection {
     ///
     /// # Errors
     /// [`ConfigError::ProfileNotFound`] when a profile was asked for by name and is nowhere,
-    /// [`ConfigError::ProfileWithoutUrl`], [`ConfigError::NotText`].
+    /// [`ConfigError::ProfileWithoutUrl`], [`ConfigError::IdTokenWithoutUrl`], [`ConfigError::NotText`].
     pub fn resolve(
         request: ConnectionRequest<'_>,
         environment: &Environment,
@@ -70,6 +70,8 @@ impl Connection {
                 files: profiles.looked_into().to_vec(),
             }),
             (None, _, Some(url)) => Ok(Self::Remote { base_url: url.to_owned(), token, ca_cert }),
+            // The job would otherwise run against a new, empty state on its runner.
+            (None, None, None) if environment.is_set(name::ID_TOKEN) => Err(ConfigError::IdTokenWithoutUrl),
             (None, None, None) => Ok(Self::Local { token }),
         }
     }
@@ -109,6 +111,13 @@ mod tests {
             Ok(Connection::Remote { base_url, token, .. }) => format!("{base_url}, {}", shown(token)),
             Err(error) => error.to_string(),
         }
+    }
+
+    #[test]
+    fn a_job_token_needs_a_server() {
+        let token = ("FORMWORK_ID_TOKEN", "a.b.c");
+        assert_eq!(resolved(None, &[token], "{}"), "`FORMWORK_ID_TOKEN` is set, but no server is");
+        assert_eq!(resolved(None, &[token, ("FORMWORK_URL", "http://env")], "{}"), "http://env, no token");
     }
 
     #[test]

@@ -164,6 +164,9 @@ pub enum ConfigError {
         /// The files that were looked into.
         files: Vec<PathBuf>,
     },
+    /// A CI job has a token for a server, and nothing names that server.
+    #[error("`FORMWORK_ID_TOKEN` is set, but no server is")]
+    IdTokenWithoutUrl,
     /// A profile names no server, and no variable does.
     #[error("the profile `{name}` has no `baseUrl`")]
     ProfileWithoutUrl {
@@ -209,6 +212,9 @@ impl ConfigError {
             Self::ProfileNotFound { files, .. } => {
                 let files: Vec<_> = files.iter().map(|file| format!("`{}`", file.display())).collect();
                 (!files.is_empty()).then(|| format!("searched {}", files.join(" and ")))
+            }
+            Self::IdTokenWithoutUrl => {
+                Some("set `FORMWORK_URL`, or unset the token to use the state on this machine".to_owned())
             }
             Self::ProfileWithoutUrl { .. } => {
                 Some("add `baseUrl` to the profile, or set `FORMWORK_URL`".to_owned())
