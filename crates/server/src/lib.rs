@@ -8,8 +8,8 @@
 
 mod body;
 mod context;
-mod credential_views;
 mod cookies;
+mod credential_views;
 mod endpoint;
 mod extension;
 mod extensions;
