@@ -25,7 +25,7 @@ pub(super) fn add_flag(tree: Command) -> Command {
 }
 
 fn add_below(command: Command, path: &[&str]) -> Command {
-    if COMMANDS.iter().any(|known| *known == path) {
+    if COMMANDS.contains(&path) {
         let flag = Arg::new(FLAG)
             .long(FLAG)
             .value_name("DURATION")
