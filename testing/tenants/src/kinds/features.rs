@@ -5,6 +5,7 @@
 use crate::Error;
 use crate::estate::ORDINARY;
 use crate::forma::{self, DATA_SOURCE, FILE, Forma, LONG, ROLE};
+use crate::rights::Caller;
 use crate::rights::Need::{self, Act, Connect, Doubt, OffLimits, Read, Write};
 use crate::rights::Side::{Own, Production};
 use crate::turn::Turn;
@@ -366,6 +367,8 @@ fn named_policy(turn: &mut Turn<'_>, draft: &mut Draft) -> Result<(), Error> {
         _ => {
             draft.forma.policies.push(forma::named_ttl(&label, if side == Own { LONG + 1 } else { 1 }));
             draft.needs.push(Act(side));
+            // A policy that no stack uses is its author's, so another limited key may be refused even its plan.
+            draft.needs.extend((name == "idle" && turn.caller == Caller::DevPlanKey).then_some(Doubt));
         }
     }
     Ok(())
