@@ -56,32 +56,3 @@ impl Campaign<'_> {
         })
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::Tally;
-    use std::sync::Mutex;
-
-    #[test]
-    #[ignore = "needs a binary and a database"]
-    fn trial() {
-        let settings = std::env::var("FORMWORK_TEST_TRIAL").unwrap();
-        let [formwork, postgres, first, last, law] = settings.split(' ').collect::<Vec<_>>()[..] else {
-            panic!()
-        };
-        let without_law = Some(law).filter(|it| *it != "-");
-        let campaign =
-            Campaign { formwork: Path::new(formwork), postgres: Path::new(postgres), without_law, jobs: 1 };
-        let seeds: Vec<u64> = (first.parse().unwrap()..=last.parse().unwrap()).collect();
-        let (tally, started) = (Mutex::new(Tally::default()), std::time::Instant::now());
-        let each = |report: Report| {
-            println!("{report}\nat {:?}\n", started.elapsed());
-            tally.lock().unwrap().add(&report.tally);
-            ControlFlow::Continue(())
-        };
-        campaign.run(&seeds, &each).map_err(|it| println!("{it}")).unwrap();
-        let tally = tally.into_inner().unwrap();
-        println!("{tally} {:?}", tally.unused_routes());
-    }
-}
