@@ -10,7 +10,6 @@ mod context;
 mod error;
 mod exit;
 mod interrupt;
-mod lock_wait;
 mod log;
 mod parameters;
 mod session;

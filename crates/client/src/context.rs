@@ -30,7 +30,7 @@ pub struct Context {
     /// The complete schemas that were downloaded. One is often needed twice, and a provider's is large.
     pub(crate) downloaded: Arc<Mutex<BTreeMap<String, Arc<PluginSchema>>>>,
     /// The logins that a CI job's token was exchanged for.
-    pub(crate) job_logins: crate::session::JobLogins,
+    pub(crate) job_logins: crate::job_logins::JobLogins,
 }
 
 impl Context {
@@ -42,7 +42,7 @@ impl Context {
             built_in: |_| BuiltInPlugins::default(),
             observer,
             downloaded: Arc::default(),
-            job_logins: crate::session::JobLogins::default(),
+            job_logins: crate::job_logins::JobLogins::default(),
         }
     }
 

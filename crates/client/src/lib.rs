@@ -14,6 +14,7 @@ pub mod env_file;
 pub mod error;
 pub mod files;
 pub mod forma;
+mod job_logins;
 pub mod packages;
 pub mod pkl;
 pub mod project;

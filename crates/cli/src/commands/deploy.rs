@@ -8,8 +8,8 @@ use crate::args::{
 };
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::lock_wait::{self, NEVER, OUTDATED};
 use crate::session::Session;
+use crate::session::lock_wait::{self, NEVER, OUTDATED};
 use crate::ui::hint;
 use crate::ui::progress::{Ending, Next, Progress};
 use crate::ui::text::{self, shell_word};

@@ -1,14 +1,14 @@
 //! The login of a CI job. The job's OIDC token is exchanged for it at the first request, and again when it expires. It
 //! is never written to a file.
 
+use crate::job_logins::{Issued, JobLogins};
 use formwork_api::{ApiError, Bearer, BearerFuture, Client, ClientError, ErrorDetail, TransportError};
 use formwork_config::{Environment, name};
 use formwork_http::header::{ACCEPT, AUTHORIZATION, HeaderValue};
 use formwork_http::{Limits, Method, Proxies, Request, Roots};
 use formwork_model::{Secret, WireCode};
-use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::PoisonError;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -22,16 +22,6 @@ const RUNNER_TIMEOUT: Duration = Duration::from_secs(10);
 const RUNNER_PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(1)];
 /// The size limit of the runner's response, in bytes.
 const MAX_RESPONSE: usize = 64 << 10;
-
-/// The logins that this process has obtained, by server.
-#[derive(Clone, Default)]
-pub(crate) struct JobLogins(Arc<Mutex<BTreeMap<String, Issued>>>);
-
-#[derive(Clone)]
-struct Issued {
-    token: Secret<String>,
-    renew_at: Instant,
-}
 
 /// Where the job's token comes from.
 enum Source {

@@ -23,7 +23,6 @@ pub mod telemetry;
 
 pub use device_sign_in::DeviceSignIn;
 pub use host::Host;
-pub(crate) use job_login::JobLogins;
 pub use lock::{DataLock, Holder, current};
 pub use need::Need;
 

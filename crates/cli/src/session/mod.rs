@@ -1,13 +1,15 @@
 //! A command's session: the library's, with the command's way of showing progress and the handling of Ctrl-C.
 
+pub(crate) mod lock_wait;
+
 use crate::args::{self, Global};
 use crate::context::context;
 use crate::exit::Exit;
 use crate::interrupt::Interrupts;
-use crate::lock_wait::LockWait;
 use formwork_api::Client;
 use formwork_client::error::SessionError;
 use formwork_client::session::{self, Need};
+use lock_wait::LockWait;
 use std::cell::Cell;
 
 /// A connection for one command.

@@ -1,0 +1,16 @@
+//! The logins that a CI job's token was exchanged for. They are kept in memory only.
+
+use formwork_model::Secret;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use tokio::time::Instant;
+
+/// The logins that this process has obtained, by server.
+#[derive(Clone, Default)]
+pub(crate) struct JobLogins(pub(crate) Arc<Mutex<BTreeMap<String, Issued>>>);
+
+#[derive(Clone)]
+pub(crate) struct Issued {
+    pub(crate) token: Secret<String>,
+    pub(crate) renew_at: Instant,
+}
