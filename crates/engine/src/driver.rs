@@ -19,8 +19,8 @@ use crate::type_limits::FetchedLimits;
 use crate::work::Work;
 use formwork_engine_core::{Act, Batch, Input, Operation, Records, SecretOutput};
 use formwork_model::{
-    ActorId, Failure, NativeId, OperationId, OperationStatus, Plan, ProjectId, Row, RowId, RowRef,
-    SecretSlots, StackId, StepId, TargetName, TargetRev, Timestamp, TypeName,
+    ActorId, Failure, OperationId, OperationStatus, Plan, ProjectId, Row, RowId, RowRef, SecretSlots,
+    StackId, StepId, TargetName, TargetRev, Timestamp, TypeName,
 };
 use formwork_store_core::{Finish, ObjectWrite, StoreError, Unit};
 use std::collections::{BTreeMap, BTreeSet};
@@ -401,15 +401,11 @@ impl Driver {
                 }
                 Act::Find(find) => {
                     let location = self.locate_for_step(find.step, &find.target);
+                    let by_target = OwnedIds::by_target(self.operation.rows(), &find);
+                    let owned = (by_target.into_iter())
+                        .map(|(target, ids)| (self.locate_for_step(find.step, &target), ids))
+                        .collect();
                     let row = self.operation.row(&find.row);
-                    let mut owned = OwnedIds {
-                        by_any: objects(self.operation.rows(), &find.type_name),
-                        by_this_row: objects(row.into_iter(), &find.type_name),
-                    };
-                    if let Some(gone) = &find.gone {
-                        owned.by_any.remove(gone);
-                        owned.by_this_row.remove(gone);
-                    }
                     self.work.find(*find, row, location, owned);
                 }
                 Act::FindOwners(query) => {
@@ -507,10 +503,4 @@ fn not_after(act: &Act) -> Option<Timestamp> {
 
 fn row_of<'a>(operation: &'a Operation, plan: &Plan, step: StepId) -> Option<&'a Row> {
     operation.row_for(&plan.step(step)?.row)
-}
-
-/// The native ids of the rows' current and deposed objects of a type.
-fn objects<'r>(rows: impl Iterator<Item = &'r Row>, type_name: &TypeName) -> BTreeSet<NativeId> {
-    let objects = rows.flat_map(|row| row.current.iter().chain(&row.deposed));
-    objects.filter(|object| object.type_name == *type_name).map(|object| object.native_id.clone()).collect()
 }

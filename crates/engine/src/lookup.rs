@@ -12,8 +12,8 @@ use crate::secrets::to_digests::{Secrecy, SecretPlaces};
 use crate::targets::TargetLocation;
 use formwork_engine_core::{Found, ListParameters, LookupCall};
 use formwork_model::{
-    Failure, InstanceKey, Json, Lookup, NativeId, Path, Schema, Secret, Segment, Stored, StoredLeaf,
-    UniqueValue, digest_of, same,
+    Failure, InstanceKey, Json, Lookup, NativeId, Path, Row, Schema, Secret, Segment, Stored, StoredLeaf,
+    TargetRev, UniqueValue, digest_of, same,
 };
 use formwork_planner::is_seen_as;
 use formwork_plugin::{ListRequest, ReadRequest, ResourcePlugin};
@@ -30,9 +30,49 @@ const MAX_OBJECTS: usize = 2_000;
 #[derive(Debug, Default)]
 pub(crate) struct OwnedIds {
     /// Owned by any row of the operation.
-    pub(crate) by_any: BTreeSet<NativeId>,
+    by_any: BTreeSet<NativeId>,
     /// Owned by the row whose object is being searched for.
-    pub(crate) by_this_row: BTreeSet<NativeId>,
+    by_this_row: BTreeSet<NativeId>,
+    /// Owned by that row at the target of the search.
+    being_replaced: BTreeSet<NativeId>,
+}
+
+impl OwnedIds {
+    /// The ids of the rows' current and deposed objects that a search may come across, for each target.
+    pub(crate) fn by_target<'r>(
+        rows: impl Iterator<Item = &'r Row>,
+        call: &LookupCall,
+    ) -> BTreeMap<TargetRev, Self> {
+        let mut all = BTreeMap::<TargetRev, Self>::new();
+        for row in rows {
+            for object in row.current.iter().chain(&row.deposed).filter(|it| it.type_name == call.type_name) {
+                let id = &object.native_id;
+                if call.gone.as_ref() == Some(id) {
+                    continue;
+                }
+                let ids = all.entry(object.target.clone()).or_default();
+                ids.by_any.insert(id.clone());
+                if row.id == call.row {
+                    ids.by_this_row.insert(id.clone());
+                    ids.being_replaced.extend((object.target == call.target).then(|| id.clone()));
+                }
+            }
+        }
+        all
+    }
+
+    /// Joins the ids of the targets that may lead to the place of `location`. An id elsewhere names another object.
+    async fn near(calls: &Calls, location: &TargetLocation, all: Vec<(TargetLocation, Self)>) -> Self {
+        let mut near = Self::default();
+        for (other, ids) in all {
+            if !calls.are_apart(location, &other).await {
+                near.by_any.extend(ids.by_any);
+                near.by_this_row.extend(ids.by_this_row);
+                near.being_replaced.extend(ids.being_replaced);
+            }
+        }
+        near
+    }
 }
 
 /// One search for an object through its plugin.
@@ -52,7 +92,7 @@ pub(crate) async fn find(
     call: LookupCall,
     location: &TargetLocation,
     places: SecretPlaces,
-    owned: OwnedIds,
+    owned: Vec<(TargetLocation, OwnedIds)>,
 ) -> Found {
     let plugin = match calls.plugin(&call.type_name) {
         Ok(plugin) => plugin,
@@ -62,6 +102,7 @@ pub(crate) async fn find(
         Ok(config) => config,
         Err(failure) => return Found::Failed { failure },
     };
+    let owned = OwnedIds::near(calls, location, owned).await;
     let redactor = calls.secrets.of_step(Some(call.step));
     let search =
         Search { calls, plugin, call: &call, target_config, places: &places, owned: &owned, redactor };
@@ -129,7 +170,9 @@ impl Search<'_> {
     fn classify_match(&self, native_id: NativeId, properties: Stored) -> Found {
         let is_sent =
             matches_sent(self.call.schema.as_deref(), &properties, &self.call.sent, &self.calls.key);
-        if self.owned.by_this_row.contains(&native_id) && !is_sent {
+        if self.owned.being_replaced.contains(&native_id)
+            || self.owned.by_this_row.contains(&native_id) && !is_sent
+        {
             // This is the object being replaced, which still has the name that the new one was to get.
             return Found::Nothing;
         }

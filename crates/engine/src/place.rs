@@ -183,6 +183,17 @@ impl Calls {
         }
     }
 
+    /// Whether the recorded scopes of two targets show that they share no object.
+    pub(crate) async fn are_apart(&self, one: &TargetLocation, other: &TargetLocation) -> bool {
+        let (TargetLocation::Target(one), TargetLocation::Target(other)) = (one, other) else { return false };
+        if one.row == other.row {
+            return false;
+        }
+        let scope = |record: Result<ScopeRecord, Misplaced>| record.ok()?.scope;
+        let (one, other) = (scope(self.scope_record(one).await), scope(self.scope_record(other).await));
+        one.zip(other).is_some_and(|(one, other)| one.is_apart_from(&other))
+    }
+
     async fn scope_record(&self, target: &StoredTarget) -> Result<ScopeRecord, Misplaced> {
         let record = ScopeRecord::read(&*self.store.reader(), &target.row).await;
         Ok(record.map_err(|error| Misplaced::unstored(&error))?.for_properties(&target.sent))

@@ -194,7 +194,7 @@ impl Work {
         call: LookupCall,
         row: Option<&Row>,
         location: TargetLocation,
-        owned: OwnedIds,
+        owned: Vec<(TargetLocation, OwnedIds)>,
     ) {
         let calls = Arc::clone(&self.calls);
         let places = places_of(row);
