@@ -72,17 +72,7 @@ const SUBJECTS: &[Subject] = &[
     Subject {
         page: Page::Main,
         heading: "Setup",
-        commands: &[
-            "provider",
-            "plugin",
-            "agent",
-            "configure",
-            "login",
-            "logout",
-            "whoami",
-            "admin",
-            "completions",
-        ],
+        commands: &["provider", "plugin", "agent", "configure", "login", "logout", "admin", "completions"],
         types: &[],
     },
     Subject {
@@ -144,6 +134,7 @@ const SUBJECTS: &[Subject] = &[
             "change-password",
             "create-service-account",
             "attach-user-policies",
+            "whoami",
             "list-logins",
             "delete-login",
             "list-tokens",
