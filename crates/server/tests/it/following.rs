@@ -2,9 +2,10 @@
 
 use crate::world::{World, failing, memories};
 use axum::body::Body;
-use formwork_api::{ClientError, StreamItem};
+use formwork_api::StreamItem;
 use formwork_model::OperationStatus;
 use formwork_server::{ServerOptions, Shutdown};
+use formwork_store::Store as _;
 use http_body_util::BodyExt;
 use serde_json::json;
 use std::time::Duration;
@@ -150,10 +151,10 @@ async fn next_text(body: &mut Body) -> Option<String> {
 }
 
 #[tokio::test]
-async fn an_operation_of_another_process_cannot_be_canceled_here() {
+async fn the_cancel_of_an_operation_of_another_process_is_stored_for_it() {
     let (world, id) = World::interrupted(quick()).await;
     let operation = world.client().get_formation(&id).await.expect("there").operation_id.expect("running");
-    let error = world.client().cancel_operation(&operation, false).await.expect_err("refused");
-    let ClientError::Api(error) = error else { panic!("{error:?}") };
-    assert_eq!((error.status, error.body.code.as_str()), (409, "OPERATION_IN_PROGRESS"));
+    world.client().cancel_operation(&operation, false).await.expect("accepted");
+    let stored = world.store.reader().cancel_request(&operation.as_str().into()).await.expect("readable");
+    assert_eq!(stored, Some(false));
 }
