@@ -28,7 +28,7 @@ impl FormaPlanner {
         input: &mut FormaPlanInput,
     ) -> Result<(), ControlError> {
         let (mut doubtful, mut probes) = (Vec::new(), Vec::new());
-        let mut managed = None;
+        let (mut managed, mut may_move) = (None, false);
         let declared = input.desired.stacks.iter().map(|stack| (&stack.key, &stack.id));
         let names: BTreeMap<StackId, _> =
             declared.chain(&input.known).map(|(key, id)| (id.clone(), key.name.clone())).collect();
@@ -41,8 +41,13 @@ impl FormaPlanner {
                 let keys = possible_keys(&input.desired.project, &stack.id, resource);
                 let Some((row, object)) = keys.iter().find_map(|key| managed.get(key)) else { continue };
                 let follows = input.relocations.facts.reachable.get(&(row.id.clone(), target.clone()));
+                // A plugin that imports by itself takes other ids than native ones, so its id hides a move.
+                let imports = self.catalog.get(&resource.type_name).is_some_and(|it| it.abilities().imports);
                 if object.target.name != *target && follows != Some(&true) {
-                    continue;
+                    if !imports || row.stack != stack.id {
+                        continue;
+                    }
+                    may_move = true;
                 }
                 // The id may be all that ties a relabelled resource to its row.
                 if let Some(name) =
@@ -50,8 +55,6 @@ impl FormaPlanner {
                 {
                     resource.alias.get_or_insert_with(|| format!("{name}/{}", row.label).as_str().into());
                 }
-                // A plugin that imports by itself takes other ids than native ones.
-                let imports = self.catalog.get(&resource.type_name).is_some_and(|it| it.abilities().imports);
                 if imports || object.native_id == *id {
                     resource.import = None;
                 } else {
@@ -68,7 +71,7 @@ impl FormaPlanner {
                 *import = None;
             }
         }
-        Ok(())
+        if may_move { self.load(p, input).await } else { Ok(()) }
     }
 }
 
