@@ -17,10 +17,11 @@ pub(crate) struct Dialect {
 }
 
 /// The statements that lead from each format to the next. One that was released never changes.
-const MIGRATIONS: [&[&str]; 7] = [FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7];
+const MIGRATIONS: [&[&str]; 8] =
+    [FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8];
 
 /// The newest format this program knows.
-pub(crate) const KNOWN_FORMAT: u32 = 7;
+pub(crate) const KNOWN_FORMAT: u32 = 8;
 
 const META: &str = "CREATE TABLE IF NOT EXISTS meta (key {text} PRIMARY KEY, value {text} NOT NULL)";
 
@@ -96,6 +97,10 @@ const FORMAT_6: &[&str] = &[];
 /// The tables stay as they are. An older program would accept credentials that have expired or were revoked, and would
 /// start the work that a restore has paused.
 const FORMAT_7: &[&str] = &[];
+
+/// The tables stay as they are. An older program would revert the changes that a resource ignores, and could not read the
+/// documents and operations in references.
+const FORMAT_8: &[&str] = &[];
 
 /// The statements that make the empty tables of a format.
 pub(super) fn creation(format: u32, dialect: Dialect) -> impl Iterator<Item = String> {

@@ -234,7 +234,7 @@ fn a_ledger_of_format_5_keeps_every_record_and_becomes_format_6() {
     let place = Place::new();
     drop(place.filled("store"));
     let before = contents(&place.path("store"));
-    assert!(before["meta"].contains(&vec![Value::Text("format".into()), Value::Text("7".into())]));
+    assert!(before["meta"].contains(&vec![Value::Text("format".into()), Value::Text("8".into())]));
     let older = "UPDATE meta SET value = '5' WHERE key = 'format'";
     rusqlite::Connection::open(place.path("store")).unwrap().execute(older, []).unwrap();
     drop(place.open("store"));
