@@ -24,6 +24,9 @@ const FOUND: &str = "forma_found";
 /// The maximum number of records that one query lists.
 const MAX_RECORDS: usize = 1_000_000;
 
+/// The type of a LOCAL file.
+pub(crate) const LOCAL_FILE: &str = "LOCAL::FS::File";
+
 /// The properties of a LOCAL file that tell of its content.
 const CONTENT: [&str; 4] = ["content", "contentBase64", "sha256", "size"];
 
@@ -188,7 +191,7 @@ impl UnmanagedDoc {
 /// but those of earlier releases did.
 pub(crate) fn withhold_content(doc: &mut UnmanagedDoc) -> bool {
     let (true, Stored::Plain(Json::Object(properties))) =
-        (doc.type_name.as_str() == "LOCAL::FS::File", &mut doc.properties)
+        (doc.type_name.as_str() == LOCAL_FILE, &mut doc.properties)
     else {
         return false;
     };

@@ -20,7 +20,11 @@ fn limited_home() -> Home {
 
 /// A key that may do everything with formations, and is no admin.
 fn key(home: &Home) -> String {
-    let document = json!({ "statement": [{ "effect": "Allow", "action": ["formations:*"] }] }).to_string();
+    key_for(home, &["formations:*"])
+}
+
+fn key_for(home: &Home, actions: &[&str]) -> String {
+    let document = json!({ "statement": [{ "effect": "Allow", "action": actions }] }).to_string();
     let policy = home.json(&["create-policy", "--name", "deploy", "--document", &document]);
     let ids = json!([policy["id"]]).to_string();
     text(&home.json(&["create-api-key", "--name", "deploy", "--policy-ids", &ids]), "key").to_owned()
@@ -145,4 +149,13 @@ fn a_root_above_the_data_directory_neither_writes_nor_discovers_it() {
     for hidden in ["content of own", "nested/inner", "instance.key", "admin.token"] {
         assert!(!found.contains(hidden), "{hidden}: {found}");
     }
+
+    let _agent = home.agent();
+    let extract = ["extract", "--output-schema", "json", "--query", "managed:false native_id:o*"];
+    let written = home.run(&extract).ok().stdout;
+    assert!(written.contains("content of open") && written.contains("content of own"), "{written}");
+    let lister = key_for(&home, &["stacks:ListStacks", "stacks:PlanStack"]);
+    let shown = home.run_with(&extract, &[("FORMWORK_TOKEN", &lister)]).ok().shown();
+    assert!(shown.contains("content of open") && !shown.contains("content of own"), "{shown}");
+    assert!(shown.contains("needs the right to apply at its target"), "{shown}");
 }

@@ -1,6 +1,7 @@
 //! Extracts existing resources as a forma that declares them.
 
 mod declared;
+mod files;
 mod formation;
 mod output;
 mod template;
@@ -173,6 +174,7 @@ impl Extractor {
                 return self.extract_formation(p, &project, &query, &request).await;
             }
             self.declare_found(p, &project, &mut material).await?;
+            self.read_withheld_files(p, &project, &mut material).await?;
             self.add_targets(&project, &mut material).await?;
             // The caller may not see the targets, but `configs` still selects their API versions.
             material.targets.retain(|target| sees_all && !closed.contains(target.label.as_str()));

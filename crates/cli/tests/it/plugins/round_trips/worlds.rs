@@ -93,8 +93,7 @@ pub(super) fn fill_directory(chance: &mut Chance, root: &Path) {
         };
         made.expect("made");
         if !path.is_symlink() {
-            // Discovery keeps no content of a file that only its owner may read.
-            let mode = [0o775, 0o750, 0o755][chance.index(3)];
+            let mode = [0o700, 0o750, 0o755][chance.index(3)];
             fs::set_permissions(&path, fs::Permissions::from_mode(mode)).expect("changed");
         }
     }

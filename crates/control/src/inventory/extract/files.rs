@@ -1,0 +1,69 @@
+//! Reads the content of unmanaged LOCAL files for which discovery stores none. A file cannot be declared without it.
+
+use super::{ExtractInput, Extractor};
+use crate::deploy::import::stand_in;
+use crate::deploy::{Effects, Purpose};
+use crate::forma::unmanaged::LOCAL_FILE;
+use crate::{ControlError, Principal};
+use formwork_forma_model::extract::{FoundResource, Loss, from_stored};
+use formwork_model::{Observation, Path, ProjectId, RowId, target_stack};
+
+const NOT_ALLOWED: &str =
+    "discovery stores none of its content, and reading it needs the right to apply at its target";
+const NOT_RETURNED: &str = "its content is secret or too large to declare";
+
+impl Extractor {
+    /// Completes those files, if the caller may apply at their targets. Any other is reported and left out, so that the
+    /// extracted code applies.
+    pub(super) async fn read_withheld_files(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        material: &mut ExtractInput,
+    ) -> Result<(), ControlError> {
+        if !material.resources.iter().any(lacks_content) {
+            return Ok(());
+        }
+        let p = &self.deployer.clear(p, project, Purpose::Apply, Effects::default()).await?;
+        let closed = p.closed_targets(Purpose::Apply).await?;
+        let stack = target_stack(project);
+        let id = |position: usize| RowId::from(position.to_string());
+        let (mut effects, mut probes) = (Effects::default(), Vec::new());
+        for (position, file) in material.resources.iter().enumerate() {
+            let Some(native_id) = &file.native_id else { continue };
+            if lacks_content(file) && !closed.contains(file.target.as_str()) {
+                effects.add_use(file.target.as_str());
+                let name = (&file.type_name, &file.label);
+                probes.push(stand_in(id(position), &stack, name, &file.target, native_id.clone()));
+            }
+        }
+        p.cover(effects).await?;
+        let mut seen = self.deployer.observe(p, project, &probes, &self.reader.rows(&stack).await?).await?;
+
+        for (position, mut file) in std::mem::take(&mut material.resources).into_iter().enumerate() {
+            let (loss, reason) = match seen.remove(&id(position)) {
+                None => (Loss::LeftOut, NOT_ALLOWED.to_owned()),
+                Some(Observation::Gone { .. }) => (Loss::Gone, "it no longer exists".to_owned()),
+                Some(Observation::Failed { message, .. }) => (Loss::Unreadable, message),
+                Some(Observation::Present { properties, .. }) => {
+                    file.properties = from_stored(&properties);
+                    (Loss::LeftOut, NOT_RETURNED.to_owned())
+                }
+            };
+            if lacks_content(&file) {
+                material.reports.push(file.report(String::new(), loss, reason));
+            } else {
+                material.resources.push(file);
+            }
+        }
+        Ok(())
+    }
+}
+
+fn lacks_content(resource: &FoundResource) -> bool {
+    resource.stack.is_none()
+        && resource.type_name.as_str() == LOCAL_FILE
+        && ["content", "contentBase64"]
+            .into_iter()
+            .all(|key| resource.properties.at(&Path::of([key])).is_none())
+}
