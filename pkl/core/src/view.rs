@@ -14,7 +14,7 @@ use crate::vm::{MemberKey, MemberRef};
 
 /// A class of one evaluation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct ClassHandle(ClassId);
+pub struct ClassHandle(pub(crate) ClassId);
 
 /// What a value is.
 #[derive(Clone, Debug)]
@@ -72,8 +72,8 @@ pub struct Member {
     pub key: Key,
     /// The code that defines it; `None` if no code of its own does, only the declaration of its class.
     pub place: Option<CodeSpan>,
-    object: ObjectId,
-    slot: MemberRef,
+    pub(crate) object: ObjectId,
+    pub(crate) slot: MemberRef,
 }
 
 /// What names a member.
@@ -102,7 +102,7 @@ pub struct CodeSpan {
 
 /// A module's source, of one evaluation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct SourceId(IrId);
+pub struct SourceId(pub(crate) IrId);
 
 impl Session<'_, '_> {
     /// What a value is.

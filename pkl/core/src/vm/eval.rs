@@ -90,8 +90,10 @@ impl<'ir> Vm<'ir> {
                 let receiver = self.operand(code, *receiver, frame)?;
                 if *null_safe && receiver.is_null() {
                     Ok(Value::NULL)
-                } else {
+                } else if self.watch.names.is_empty() {
                     self.read_property(receiver, *name)
+                } else {
+                    self.read_watched(receiver, *name, (code, ix), frame)
                 }
             }
             Expr::Let { slot, ty, value, body } => {
@@ -138,7 +140,10 @@ impl<'ir> Vm<'ir> {
             Expr::Implicit { name, this } => {
                 let this = self.implicit_this(code, *this, frame)?;
                 match self.find_property(this, *name)? {
-                    Some(value) => Ok(value),
+                    Some(value) => {
+                        self.note_read(this, *name, value, (code, ix), frame);
+                        Ok(value)
+                    }
                     None => Err(self.unknown_name(code, *name, this)),
                 }
             }

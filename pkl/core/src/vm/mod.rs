@@ -21,6 +21,7 @@ mod members;
 mod modules;
 mod native_calls;
 pub(crate) mod operators;
+mod probe;
 mod reads;
 pub(crate) mod references;
 pub(crate) mod referent;
@@ -33,6 +34,7 @@ mod type_refs;
 pub(crate) mod types;
 mod unions;
 mod verify;
+mod watch;
 
 pub(crate) use classes::Resolved;
 pub(crate) use iterate::MemberKey;
@@ -118,6 +120,9 @@ pub(crate) struct Vm<'ir> {
     pub(crate) mirrors: crate::native::reflect::Mirrors,
     pub(crate) references: references::References,
     pub(crate) conversions: crate::convert::Conversions,
+    pub(crate) watch: watch::Watch,
+    /// While a probe runs, how often it may still look at the limits.
+    probe_checks: Option<u32>,
     limits: Limits,
     deadline: Option<Instant>,
     depth: usize,
@@ -180,6 +185,8 @@ impl<'ir> Vm<'ir> {
             mirrors: crate::native::reflect::Mirrors::default(),
             references: references::References::default(),
             conversions: FxHashMap::default(),
+            watch: watch::Watch::default(),
+            probe_checks: None,
             frees_from: (limits.memory / 8).min(FREES_FROM),
             deadline: limits.time.map(|time| Instant::now() + time),
             limits,
@@ -233,6 +240,7 @@ impl<'ir> Vm<'ir> {
     #[cold]
     pub(crate) fn check_limits(&mut self) -> Result<()> {
         self.check_room(0)?;
+        self.charge_probe()?;
         if self.deadline.is_some_and(|deadline| Instant::now() > deadline) {
             let time = self.limits.time.unwrap_or_default();
             let message = format!("Evaluation timed out after {} second(s).", time.as_secs_f64());

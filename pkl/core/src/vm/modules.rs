@@ -89,6 +89,9 @@ impl<'ir> Vm<'ir> {
     fn read_and_load(&mut self, uri: &str) -> Result<ModuleId> {
         self.check_limits()?;
         self.readers.check_module(uri)?;
+        if ["http:", "https:", "package:"].iter().any(|scheme| uri.starts_with(scheme)) {
+            self.refuse_in_probe()?;
+        }
         let other = self.readers.other_uri(uri);
         if let Some(&known) = other.as_deref().and_then(|other| self.module_of_uri.get(other)) {
             return Ok(known);

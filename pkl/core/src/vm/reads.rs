@@ -30,6 +30,7 @@ impl<'ir> Vm<'ir> {
         if let Some(&known) = self.globs.get(&key) {
             return Ok(known);
         }
+        self.refuse_in_probe()?;
         let found = self.readers.glob_modules(&module.uri, pattern, self.deadline())?;
         self.ahead.found(&found);
         let member = self.store.module_at();
@@ -93,6 +94,7 @@ impl<'ir> Vm<'ir> {
         if let Some(&known) = self.resources.get(uri) {
             return Ok((!matches!(known, Value::Null(_))).then_some(known));
         }
+        self.refuse_in_probe()?;
         let value = match self.readers.read_resource(uri)? {
             None => None,
             Some(Resource::Text(text)) => Some(self.heap.string(text)),
@@ -122,6 +124,7 @@ impl<'ir> Vm<'ir> {
         if let Some(&known) = self.globs.get(&key) {
             return Ok(known);
         }
+        self.refuse_in_probe()?;
         let found = self.readers.glob_resources(&module.uri, pattern, self.deadline())?;
         let member = self.store.resource_at();
         let value = self.lazy_mapping(found, member)?;

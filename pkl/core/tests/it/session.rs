@@ -184,3 +184,46 @@ fn a_doc_comment_that_is_read_often_takes_its_memory_once() {
     let evaluator = Evaluator::builder().limits(Limits { memory: 4 << 20, ..Limits::default() }).build();
     assert_eq!(evaluator.output_text(&ModuleSource::text(text)).expect("there is room"), "all = true\n");
 }
+
+#[test]
+fn a_probe_is_bounded_and_leaves_the_evaluation_as_it_was() {
+    let text = "local function fib(n) = if (n < 2) n else fib(n - 1) + fib(n - 2)\n\
+                local quick = fib(5)\nlocal endless = fib(90)\nlocal large = \"x\".repeat(100000000)\n\
+                local outside = read?(\"prop:name\")\nslow = fib(25)";
+    with(text, |session| {
+        let module = session.module();
+        let mut outcomes = Vec::new();
+        for definition in session.definitions(module).iter().filter(|it| &*it.name != "output") {
+            assert!(definition.value.is_none(), "nothing has read `{}`", definition.name);
+            let failure = session.probe(definition).err().map_or("", |error| error.code.as_str());
+            outcomes.push(format!("{} {failure}", definition.name));
+        }
+        outcomes.sort();
+        let limited = |name: &str| format!("{name} limit-exceeded");
+        let expected = [
+            limited("endless"),
+            limited("large"),
+            "outside not-allowed".into(),
+            "quick ".into(),
+            limited("slow"),
+        ];
+        assert_eq!(outcomes, expected);
+        let slow = session.property(module, "slow")?;
+        assert_eq!(session.text_of(slow)?, "75025");
+        Ok(())
+    });
+}
+
+#[test]
+fn a_watch_notes_its_names_and_nulls() {
+    let text = "class Bird { name = \"Dodo\"; age = 3; nest = null }\nlocal bird = new Bird {}\n\
+                all { a = bird.name; b = bird.age; c = bird.nest ?? 1 }";
+    let reads = with(text, |session| {
+        session.watch(&["name"]);
+        let all = session.property(session.module(), "all")?;
+        session.export(all)?;
+        let reads = session.watched_reads().into_iter();
+        Ok(reads.map(|it| (it.name.to_string(), it.is_whole_value, it.is_null)).collect::<Vec<_>>())
+    });
+    assert_eq!(reads, [("name".to_owned(), true, false), ("nest".to_owned(), false, true)]);
+}
