@@ -14,6 +14,7 @@ mod depth;
 mod desired;
 mod diagnostic;
 mod event;
+mod formula;
 mod ids;
 mod journal;
 mod json;
@@ -49,6 +50,7 @@ pub use desired::{
 pub use desired::PlanOverrides as Handling;
 pub use diagnostic::{Diagnostic, Diagnostics, Related, Severity};
 pub use event::{Event, EventAction, EventStatus, EventSubject};
+pub use formula::{Formula, FormulaError, Function, Operand, Term};
 pub use ids::{
     ActorId, ClientToken, Fence, FormationName, Generation, Label, NativeId, NotHex, OperationId, OwnerId,
     PlanHash, ProjectId, RowId, SlotId, StackId, StackKey, StepId, TargetName, Timestamp, TypeName,

@@ -24,7 +24,7 @@ pub enum ExprLeaf {
     /// A reference to another resource.
     Ref(Ref),
     /// A text with references in it. It has at least one [`Part::Ref`]; secrets in it make it
-    /// secret.
+    /// secret. It may instead be a [`Formula`](crate::Formula), whose operands are references or secrets.
     Template(Vec<Part>),
     /// A value that must not be shown or stored.
     Secret(Secret<Json>),
@@ -68,8 +68,8 @@ pub enum PlannedLeaf {
 pub enum InputLeaf {
     /// A reference, bound to the row that will answer it.
     Ref(BoundRef),
-    /// A text with at least one reference.
-    Template(Vec<InputPart>),
+    /// A text with at least one reference, or a [`Formula`](crate::Formula).
+    Template(#[serde(with = "crate::formula::stored")] Vec<InputPart>),
     /// A secret, kept in a slot of the operation.
     Secret {
         /// Where its plaintext is.

@@ -1,0 +1,282 @@
+//! Values that are computed from references and secrets: documents, and operations such as `split`.
+//!
+//! A formula travels as a template. The first part is empty text, the second is the formula's program, and the others
+//! are its operands. No front end writes empty text into an ordinary template, so no user's text can pass for a program.
+//! Code that visits the references or secrets of a template therefore finds those of a formula too. Code that joins the
+//! parts must ask [`Formula::of_parts`] or [`Formula::of_inputs`] first.
+
+mod documents;
+mod error;
+mod functions;
+mod preview;
+pub(crate) mod stored;
+#[cfg(test)]
+mod tests;
+mod traces;
+
+pub use error::FormulaError;
+
+use crate::{Digest, InputPart, InstanceKey, Json, Part, canonical_bytes, digest_of, read_stored};
+use error::Problem;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// The most bytes that one evaluation may produce, intermediate results included.
+const MAX_BYTES: usize = 64 << 20;
+
+/// A computation on operands.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Formula(Term);
+
+/// A node of a [`Formula`].
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Term {
+    /// Data that is not secret.
+    Literal(Json),
+    /// The operand at this position.
+    Operand(usize),
+    /// A function with its arguments.
+    Call(Function, Vec<Term>),
+}
+
+/// A function of a [`Formula`]. Those that Pkl also has give the same results as there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub enum Function {
+    /// Concatenates its arguments.
+    Text,
+    /// A list of its arguments.
+    Array,
+    /// An object of alternating keys and values.
+    Object,
+    /// A value as compact JSON, with sorted keys.
+    Json,
+    /// A value as block-style YAML, with sorted keys.
+    Yaml,
+    /// The base64 encoding of a string.
+    Base64,
+    /// Splits a string at a separator, and drops empty trailing parts.
+    Split,
+    /// Joins a list with a separator.
+    Join,
+    /// Replaces each occurrence of a string.
+    ReplaceAll,
+    /// Converts a string to upper case.
+    ToUpperCase,
+    /// Converts a string to lower case.
+    ToLowerCase,
+    /// An element of a list, or a member of an object.
+    At,
+    /// The first argument, or the second if the first is null or missing.
+    OrElse,
+}
+
+impl Function {
+    /// Its name in a forma.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Text => "text",
+            Self::Array => "array",
+            Self::Object => "object",
+            Self::Json => "json",
+            Self::Yaml => "yaml",
+            Self::Base64 => "base64",
+            Self::Split => "split",
+            Self::Join => "join",
+            Self::ReplaceAll => "replaceAll",
+            Self::ToUpperCase => "toUpperCase",
+            Self::ToLowerCase => "toLowerCase",
+            Self::At => "at",
+            Self::OrElse => "orElse",
+        }
+    }
+
+    /// Whether a forma writes it as a method of its first argument.
+    pub fn is_method(self) -> bool {
+        !matches!(self, Self::Text | Self::Array | Self::Object | Self::Json | Self::Yaml | Self::Base64)
+    }
+}
+
+/// The state of one operand.
+#[derive(Clone, PartialEq)]
+pub enum Operand {
+    /// Its value, which may be the plaintext of a secret.
+    Known(Json),
+    /// Its resource exists, but has no such value.
+    Missing,
+    /// It is not known yet, or its plaintext is not at hand.
+    Pending,
+}
+
+impl std::fmt::Debug for Operand {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::Known(_) => "Known(…)",
+            Self::Missing => "Missing",
+            Self::Pending => "Pending",
+        })
+    }
+}
+
+impl Formula {
+    /// A formula; `None` if it is nested too deeply to be stored.
+    pub fn new(term: Term) -> Option<Self> {
+        let formula = Self(term);
+        crate::is_storable(&formula.program()).then_some(formula)
+    }
+
+    /// Its outermost term.
+    pub fn term(&self) -> &Term {
+        &self.0
+    }
+
+    /// The formula of a declared template, with its operands; `None` for an ordinary template.
+    pub fn of_parts(parts: &[Part]) -> Option<(Self, &[Part])> {
+        match parts {
+            [Part::Text(mark), Part::Text(program), operands @ ..] if mark.is_empty() => {
+                Some((Self::read(program), operands))
+            }
+            _ => None,
+        }
+    }
+
+    /// The formula of a step's template, with its operands; `None` for an ordinary template.
+    pub fn of_inputs(parts: &[InputPart]) -> Option<(Self, &[InputPart])> {
+        stored::split(parts).map(|(program, operands)| (Self::read(program), operands))
+    }
+
+    /// The two texts that precede the operands in a template.
+    pub fn header(&self) -> [Arc<str>; 2] {
+        [Arc::default(), self.program().into()]
+    }
+
+    fn program(&self) -> String {
+        serde_json::to_string(&self.0).unwrap_or_default()
+    }
+
+    /// A program that cannot be read becomes one that fails, so that it is never sent as text.
+    fn read(program: &str) -> Self {
+        Self(read_stored(program).unwrap_or(Term::Operand(usize::MAX)))
+    }
+
+    /// The same formula with null in place of some operands. The others keep their positions.
+    #[must_use]
+    pub fn with_nulls(&self, is_null: &dyn Fn(usize) -> bool) -> Self {
+        fn replaced(term: &Term, is_null: &dyn Fn(usize) -> bool) -> Term {
+            match term {
+                Term::Operand(at) if is_null(*at) => Term::Literal(Json::Null),
+                Term::Call(function, arguments) => {
+                    Term::Call(*function, arguments.iter().map(|it| replaced(it, is_null)).collect())
+                }
+                other => other.clone(),
+            }
+        }
+        Self(replaced(&self.0, is_null))
+    }
+
+    /// The value; `None` if it depends on a pending operand.
+    ///
+    /// # Errors
+    /// A function fails on the operands that are known.
+    pub fn evaluate(&self, operands: &[Operand]) -> Result<Option<Json>, FormulaError> {
+        Ok(match reduce(&self.0, operands)? {
+            Term::Literal(value) => Some(value),
+            _ => None,
+        })
+    }
+
+    /// The digest that a secret result compares as. `secrets` are the digests of the pending operands, in order. The
+    /// known operands count only as far as the result uses them.
+    ///
+    /// # Errors
+    /// As [`evaluate`](Self::evaluate).
+    pub fn digest(
+        &self,
+        key: &InstanceKey,
+        operands: &[Operand],
+        secrets: &[Digest],
+    ) -> Result<Digest, FormulaError> {
+        fn shape(term: &Term, digests: &[Option<&Digest>]) -> Json {
+            match term {
+                Term::Literal(value) => serde_json::json!({ "literal": value }),
+                Term::Operand(at) => serde_json::json!({ "digest": digests.get(*at) }),
+                Term::Call(function, arguments) => {
+                    let arguments: Vec<Json> = arguments.iter().map(|it| shape(it, digests)).collect();
+                    serde_json::json!({ "\u{0}call": function, "of": arguments })
+                }
+            }
+        }
+        let mut secrets = secrets.iter();
+        let digest_at = |it: &Operand| if *it == Operand::Pending { secrets.next() } else { None };
+        let digests: Vec<Option<&Digest>> = operands.iter().map(digest_at).collect();
+        Ok(match reduce(&self.0, operands)? {
+            Term::Literal(value) => digest_of(key, &value),
+            rest => key.digest(&canonical_bytes(&shape(&rest, &digests))),
+        })
+    }
+}
+
+/// Evaluates every part of a term that has no pending operand.
+fn reduce(term: &Term, operands: &[Operand]) -> Result<Term, FormulaError> {
+    Reducer { operands, budget: MAX_BYTES }.reduce(term)
+}
+
+struct Reducer<'a> {
+    operands: &'a [Operand],
+    /// The bytes that may still be produced.
+    budget: usize,
+}
+
+impl Reducer<'_> {
+    fn reduce(&mut self, term: &Term) -> Result<Term, FormulaError> {
+        match term {
+            Term::Literal(_) => Ok(term.clone()),
+            Term::Operand(at) => match self.operands.get(*at) {
+                Some(Operand::Known(value)) => self.charged(value.clone()),
+                Some(Operand::Pending) => Ok(term.clone()),
+                Some(Operand::Missing) => Err(Problem::Missing(*at).into()),
+                None => Err(Problem::Malformed.into()),
+            },
+            Term::Call(Function::OrElse, arguments) => self.or_else(arguments),
+            Term::Call(function, arguments) => {
+                let arguments = arguments.iter().map(|it| self.reduce(it)).collect::<Result<Vec<_>, _>>()?;
+                if !arguments.iter().all(|it| matches!(it, Term::Literal(_))) {
+                    return Ok(Term::Call(*function, arguments));
+                }
+                let values = arguments.into_iter().filter_map(|it| match it {
+                    Term::Literal(value) => Some(value),
+                    _ => None,
+                });
+                let value = functions::apply(*function, values.collect(), self.budget)?;
+                match function {
+                    // These only move their arguments.
+                    Function::Array | Function::Object | Function::At => Ok(Term::Literal(value)),
+                    _ => self.charged(value),
+                }
+            }
+        }
+    }
+
+    fn or_else(&mut self, arguments: &[Term]) -> Result<Term, FormulaError> {
+        let [value, fallback] = arguments else { return Err(Problem::Malformed.into()) };
+        match self.reduce(value) {
+            Ok(Term::Literal(Json::Null)) => self.reduce(fallback),
+            Err(error) if error.is_absence() => self.reduce(fallback),
+            done @ (Ok(Term::Literal(_)) | Err(_)) => done,
+            Ok(pending) => {
+                // A failure of the fallback counts only if the fallback is needed.
+                let fallback = self.reduce(fallback).unwrap_or_else(|_| fallback.clone());
+                Ok(Term::Call(Function::OrElse, vec![pending, fallback]))
+            }
+        }
+    }
+
+    fn charged(&mut self, value: Json) -> Result<Term, FormulaError> {
+        let elements = value.as_array().map_or(0, Vec::len);
+        let bytes = crate::string_bytes(&value) + elements * size_of::<Json>();
+        self.budget = self.budget.checked_sub(bytes).ok_or(Problem::TooLarge)?;
+        Ok(Term::Literal(value))
+    }
+}
