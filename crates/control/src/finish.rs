@@ -7,9 +7,9 @@ use crate::formation::{
     live_link,
 };
 use async_trait::async_trait;
-use formwork_engine::{Ending, Hooks};
+use formwork_engine::{Ending, Hooks, Reach};
 use formwork_engine_core::resolve_outputs;
-use formwork_model::{Action, Json, OperationKind, OperationStatus, ProjectId, StackId};
+use formwork_model::{Action, Json, OperationId, OperationKind, OperationStatus, ProjectId, StackId};
 use formwork_store_core::{ListQuery, ObjectWrite, Reader, StoreError};
 use std::sync::Arc;
 
@@ -46,6 +46,7 @@ impl Hooks for Finisher {
         }
         writes.extend(adopted(ending));
         writes.extend(crate::deploy::host::host_check_done(ending));
+        writes.extend(crate::deploy::forgotten_reach(ending.operation, ending.plan));
         writes.extend(crate::background::target_records(&*self.reader, ending).await?);
         writes.extend(crate::deploy::scope_records(&*self.reader, ending).await?);
         Ok(writes)
@@ -59,6 +60,10 @@ impl Hooks for Finisher {
             stacks.extend(self.reader.objects(&query).await?.items.into_iter().map(|it| StackId::new(it.id)));
         }
         Ok(stacks)
+    }
+
+    async fn reach(&self, operation: &OperationId) -> Result<Reach, StoreError> {
+        crate::deploy::stored_reach(&*self.reader, operation).await
     }
 }
 

@@ -5,7 +5,7 @@ use crate::handle::TaskChannels;
 use crate::hooks::Ending;
 use crate::lease::{Lease, LeaseEnd};
 use crate::lookup::OwnedIds;
-use crate::owners::{Bystanders, OwnerSearch};
+use crate::owners::{Asker, Bystanders, OwnerSearch};
 use crate::place::PlaceChecks;
 use crate::private::{PendingPrivate, PrivateSlots};
 use crate::receipts::Receipts;
@@ -158,7 +158,8 @@ impl Driver {
             options.limits.concurrency,
             options.missing_plugin_millis,
         );
-        let owners = Arc::new(crate::engine::owner_search(shared, Arc::clone(&plan), calls.actor.clone()));
+        let (actor, asker) = (calls.actor.clone(), Asker::run(calls.operation.clone()));
+        let owners = Arc::new(crate::engine::owner_search(shared, Arc::clone(&plan), actor, asker));
         let resumed = (start_mode != StartMode::Start).then_some(&operation);
         Self {
             shared: Arc::clone(shared),

@@ -5,7 +5,7 @@ use crate::discover::{DiscoverRequest, Discoveries};
 use crate::driver::{Driver, DriverParts, PreviousOwner, StartMode};
 use crate::lease::Lease;
 use crate::observe::Observer;
-use crate::owners::OwnerSearch;
+use crate::owners::{Asker, OwnerSearch, Reach};
 use crate::rate::Rates;
 use crate::recovery::{LoadError, load};
 use crate::shared::{RunPermit, Shared};
@@ -281,8 +281,8 @@ impl Engine {
     }
 
     /// Prepares the searches for other rows that have the objects which a plan deletes.
-    pub fn owner_search(&self, plan: Arc<Plan>, actor: ActorId) -> OwnerSearch {
-        owner_search(&self.shared, plan, actor)
+    pub fn owner_search(&self, plan: Arc<Plan>, actor: ActorId, reach: Reach) -> OwnerSearch {
+        owner_search(&self.shared, plan, actor, Asker::Plan(reach))
     }
 
     /// Asks plugins about the steps that change their objects. Returns the reviews that have a warning or a rejection.
@@ -339,8 +339,8 @@ impl Engine {
     }
 }
 
-pub(crate) fn owner_search(shared: &Shared, plan: Arc<Plan>, actor: ActorId) -> OwnerSearch {
-    OwnerSearch::new(observer(shared), Arc::clone(&shared.hooks), plan, actor)
+pub(crate) fn owner_search(shared: &Shared, plan: Arc<Plan>, actor: ActorId, asker: Asker) -> OwnerSearch {
+    OwnerSearch::new(observer(shared), Arc::clone(&shared.hooks), plan, actor, asker)
 }
 
 fn observer(shared: &Shared) -> Observer {

@@ -1,5 +1,6 @@
 //! Hooks through which `control` takes part in an operation.
 
+use crate::Reach;
 use async_trait::async_trait;
 use formwork_model::{
     Failure, OperationId, OperationStatus, Plan, ProjectId, Row, RowRef, StackId, Timestamp,
@@ -22,6 +23,14 @@ pub trait Hooks: Send + Sync + 'static {
     /// [`StoreError`].
     async fn stacks(&self, _project: &ProjectId) -> Result<Vec<StackId>, StoreError> {
         Ok(Vec::new())
+    }
+
+    /// The other stacks whose targets an operation may connect to, to compare their objects with one that it deletes.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    async fn reach(&self, _operation: &OperationId) -> Result<Reach, StoreError> {
+        Ok(Reach::Project)
     }
 }
 

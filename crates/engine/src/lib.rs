@@ -63,7 +63,7 @@ pub use monitor::Monitor;
 pub use opinions::AskRequest;
 pub use options::EngineOptions;
 pub use owner_name::{owner_id, server_of};
-pub use owners::{OwnerSearch, addresses_differ};
+pub use owners::{OwnerSearch, Reach, addresses_differ};
 pub use place::Misplaced;
 pub use private::FreshPrivate;
 pub use rate::Share;

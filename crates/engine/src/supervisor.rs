@@ -3,6 +3,7 @@
 
 use crate::driver::{Driver, PreviousOwner, Stop};
 use crate::handle::{Finished, TaskChannels};
+use crate::owners::OUTSIDER;
 use crate::recovery::{LoadError, load};
 use crate::shared::Shared;
 use formwork_model::{Failure, OperationId, WireCode};
@@ -46,7 +47,7 @@ pub(crate) async fn supervise(
                 );
             }
             Stop::Fault(StoreError::Referenced { row, by }) if !channels.refused.contains_key(&row) => {
-                tracing::warn!(%row, "other stacks refer to an object that would be deleted; keeping it");
+                tracing::warn!(%row, ?by, "other stacks refer to an object that would be deleted; keeping it");
                 channels.refused.insert(row, still_referenced(&by));
                 budget.discount_last();
             }
@@ -111,12 +112,11 @@ async fn reopen(
     }
 }
 
-/// The failure for a resource that cannot be deleted because other stacks refer to it.
+/// The failure for a resource that cannot be deleted because other stacks refer to it. It does not name them, since
+/// whoever reads the operation's events may not be allowed to see them.
 fn still_referenced(by: &[Referrer]) -> Failure {
-    let named: Vec<_> = by.iter().map(|from| format!("`{}` of `{}`", from.label, from.stack)).collect();
-    let message = format!("It can't be deleted: {} still refers to it.", named.join(", "));
-    let entry = |from: &Referrer| json!({ "formation_id": from.stack, "logical_id": from.label });
-    let references: Vec<_> = by.iter().map(entry).collect();
+    let message = format!("It can't be deleted: {OUTSIDER} still refers to it. Plan again to see which.");
+    let references = vec![json!({ "formation_id": "(hidden)", "logical_id": "(hidden)" }); by.len()];
     Failure::new(WireCode::StillReferenced, message).meta(json!({ "references": references }))
 }
 

@@ -248,6 +248,7 @@ impl StackPolicies {
         demand_resumed(stack)?;
         let effect = Effect::Stack(stack.doc.label.clone());
         let p = &self.redeclarer.deployer.clear(p, project, Purpose::Apply, effect.into()).await?;
+        self.stacks.confine_policy_run(p, project, &stack.doc.label).await?;
         let reaped = self.stacks.reaped(project).await?;
         let mut rows = self.reader.rows(&stack.id).await?;
         rows.retain(|row| !reaped.hides(row));

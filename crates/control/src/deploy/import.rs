@@ -155,10 +155,10 @@ impl Deployer {
         let is_seen =
             |owner: &Row| owner.target() == Some(&wanted.target) && rows.iter().any(|row| row.id == owner.id);
         let Some(owner) = owners.iter().find(|owner| !is_seen(owner)) else { return Ok(None) };
-        Ok(Some(if p.hidden_stacks().await?.contains(&owner.stack) {
-            format!("is owned by {HIDDEN_RESOURCE}")
-        } else {
+        Ok(Some(if p.sees_row(owner).await? {
             format!("is owned by formation `{}`, as `{}`", owner.stack, owner.label)
+        } else {
+            format!("is owned by {HIDDEN_RESOURCE}")
         }))
     }
 

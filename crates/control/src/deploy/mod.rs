@@ -55,7 +55,10 @@ pub use decisions::Decisions;
 pub(crate) use decisions::check_decisions;
 pub use details::{ChangeDetails, PropertyChange};
 pub use drift::{DriftChange, DriftFound, ResourceDrift};
-pub(crate) use effects::{Clearance, Effect, Effects, HIDDEN_RESOURCE, Purpose, each_ref, forgotten_keeper};
+pub(crate) use effects::{
+    Clearance, Effect, Effects, HIDDEN_RESOURCE, Purpose, each_ref, forgotten_keeper, forgotten_reach,
+    stored_reach,
+};
 pub(crate) use place_records::scope_records;
 pub(crate) use places::{Arrivals, Places};
 pub(crate) use safety::{Consent, FinishedPlan, Forecast, Overwrite, PreparedPlan, ResourceKey, Run, key_of};

@@ -155,6 +155,15 @@ impl<'a> Scopes<'a> {
         Ok(scopes)
     }
 
+    /// Keeps the plugin from being asked about a location's target.
+    pub(crate) async fn use_only_record_of(&mut self, location: Location<'_>) -> Result<(), ControlError> {
+        if let Some(target) = self.target(location).await? {
+            let scopes = BTreeSet::from_iter(recorded(&*self.deployer.reader, &target.id).await?);
+            self.by_target.entry(target.id).or_insert(scopes);
+        }
+        Ok(())
+    }
+
     /// Records the scopes that plugins reported for targets that have none. Planning must not call this.
     pub(crate) async fn record(self) -> Result<(), ControlError> {
         let records = self.unrecorded;

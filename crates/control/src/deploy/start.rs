@@ -49,6 +49,7 @@ impl Deployer {
         let plan = prepared.plan;
         let secret_reads = principal.records_to_start()?;
         records.extend(keeper_writes(&plan, &principal.actor));
+        records.extend(principal.reach_write(&operation, &plan).await?);
         let decided = decided_steps(&plan, &prepared.rows, decisions)?;
         records.extend(
             self.demand_host_to_start(principal, project, &operation, (&plan, &prepared.rows)).await?,

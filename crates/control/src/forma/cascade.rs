@@ -8,6 +8,7 @@ use super::targets::TargetReplacements;
 use super::{FormaPlanner, FormaStacks};
 use crate::ControlError;
 use crate::deploy::target_replacement::{cannot_move, last_key, leaving};
+use crate::deploy::{Clearance, HIDDEN_RESOURCE};
 use formwork_forma_model::{Forma, stack_id};
 use formwork_model::{
     Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, Json, Matching, Mode, OnFailure, Ownership,
@@ -81,6 +82,7 @@ impl FormaPlanner {
     /// A dependent that cannot be changed: it belongs to a formation, or has no object to re-apply.
     pub(crate) async fn extend(
         &self,
+        p: &Clearance,
         input: &mut FormaPlanInput,
         plan: &Plan,
         on_failure: OnFailure,
@@ -91,7 +93,11 @@ impl FormaPlanner {
         let mut known = Rows::new();
         for Dependent { row, goes } in &reached {
             let Some(key) = self.stacks.key_of_stack(desired, &row.stack).await? else {
-                found.push(formation_dependent_error(row));
+                found.push(if p.sees_row(row).await? {
+                    formation_dependent_error(row)
+                } else {
+                    hidden_error()
+                });
                 continue;
             };
             let resource = self.stacks.following(&desired.project, row, &mut known).await?;
@@ -101,7 +107,7 @@ impl FormaPlanner {
                 continue;
             }
             let Some(resource) = resource else {
-                found.push(unknown_outcome_error(row));
+                found.push(if p.sees_row(row).await? { unknown_outcome_error(row) } else { hidden_error() });
                 continue;
             };
             stack.resources.push(resource);
@@ -169,6 +175,7 @@ impl FormaPlanner {
     /// The blocking resources, at the source location of each changed configuration key.
     pub(super) async fn demand_portable(
         &self,
+        p: &Clearance,
         forma: &Forma,
         replacements: &TargetReplacements,
         plan: &Plan,
@@ -192,7 +199,11 @@ impl FormaPlanner {
                     self.deployer.why_stuck(&row, target.label.as_str(), leaving.contains(referrer))
                 {
                     let stack = self.stacks.name_of_stack(&row.stack).await?;
-                    standing.push(format!("`{stack}/{}/{}` {why}", row.type_name, row.label));
+                    standing.push(if p.sees_row(&row).await? {
+                        format!("`{stack}/{}/{}` {why}", row.type_name, row.label)
+                    } else {
+                        format!("{HIDDEN_RESOURCE} {why}")
+                    });
                 }
             }
             standing.sort();
@@ -345,6 +356,12 @@ fn formation_dependent_error(row: &Row) -> Diagnostic {
     );
     Diagnostic::error(DiagnosticCode::DependentNotDeclared, Path::root(), message)
         .hint("deploy the formation without that reference first")
+}
+
+fn hidden_error() -> Diagnostic {
+    let message = format!("This change would also affect {HIDDEN_RESOURCE}");
+    Diagnostic::error(DiagnosticCode::DependentNotDeclared, Path::root(), message)
+        .hint("ask an admin to plan this change")
 }
 
 fn unknown_outcome_error(row: &Row) -> Diagnostic {

@@ -312,6 +312,9 @@ impl Formae {
             self.stacks.cover_expiry(&self.deployer, (p, project), expired, &others).await?;
         }
         let p = self.deployer.clear(p, project, Purpose::Destroy, Effects::on_stacks(stacks)).await?;
+        if let DestroySelector::Stack(stack) = &request.what {
+            self.stacks.confine_policy_run(&p, project, stack).await?;
+        }
         let targets = all.iter().filter(|(label, _)| label == TARGET_STACK).flat_map(|(_, rows)| rows);
         let deleted = targets.filter(|row| going.contains(&row.id));
         let effects: Effects = deleted.map(|row| Effect::ChangeTarget(row.label.to_string())).collect();

@@ -5,6 +5,7 @@ use super::policies::{PolicyDoc, effective, users_of};
 use super::settings::SettingChange;
 use super::stacks::StackDoc;
 use super::{FormaPlanner, FormaStacks};
+use crate::access::actors::{EXPIRER, RECONCILER};
 use crate::deploy::{Clearance, Deployer, Effect, Effects, Purpose};
 use crate::query::Query;
 use crate::{ControlError, Principal, Role};
@@ -175,6 +176,38 @@ impl FormaStacks {
         self.cover_policies(p, project, edits).await
     }
 
+    /// Keeps the run of a stack's policy from reading other stacks, if a limited caller has set one of its policies.
+    pub(crate) async fn confine_policy_run(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        stack: &str,
+    ) -> Result<(), ControlError> {
+        if [EXPIRER, RECONCILER].contains(&p.actor.as_str())
+            && !self.limited_authors(project, stack, |_| true).await?.is_empty()
+        {
+            p.confine();
+        }
+        Ok(())
+    }
+
+    /// The limited callers who last changed a stack's policies, or those of its named ones that `counts` selects.
+    async fn limited_authors(
+        &self,
+        project: &ProjectId,
+        stack: &str,
+        counts: fn(&Json) -> bool,
+    ) -> Result<Vec<Author>, ControlError> {
+        let Some(record) = self.known_stack(project, stack).await?.record else { return Ok(Vec::new()) };
+        let doc = StackDoc::read(&record)?;
+        let mut named = self.policy_docs(project).await?;
+        named.retain(|it| counts(&it.policy) && doc.shared_policies().any(|label| label == it.label));
+        let mut authors: Vec<Author> = named.into_iter().filter_map(|it| it.author).collect();
+        authors.extend(doc.policy_author);
+        authors.retain(|author| author.is_limited);
+        Ok(authors)
+    }
+
     /// Authorises the cascade of an expired stack into `others` with the permissions that the authors of its TTL have now.
     /// Those stacks may have begun to refer to it after the TTL was set.
     ///
@@ -187,14 +220,10 @@ impl FormaStacks {
         stack: &str,
         others: &[String],
     ) -> Result<(), ControlError> {
-        let Some(record) = self.known_stack(project, stack).await?.record else { return Ok(()) };
-        let doc = StackDoc::read(&record)?;
-        let mut named = self.policy_docs(project).await?;
-        named.retain(|it| cascades(&it.policy) && doc.shared_policies().any(|label| label == it.label));
-        let mut authors: Vec<Author> = named.into_iter().filter_map(|it| it.author).collect();
-        authors.extend(doc.policy_author);
-        authors.retain(|author| author.is_limited && !others.is_empty());
-        for Author { actor, .. } in authors {
+        if others.is_empty() {
+            return Ok(());
+        }
+        for Author { actor, .. } in self.limited_authors(project, stack, cascades).await? {
             let author = match self.authenticator.resume(&actor, self.clock.now()).await {
                 Err(IdentityError::InvalidToken) => {
                     Principal { actor, role: Role::User, subject: Arc::default(), ..expirer.clone() }

@@ -276,7 +276,7 @@ impl FormaPlanner {
             self.complete_patch(&mut input).await?;
         }
         let mut planning = self.plan_adopting_found(p, &mut input).await?;
-        self.demand_portable(&request.forma, &replacements, &planning.plan, &input.rows).await?;
+        self.demand_portable(p, &request.forma, &replacements, &planning.plan, &input.rows).await?;
         // If the full plan changes no target after all, plan without their stack.
         if input.desired.stacks.iter().any(|stack| is_target_stack(&stack.id))
             && !changes_targets(&planning.plan)
@@ -334,7 +334,7 @@ impl FormaPlanner {
         on_failure: OnFailure,
     ) -> Result<PlanOutput, ControlError> {
         input.exclusion.demand_unaffected(&planning.plan)?;
-        while self.extend(input, &planning.plan, on_failure).await? {
+        while self.extend(p, input, &planning.plan, on_failure).await? {
             self.load(p, input).await?;
             planning = self.consulted_plan(p, input).await?;
             input.exclusion.demand_unaffected(&planning.plan)?;

@@ -162,7 +162,8 @@ impl Bystanders {
     async fn read(&self, row: &Row) -> Sight {
         let Some(object) = &row.current else { return Ok(None) };
         let Some(pinned) = self.search.plan.types.get(&object.type_name) else { return Ok(None) };
-        match self.search.observe(pinned, Held { row, object }).await.map_err(|error| error.to_string())? {
+        let held = Held { row, object };
+        match self.search.observe(pinned, held, held).await.map_err(|error| error.to_string())? {
             Observation::Present { properties, .. } => {
                 let seen = observed_as_declared(object, &properties);
                 let changes = drift(&pinned.schema, &pinned.capabilities, object, &seen, Some(&object.sent));

@@ -1,11 +1,44 @@
 //! Decides from their properties whether two objects are one, where their native ids do not.
 
-use formwork_model::{Json, Object, PinnedType, canonical_bytes, sha256_hex};
+use super::addresses_differ;
+use formwork_model::{Json, Object, PinnedType, canonical_bytes, same, sha256_hex};
 use formwork_planner::with_plain_path;
 use formwork_rules::{is_in_id, is_place_key, without_id_suffix};
 
 /// The shortest id that counts as generated if it has a digit.
 const GENERATED_ID_BYTES: usize = 8;
+
+/// The result of comparing two objects that may be one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Likeness {
+    Alike,
+    Different,
+    Unknown,
+}
+
+/// Whether nothing in two sets of properties tells their objects apart.
+pub(super) fn are_alike(pinned: &PinnedType, one: &Json, other: &Json) -> bool {
+    if !pinned.abilities().plans {
+        return same(one, other);
+    }
+    mark(pinned, one).is_some_and(|one| Some(one) == mark(pinned, other))
+}
+
+/// Compares two objects by their last writes alone. Different values prove little: the later write may have overwritten
+/// the earlier one. Only another id or another place does.
+pub(super) fn compare_records(
+    pinned: &PinnedType,
+    [one, other]: [&Object; 2],
+    share_place: bool,
+) -> Likeness {
+    let (left, right) = (one.echo.comparable(), other.echo.comparable());
+    if are_alike(pinned, &left, &right) {
+        return Likeness::Alike;
+    }
+    let has_other_id = one.native_id != other.native_id && provider_id(one) != provider_id(other);
+    let is_elsewhere = !share_place && pinned.abilities().plans && addresses_differ(&left, &right, true);
+    if has_other_id || is_elsewhere { Likeness::Different } else { Likeness::Unknown }
+}
 
 /// The provider's own id of an object whose provider plans. It may be empty or constant.
 pub(super) fn provider_id(object: &Object) -> String {

@@ -1,17 +1,19 @@
 //! Finds the other rows that have an object, before it is deleted.
 //!
 //! Two objects are one only on evidence: the same type, the same place (`places.rs`), and an equal native id or equal
-//! properties (`evidence.rs`). The rows come from the store, so a search gives the same result after a crash.
+//! properties (`evidence.rs`). The rows come from the store, so a search gives the same result after a crash. It
+//! connects only to the targets that its caller may reach (`reach.rs`).
 
 mod bystanders;
 mod evidence;
 mod index;
 mod places;
+mod reach;
 
 use crate::Hooks;
 use crate::observe::Observer;
 pub(crate) use bystanders::Bystanders;
-use evidence::{is_specific, mark, provider_id};
+use evidence::{Likeness, are_alike, compare_records, is_specific, mark, provider_id};
 use formwork_engine_core::OtherOwner;
 use formwork_model::{
     Action, ActorId, Failure, Json, NativeId, Object, Observation, PinnedType, Plan, Row, RowId, TypeName,
@@ -24,6 +26,8 @@ use futures_util::future::BoxFuture;
 use index::{Index, Key};
 pub use places::addresses_differ;
 use places::{KnownTargets, Relation};
+pub use reach::Reach;
+pub(crate) use reach::{Asker, OUTSIDER};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::OnceCell;
@@ -41,6 +45,7 @@ pub struct OwnerSearch {
     hooks: Arc<dyn Hooks>,
     plan: Arc<Plan>,
     actor: ActorId,
+    asker: Asker,
     /// The types whose providers plan, and of which the plan may delete an object.
     indexed: BTreeSet<TypeName>,
     index: Mutex<Index>,
@@ -77,7 +82,13 @@ struct Doomed<'a> {
 }
 
 impl OwnerSearch {
-    pub(crate) fn new(observer: Observer, hooks: Arc<dyn Hooks>, plan: Arc<Plan>, actor: ActorId) -> Self {
+    pub(crate) fn new(
+        observer: Observer,
+        hooks: Arc<dyn Hooks>,
+        plan: Arc<Plan>,
+        actor: ActorId,
+        asker: Asker,
+    ) -> Self {
         let deleting = plan.steps.iter().filter(|step| {
             matches!(step.action, Action::Delete { .. } | Action::Cleanup { .. })
                 || step.undo == Undo::DeleteCreated
@@ -85,7 +96,7 @@ impl OwnerSearch {
         let mut indexed: BTreeSet<TypeName> = deleting.map(|step| step.type_name.clone()).collect();
         indexed.retain(|name| plan.types.get(name).is_some_and(|pinned| pinned.abilities().plans));
         let (index, targets) = (Mutex::default(), tokio::sync::Mutex::default());
-        Self { observer, hooks, plan, actor, indexed, index, is_loaded: OnceCell::new(), targets }
+        Self { observer, hooks, plan, actor, asker, indexed, index, is_loaded: OnceCell::new(), targets }
     }
 
     /// Notes rows that the operation has changed.
@@ -214,23 +225,27 @@ impl OwnerSearch {
         let project =
             record.as_ref().and_then(|it| it.project.clone()).unwrap_or_else(|| self.plan.project.clone());
         let is_foreign = project != self.plan.project;
-        let is_certain = match self.relation(own, other, &project).await? {
+        let is_open = !is_foreign && self.reaches(other.row).await?;
+        let is_certain = match self.relation(own, (other, is_open), &project).await? {
             Relation::Apart => return Ok(None),
             Relation::Same if has_same_id && !has_constant_id(doomed, other.object) => true,
             Relation::Same if !doomed.pinned.capabilities.read => return Ok(None),
             // Another project's objects are not read, and a doubt about them must not block this one.
             _ if is_foreign => return Ok(None),
-            _ if !self.look_alike(doomed, other).await? => return Ok(None),
-            Relation::Same => true,
-            // An identity includes the part of the place, if its object has one.
-            Relation::Overlapping => plans && !is_made_up(own) && has_same_id,
-            Relation::Unknown => false,
+            relation => match (self.likeness(doomed, (other, is_open), relation).await?, relation) {
+                (Likeness::Different, _) => return Ok(None),
+                (Likeness::Alike, Relation::Same) => true,
+                // An identity includes the part of the place, if its object has one.
+                (Likeness::Alike, Relation::Overlapping) => plans && !is_made_up(own) && has_same_id,
+                _ => false,
+            },
         };
         let label = &other.row.label;
         let stack =
             record.as_ref().and_then(|it| it.doc["label"].as_str().or_else(|| it.doc["name"].as_str()));
         let name = match stack {
             _ if is_foreign => "a resource of another project".to_owned(),
+            _ if !self.may_name(other.row) => OUTSIDER.to_owned(),
             _ if other.row.id == own.row.id => format!("the new `{label}`"),
             Some(stack) if other.row.stack != own.row.stack => format!("`{label}` in stack `{stack}`"),
             _ => format!("`{label}`"),
@@ -243,48 +258,73 @@ impl OwnerSearch {
         }))
     }
 
-    /// Whether reads of two objects fail to tell them apart. One that is gone is not the other.
-    async fn look_alike(&self, doomed: &Doomed<'_>, other: Held<'_>) -> Result<bool, Stopped> {
-        let pinned = doomed.pinned;
-        if !pinned.capabilities.read {
-            return Ok(!has_constant_id(doomed, other.object));
-        }
-        let are_alike = |one: &Json, other: &Json| {
-            if !pinned.abilities().plans {
-                return same(one, other);
-            }
-            mark(pinned, one).is_some_and(|one| Some(one) == mark(pinned, other))
+    /// Compares two objects. `is_open` says whether the search may connect to the other one's target.
+    async fn likeness(
+        &self,
+        doomed: &Doomed<'_>,
+        (other, is_open): (Held<'_>, bool),
+        relation: Relation,
+    ) -> Result<Likeness, Stopped> {
+        let own = doomed.held;
+        let is_alike = if !doomed.pinned.capabilities.read {
+            !has_constant_id(doomed, other.object)
+        } else if is_open {
+            self.look_alike(doomed, other, other).await?
+        } else if self.have_one_configuration(own, other).await? {
+            self.look_alike(doomed, other, own).await?
+        } else {
+            return Ok(compare_records(
+                doomed.pinned,
+                [own.object, other.object],
+                relation == Relation::Same,
+            ));
         };
-        match (self.live(doomed).await?, self.read(pinned, other).await?) {
-            (Ok(Some(own)), Ok(Some(other))) => Ok(are_alike(&own, &other)),
+        Ok(if is_alike { Likeness::Alike } else { Likeness::Different })
+    }
+
+    /// Whether reads of two objects fail to tell them apart. One that is gone is not the other. `other` is read at the
+    /// target of `at`.
+    async fn look_alike(&self, doomed: &Doomed<'_>, other: Held<'_>, at: Held<'_>) -> Result<bool, Stopped> {
+        let pinned = doomed.pinned;
+        let (own_echo, other_echo) = (&doomed.held.object.echo, &other.object.echo);
+        match (self.live(doomed).await?, self.read(pinned, other, at).await?) {
+            (Ok(Some(own)), Ok(Some(other))) => Ok(are_alike(pinned, &own, &other)),
             (Ok(None), _) | (_, Ok(None)) => Ok(false),
-            _ if are_alike(&doomed.held.object.echo.comparable(), &other.object.echo.comparable()) => {
-                Ok(true)
+            _ if are_alike(pinned, &own_echo.comparable(), &other_echo.comparable()) => Ok(true),
+            (Ok(_), Err(reason)) if !self.may_name(other.row) => {
+                tracing::warn!(row = %other.row.id, reason, "cannot read an object that may be the deleted one");
+                Err(Stopped::Unread(format!("{OUTSIDER} could not be read")))
             }
             (Err(reason), _) | (_, Err(reason)) => Err(Stopped::Unread(reason)),
         }
     }
 
     async fn live(&self, doomed: &Doomed<'_>) -> Result<Result<Option<Json>, String>, StoreError> {
-        doomed.live.get_or_try_init(|| self.read(doomed.pinned, doomed.held)).await.cloned()
+        doomed.live.get_or_try_init(|| self.read(doomed.pinned, doomed.held, doomed.held)).await.cloned()
     }
 
-    /// An object's properties, `None` if it is gone, or why it could not be read.
+    /// An object's properties at the target of `at`, `None` if it is gone, or why it could not be read.
     async fn read(
         &self,
         pinned: &PinnedType,
         held: Held<'_>,
+        at: Held<'_>,
     ) -> Result<Result<Option<Json>, String>, StoreError> {
-        Ok(match self.observe(pinned, held).await? {
+        Ok(match self.observe(pinned, held, at).await? {
             Observation::Present { properties, .. } => Ok(Some(properties.comparable())),
             Observation::Gone { .. } => Ok(None),
             Observation::Failed { message, .. } => Err(message),
         })
     }
 
-    async fn observe(&self, pinned: &PinnedType, held: Held<'_>) -> Result<Observation, StoreError> {
+    async fn observe(
+        &self,
+        pinned: &PinnedType,
+        held: Held<'_>,
+        at: Held<'_>,
+    ) -> Result<Observation, StoreError> {
         let project = &self.plan.project;
-        let target = self.target_of(held, project).await?;
+        let target = self.target_of(at, project).await?;
         let context = CallContext::observing(project.clone(), self.actor.clone(), self.observer.clock.now());
         let reading =
             self.observer.observe_one(held.row, held.object, target.as_ref(), &pinned.capabilities, context);

@@ -31,11 +31,12 @@ pub(super) struct KnownTargets {
 }
 
 impl OwnerSearch {
-    /// The relation of the place of a doomed object to that of an object of `project`.
+    /// The relation of the place of a doomed object to that of an object of `project`. `is_open` says whether the
+    /// search may connect to that one's target.
     pub(super) async fn relation(
         &self,
         own: Held<'_>,
-        other: Held<'_>,
+        (other, is_open): (Held<'_>, bool),
         project: &ProjectId,
     ) -> Result<Relation, StoreError> {
         let is_foreign = *project != self.plan.project;
@@ -49,7 +50,7 @@ impl OwnerSearch {
         if first.id == second.id {
             return Ok(Relation::Same);
         }
-        let (here, there) = (self.scope_of(&first, false).await?, self.scope_of(&second, is_foreign).await?);
+        let (here, there) = (self.scope_of(&first, true).await?, self.scope_of(&second, is_open).await?);
         if !here.is_empty() && !there.is_empty() {
             return Ok(if here == there {
                 Relation::Same
@@ -72,6 +73,19 @@ impl OwnerSearch {
             Relation::Apart
         } else {
             Relation::Unknown
+        })
+    }
+
+    /// Whether the targets of two objects of the plan's project are interchangeable, their secrets included.
+    pub(super) async fn have_one_configuration(
+        &self,
+        own: Held<'_>,
+        other: Held<'_>,
+    ) -> Result<bool, StoreError> {
+        let project = &self.plan.project;
+        Ok(match (self.target_of(own, project).await?, self.target_of(other, project).await?) {
+            (Some(first), Some(second)) => same(&config(&first), &config(&second)),
+            _ => [own, other].iter().all(|held| held.object.target.name.as_str().is_empty()),
         })
     }
 
@@ -98,9 +112,8 @@ impl OwnerSearch {
         Ok(row)
     }
 
-    /// The recorded scope of a target, or else the one that its plugin reports; empty if neither is known. Another
-    /// project's target is never contacted.
-    async fn scope_of(&self, target: &Row, is_foreign: bool) -> Result<Scope, StoreError> {
+    /// The recorded scope of a target, or else the one that its plugin reports if `may_ask`; empty if neither is known.
+    async fn scope_of(&self, target: &Row, may_ask: bool) -> Result<Scope, StoreError> {
         let key = (target.id.clone(), target.revision);
         let mut known = self.targets.lock().await;
         if let Some(scope) = known.scopes.get(&key) {
@@ -108,7 +121,11 @@ impl OwnerSearch {
         }
         let reader = self.observer.store.reader();
         let mut scope = ScopeRecord::of(&*reader, target).await?.scope;
-        if scope.is_none() && !is_foreign {
+        if scope.is_none() {
+            if !may_ask {
+                // Not remembered: another row of that target may be within reach.
+                return Ok(Scope::default());
+            }
             let endpoint = target.clone().into();
             let reported =
                 self.observer.scope(&self.plan.project, &self.actor, &endpoint, Share::Whole).await;

@@ -315,8 +315,8 @@ async fn what_another_stack_refers_to_stays_and_the_failure_names_who_refers() {
     assert_eq!(
         errors,
         [
-            r#""a": "It can't be deleted: `x` of `other0` still refers to it.""#,
-            r#""c": "It can't be deleted: `x` of `other1` still refers to it.""#,
+            r#""a": "It can't be deleted: a resource of another stack still refers to it. Plan again to see which.""#,
+            r#""c": "It can't be deleted: a resource of another stack still refers to it. Plan again to see which.""#,
         ]
     );
     assert_eq!(world.provider.calls(Operation::Delete), 1, "only `b` was deleted");
@@ -347,7 +347,8 @@ async fn the_undo_of_what_another_stack_refers_to_by_now_is_refused_before_its_c
     let told = world.events("op").await;
     let told: Vec<_> = told.iter().filter_map(|event| event.failure.as_ref()).collect();
     assert!(
-        told.iter().any(|error| error.code == "STILL_REFERENCED" && error.message.contains("`x` of `other`")),
+        told.iter()
+            .any(|error| error.code == "STILL_REFERENCED" && error.message.contains("of another stack")),
         "{told:?}"
     );
 }

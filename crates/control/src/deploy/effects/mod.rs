@@ -10,11 +10,13 @@
 mod address;
 mod derive;
 mod list;
+mod reach;
 mod rules;
 mod targets;
 mod visibility;
 
 pub(crate) use list::{Effect, Effects, each_ref};
+pub(crate) use reach::{forgotten_reach, stored_reach};
 pub(crate) use rules::Purpose;
 pub(crate) use targets::forgotten_keeper;
 pub(super) use targets::keeper_writes;
@@ -59,6 +61,8 @@ struct Covered {
     lacks_to_run: BTreeSet<Lack>,
     /// Whether the caller lacks the permission for an effect that is not certain yet.
     is_doubtful: bool,
+    /// Whether it may read no stack that it does not change.
+    is_confined: bool,
     /// The secret references that are in the audit log already.
     audited: BTreeSet<String>,
 }

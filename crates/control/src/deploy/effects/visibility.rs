@@ -36,6 +36,25 @@ impl Clearance {
             || !Law::Effects.is_enforced()
     }
 
+    /// Whether messages may name a row, which may be of any project.
+    pub(crate) async fn sees_row(&self, row: &Row) -> Result<bool, ControlError> {
+        if self.is_admin() && self.is_unlimited() || !Law::Effects.is_enforced() {
+            return Ok(true);
+        }
+        if is_target_stack(&row.stack) {
+            return Ok(row.stack == target_stack(&self.project));
+        }
+        let record = self.deployer.reader.object(row.stack.as_str()).await?;
+        let Some(record) = record.filter(|it| it.project.as_ref() == Some(&self.project)) else {
+            return Ok(false);
+        };
+        Ok(if self.deployer.conventions.shares_targets(&row.stack) {
+            record.doc["label"].as_str().is_some_and(|label| self.sees_stack(label))
+        } else {
+            self.sees_formation(&row.stack)
+        })
+    }
+
     /// The stacks and formations of the project whose resources messages may not name.
     pub(in crate::deploy) async fn hidden_stacks(&self) -> Result<BTreeSet<StackId>, ControlError> {
         if self.is_unlimited() || !Law::Effects.is_enforced() {

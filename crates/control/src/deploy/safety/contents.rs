@@ -61,7 +61,7 @@ impl Deployer {
             return Ok(found);
         }
         let stack_names = self.conventions.stack_names(&*self.reader, project).await?;
-        let hidden = p.hidden_stacks().await?;
+        let (hidden, reach) = (p.hidden_stacks().await?, p.reach().await?);
         let others = self.rows_outside(prepared, &stack_names).await?;
         let rows: Vec<&Row> = prepared.rows.iter().chain(&others).collect();
         let residents = inventory::residents(prepared, &rows, &*self.catalog);
@@ -85,6 +85,10 @@ impl Deployer {
                     SameScope::Unknown => {
                         let (inner, outer) =
                             (loss.resident.location(project), loss.deletion.location(project));
+                        let stack = loss.resident.stack;
+                        if !reach.includes(stack) && plan.stacks.iter().all(|it| it.id != *stack) {
+                            reported.use_only_record_of(inner).await?;
+                        }
                         let rules = self.catalog.get(&loss.deletion.object.type_name);
                         let plans = rules.is_some_and(|it| it.abilities().plans);
                         match compare(&mut reported, inner, outer).await? {

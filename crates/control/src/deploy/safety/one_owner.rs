@@ -43,7 +43,7 @@ impl Deployer {
         if deletions.is_empty() {
             return Ok(());
         }
-        let search = self.engine.owner_search(Arc::clone(&prepared.plan), ACTOR.into());
+        let search = self.engine.owner_search(Arc::clone(&prepared.plan), ACTOR.into(), p.reach().await?);
         let mut owners = Vec::with_capacity(deletions.len());
         for batch in deletions.chunks(PARALLEL) {
             let searches: Vec<_> = batch.iter().map(|it| search.find(it.row, &it.object.native_id)).collect();

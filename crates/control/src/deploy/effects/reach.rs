@@ -1,0 +1,97 @@
+//! The stacks that a request may read although it does not change them.
+//!
+//! Before a delete, the engine compares the object with those of other stacks. It may connect only to the targets of
+//! stacks that the caller could plan. An operation outlasts its request, so it keeps a record of those stacks.
+
+use super::Clearance;
+use super::rules::may_all;
+use crate::access::authorise::AccessRequest;
+use crate::access::stacks::{APPLY, FORMATION_SRN_TYPE, PLAN, stack_request};
+use crate::{ControlError, access};
+use formwork_engine::Reach;
+use formwork_iam::Srn;
+use formwork_model::{Action, OperationId, Plan, StackId, Step, Undo};
+use formwork_rules::Law;
+use formwork_store_core::{NewObject, ObjectWrite, Reader, StoreError};
+use serde::Deserialize as _;
+use std::collections::BTreeSet;
+
+/// The object type of the records.
+const REACH: &str = "operation_reach";
+const PLAN_FORMATION: &str = "formations:PlanFormation";
+
+impl Clearance {
+    /// Keeps the request from reading other stacks, because it acts for a limited caller who is not present.
+    pub(crate) fn confine(&self) {
+        self.covered().is_confined = true;
+    }
+
+    /// The stacks and formations whose objects the request may read.
+    pub(in crate::deploy) async fn reach(&self) -> Result<Reach, ControlError> {
+        if self.covered().is_confined && Law::Effects.is_enforced() {
+            return Ok(Reach::Stacks(BTreeSet::new()));
+        }
+        let project = &self.project;
+        let may_plan = |srn: Srn| access::may(self, &AccessRequest::new(PLAN_FORMATION, project, srn));
+        let reads_all =
+            may_all(self, project, &[PLAN, APPLY]) && may_plan(Srn::unknown(project, FORMATION_SRN_TYPE));
+        if reads_all || !Law::Effects.is_enforced() {
+            return Ok(Reach::Project);
+        }
+        let conventions = self.deployer.conventions;
+        let mut names = conventions.stack_names(&*self.deployer.reader, project).await?;
+        names.retain(|id, name| {
+            if conventions.shares_targets(id) {
+                [PLAN, APPLY]
+                    .into_iter()
+                    .any(|action| access::may(self, &stack_request(action, project, name)))
+            } else {
+                may_plan(Srn::new(project, FORMATION_SRN_TYPE, id.as_str()))
+            }
+        });
+        Ok(Reach::Stacks(names.into_keys().collect()))
+    }
+
+    /// The write that limits the reach of an operation, if it needs one.
+    pub(in crate::deploy) async fn reach_write(
+        &self,
+        operation: &OperationId,
+        plan: &Plan,
+    ) -> Result<Option<ObjectWrite>, ControlError> {
+        if !may_delete(plan) {
+            return Ok(None);
+        }
+        let Reach::Stacks(stacks) = self.reach().await? else { return Ok(None) };
+        Ok(Some(ObjectWrite::Insert(NewObject {
+            id: record_id(operation),
+            type_name: REACH.to_owned(),
+            project: None,
+            doc: serde_json::json!({ "stacks": stacks }),
+            keys: Vec::new(),
+            links: Vec::new(),
+        })))
+    }
+}
+
+/// The reach that an operation was started with. A damaged record allows nothing.
+pub(crate) async fn stored_reach(reader: &dyn Reader, operation: &OperationId) -> Result<Reach, StoreError> {
+    Ok(reader.object(&record_id(operation)).await?.map_or(Reach::Project, |record| {
+        Reach::Stacks(BTreeSet::<StackId>::deserialize(&record.doc["stacks"]).unwrap_or_default())
+    }))
+}
+
+/// The write that removes the record of an operation that ends, if it may have one.
+pub(crate) fn forgotten_reach(operation: &OperationId, plan: &Plan) -> Option<ObjectWrite> {
+    may_delete(plan).then(|| ObjectWrite::Delete { id: record_id(operation) })
+}
+
+fn may_delete(plan: &Plan) -> bool {
+    let deletes = |step: &Step| {
+        matches!(step.action, Action::Delete { .. } | Action::Cleanup { .. }) || step.undo != Undo::Nothing
+    };
+    plan.steps.iter().any(deletes)
+}
+
+fn record_id(operation: &OperationId) -> String {
+    format!("rch_{operation}")
+}
