@@ -16,7 +16,9 @@ use formwork_engine_core::{
     Answer, AskAnswer, AskCall, Call, CallId, Found, Input, LookupCall, OwnerQuery, PermitRequest,
     ReadAnswer, ReadCall, Timer, TimerKey,
 };
-use formwork_model::{Failure, Fence, IntentKind, Plan, Row, StepId, Timestamp, TypeName, WireCode};
+use formwork_model::{
+    Action, Failure, Fence, IntentKind, Plan, Row, RowRef, StepId, Timestamp, TypeName, WireCode,
+};
 use formwork_plugin::ResourcePlugin;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
@@ -30,6 +32,8 @@ use tokio::time::Instant;
 pub(crate) struct Work {
     calls: Arc<Calls>,
     plan: Arc<Plan>,
+    /// The step that adopts an object, for each row that has one.
+    adoptions: BTreeMap<RowRef, StepId>,
     /// The maximum number of concurrent calls, reads and lookups.
     concurrency: usize,
     missing_plugin_millis: u64,
@@ -132,7 +136,9 @@ impl Work {
         concurrency: usize,
         missing_plugin_millis: u64,
     ) -> Self {
+        let adopting = plan.steps.iter().filter(|step| matches!(step.action, Action::Adopt { .. }));
         Self {
+            adoptions: adopting.map(|step| (step.row.clone(), step.id)).collect(),
             calls,
             plan,
             concurrency: concurrency.max(1),
@@ -250,14 +256,21 @@ impl Work {
     pub(crate) fn read(&mut self, call: ReadCall, row: Option<&Row>, location: TargetLocation) {
         let asked_at = self.calls.clock.now();
         let owner = row.map(|row| Box::new(OwningRow::of(row, &call.native_id)));
-        let mut places = places_of(row);
-        // The row of an object that is being adopted has no secret paths yet, so take them from the plan.
-        let adopting = self
-            .plan
-            .step(call.step)
-            .filter(|step| matches!(step.action, formwork_model::Action::Adopt { .. }));
-        places.extend(adopting.and_then(|step| step.before.as_ref()).into_iter().flat_map(digest_places));
+        let places = self.places_when_adopted(&call, row).unwrap_or_else(|| places_of(row));
         self.enqueue(QueuedCall::Read { call: Box::new(call), location, places, owner, asked_at });
+    }
+
+    /// The paths of the secrets in the plan's observation of an object that this operation adopts, and has not written.
+    ///
+    /// The guards of all its steps compare with that observation. The row's own paths would not do: it has none before the
+    /// adoption, and afterwards also those of values that equal any secret of the operation.
+    fn places_when_adopted(&self, call: &ReadCall, row: Option<&Row>) -> Option<SecretPlaces> {
+        let step = self.plan.step(call.step)?;
+        let adoption = self.plan.step(*self.adoptions.get(&step.row)?)?;
+        let is_adopted =
+            matches!(&adoption.action, Action::Adopt { native_id } if *native_id == call.native_id);
+        let is_unwritten = step.id == adoption.id || row.is_none_or(|row| row.intent.is_none());
+        adoption.before.as_ref().filter(|_| is_adopted && is_unwritten).map(digest_places)
     }
 
     /// Queues a question to a provider.
