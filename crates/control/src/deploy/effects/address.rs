@@ -1,7 +1,8 @@
 //! Compares the configurations of targets, to find a new target that leads where another one does.
 //!
 //! No plugin is called, because that call is what the comparison must prevent. It therefore sees only what the
-//! configurations spell out: two names for one server are two addresses. Only links in the file system are followed.
+//! configurations spell out: two names for one server are two addresses. Only the usual spellings of one name, and
+//! links in the file system, are recognised.
 
 use crate::deploy::import_calls::is_secret;
 use formwork_model::{Catalog, Expr, Json, Path, Planned, PlannedLeaf, Stored, Tree, as_text};
@@ -54,7 +55,7 @@ impl Setting {
             (Self::Text(one), Self::Text(other)) => {
                 let (left, right) = (std::path::Path::new(one), std::path::Path::new(other));
                 let is_nested = left.starts_with(right) || right.starts_with(left);
-                one.eq_ignore_ascii_case(other) || left.has_root() && right.has_root() && is_nested
+                is_spelling_of(one, other) || left.has_root() && right.has_root() && is_nested
             }
         }
     }
@@ -167,6 +168,12 @@ impl Address {
     }
 }
 
+/// Whether two texts differ only as `localhost` and `127.0.0.1` do, or in case, a scheme or a final dot.
+fn is_spelling_of(one: &str, other: &str) -> bool {
+    let [one, other] = [one, other].map(|text| serde_json::json!({ "address": text }));
+    !formwork_engine::addresses_differ(&one, &other, false)
+}
+
 /// Whether all settings overlap. A secret that only one side has makes no difference.
 fn overlap(one: &BTreeMap<String, Setting>, other: &BTreeMap<String, Setting>) -> bool {
     let keys: BTreeSet<&String> = one.keys().chain(other.keys()).collect();
@@ -236,6 +243,17 @@ mod tests {
         ] {
             assert_eq!(address(place, others).reaches(&stored), reaches, "{place} {others}");
         }
+    }
+
+    #[test]
+    fn another_spelling_of_a_host_reaches_it() {
+        let at = |host: &str| address(&format!("host={host}"), "user=admin password=!");
+        for (host, stored) in
+            [("localhost", "127.0.0.1"), ("::1", "LOCALHOST."), ("db.example.", "db.example")]
+        {
+            assert!(at(host).reaches(&at(stored)), "{host}");
+        }
+        assert!(!at("127.0.0.2").reaches(&at("127.0.0.1")));
     }
 
     #[test]
