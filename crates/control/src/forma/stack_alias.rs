@@ -5,18 +5,16 @@
 
 use super::address::Address;
 use super::plan::FormaPlanInput;
-use super::settings::SettingChange;
-use super::stacks::{FormerStack, NamedStack, RecordChanges, StackDoc, StackRecord};
+use super::stacks::{FormerStack, NamedStack, RecordChanges, StackDoc, StackRecord, all_stacks};
 use super::{FormaStacks, outputs};
 use crate::deploy::{Clearance, Effect};
-use crate::query::Query;
-use crate::{ApplyForma, ControlError, Principal};
+use crate::{ApplyForma, ControlError};
 use formwork_forma_model::{Forma, Stack};
 use formwork_model::{
-    Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Label, Matching, Mode, Ownership, Plan,
+    Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Label, Matching, Mode, Ownership, Path, Plan,
     ProjectId, StackDesired, StackKey, TypeName,
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// A rename that has not happened yet, or that an earlier apply did not finish.
 pub(super) struct StackRename {
@@ -113,15 +111,19 @@ impl FormaStacks {
     }
 
     /// Points the outputs of stacks outside the forma at the new addresses of the resources that a rename moves.
+    /// Returns a warning for each of those stacks that the caller may see.
+    ///
+    /// Those outputs keep their values, so the stacks do not join the plan, and it needs no permission on them.
     pub(super) async fn follow_renames(
         &self,
-        p: &Principal,
+        p: &Clearance,
         renames: &[StackRename],
         (named, plan): (&[NamedStack], &Plan),
         changes: &mut RecordChanges,
-    ) -> Result<(), ControlError> {
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let mut warnings = Vec::new();
         if renames.is_empty() {
-            return Ok(());
+            return Ok(warnings);
         }
         let is_renamed = |label: &str| renames.iter().any(|it| it.from.doc.label == label);
         let moves = plan.steps.iter().filter_map(|step| {
@@ -135,30 +137,31 @@ impl FormaStacks {
             ])
         });
         let moves: Vec<[Address<'_>; 2]> = moves.collect();
-        for record in self.visible_stacks(p, &plan.project, &Query::default(), "stack").await? {
-            let label = record.doc.label.as_str();
-            if record.doc.outputs.is_empty() || is_renamed(label) || named.iter().any(|it| it.label == label)
-            {
+        for object in all_stacks(&*self.reader, &plan.project).await? {
+            let StackRecord { id, mut doc, .. } = StackRecord::read(&object)?;
+            let label = doc.label.clone();
+            if doc.outputs.is_empty() || is_renamed(&label) || named.iter().any(|it| it.label == label) {
                 continue;
             }
-            let mut after = record.doc.clone();
+            let mut has_changed = false;
             for moved in &moves {
-                outputs::follow(&mut after.outputs, &plan.project, *moved);
+                has_changed |= outputs::follow(&mut doc.outputs, &plan.project, *moved);
             }
-            if after != record.doc {
-                changes
-                    .writes
-                    .push(self.known_stack(&plan.project, label).await?.write(&plan.project, &after));
-                changes.settings.extend(SettingChange::of_stack(
-                    &record.doc,
-                    &after,
-                    &BTreeMap::new(),
-                    |_| None,
-                ));
+            if has_changed {
+                warnings.extend(p.sees_stack(&label).then(|| outputs_follow(&label)));
+                let stack = NamedStack { label, id, record: Some(object), inherited: None };
+                changes.writes.push(stack.write(&plan.project, &doc));
             }
         }
-        Ok(())
+        Ok(warnings)
     }
+}
+
+fn outputs_follow(stack: &str) -> Diagnostic {
+    let message =
+        format!("The outputs of stack `{stack}` refer to a renamed stack, and will use its new label");
+    Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::of(["Stacks"]), message)
+        .hint(format!("change that label in the forma of `{stack}` too"))
 }
 
 /// Warns of old stacks that were last applied from another file. An alias that stays in the source may come to name

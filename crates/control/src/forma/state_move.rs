@@ -10,11 +10,11 @@ use super::stacks::{NamedStack, RecordChanges, StackDoc};
 use super::start::{StartForma, preview_forma, start_forma};
 use super::state::{Listed, address};
 use super::{State, outputs};
-use crate::access::stacks::APPLY;
+use crate::access::stacks::{APPLY, stack_request};
 use crate::deploy::{Clearance, Effects, FinishedPlan, PreparedPlan, Purpose};
 use crate::query::Query;
 use crate::state_edit::StateEdit;
-use crate::{AppliedForma, ControlError, Decisions, Principal};
+use crate::{AppliedForma, ControlError, Decisions, Principal, access};
 use formwork_forma_model::stack_id;
 use formwork_model::{
     Catalog as _, Label, Mode, OperationKind, PlanHash, ProjectId, Row, SecretSlots, StackKey, WireCode,
@@ -119,7 +119,7 @@ impl State {
         }
         rows.extend(self.reader.rows(&target_stack(project)).await?);
         let RecordChanges { writes, settings } =
-            self.records_after_move(project, [from, to], is_last, origin).await?;
+            self.records_after_move(p, project, [from, to], is_last, origin).await?;
         settings::attach(&mut plan, settings);
         let hash = plan.hash();
         let secrets = SecretSlots::new();
@@ -138,6 +138,7 @@ impl State {
     /// resource is removed when the operation ends, so its outputs move with the resource.
     async fn records_after_move(
         &self,
+        p: &Principal,
         project: &ProjectId,
         [from, to]: [Address<'_>; 2],
         is_last: bool,
@@ -171,6 +172,10 @@ impl State {
             let before = stack.record.as_ref().map(StackDoc::read).transpose()?;
             if before.as_ref() != Some(after) && !(is_last && label == from.stack) {
                 changes.writes.push(stack.write(project, after));
+            }
+            // A stack joins the plan with its settings. An output that only follows must not make the move need more rights.
+            if !access::may(p, &stack_request(APPLY, project, label)) {
+                continue;
             }
             changes.settings.extend(SettingChange::of_stack(
                 &before.unwrap_or_default(),
