@@ -26,7 +26,9 @@ impl Hooks for Finisher {
         for stack in &ending.plan.stacks {
             let Some(object) = self.reader.object(stack.id.as_str()).await? else { continue };
             if object.type_name == forma::STACK {
-                writes.extend(forma::emptied(&*self.reader, &stack.id, ending).await?);
+                if let Some(deletion) = forma::emptied(&*self.reader, &stack.id, ending).await? {
+                    writes.extend([deletion, crate::deploy::forgotten_guest(&stack.id)]);
+                }
                 continue;
             }
             let Ok(mut doc) = serde_json::from_value::<FormationDoc>(object.doc) else {

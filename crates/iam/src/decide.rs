@@ -3,6 +3,7 @@
 use crate::document::Statement;
 use crate::fit::Fit;
 use crate::{Context, Effect, PolicyDocument, Srn};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
@@ -92,6 +93,21 @@ impl Subject {
         !self.layers.is_empty() && self.layers.iter().all(|layer| *layer == Layer::Admin)
     }
 
+    /// The ids of the policies of each layer below the owner's.
+    pub fn ceilings(&self) -> BTreeSet<BTreeSet<String>> {
+        let ids = |layer: &Layer| match layer {
+            Layer::Admin => None,
+            Layer::Policies(policies) => Some(policies.iter().map(|policy| policy.id.clone()).collect()),
+        };
+        self.layers.iter().skip(1).filter_map(ids).collect()
+    }
+
+    /// Whether it certainly allows all that another one does. Statements are compared as they are written.
+    pub fn includes(&self, other: &Self) -> bool {
+        let is_implied = |own: &Layer| other.layers.iter().any(|layer| own.includes(layer));
+        !self.layers.is_empty() && self.layers.iter().all(is_implied)
+    }
+
     /// Whether a policy of any layer forbids an action, rather than none allowing it.
     pub fn is_denied(&self, action: &str, srn: &Srn, context: &Context) -> bool {
         let mut decisions = self.layers.iter().map(|layer| layer.decide(action, srn, context));
@@ -144,8 +160,28 @@ impl Layer {
         policies.iter().filter_map(|policy| policy.document.as_deref())
     }
 
+    fn statements(&self, effect: Effect) -> impl Iterator<Item = &Statement> {
+        self.documents().flat_map(|document| &document.statements).filter(move |it| it.effect == effect)
+    }
+
     fn allowing(&self) -> impl Iterator<Item = &Statement> {
-        self.documents().flat_map(|document| &document.statements).filter(|it| it.effect == Effect::Allow)
+        self.statements(Effect::Allow)
+    }
+
+    fn includes(&self, other: &Self) -> bool {
+        let has_all = |whole: &Self, part: &Self, effect| {
+            part.statements(effect).all(|wanted| whole.statements(effect).any(|it| it == wanted))
+        };
+        match (self, other) {
+            (Self::Admin, _) => true,
+            (Self::Policies(_), Self::Admin) => false,
+            (Self::Policies(own), Self::Policies(_)) => {
+                self == other
+                    || own.iter().all(|policy| policy.document.is_some())
+                        && has_all(self, other, Effect::Allow)
+                        && has_all(other, self, Effect::Deny)
+            }
+        }
     }
 
     fn decide(&self, action: &str, srn: &Srn, context: &Context) -> Decision {

@@ -9,7 +9,6 @@ use crate::forma::cascade::{RequestScope, demand_asked_for};
 use crate::forma::expiry::end;
 use crate::forma::paused::demand_resumed;
 use crate::forma::plan::FormaPlanInput;
-use crate::forma::policies::effective;
 use crate::forma::stacks::StackRecord;
 use crate::forma::start::{StartForma, start_forma};
 use crate::forma::{DestroyForma, DestroySelector, FormaPlanner, FormaStacks, Formae};
@@ -90,10 +89,10 @@ impl StackPolicies {
                         continue;
                     }
                     if named.is_none() {
-                        named = Some(self.stacks.named_policies(&project).await?);
+                        named = Some(self.stacks.policies_in(&project).await?);
                     }
                     let Some(named) = &named else { continue };
-                    let policies = effective(&stack.doc.policies, named);
+                    let policies = named.acting_on(&stack.doc);
                     if let Some((actor, outcome)) = self.act_on(&project, &stack, &policies, timers).await? {
                         let project = project.clone();
                         let stack = stack.doc.label;
@@ -118,13 +117,13 @@ impl StackPolicies {
         Box::pin(async move {
             let project = self.authoriser.project_to_write(p, project, DESTROY).await?;
             access::demand(p, &stack_request(DESTROY, &project, "*"))?;
-            let named = self.stacks.named_policies(&project).await?;
+            let named = self.stacks.policies_in(&project).await?;
             let mut actions = Vec::new();
             for stack in self.stacks.stack_records(&project, &Query::default(), "stack").await? {
                 if !access::may(p, &stack_request(DESTROY, &project, &stack.doc.label)) {
                     continue;
                 }
-                let end = end(&effective(&stack.doc.policies, &named), stack.created_at);
+                let end = end(&named.acting_on(&stack.doc), stack.created_at);
                 let Some(end) = end.filter(|end| end.at <= self.clock.now()) else { continue };
                 if let Some(outcome) = self.expire(&project, &stack, end.cascade).await.transpose() {
                     let project = project.clone();
@@ -153,8 +152,8 @@ impl StackPolicies {
             let stacks = self.stacks.stack_records(&project, &Query::default(), "stack").await?;
             let stack = stacks.into_iter().find(|stack| stack.doc.label == label);
             let stack = stack.ok_or_else(|| ControlError::not_found("Stack", label))?;
-            let named = self.stacks.named_policies(&project).await?;
-            if interval(&effective(&stack.doc.policies, &named)).is_none() {
+            let named = self.stacks.policies_in(&project).await?;
+            if interval(&named.acting_on(&stack.doc)).is_none() {
                 let message = format!(
                     "Cannot reconcile stack '{label}' without its forma: it has no auto-reconcile policy. \
                      Declare one, or apply the forma."

@@ -56,8 +56,8 @@ pub(crate) use decisions::check_decisions;
 pub use details::{ChangeDetails, PropertyChange};
 pub use drift::{DriftChange, DriftFound, ResourceDrift};
 pub(crate) use effects::{
-    Clearance, Effect, Effects, HIDDEN_RESOURCE, Purpose, each_ref, forgotten_keeper, forgotten_reach,
-    stored_reach,
+    Clearance, Effect, Effects, HIDDEN_RESOURCE, Keeper, Purpose, each_ref, forgotten_guest,
+    forgotten_keeper, forgotten_reach, stored_reach,
 };
 pub(crate) use place_records::scope_records;
 pub(crate) use places::{Arrivals, Places};
@@ -67,6 +67,7 @@ pub(crate) use start::{StartOperation, outdated, retry_if_outdated};
 use crate::TypeCatalog;
 use crate::services::Services;
 use formwork_engine::{Clock, Engine, Registry};
+use formwork_identity::Authenticator;
 use formwork_model::InstanceKey;
 use formwork_platform::Platform;
 use formwork_store_core::{Reader, Store};
@@ -86,6 +87,7 @@ pub(crate) struct Deployer {
     key: InstanceKey,
     clock: Arc<dyn Clock>,
     conventions: &'static dyn StackConventions,
+    authenticator: Arc<Authenticator>,
     handler_limits: Arc<HandlerLimits>,
     host: Option<Arc<crate::HostAccess>>,
 }
@@ -106,6 +108,7 @@ impl Deployer {
             key: services.key.clone(),
             clock: services.clock.clone(),
             conventions,
+            authenticator: services.authenticator.clone(),
             handler_limits: Arc::default(),
             host: services.host.clone(),
         }

@@ -48,7 +48,8 @@ impl Deployer {
             start;
         let plan = prepared.plan;
         let secret_reads = principal.records_to_start()?;
-        records.extend(keeper_writes(&plan, &principal.actor));
+        records.extend(keeper_writes(&plan, principal));
+        records.extend(principal.guest_writes(&plan, &prepared.rows).await?);
         records.extend(principal.reach_write(&operation, &plan).await?);
         let decided = decided_steps(&plan, &prepared.rows, decisions)?;
         records.extend(

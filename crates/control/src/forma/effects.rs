@@ -1,17 +1,18 @@
 //! The effects of a forma that its desired state does not show: outputs, and what its stack policies will do later.
 
+use super::guests::version_for_guests;
 use super::plan::stack_labels;
-use super::policies::{PolicyDoc, effective, users_of};
+use super::policies::{PolicyDoc, effective};
 use super::settings::SettingChange;
 use super::stacks::StackDoc;
 use super::{FormaPlanner, FormaStacks};
 use crate::access::actors::{EXPIRER, RECONCILER};
-use crate::deploy::{Clearance, Deployer, Effect, Effects, Purpose};
+use crate::deploy::{Clearance, Deployer, Effect, Effects, Keeper, Purpose};
 use crate::query::Query;
 use crate::{ControlError, Principal, Role};
 use formwork_forma_model::{Forma, is_forma_stack, stack_id};
 use formwork_identity::IdentityError;
-use formwork_model::{ActorId, Json, Mode, ProjectId, Row, StackId, is_target_stack, same};
+use formwork_model::{Json, Mode, ProjectId, Row, StackId, is_target_stack, same};
 use formwork_store_core::{NewObject, ObjectChange, ObjectWrite};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +21,8 @@ use std::sync::Arc;
 /// Whoever last changed a policy.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Author {
-    actor: ActorId,
+    #[serde(flatten)]
+    pub(super) keeper: Keeper,
     /// Whether there were stacks that they could not destroy. The policy then cascades only as far as they may.
     is_limited: bool,
 }
@@ -88,22 +90,20 @@ impl FormaStacks {
         if p.is_unlimited() || edits.named.is_empty() && edits.attached.values().all(Vec::is_empty) {
             return Ok(());
         }
-        let stored = self.policy_docs(project).await?;
+        let stored = self.policies_in(project).await?;
         let stacks = self.stack_records(project, &Query::default(), "stack").await?;
-        let mut named: BTreeMap<_, _> =
-            stored.iter().map(|it| (it.label.clone(), it.policy.clone())).collect();
+        let mut named = self.named_policies(project).await?;
         let mut effects = Effects::default();
         for (label, after) in edits.named {
-            let before = stored.iter().find(|it| it.label == label);
-            if before.zip(after.as_ref()).is_some_and(|(before, after)| same(&before.policy, after)) {
+            if stored
+                .get(&label)
+                .zip(after.as_ref())
+                .is_some_and(|(before, after)| same(&before.policy, after))
+            {
                 continue;
             }
-            effects.add(Effect::Policy {
-                users: users_of(&label, &stacks).map(str::to_owned).collect(),
-                author: before.and_then(|it| it.author.as_ref()).map(|it| it.actor.clone()),
-                destroys: after.as_ref().is_some_and(|it| it["Type"] == "ttl"),
-                label: label.clone(),
-            });
+            let destroys = after.as_ref().is_some_and(|it| it["Type"] == "ttl");
+            effects.add(self.policy_change(&label, (&stored, &stacks), destroys).await?);
             named.extend(after.map(|after| (label, after)));
         }
         for (label, mut policies) in edits.attached {
@@ -151,9 +151,9 @@ impl FormaStacks {
         project: &ProjectId,
         records: &mut [ObjectWrite],
     ) -> Result<(), ControlError> {
-        let author = Author { actor: p.actor.clone(), is_limited: !p.may_destroy_all() };
+        let author = Author { keeper: Keeper::of(p), is_limited: !p.may_destroy_all() };
         let mut edits = PolicyEdits::default();
-        for write in records {
+        for write in &mut *records {
             let (ObjectWrite::Insert(NewObject { id, doc, .. })
             | ObjectWrite::Update(ObjectChange { id, doc, .. })) = write
             else {
@@ -173,7 +173,50 @@ impl FormaStacks {
                 *doc = serde_json::json!(StackDoc { policy_author, ..stack });
             }
         }
+        if !(edits.named.is_empty() && edits.attached.is_empty()) {
+            self.note_guests(p, project, &edits, records).await?;
+        }
         self.cover_policies(p, project, edits).await
+    }
+
+    /// Adds to record writes which stacks become guests of named policies, and whether changes to those reach guests.
+    async fn note_guests(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        edits: &PolicyEdits,
+        records: &mut [ObjectWrite],
+    ) -> Result<(), ControlError> {
+        let named = self.policies_in(project).await?;
+        let stacks = self.stack_records(project, &Query::default(), "stack").await?;
+        for write in records {
+            let (ObjectWrite::Insert(NewObject { id, doc, .. })
+            | ObjectWrite::Update(ObjectChange { id, doc, .. })) = write
+            else {
+                continue;
+            };
+            if !is_forma_stack(&StackId::from(id.as_str())) {
+                let Ok(policy) = PolicyDoc::deserialize(&*doc) else { continue };
+                let for_guests = version_for_guests(p, &policy, (&named, &stacks)).await?;
+                *doc = serde_json::json!(PolicyDoc { for_guests, ..policy });
+                continue;
+            }
+            let Ok(mut stack) = StackDoc::deserialize(&*doc) else { continue };
+            let before = stacks.iter().find(|it| it.doc.label == stack.label);
+            let mut labels: BTreeSet<String> = stack.shared_policies().map(str::to_owned).collect();
+            stack.guest_of.retain(|label, _| labels.contains(label));
+            labels.retain(|label| {
+                !(stack.guest_of.contains_key(label)
+                    || edits.named.contains_key(label)
+                    || before.is_some_and(|it| it.doc.shared_policies().any(|known| known == label)))
+            });
+            for label in labels {
+                let version = self.version_as_guest(p, &label, (&named, &stacks)).await?;
+                stack.guest_of.extend(version.map(|version| (label, version)));
+            }
+            *doc = serde_json::json!(stack);
+        }
+        Ok(())
     }
 
     /// Keeps the run of a stack's policy from reading other stacks, if a limited caller has set one of its policies.
@@ -223,7 +266,8 @@ impl FormaStacks {
         if others.is_empty() {
             return Ok(());
         }
-        for Author { actor, .. } in self.limited_authors(project, stack, cascades).await? {
+        for Author { keeper, .. } in self.limited_authors(project, stack, cascades).await? {
+            let actor = keeper.actor;
             let author = match self.authenticator.resume(&actor, self.clock.now()).await {
                 Err(IdentityError::InvalidToken) => {
                     Principal { actor, role: Role::User, subject: Arc::default(), ..expirer.clone() }

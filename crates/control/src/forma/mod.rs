@@ -15,6 +15,7 @@ mod exclusion;
 pub(crate) mod expiry;
 mod forced;
 pub(crate) mod from_rows;
+pub(crate) mod guests;
 mod left_behind;
 mod moves;
 mod origin;

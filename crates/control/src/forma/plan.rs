@@ -295,9 +295,10 @@ impl FormaPlanner {
         let FormaPlanInput { mut rows, observed, exclusion, .. } = input;
         rows.extend(exclusion.into_rows());
         let mut changes = self.stacks.records_for(project, request, &stacks, &planning.plan).await?;
-        self.stacks.follow_renames(p, &renames, (&stacks, &planning.plan), &mut changes).await?;
+        kept.extend(self.stacks.follow_renames(p, &renames, (&stacks, &planning.plan), &mut changes).await?);
         let RecordChanges { writes: records, settings } = changes;
         kept.extend(self.stacks.overdue_stacks(project, &request.forma, &stacks, &settings).await?);
+        kept.extend(self.stacks.earlier_versions(project, &stacks).await?);
         kept.extend(super::paused::warnings(&request.forma, &stacks));
         settings::attach(&mut planning.plan, settings);
         kept.extend(self.stacks.emptied_stacks(request, &stacks, &planning.plan).await?);

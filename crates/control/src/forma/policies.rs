@@ -2,6 +2,7 @@
 
 use super::FormaStacks;
 use super::effects::Author;
+use super::guests::GuestVersion;
 use super::settings::SettingChange;
 use super::stacks::{NamedStack, RecordChanges, StackRecord};
 use crate::query::Query;
@@ -24,6 +25,9 @@ pub(super) struct PolicyDoc {
     /// Whoever last changed it. Earlier releases did not record that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) author: Option<Author>,
+    /// The latest version whose author could apply every stack that referred to it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) for_guests: Option<GuestVersion>,
 }
 
 impl PolicyDoc {
@@ -65,8 +69,12 @@ impl FormaStacks {
         let RecordChanges { mut writes, mut settings } = RecordChanges::default();
         for policy in &forma.policies {
             let id = id_of(project, &policy.label);
-            let after =
-                PolicyDoc { label: policy.label.to_string(), policy: policy.config.clone(), author: None };
+            let after = PolicyDoc {
+                label: policy.label.to_string(),
+                policy: policy.config.clone(),
+                author: None,
+                for_guests: None,
+            };
             let record = self.reader.object(&id).await?;
             let before = record.as_ref().map(PolicyDoc::read).transpose()?.map(|doc| doc.policy);
             let values = [before.as_ref(), Some(&after.policy)];

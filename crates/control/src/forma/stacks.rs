@@ -2,6 +2,7 @@
 
 use super::FormaStacks;
 use super::effects::Author;
+use super::guests::GuestVersion;
 use super::settings::SettingChange;
 use crate::access::stacks::stack_request;
 use crate::query::Query;
@@ -41,6 +42,9 @@ pub(crate) struct StackDoc {
     /// Whoever last changed its policies, if there were stacks that they could not destroy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) policy_author: Option<Author>,
+    /// The named policies of which it is a guest, as they were when it became one.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) guest_of: BTreeMap<String, GuestVersion>,
     /// The id of the project of formae that owns it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) source_project: Option<String>,
@@ -73,6 +77,8 @@ impl StackDoc {
     fn declared(label: &str, declared: Option<&Stack>, mode: Mode, before: Option<&Self>) -> Self {
         let before = before.cloned().unwrap_or_default();
         let Some(stack) = declared else { return Self { label: label.to_owned(), ..before } };
+        let mut guest_of = before.guest_of.clone();
+        guest_of.retain(|label, _| before.shared_policies().any(|it| it == label));
         let own = stack.policies.clone().unwrap_or_default();
         let policies = match mode {
             Mode::Reconcile => own,
@@ -84,6 +90,7 @@ impl StackDoc {
             policies_paused: before.policies_paused && !policies.is_empty(),
             policies,
             policy_author: before.policy_author,
+            guest_of,
             source_project: before.source_project,
             source_file: before.source_file,
             source_inputs: before.source_inputs,

@@ -247,7 +247,7 @@ fn keeps_secret(declared: &Expr, stored: &Stored) -> bool {
 }
 
 /// Whether a step makes new use of its target. Deleting or relabelling an object that the stack already has does not.
-fn uses_target(step: &Step) -> bool {
+pub(super) fn uses_target(step: &Step) -> bool {
     match step.action {
         Action::Delete { .. } | Action::Cleanup { .. } | Action::Forget | Action::NoOp => false,
         Action::Rename { .. } => step.move_source().is_some_and(|source| source.target.is_some()),

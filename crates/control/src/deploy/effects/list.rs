@@ -1,7 +1,8 @@
 //! The effects of a request: everything that it reads, connects to, changes or schedules.
 
 use super::address::Address;
-use formwork_model::{ActorId, Expr, ExprLeaf, Part, Ref, RefTarget, Row, StackId, StoredLeaf, TARGET_STACK};
+use super::keeper::Keeper;
+use formwork_model::{Expr, ExprLeaf, Part, Ref, RefTarget, Row, StackId, StoredLeaf, TARGET_STACK};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -37,10 +38,11 @@ pub(crate) enum Effect {
     /// It creates, changes or deletes a named policy.
     Policy {
         label: String,
-        /// The stacks that refer to it.
+        /// The stacks that refer to it, apart from its guests.
         users: BTreeSet<String>,
         /// Whoever last changed it, if that is known.
-        author: Option<ActorId>,
+        #[serde(default)]
+        keeper: Option<Keeper>,
         /// Whether it will destroy its stacks.
         destroys: bool,
     },

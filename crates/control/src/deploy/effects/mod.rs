@@ -9,12 +9,16 @@
 
 mod address;
 mod derive;
+mod guests;
+mod keeper;
 mod list;
 mod reach;
 mod rules;
 mod targets;
 mod visibility;
 
+pub(crate) use guests::forgotten_guest;
+pub(crate) use keeper::Keeper;
 pub(crate) use list::{Effect, Effects, each_ref};
 pub(crate) use reach::{forgotten_reach, stored_reach};
 pub(crate) use rules::Purpose;
@@ -138,6 +142,11 @@ impl Clearance {
             }
         }
         if lacks.is_empty() { Ok(()) } else { Err(self.refusal(&lacks).await?) }
+    }
+
+    /// Whether the caller could apply an effect that the request does not have. Nothing is refused or audited.
+    pub(crate) async fn would_allow(&self, effect: Effect) -> Result<bool, ControlError> {
+        Ok(self.verdict(Purpose::Apply, &effect.into()).await?.lacks.is_empty())
     }
 
     /// Authorises planning a desired state. `rows` has the stored targets, and the rows that references may name.

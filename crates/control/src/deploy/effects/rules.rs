@@ -4,6 +4,7 @@
 //! the rest, and a statement that denies that action always wins.
 
 use super::address::Address;
+use super::keeper::Keeper;
 use super::list::Effect;
 use super::targets::{SharedTarget, Usage};
 use crate::Principal;
@@ -14,7 +15,7 @@ use crate::access::stacks::{
     READ_SECRETS, STACK_SRN_TYPE, TARGET_SRN_TYPE, USE_TARGET,
 };
 use formwork_iam::{Context, Srn};
-use formwork_model::{ActorId, ProjectId, StackId};
+use formwork_model::{ProjectId, StackId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The kind of a request. It decides which action is needed on the request's own stacks.
@@ -105,7 +106,7 @@ pub(super) fn may_all(p: &Principal, project: &ProjectId, actions: &[&str]) -> b
     actions.iter().any(|action| access::may(p, &AccessRequest::new(*action, project, srn.clone())))
 }
 
-impl Judge<'_> {
+impl<'a> Judge<'a> {
     /// The permission that the caller lacks for an effect, if any.
     pub(super) fn lack(self, effect: &Effect) -> Option<Lack> {
         let own = self.purpose.action();
@@ -154,8 +155,8 @@ impl Judge<'_> {
             Effect::Place { target, address, before } if self.purpose.changes() => {
                 self.place_lack(target, address, before.as_ref().filter(|it| address.stays_within(it)))
             }
-            Effect::Policy { label, users, author, destroys } => {
-                self.policy_lack(label, users, author.as_ref(), *destroys)
+            Effect::Policy { label, users, keeper, destroys } => {
+                self.policy_lack(label, users, keeper.as_ref(), *destroys)
             }
             Effect::MoveSecrets(_) | Effect::Place { .. } | Effect::Import(_) | Effect::Perhaps(_) => None,
         }
@@ -200,11 +201,17 @@ impl Judge<'_> {
         let is_implied = match (users, self.targets.get(label)) {
             (Some(users), _) => users.iter().all(|stack| self.may_stack(actions, stack)),
             (None, Some(target)) => {
-                target.keeper.as_ref() == Some(&self.p.actor) || may_all(self.p, self.project, actions)
+                target.keeper.as_ref().is_some_and(|it| it.is(self.p))
+                    || may_all(self.p, self.project, actions)
             }
             (None, None) => true,
         };
-        self.holds((action, TARGET_SRN_TYPE, label), users.into_iter().flatten(), is_implied)
+        self.holds((action, TARGET_SRN_TYPE, label), self.stacks_at(label), is_implied)
+    }
+
+    /// The stacks that have resources at a target, its guests included.
+    fn stacks_at(self, label: &str) -> impl Iterator<Item = &'a String> + use<'a> {
+        self.usage.users.get(label).into_iter().chain(self.usage.guests.get(label)).flatten()
     }
 
     fn may_use(self, label: &str) -> bool {
@@ -216,6 +223,8 @@ impl Judge<'_> {
     fn target_lack(self, action: &'static str, label: &str) -> Lack {
         let reason = if self.is_denied(action, TARGET_SRN_TYPE, label) {
             "a policy denies that"
+        } else if self.usage.guests.contains_key(label) && !self.usage.users.contains_key(label) {
+            "another credential configured that target"
         } else if self.usage.users.contains_key(label) {
             "that target has resources of stacks that are closed to this credential"
         } else {
@@ -226,7 +235,7 @@ impl Judge<'_> {
 
     /// Being a target's only user is not enough: somebody else may have stored its credentials.
     fn secrets_lack(self, label: &str) -> Option<Lack> {
-        let users = self.usage.users.get(label).into_iter().flatten();
+        let users = self.stacks_at(label);
         let is_implied = may_all(self.p, self.project, &[APPLY]);
         let reason =
             "it sends that target's stored secrets to another address; state them in the forma instead";
@@ -260,7 +269,7 @@ impl Judge<'_> {
         self,
         label: &str,
         users: &BTreeSet<String>,
-        author: Option<&ActorId>,
+        keeper: Option<&Keeper>,
         destroys: bool,
     ) -> Option<Lack> {
         let actions = self.purpose.actions();
@@ -268,7 +277,7 @@ impl Judge<'_> {
             self.may_stack(actions, stack) && (!destroys || !self.purpose.changes() || self.may_expire(stack))
         };
         let (is_implied, reason) = if users.is_empty() {
-            let is_own = author.is_none_or(|author| *author == self.p.actor);
+            let is_own = keeper.is_none_or(|keeper| keeper.is(self.p));
             (is_own || may_all(self.p, self.project, actions), "another credential wrote that policy")
         } else {
             (users.iter().all(may_affect), "that policy acts on stacks that are closed to this credential")

@@ -1,14 +1,17 @@
-//! Whose a target is: the stacks that have resources there or, if there are none, whoever last configured it.
+//! Whose a target is: the stacks that have resources there and are not guests or, if there are none, whoever last
+//! configured it.
 
 use super::address::Address;
-use crate::ControlError;
+use super::guests::guests;
+use super::keeper::Keeper;
 use crate::deploy::Deployer;
 use crate::deploy::scopes::is_target_named;
+use crate::{ControlError, Principal};
 use formwork_model::{
-    Action, ActorId, Patch, Path, Plan, ProjectId, Row, StackId, Step, is_target_stack, sha256_hex,
-    target_stack,
+    Action, Patch, Path, Plan, ProjectId, Row, StackId, Step, is_target_stack, sha256_hex, target_stack,
 };
 use formwork_store_core::{NewObject, ObjectWrite};
+use serde::Deserialize as _;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The object type of the records that name who last configured a target.
@@ -19,8 +22,10 @@ const HISTORY: usize = 64;
 /// The use that a project's stacks and formations make of targets. Finding it costs one read for each of them.
 #[derive(Debug, Default)]
 pub(super) struct Usage {
-    /// For each shared target, the stacks that have, or may have, an object there.
+    /// For each shared target, the stacks that have, or may have, an object there, apart from its guests.
     pub(super) users: BTreeMap<String, BTreeSet<String>>,
+    /// For each shared target, its guests.
+    pub(super) guests: BTreeMap<String, BTreeSet<String>>,
     /// The addresses of the targets that formations declare for themselves.
     pub(super) of_formations: Vec<(StackId, Address)>,
 }
@@ -30,12 +35,13 @@ pub(super) struct Usage {
 pub(super) struct SharedTarget {
     pub(super) address: Address,
     /// Whoever last configured it. Only looked up if no stack uses it.
-    pub(super) keeper: Option<ActorId>,
+    pub(super) keeper: Option<Keeper>,
 }
 
 impl Deployer {
     pub(super) async fn usage(&self, project: &ProjectId) -> Result<Usage, ControlError> {
         let mut usage = Usage::default();
+        let guests = guests(&*self.reader, project).await?;
         for (stack, name) in self.conventions.stack_names(&*self.reader, project).await? {
             let rows = self.reader.rows(&stack).await?;
             if !self.conventions.shares_targets(&stack) {
@@ -46,7 +52,9 @@ impl Deployer {
             let intents = rows.iter().filter_map(|row| Some(&row.intent.as_ref()?.target.name));
             let used: BTreeSet<_> = objects.map(|object| &object.target.name).chain(intents).collect();
             for target in used {
-                usage.users.entry(target.to_string()).or_default().insert(name.clone());
+                let is_guest = guests.get(&stack).is_some_and(|targets| targets.contains(target.as_str()));
+                let stacks = if is_guest { &mut usage.guests } else { &mut usage.users };
+                stacks.entry(target.to_string()).or_default().insert(name.clone());
             }
         }
         Ok(usage)
@@ -77,9 +85,10 @@ impl Deployer {
     }
 
     /// Whoever last configured a target. Earlier releases kept no record, so for their targets the history decides.
-    async fn keeper(&self, project: &ProjectId, label: &str) -> Result<Option<ActorId>, ControlError> {
+    async fn keeper(&self, project: &ProjectId, label: &str) -> Result<Option<Keeper>, ControlError> {
         if let Some(record) = self.reader.object(&keeper_id(project, label)).await? {
-            return Ok(record.doc["actor"].as_str().map(ActorId::from));
+            let Ok(keeper) = Keeper::deserialize(&record.doc) else { return Ok(None) };
+            return Ok(Some(keeper.checked(&self.authenticator, self.clock.now()).await?));
         }
         let stack = target_stack(project);
         let total = self.reader.operations(&stack, 1, 0).await?.total;
@@ -87,22 +96,22 @@ impl Deployer {
         for operation in latest.into_iter().rev() {
             let Some(plan) = self.reader.plan_outline(&operation.id).await? else { continue };
             if plan.steps.iter().any(|step| configures(step) && step.label.as_str() == label) {
-                return Ok(Some(operation.actor));
+                return Ok(Some(Keeper::only(operation.actor)));
             }
         }
         Ok(None)
     }
 }
 
-/// The writes that record an actor for the shared targets that a plan configures. A change counts as much as a creation:
+/// The writes that record a caller for the shared targets that a plan configures. A change counts as much as a creation:
 /// otherwise whoever first took a label would get the credentials that somebody else stored under it later.
-pub(in crate::deploy) fn keeper_writes(plan: &Plan, actor: &ActorId) -> Vec<ObjectWrite> {
+pub(in crate::deploy) fn keeper_writes(plan: &Plan, p: &Principal) -> Vec<ObjectWrite> {
     let record = |step: &Step| {
         let object = NewObject {
             id: keeper_id(&plan.project, step.label.as_str()),
             type_name: KEEPER.to_owned(),
             project: Some(plan.project.clone()),
-            doc: serde_json::json!({ "label": step.label, "actor": actor }),
+            doc: serde_json::json!(Keeper::of(p)),
             keys: Vec::new(),
             links: Vec::new(),
         };

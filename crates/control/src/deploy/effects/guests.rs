@@ -1,0 +1,129 @@
+//! The stacks that are guests at a shared target: whoever put them there could use the target, but not change it.
+//!
+//! A guest gives nobody a right to the target and takes none away. Otherwise the permission to use a target would be
+//! enough to take it over, or to shut its owners out.
+
+use super::derive::uses_target;
+use super::rules::may_all;
+use super::{Clearance, Effect};
+use crate::ControlError;
+use crate::access::stacks::APPLY;
+use formwork_model::{Plan, ProjectId, Row, StackId, is_target_stack};
+use formwork_store_core::{ListQuery, NewObject, ObjectWrite, Reader};
+use serde::Deserialize;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The object type of the records. A stack has at most one.
+const GUEST: &str = "target_guest";
+
+/// For each stack, the labels of the targets at which it became a guest. It may have left them since.
+pub(super) type Guests = BTreeMap<StackId, BTreeSet<String>>;
+
+#[derive(Deserialize)]
+struct GuestDoc {
+    stack: StackId,
+    targets: BTreeSet<String>,
+}
+
+/// A stack that gets its first object at a target.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Arrival<'p> {
+    stack: &'p StackId,
+    target: &'p str,
+    /// The label of the stack from which the object moves, if it is at the target already.
+    from: Option<&'p str>,
+}
+
+pub(super) async fn guests(reader: &dyn Reader, project: &ProjectId) -> Result<Guests, ControlError> {
+    let (type_name, projects) = (GUEST.to_owned(), vec![project.clone()]);
+    let query = ListQuery { type_name, projects, linked: None, limit: usize::MAX, offset: 0 };
+    let records = reader.objects(&query).await?.items;
+    let docs = records.iter().filter_map(|record| GuestDoc::deserialize(&record.doc).ok());
+    Ok(docs.map(|doc| (doc.stack, doc.targets)).collect())
+}
+
+/// The write that deletes a stack's record.
+pub(crate) fn forgotten_guest(stack: &StackId) -> ObjectWrite {
+    ObjectWrite::Delete { id: record_id(stack) }
+}
+
+impl Clearance {
+    /// The writes that record at which targets a plan's stacks arrive as guests.
+    pub(in crate::deploy) async fn guest_writes(
+        &self,
+        plan: &Plan,
+        rows: &[Row],
+    ) -> Result<Vec<ObjectWrite>, ControlError> {
+        let mut arrivals = arrivals(plan, rows);
+        arrivals.retain(|it| self.deployer.conventions.shares_targets(it.stack));
+        if arrivals.is_empty() {
+            return Ok(Vec::new());
+        }
+        let before = guests(&*self.deployer.reader, &self.project).await?;
+        let mut are_guests: BTreeMap<(&StackId, &str), bool> = BTreeMap::new();
+        for arrival in &arrivals {
+            let is_guest = self.is_guest(arrival, &before).await?;
+            *are_guests.entry((arrival.stack, arrival.target)).or_insert(true) &= is_guest;
+        }
+        let mut after = Guests::new();
+        for ((stack, target), is_guest) in are_guests {
+            let targets =
+                after.entry(stack.clone()).or_insert_with(|| before.get(stack).cloned().unwrap_or_default());
+            targets.remove(target);
+            targets.extend(is_guest.then(|| target.to_owned()));
+        }
+        let mut writes = Vec::new();
+        for (stack, targets) in after {
+            writes.extend(before.contains_key(&stack).then(|| forgotten_guest(&stack)));
+            if !targets.is_empty() {
+                writes.push(ObjectWrite::Insert(NewObject {
+                    id: record_id(&stack),
+                    type_name: GUEST.to_owned(),
+                    project: Some(self.project.clone()),
+                    doc: serde_json::json!({ "stack": stack, "targets": targets }),
+                    keys: Vec::new(),
+                    links: Vec::new(),
+                }));
+            }
+        }
+        Ok(writes)
+    }
+
+    async fn is_guest(&self, arrival: &Arrival<'_>, guests: &Guests) -> Result<bool, ControlError> {
+        let target = arrival.target;
+        if let Some(label) = arrival.from {
+            let source = self.deployer.conventions.stack_id(&self.project, label);
+            return Ok(guests.get(&source).is_some_and(|targets| targets.contains(target)));
+        }
+        if !may_all(self, &self.project, &[APPLY]) {
+            return Ok(!self.would_allow(Effect::ChangeTarget(target.to_owned())).await?);
+        }
+        // Whoever may apply this stack must not gain a target at which the guests are all that is closed to them.
+        if !guests.values().any(|targets| targets.contains(target)) {
+            return Ok(false);
+        }
+        let usage = self.usage.get_or_try_init(|| self.deployer.usage(&self.project)).await?;
+        Ok(usage.guests.contains_key(target))
+    }
+}
+
+fn arrivals<'p>(plan: &'p Plan, rows: &[Row]) -> BTreeSet<Arrival<'p>> {
+    let mut arrivals = BTreeSet::new();
+    for step in plan.steps.iter().filter(|step| !is_target_stack(&step.stack)) {
+        let from =
+            step.move_source().filter(|source| source.target.is_none()).and_then(|source| source.stack);
+        let target = step.target.name.as_str();
+        if !target.is_empty() && (from.is_some() || uses_target(step)) {
+            arrivals.insert(Arrival { stack: &step.stack, target, from });
+        }
+    }
+    let live = rows.iter().filter(|row| row.is_live());
+    let present: BTreeSet<(&str, &str)> =
+        live.filter_map(|row| Some((row.stack.as_str(), row.target()?.as_str()))).collect();
+    arrivals.retain(|it| !present.contains(&(it.stack.as_str(), it.target)));
+    arrivals
+}
+
+fn record_id(stack: &StackId) -> String {
+    format!("tgg_{stack}")
+}

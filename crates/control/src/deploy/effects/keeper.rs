@@ -1,0 +1,59 @@
+//! The credential that an unused target or named policy belongs to, and the ones that take its place.
+
+use crate::{ControlError, Principal, Role};
+use formwork_identity::{Authenticator, IdentityError};
+use formwork_model::{ActorId, Timestamp};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// Whoever last configured something.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Keeper {
+    pub(crate) actor: ActorId,
+    /// The user or service account that it acted for, if that is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    owner: Option<ActorId>,
+    /// The ids of the policies of each key between the two.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    ceilings: BTreeSet<BTreeSet<String>>,
+    /// Whether it no longer works. Only [`checked`](Self::checked) sets this.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_gone: bool,
+}
+
+impl Keeper {
+    pub(crate) fn of(p: &Principal) -> Self {
+        let (actor, owner) = (p.actor.clone(), Some(p.owner.clone()));
+        Self { actor, owner, ceilings: p.subject.ceilings(), is_gone: false }
+    }
+
+    /// A keeper of which only the id is known.
+    pub(super) fn only(actor: ActorId) -> Self {
+        Self { actor, owner: None, ceilings: BTreeSet::new(), is_gone: false }
+    }
+
+    /// Finds out whether the credential still works.
+    pub(crate) async fn checked(
+        self,
+        authenticator: &Authenticator,
+        now: Timestamp,
+    ) -> Result<Self, ControlError> {
+        let is_gone = match authenticator.resume(&self.actor, now).await {
+            Ok(_) => false,
+            Err(IdentityError::InvalidToken) => true,
+            Err(error) => return Err(error.into()),
+        };
+        Ok(Self { is_gone, ..self })
+    }
+
+    /// Whether a caller is this credential or takes its place: it has the same owner, and at least its policies.
+    ///
+    /// An admin creates keys for different people. One of those succeeds another only when that has ended.
+    pub(super) fn is(&self, p: &Principal) -> bool {
+        let is_as_wide = |own: &BTreeSet<String>| self.ceilings.iter().any(|kept| kept.is_subset(own));
+        self.actor == p.actor
+            || self.owner.as_ref() == Some(&p.owner)
+                && p.subject.ceilings().iter().all(is_as_wide)
+                && (p.role == Role::User || self.is_gone)
+    }
+}
