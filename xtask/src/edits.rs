@@ -1,6 +1,7 @@
 //! Random everyday edits against real back ends; see [`formwork_edits`].
 
-use crate::{TaskError, cargo};
+use crate::TaskError;
+use crate::campaign_options::CampaignOptions;
 use formwork_edits::{Backend, Campaign, Report, Servers};
 use formwork_rig::{Cluster, Moto};
 use formwork_rules::Law;
@@ -14,24 +15,15 @@ use std::time::Instant;
 struct Options<'a> {
     /// The total, which the back ends share evenly.
     sequences: u64,
-    first_seed: u64,
     backends: Vec<Backend>,
-    jobs: usize,
-    bin: Option<&'a str>,
     plugin_dir: Option<&'a str>,
-    keep_going: bool,
-    /// Whether the stories of sequences that pass are printed too.
-    show: bool,
-    without: Option<Law>,
+    common: CampaignOptions<'a>,
 }
 
 /// Plays the sequences. Without `--bin` it builds the binary.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let options = Options::parse(arguments).ok_or(TaskError::Usage)?;
-    let formwork = match (options.without, options.bin) {
-        (Some(_), None) => cargo::formwork_with_law_switches()?,
-        (_, bin) => cargo::formwork(bin, cargo::FAST)?,
-    };
+    let formwork = options.common.formwork()?;
     let scratch = tempfile::tempdir().map_err(failed)?;
     let plugins = options.plugin_dir.map_or_else(|| scratch.path().join("plugins"), PathBuf::from);
     let plugins = std::path::absolute(plugins).map_err(failed)?;
@@ -39,12 +31,12 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     for (backend, seeds) in options.shares() {
         let play = |servers: Servers<'_>| options.play(servers, &formwork, &plugins, &seeds);
         failures.extend(with_servers(backend, &play)?);
-        if !failures.is_empty() && !options.keep_going {
+        if !failures.is_empty() && !options.common.keep_going {
             break;
         }
     }
     let reproductions: Vec<String> = failures.iter().map(Report::reproduction).collect();
-    match (options.without.map(Law::name), failures.len()) {
+    match (options.common.without.map(Law::name), failures.len()) {
         (None, 0) => println!("all {} sequences pass", options.sequences),
         (None, count) => {
             return Err(failed(format!("{count} sequence(s) found a fault:\n{}", reproductions.join("\n"))));
@@ -57,49 +49,27 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
 
 impl<'a> Options<'a> {
     fn parse(arguments: &[&'a str]) -> Option<Self> {
-        let mut options = Self {
-            sequences: 200,
-            first_seed: 1,
-            backends: Vec::new(),
-            jobs: std::thread::available_parallelism().map_or(1, usize::from).min(8),
-            bin: None,
-            plugin_dir: None,
-            keep_going: false,
-            show: false,
-            without: None,
-        };
-        let mut words = arguments.iter().copied();
-        while let Some(flag) = words.next() {
+        let (mut sequences, mut backends, mut plugin_dir) = (200, Vec::new(), None);
+        let common = CampaignOptions::parse(arguments, &Law::ALL, |flag, value| {
             match flag {
-                "--sequences" => options.sequences = words.next()?.parse().ok()?,
-                "--seed" => options.first_seed = words.next()?.parse().ok()?,
-                "--jobs" => options.jobs = words.next()?.parse().ok()?,
-                "--bin" => options.bin = Some(words.next()?),
-                "--plugin-dir" => options.plugin_dir = Some(words.next()?),
-                "--keep-going" => options.keep_going = true,
-                "--show" => options.show = true,
-                "--backend" => {
-                    let name = words.next()?;
-                    options.backends.push(Backend::ALL.into_iter().find(|it| it.name() == name)?);
-                }
-                "--without" => {
-                    let name = words.next()?;
-                    options.without = Some(Law::ALL.into_iter().find(|it| it.name() == name)?);
-                }
+                "--sequences" => sequences = value.parse().ok()?,
+                "--plugin-dir" => plugin_dir = Some(value),
+                "--backend" => backends.push(Backend::ALL.into_iter().find(|it| it.name() == value)?),
                 _ => return None,
             }
+            Some(())
+        })?;
+        if backends.is_empty() {
+            backends = Backend::ALL.to_vec();
         }
-        if options.backends.is_empty() {
-            options.backends = Backend::ALL.to_vec();
-        }
-        Some(options)
+        Some(Self { sequences, backends, plugin_dir, common })
     }
 
     /// The seeds of each back end that has any.
     fn shares(&self) -> Vec<(Backend, Vec<u64>)> {
         let share = |(position, backend): (u64, &Backend)| {
             let own = (position..self.sequences).step_by(self.backends.len());
-            (*backend, own.zip(self.first_seed..=u64::MAX).map(|(_, seed)| seed).collect::<Vec<_>>())
+            (*backend, own.zip(self.common.first_seed..=u64::MAX).map(|(_, seed)| seed).collect::<Vec<_>>())
         };
         (0..).zip(&self.backends).map(share).filter(|(_, seeds)| !seeds.is_empty()).collect()
     }
@@ -116,11 +86,11 @@ impl<'a> Options<'a> {
             formwork,
             servers,
             plugins,
-            without_law: self.without.map(Law::name),
-            jobs: self.jobs,
+            without_law: self.common.without.map(Law::name),
+            jobs: self.common.jobs,
         };
         let failures = self.failures(campaign, seeds)?;
-        if self.without.is_none() || failures.is_empty() {
+        if self.common.without.is_none() || failures.is_empty() {
             return Ok(failures);
         }
         // A sequence that also fails with the law says nothing about that law.
@@ -139,7 +109,7 @@ impl<'a> Options<'a> {
         let each = |report: Report| {
             let Report { backend, seed, commands, refusals, kills, .. } = report;
             let passed = report.faults.is_empty();
-            if self.show || !passed {
+            if self.common.show || !passed {
                 println!("{report}\n");
             }
             println!(
@@ -149,7 +119,7 @@ impl<'a> Options<'a> {
                 started.elapsed()
             );
             failures.lock().unwrap_or_else(PoisonError::into_inner).extend((!passed).then_some(report));
-            if passed || self.keep_going { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+            if passed || self.common.keep_going { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         };
         campaign.run(seeds, &each).map_err(failed)?;
         Ok(failures.into_inner().unwrap_or_else(PoisonError::into_inner))

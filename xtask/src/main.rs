@@ -49,6 +49,7 @@ mod agent_host;
 mod bench;
 mod blackbox;
 mod bridge_sweep;
+mod campaign_options;
 mod cargo;
 mod conventions;
 mod dist;

@@ -1,6 +1,7 @@
 //! The non-interference test; see [`formwork_tenants`].
 
-use crate::{TaskError, cargo};
+use crate::TaskError;
+use crate::campaign_options::CampaignOptions;
 use formwork_rules::Law;
 use formwork_store::testing::TestPostgres;
 use formwork_tenants::{Campaign, Report, Tally};
@@ -14,31 +15,22 @@ const FULL_RUN: u64 = 1000;
 #[derive(Debug, PartialEq, Eq)]
 struct Options<'a> {
     seeds: u64,
-    first_seed: u64,
-    jobs: usize,
-    bin: Option<&'a str>,
-    keep_going: bool,
-    /// Whether the stories of seeds that pass are printed too.
-    show: bool,
-    without: Option<Law>,
+    common: CampaignOptions<'a>,
 }
 
 /// Plays the seeds. Without `--bin` it builds the binary.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let options = Options::parse(arguments).ok_or(TaskError::Usage)?;
-    let formwork = match (options.without, options.bin) {
-        (Some(_), None) => cargo::formwork_with_law_switches()?,
-        (_, bin) => cargo::formwork(bin, cargo::FAST)?,
-    };
+    let formwork = options.common.formwork()?;
     let postgres = TestPostgres::start().map_err(failed)?;
     let campaign = Campaign {
         formwork: &formwork,
         postgres: &postgres.directory().join(".s.PGSQL.5432"),
-        without_law: options.without.map(Law::name),
-        jobs: options.jobs,
+        without_law: options.common.without.map(Law::name),
+        jobs: options.common.jobs,
     };
     let seeds: Vec<u64> =
-        (options.first_seed..=u64::MAX).zip(0..options.seeds).map(|(seed, _)| seed).collect();
+        (options.common.first_seed..=u64::MAX).zip(0..options.seeds).map(|(seed, _)| seed).collect();
     let (failures, tally) = options.play(campaign, &seeds)?;
     let reproductions: Vec<String> = failures.iter().map(Report::reproduction).collect();
     match (campaign.without_law, failures.len()) {
@@ -69,29 +61,12 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
 
 impl<'a> Options<'a> {
     fn parse(arguments: &[&'a str]) -> Option<Self> {
-        let mut options = Self {
-            seeds: FULL_RUN,
-            first_seed: 1,
-            jobs: std::thread::available_parallelism().map_or(1, usize::from).min(8),
-            bin: None,
-            keep_going: false,
-            show: false,
-            without: None,
-        };
-        let mut words = arguments.iter().copied();
-        while let Some(flag) = words.next() {
-            match flag {
-                "--seeds" => options.seeds = words.next()?.parse().ok()?,
-                "--seed" => options.first_seed = words.next()?.parse().ok()?,
-                "--jobs" => options.jobs = words.next()?.parse().ok()?,
-                "--bin" => options.bin = Some(words.next()?),
-                "--keep-going" => options.keep_going = true,
-                "--show" => options.show = true,
-                "--without" if words.next()? == Law::Effects.name() => options.without = Some(Law::Effects),
-                _ => return None,
-            }
-        }
-        Some(options)
+        let mut seeds = FULL_RUN;
+        let common = CampaignOptions::parse(arguments, &[Law::Effects], |flag, value| {
+            seeds = value.parse().ok().filter(|_| flag == "--seeds")?;
+            Some(())
+        })?;
+        Some(Self { seeds, common })
     }
 
     /// Returns the reports with faults, and the counts of all.
@@ -99,7 +74,7 @@ impl<'a> Options<'a> {
         let (started, results) = (Instant::now(), Mutex::new((Vec::new(), Tally::default())));
         let each = |report: Report| {
             let passed = report.fault.is_none();
-            if self.show || !passed {
+            if self.common.show || !passed {
                 println!("{report}\n");
             } else if report.seed.is_multiple_of(100) {
                 println!("seed {} passed, at {:.0?}", report.seed, started.elapsed());
@@ -107,7 +82,7 @@ impl<'a> Options<'a> {
             let mut results = results.lock().unwrap_or_else(PoisonError::into_inner);
             results.1.add(&report.tally);
             results.0.extend((!passed).then_some(report));
-            if passed || self.keep_going { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+            if passed || self.common.keep_going { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         };
         campaign.run(seeds, &each).map_err(failed)?;
         Ok(results.into_inner().unwrap_or_else(PoisonError::into_inner))
@@ -129,7 +104,10 @@ mod tests {
     #[test]
     fn options_are_read_and_unknown_ones_rejected() {
         let options = parse("--seed 7 --seeds 3 --without effects").unwrap();
-        assert_eq!((options.first_seed, options.seeds, options.without), (7, 3, Some(Law::Effects)));
+        assert_eq!(
+            (options.common.first_seed, options.seeds, options.common.without),
+            (7, 3, Some(Law::Effects))
+        );
         for line in ["--without place", "--without", "--seeds many", "--shrink"] {
             assert_eq!(parse(line), None, "{line}");
         }
