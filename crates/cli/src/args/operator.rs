@@ -31,6 +31,9 @@ pub(crate) enum Admin {
         /// A file with the backup's instance key, which is copied into the data directory
         #[arg(long, value_name = "FILE")]
         key_file: Option<PathBuf>,
+        /// A later backup of the same ledger; the credentials that were revoked by then stay revoked
+        #[arg(long, value_name = "FILE")]
+        revocations_from: Option<PathBuf>,
     },
     /// Replace the instance key and encrypt all stored secrets for the new one; stop all servers first
     RotateKey {

@@ -78,6 +78,7 @@ impl OperatorError {
                 AdminError::NotEmpty(_) => {
                     "restore into a new `FORMWORK_DATA_DIR`, or set `FORMWORK_DATABASE_URL` to an empty database"
                 }
+                AdminError::NotLater => "back up the ledger that you are replacing, and name that file",
                 AdminError::Damaged(_) => "copy the file again, or use an earlier backup",
                 AdminError::Newer(_) => "use that version of `formwork`, or a later one",
                 AdminError::Outdated(_) => "start the agent of this version once, which migrates the ledger",

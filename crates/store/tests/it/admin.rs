@@ -4,7 +4,7 @@
 use crate::migration;
 use crate::packing::{apply, used_bytes};
 use formwork_model::{InstanceKey, Json, PlanHash};
-use formwork_store::admin::{Access, AdminError, Ledger, Prune, Pruned, verify};
+use formwork_store::admin::{Access, AdminError, LaterAccess, Ledger, Prune, Pruned, verify};
 use formwork_store::contract::given;
 use formwork_store::testing::TestPostgres;
 use formwork_store::{
@@ -373,4 +373,52 @@ fn a_kill_during_a_checkpoint_does_not_make_the_file_seem_incomplete() {
     rusqlite::Connection::open(place.path("store")).unwrap().pragma_update(None, "user_version", 99).unwrap();
     drop(place.open("store"));
     assert!(SqliteStore::check_files(&place.path("store"), true).is_ok());
+}
+
+#[test]
+fn a_later_backup_only_takes_access_away() {
+    let place = Place::new();
+    let store = place.open("original");
+    let set = |id: &'static str, type_name: &'static str, doc: Option<Json>| {
+        let job = Box::new(move |tx: &mut dyn DomainTx| {
+            tx.delete(id)?;
+            if let Some(doc) = doc {
+                let (id, type_name) = (id.to_owned(), type_name.to_owned());
+                tx.insert(NewObject {
+                    id,
+                    type_name,
+                    project: None,
+                    doc,
+                    keys: Vec::new(),
+                    links: Vec::new(),
+                })?;
+            }
+            Ok(Json::Null)
+        });
+        place.runtime.block_on(store.domain(None, None, job)).unwrap();
+    };
+    let user = |role: &str, password: &str, policy: &str| json!({ "role": role, "password": password, "policy_ids": [policy] });
+    set("demoted", "user", Some(user("admin", "old", "a")));
+    set("promoted", "user", Some(user("user", "old", "a")));
+    set("left", "user", Some(user("user", "old", "a")));
+    set("replaced", "token", Some(json!({ "digest": "old" })));
+    set("rule", "sign_on_rule", Some(json!({})));
+    let early = place.backup("original");
+    set("demoted", "user", Some(user("user", "new", "b")));
+    set("promoted", "user", Some(user("admin", "old", "a")));
+    set("left", "user", None);
+    set("replaced", "token", Some(json!({ "digest": "new" })));
+    set("mark", "revoked_token", Some(json!({})));
+    set("rule", "sign_on_rule", None);
+    let later = LaterAccess::read(place.backup("original").as_slice()).unwrap();
+
+    let done =
+        place.ledger("copy").restore_revoking(early.as_slice(), Some(&later)).unwrap().revocations.unwrap();
+    assert_eq!([done.revoked, done.changed], [["left", "replaced"], ["demoted", "rule"]]);
+    let copy = place.open("copy");
+    let doc = |id| place.runtime.block_on(copy.reader().object(id)).unwrap().map(|object| object.doc);
+    assert_eq!(
+        ["demoted", "promoted", "left", "replaced", "mark"].map(doc),
+        [Some(user("user", "new", "a")), Some(user("user", "old", "a")), None, None, Some(json!({}))]
+    );
 }

@@ -25,7 +25,9 @@ pub(crate) async fn run(global: &Global, command: Admin) -> Result<Exit, Command
             blocking(move || backup::backup(&settings, &file, as_is, force)).await?;
         }
         Admin::Verify { file } => blocking(move || backup::verify(&file)).await?,
-        Admin::Restore { file, key_file } => restore::run(global, file, key_file).await?,
+        Admin::Restore { file, key_file, revocations_from } => {
+            restore::run(global, file, key_file, revocations_from).await?;
+        }
         Admin::RotateKey { new_key_file } => {
             let settings = local_settings(global)?;
             blocking(move || rotate::rotate(&settings, new_key_file.as_deref())).await?;

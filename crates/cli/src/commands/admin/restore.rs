@@ -11,7 +11,7 @@ use formwork_client::session::restored::{self, PausedWork};
 use formwork_client::session::{DataLock, Need, keys};
 use formwork_config::Settings;
 use formwork_model::{InstanceKey, OperationId};
-use formwork_store::admin::{self, Access, AdminError, Restored};
+use formwork_store::admin::{self, Access, AdminError, LaterAccess, Restored, Revocations};
 use std::fmt::Write as _;
 use std::fs::File;
 use std::io::{self, Seek as _};
@@ -24,13 +24,18 @@ pub(super) async fn run(
     global: &Global,
     file: PathBuf,
     key_file: Option<PathBuf>,
+    later: Option<PathBuf>,
 ) -> Result<(), CommandError> {
     let settings = local_settings(global)?;
-    let (done, held) = blocking(move || fill(&settings, &file, key_file.as_deref())).await?;
-    print(
-        "warning: users, tokens, API keys and passwords are as in the backup. Those that were revoked or changed since \
-         work again: revoke them again.",
-    );
+    let (done, held) =
+        blocking(move || fill(&settings, &file, key_file.as_deref(), later.as_deref())).await?;
+    match &done.revocations {
+        Some(revocations) => print(&format_revocations(revocations)),
+        None => print(
+            "warning: users, tokens, API keys and passwords are as in the backup. Those that were revoked or changed since \
+             work again: revoke them again.",
+        ),
+    }
     let paused = restored::pause(&context(), &local_settings(global)?).await?;
     drop(held);
     if !paused.is_empty() {
@@ -46,6 +51,21 @@ pub(super) async fn run(
         ));
     }
     Ok(())
+}
+
+fn format_revocations(Revocations { revoked, changed }: &Revocations) -> String {
+    let mut text = format!(
+        "{} users, tokens, API keys and logins stay revoked. Passwords are as in the later backup.",
+        revoked.len()
+    );
+    if !changed.is_empty() {
+        let ids = formwork_diagnostics::clean(&changed.join(", "));
+        let _ = write!(
+            text,
+            "\nwarning: the later changes to these permissions are lost. Make them again: {ids}"
+        );
+    }
+    text
 }
 
 fn format_paused(paused: &[PausedWork]) -> String {
@@ -67,6 +87,7 @@ fn fill(
     settings: &Settings,
     path: &Path,
     key_file: Option<&Path>,
+    later: Option<&Path>,
 ) -> Result<(Restored, DataLock), OperatorError> {
     let failed = OperatorError::ledger(format!("restore `{}` into {}", path.display(), place(settings)));
     let unreadable = OperatorError::file("read", path);
@@ -74,6 +95,7 @@ fn fill(
     // Check the backup, the ledger and the key before writing anything.
     let header = admin::verify(&file).map_err(&failed)?.header;
     file.rewind().map_err(unreadable)?;
+    let later = later.map(read_later).transpose()?;
     match open(settings, Access::Read).and_then(|mut ledger| ledger.require_empty()) {
         Ok(()) | Err(AdminError::NoLedger) => {}
         Err(error) => return Err(failed(error)),
@@ -86,10 +108,16 @@ fn fill(
         let path = settings.data_dir.instance_key();
         keys::write(&path, &key).map_err(OperatorError::file("write", &path))?;
     }
-    let restored =
-        open(settings, Access::Write).and_then(|mut ledger| ledger.restore(&file)).map_err(failed)?;
+    let restored = open(settings, Access::Write)
+        .and_then(|mut ledger| ledger.restore_revoking(&file, later.as_ref()))
+        .map_err(failed)?;
     print(&format!("Restored into {}.\n{}", place(settings), format_summary(&restored.summary)));
     Ok((restored, held))
+}
+
+fn read_later(path: &Path) -> Result<LaterAccess, OperatorError> {
+    let file = File::open(path).map_err(OperatorError::file("read", path))?;
+    LaterAccess::read(file).map_err(OperatorError::ledger(format!("read `{}`", path.display())))
 }
 
 /// Opens the backup so that it can be read twice. Piped input is copied to a temporary file.

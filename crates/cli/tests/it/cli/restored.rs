@@ -51,3 +51,40 @@ fn a_restored_ttl_waits_for_an_admin_over_restarts() {
     wait_for("the stack to end", || !root.join("data").exists());
     assert_eq!(restored.json(&["agent", "status"]).get("paused_since_restore"), None);
 }
+
+/// INV-29.
+#[test]
+fn a_later_backup_keeps_revoked_credentials_revoked() {
+    let (original, restored) = (Home::new(), Home::new());
+    let key = |name: &str| original.json(&["create-api-key", "--name", name]);
+    let (kept, leaked) = (key("kept"), key("leaked"));
+    let token = original.json(&["create-token", "--name", "leaked"]);
+    let admin = fs::read_to_string(original.data().join("admin.token")).expect("a token");
+    original.run(&["admin", "backup", "early.backup"]).ok();
+    original.run(&["delete-api-key", text(&leaked, "id")]).ok();
+    original.run(&["delete-token", text(&token, "id")]).ok();
+    original.run(&["admin", "backup", "late.backup"]).ok();
+
+    let [early, late, key] = [
+        original.path().join("early.backup"),
+        original.path().join("late.backup"),
+        original.data().join("instance.key"),
+    ]
+    .map(|path| path.display().to_string());
+    let restore = |backup: &str, later: &str| {
+        restored.run(&["admin", "restore", backup, "--key-file", &key, "--revocations-from", later])
+    };
+    let refused = restore(&late, &early).exits(1).stderr;
+    assert!(refused.contains("not a later one of the same ledger"), "{refused}");
+    let said = restore(&early, &late).ok().stderr;
+    assert!(
+        said.contains("2 users, tokens, API keys and logins stay revoked") && !said.contains("warning"),
+        "{said}"
+    );
+    let _agent = restored.agent();
+    for (bearer, code) in
+        [(text(&kept, "key"), 0), (admin.trim(), 0), (text(&leaked, "key"), 5), (text(&token, "token"), 5)]
+    {
+        restored.run_with(&["whoami"], &[("FORMWORK_TOKEN", bearer)]).exits(code);
+    }
+}

@@ -2,7 +2,7 @@
 
 use super::file::{LAYOUT, Reader, Writer};
 use super::layout::tables_of;
-use super::{AdminError, BackupHeader, BackupSummary, Ledger};
+use super::{AdminError, BackupHeader, BackupSummary, LaterAccess, Ledger, Revocations};
 use crate::sql::schema::creation;
 use crate::sql::{SqlTables, migrate};
 use crate::{RestoreRecord, RestoreStage, StoredObject, mark_restored};
@@ -23,6 +23,8 @@ pub struct Restored {
     pub summary: BackupSummary,
     /// The operations that were running. The next recovery settles them by reading, and continues none.
     pub unfinished: Vec<OperationId>,
+    /// What it took from a later backup, if it was given one.
+    pub revocations: Option<Revocations>,
 }
 
 impl Ledger {
@@ -73,6 +75,18 @@ impl Ledger {
     /// # Errors
     /// The ledger is not empty, the backup is damaged, or the store fails.
     pub fn restore(&mut self, input: impl Read) -> Result<Restored, AdminError> {
+        self.restore_revoking(input, None)
+    }
+
+    /// Like [`restore`](Self::restore), but the credentials that a later backup lacks stay revoked.
+    ///
+    /// # Errors
+    /// Also [`AdminError::NotLater`].
+    pub fn restore_revoking(
+        &mut self,
+        input: impl Read,
+        later: Option<&LaterAccess>,
+    ) -> Result<Restored, AdminError> {
         let (reader, dialect) = (Reader::new(input)?, self.dialect);
         self.transaction(|tables, format| {
             require_empty(tables, format)?;
@@ -98,11 +112,16 @@ impl Ledger {
                 Ok(())
             })?;
             migrate(tables.tx, dialect)?;
+            let revocations =
+                later.map(|later| later.revoke(tables, summary.header.created_at)).transpose()?;
             let unfinished = tables.mark_unfinished()?;
             tables.record_restore(summary.header.created_at)?;
-            let detail = json!({ "taken_at": summary.header.created_at, "unfinished": unfinished });
+            let mut detail = json!({ "taken_at": summary.header.created_at, "unfinished": unfinished });
+            if let Some(revocations) = &revocations {
+                detail["revoked"] = revocations.revoked.len().into();
+            }
             tables.audit_admin("Restore", detail)?;
-            Ok(Restored { summary, unfinished })
+            Ok(Restored { summary, unfinished, revocations })
         })
     }
 }

@@ -20,7 +20,7 @@ pub enum Loss {
 
 /// The identity of a ledger, and how far it has got.
 #[derive(Debug, Default)]
-struct Lineage {
+pub(super) struct Lineage {
     /// When it got its first key. The key's id would not do: a rotation changes it, and two ledgers can share it.
     founded: Option<Timestamp>,
     restore: Option<RestoreRecord>,
@@ -29,7 +29,7 @@ struct Lineage {
 }
 
 impl Lineage {
-    fn of_ledger(tables: &mut SqlTables<'_>) -> Stored<Self> {
+    pub(super) fn of_ledger(tables: &mut SqlTables<'_>) -> Stored<Self> {
         let newest = "SELECT COALESCE(MAX(number), 0) FROM operations";
         Ok(Self {
             founded: tables.object(InstanceRecord::ID)?.map(|object| object.created_at),
@@ -39,7 +39,7 @@ impl Lineage {
     }
 
     /// Takes in one record of a backup.
-    fn note(&mut self, table: &Table, record: &Record) {
+    pub(super) fn note(&mut self, table: &Table, record: &Record) {
         let column = |name: &str| table.columns.iter().position(|it| it.name == name).map(|at| &record[at]);
         let text = |name: &str| column(name).and_then(Json::as_str);
         match (table.name.as_str(), text("id")) {
@@ -57,7 +57,7 @@ impl Lineage {
     }
 
     /// Compares a ledger with a backup that was taken at a time.
-    fn loss(&self, backup: &Self, taken_at: Timestamp) -> Option<Loss> {
+    pub(super) fn loss(&self, backup: &Self, taken_at: Timestamp) -> Option<Loss> {
         if backup.founded.is_some() && backup.founded != self.founded {
             return Some(Loss::OtherLedger);
         }

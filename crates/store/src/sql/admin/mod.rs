@@ -8,6 +8,7 @@ mod file;
 mod layout;
 mod lineage;
 mod prune;
+mod revocations;
 mod rotate;
 mod sweep;
 
@@ -15,6 +16,7 @@ pub use backup::Restored;
 pub use file::{BackupHeader, BackupSummary, read_header, verify};
 pub use lineage::Loss;
 pub use prune::{Prune, Pruned};
+pub use revocations::{LaterAccess, Revocations};
 
 use super::schema::require_known_format;
 use super::{Connection, Control, Dialect, SqlTables};
@@ -51,6 +53,9 @@ pub enum AdminError {
     /// The ledger to restore into has records.
     #[error("the ledger is not empty: its table `{0}` has records")]
     NotEmpty(String),
+    /// The backup that is to supply revocations does not continue the restored one.
+    #[error("the backup with the revocations is not a later one of the same ledger")]
+    NotLater,
     /// The ledger has not been migrated yet.
     #[error("the ledger has format {0}, which is older than that of this version of Formwork")]
     Outdated(u32),

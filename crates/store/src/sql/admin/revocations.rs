@@ -1,0 +1,137 @@
+//! Keeps a restore from bringing back the credentials that a later backup of the same ledger no longer has.
+//!
+//! It only takes access away. Permissions are not copied: they may name a policy that the restored ledger lacks, and a
+//! missing policy denies nothing.
+
+use super::AdminError;
+use super::file::Reader;
+use super::layout::{Record, Table};
+use super::lineage::Lineage;
+use crate::sql::SqlTables;
+use crate::{ListQuery, StoredObject};
+use formwork_model::{Json, Timestamp};
+use formwork_store_core::backend::ObjectTables as _;
+use std::collections::BTreeMap;
+use std::io::Read;
+
+const USER: &str = "user";
+const TOKEN: &str = "token";
+/// The record by which an API key is found.
+const KEY_DIGEST: &str = "api_key_digest";
+/// The types of the objects that are revoked by deleting them.
+const CREDENTIALS: [&str; 5] = [USER, TOKEN, "api_key", KEY_DIGEST, "login"];
+/// The types of the objects that grant permissions.
+const GRANTS: [&str; 3] = ["policy", "sign_on_rule", "identity_provider"];
+/// The type of the marks that keep a data directory from registering a revoked token again.
+const MARK: &str = "revoked_token";
+
+/// The credentials and permissions that a backup has.
+pub struct LaterAccess {
+    lineage: Lineage,
+    taken_at: Timestamp,
+    /// The documents, by type and id.
+    objects: BTreeMap<(String, String), Json>,
+}
+
+/// What a restore took from a later backup.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Revocations {
+    /// The ids of the users, tokens, keys and logins that stay revoked.
+    pub revoked: Vec<String>,
+    /// The ids of the users, keys, policies, rules and providers whose later changes are lost.
+    pub changed: Vec<String>,
+}
+
+impl LaterAccess {
+    /// Reads a backup.
+    ///
+    /// # Errors
+    /// It is damaged or cannot be read.
+    pub fn read(backup: impl Read) -> Result<Self, AdminError> {
+        let (mut lineage, mut objects) = (Lineage::default(), BTreeMap::new());
+        let summary = Reader::new(backup)?.records(|table, record| {
+            if let Some((record, _)) = record {
+                lineage.note(table, &record);
+                objects.extend(access_object(table, &record)?);
+            }
+            Ok(())
+        })?;
+        Ok(Self { lineage, taken_at: summary.header.created_at, objects })
+    }
+
+    /// Applies its revocations to a ledger that was just filled from a backup of `taken_at`.
+    pub(super) fn revoke(
+        &self,
+        tables: &mut SqlTables<'_>,
+        taken_at: Timestamp,
+    ) -> Result<Revocations, AdminError> {
+        if self.taken_at < taken_at || self.lineage.loss(&Lineage::of_ledger(tables)?, taken_at).is_some() {
+            return Err(AdminError::NotLater);
+        }
+        let mut done = Revocations::default();
+        for type_name in CREDENTIALS.into_iter().chain(GRANTS) {
+            let (projects, limit) = (Vec::new(), usize::MAX);
+            let query =
+                ListQuery { type_name: type_name.to_owned(), projects, linked: None, limit, offset: 0 };
+            for object in tables.objects(&query)?.items {
+                let later = self.objects.get(&(type_name.to_owned(), object.id.clone()));
+                // A data directory's new token may have the id of its old one.
+                let later = later.filter(|doc| type_name != TOKEN || doc["digest"] == object.doc["digest"]);
+                match later {
+                    None if CREDENTIALS.contains(&type_name) => {
+                        tables.delete_object(&object.id)?;
+                        done.revoked.extend((type_name != KEY_DIGEST).then_some(object.id));
+                    }
+                    Some(later) if type_name == USER => {
+                        let has_changed = later["policy_ids"] != object.doc["policy_ids"];
+                        done.changed.extend(has_changed.then(|| object.id.clone()));
+                        tables.update_object(&with_later_password(object, later))?;
+                    }
+                    Some(later) if type_name == TOKEN || *later == object.doc => {}
+                    _ => done.changed.push(object.id),
+                }
+            }
+        }
+        for ((type_name, id), doc) in self.objects.iter().filter(|((type_name, _), _)| type_name == MARK) {
+            tables.delete_object(id)?;
+            tables.insert_object(&StoredObject {
+                id: id.clone(),
+                type_name: type_name.clone(),
+                project: None,
+                doc: doc.clone(),
+                version: 1,
+                created_at: self.taken_at,
+                updated_at: self.taken_at,
+            })?;
+        }
+        Ok(done)
+    }
+}
+
+type Entry = ((String, String), Json);
+
+/// The type, id and document of a record that is a credential, a grant or a mark.
+fn access_object(table: &Table, record: &Record) -> Result<Option<Entry>, AdminError> {
+    let text =
+        |name: &str| table.columns.iter().position(|it| it.name == name).and_then(|at| record[at].as_str());
+    let matters = |name: &&str| CREDENTIALS.contains(name) || GRANTS.contains(name) || *name == MARK;
+    let ("objects", Some(type_name), Some(id)) =
+        (table.name.as_str(), text("type").filter(matters), text("id"))
+    else {
+        return Ok(None);
+    };
+    let doc = text("doc").and_then(|doc| serde_json::from_str(doc).ok());
+    let doc = doc.ok_or_else(|| AdminError::Damaged(format!("the record `{id}` cannot be read")))?;
+    Ok(Some(((type_name.to_owned(), id.to_owned()), doc)))
+}
+
+/// A user with the later password, and without an admin role that was taken away.
+fn with_later_password(mut user: StoredObject, later: &Json) -> StoredObject {
+    let is_demoted = later["role"] == "user";
+    if let Some(members) = user.doc.as_object_mut() {
+        for name in ["password", "signed_logins_ended_at"].into_iter().chain(is_demoted.then_some("role")) {
+            members.extend(later.get(name).map(|value| (name.to_owned(), value.clone())));
+        }
+    }
+    user
+}
