@@ -2,12 +2,13 @@
 
 use crate::access::authorise::AccessRequest;
 use crate::access::projects::{Project, TYPE, all, missing};
+use crate::access::stacks::{APPLY, DESTROY, LIST, PLAN, STACK_SRN_TYPE};
 use crate::access::{Authoriser, ProjectRecords};
 use crate::input::check_name;
 use crate::services::Services;
 use crate::{ControlError, Principal, TypeCatalog, access, ids};
 use formwork_engine::Clock;
-use formwork_iam::Srn;
+use formwork_iam::{Context, Srn};
 use formwork_model::{Catalog as _, ErrorCode, Json, ProjectId, WireCode};
 use formwork_platform::{Platform, ProjectChange};
 use formwork_store_core::{
@@ -91,9 +92,7 @@ impl Projects {
                 None => self.records.ids().await?,
             };
             let sees = |id: &ProjectId| {
-                ["projects:ListProjects", "projects:GetProject"]
-                    .iter()
-                    .all(|action| access::may(p, &project_request(action, id)))
+                ["projects:ListProjects", "projects:GetProject"].iter().all(|action| may_read(p, action, id))
             };
             let seen: Vec<_> = candidates.into_iter().filter(sees).collect();
             let mut items = Vec::new();
@@ -116,7 +115,7 @@ impl Projects {
         Box::pin(async move {
             let question = project_request("projects:GetProject", id);
             self.authoriser.audit_read(p, &question, id.as_str()).await?;
-            if access::may(p, &question) { self.records.get(id).await } else { Err(missing(id)) }
+            if may_read(p, &question.action, id) { self.records.get(id).await } else { Err(missing(id)) }
         })
     }
 
@@ -267,6 +266,20 @@ fn demand_none(tx: &mut dyn DomainTx, project: &ProjectId, type_name: &str) -> R
         message: format!("Project '{project}' still has {total} resource(s) of type '{type_name}'."),
         meta: Some(serde_json::json!({ "resource_type": type_name, "count": total })),
     })
+}
+
+/// Whether a caller may list or get a project. A permission on any of its stacks implies that, since each request about
+/// them needs the project's id.
+fn may_read(p: &Principal, action: &str, id: &ProjectId) -> bool {
+    let (question, context) = (project_request(action, id), Context::new());
+    let is_granted = |action: &str| {
+        p.subject.is_allowed_somewhere(action, &Srn::unknown(id, STACK_SRN_TYPE), &context)
+            && !p.subject.is_denied(action, &Srn::any(id, STACK_SRN_TYPE), &context)
+    };
+    access::may(p, &question)
+        || access::sees(p, id)
+            && !p.subject.is_denied(action, &question.srn, &context)
+            && [LIST, PLAN, APPLY, DESTROY].into_iter().any(is_granted)
 }
 
 fn project_request<'a>(action: &'a str, id: &'a ProjectId) -> AccessRequest<'a> {
