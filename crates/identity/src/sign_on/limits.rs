@@ -19,14 +19,6 @@ impl Authenticator {
         // A limit that is exhausted needs no further count.
         let _ = self.limits.attempt(account, &counted(source), now);
     }
-
-    /// Forgives the account's failures at this source. From now on, those of other accounts do not count against it.
-    pub fn sign_in_succeeded(&self, account: &str, source: &str, now: Timestamp) {
-        let source = counted(source);
-        if self.limits.attempt(account, &source, now).is_ok() {
-            self.limits.succeeded(account, &source, now);
-        }
-    }
 }
 
 fn counted(source: &str) -> String {

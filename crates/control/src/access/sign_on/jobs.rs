@@ -3,7 +3,7 @@
 use super::providers::MOST_ISSUER_CHARS;
 use super::{SignIn, SignedIn, refused};
 use crate::ControlError;
-use formwork_identity::sign_on::{PROVIDER, Provider, ProviderDoc, SignedOn};
+use formwork_identity::sign_on::{PROVIDER, Provider, ProviderDoc, Rule, SignedOn};
 use formwork_model::{Json, Secret};
 use formwork_oidc::{OidcError, Refusal, RelyingParty, Unverified, is_acceptable_issuer};
 use futures_util::future::BoxFuture;
@@ -37,34 +37,48 @@ impl SignIn {
         Box::pin(async move {
             let token = Unverified::parse(token.expose());
             let account = token.as_ref().map(account_of).unwrap_or_default();
-            let attempt = async { self.sign_in_job(party, token.map_err(OidcError::from)?, source).await };
-            let signed_in = self.limited(&account, source, Box::pin(attempt)).await?;
-            self.authenticator.sign_in_succeeded(&account, source, self.clock.now());
-            Ok(signed_in)
+            // A signature cannot be guessed, so the limit holds only for refusals. Otherwise a pull request that no rule
+            // matches, or anybody on the same runners, could shut a repository out.
+            let refusal = match self.check_job(party, token).await {
+                Ok((signed_on, Some(rule))) => {
+                    let login = self.logins.sign_in_job(&rule.id.as_str().into(), signed_on, source).await?;
+                    return Ok(SignedIn { login, name: rule.doc.name });
+                }
+                Ok((signed_on, None)) => Ok(signed_on),
+                Err(error) => Err(error),
+            };
+            self.limited(&account, source, Box::pin(self.refuse_job(refusal, source))).await
         })
     }
 
-    async fn sign_in_job(
+    /// The claims of a valid token, and the rule that its job acts as.
+    async fn check_job(
         &self,
         party: &RelyingParty,
-        token: Unverified<'_>,
-        source: &str,
-    ) -> Result<SignedIn, ControlError> {
+        token: Result<Unverified<'_>, Refusal>,
+    ) -> Result<(SignedOn, Option<Rule>), ControlError> {
+        let token = token.map_err(OidcError::from)?;
         let provider = self.provider_of_jobs(token.asserted("iss").unwrap_or_default()).await?;
         let provider = provider.ok_or(OidcError::Refused(Refusal::Issuer))?;
         let claims = party.verify_job(&provider.doc.issuer, token, self.clock.now()).await?;
         let signed_on = SignedOn::of_job(&provider.id, &claims);
         let grant = self.authenticator.grant(&signed_on).await?;
-        let Some(rule) = grant.and_then(|grant| grant.rules.into_iter().next()) else {
-            let mut detail = Json::Object(signed_on.job_details());
-            detail["by"] = "no sign-on rule matches".into();
-            detail["source"] = source.into();
-            let subject = signed_on.first_of(&["sub"]).unwrap_or_default();
-            self.store.audit(self.denial(&provider.id, subject, detail)).await?;
-            return Err(unmatched(&signed_on));
-        };
-        let login = self.logins.sign_in_job(&rule.id.as_str().into(), signed_on, source).await?;
-        Ok(SignedIn { login, name: rule.doc.name })
+        Ok((signed_on, grant.and_then(|grant| grant.rules.into_iter().next())))
+    }
+
+    /// Fails for an invalid token, or for a valid one that no rule matches. The latter is audited.
+    async fn refuse_job(
+        &self,
+        checked: Result<SignedOn, ControlError>,
+        source: &str,
+    ) -> Result<SignedIn, ControlError> {
+        let signed_on = checked?;
+        let mut detail = Json::Object(signed_on.job_details());
+        detail["by"] = "no sign-on rule matches".into();
+        detail["source"] = source.into();
+        let subject = signed_on.first_of(&["sub"]).unwrap_or_default();
+        self.store.audit(self.denial(&signed_on.provider, subject, detail)).await?;
+        Err(unmatched(&signed_on))
     }
 
     async fn provider_of_jobs(&self, issuer: &str) -> Result<Option<Provider>, ControlError> {
