@@ -5,6 +5,7 @@ use formwork_iam::Subject;
 use formwork_model::{ActorId, Json, ProjectId, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// A user's role, which applies before any policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,9 +28,15 @@ impl Role {
 }
 
 /// The actions that give somebody a way to authenticate later. A CI job is refused them, whatever its rule grants:
-/// its access must end with its login.
-pub const CREDENTIAL_ACTIONS: [&str; 10] = [
+/// its access must end with its login. A trigger counts too: it acts as whoever last set what it does, for whoever has its
+/// secret.
+pub const CREDENTIAL_ACTIONS: [&str; 15] = [
     "api-keys:CreateApiKey",
+    "api-keys:UpdateApiKey",
+    "triggers:CreateTrigger",
+    "triggers:UpdateTrigger",
+    "triggers:GetTriggerSecret",
+    "triggers:RotateTriggerSecret",
     "tokens:CreateToken",
     "users:CreateUser",
     "users:CreateServiceAccount",
@@ -54,7 +61,33 @@ pub struct Via {
     pub rules: Vec<String>,
     /// Whether the caller is a CI job, or work that one started.
     pub is_job: bool,
+    /// Set if the credential ends or loses permissions while its request runs.
+    pub cutoff: Cutoff,
 }
+
+/// A flag that all copies of one request's principal share.
+#[derive(Clone, Debug, Default)]
+pub struct Cutoff(Arc<AtomicBool>);
+
+impl Cutoff {
+    /// Marks the request as cut off.
+    pub fn set(&self) {
+        self.0.store(true, Ordering::SeqCst);
+    }
+
+    /// Whether the request must start nothing more.
+    pub fn is_set(&self) -> bool {
+        self.0.load(Ordering::SeqCst)
+    }
+}
+
+impl PartialEq for Cutoff {
+    fn eq(&self, other: &Self) -> bool {
+        self.is_set() == other.is_set()
+    }
+}
+
+impl Eq for Cutoff {}
 
 impl Via {
     /// Whether this way of authenticating rules an action out.
@@ -98,6 +131,13 @@ impl Principal {
     /// Whether only `scope` limits the caller.
     pub fn is_unlimited(&self) -> bool {
         self.role == Role::Admin && self.subject.is_unlimited()
+    }
+
+    /// Whether the caller certainly may still do all that it could as `earlier`.
+    pub fn retains_rights_of(&self, earlier: &Self) -> bool {
+        (self.role == Role::Admin || earlier.role == Role::User)
+            && (self.scope.is_none() || self.scope == earlier.scope)
+            && self.subject.includes(&earlier.subject)
     }
 
     /// Whether the caller is an admin and not confined to a project.

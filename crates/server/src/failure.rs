@@ -78,6 +78,11 @@ impl ApiFailure {
         Self::new(WireCode::RequestTimeout, "The server is busy. Try again later.")
     }
 
+    /// Whether it says that a credential is not valid.
+    pub(crate) fn is_unauthorized(&self) -> bool {
+        self.status == StatusCode::UNAUTHORIZED
+    }
+
     #[must_use]
     pub(crate) fn meta(mut self, meta: Json) -> Self {
         self.body.meta = Some(meta);

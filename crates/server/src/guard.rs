@@ -3,6 +3,7 @@
 use crate::failure::ApiFailure;
 use crate::query::Query;
 use crate::router::App;
+use crate::watch::Watch;
 use crate::{context, cookies};
 use axum::extract::{FromRequestParts, MatchedPath, Request, State};
 use axum::http::header::AUTHORIZATION;
@@ -29,7 +30,7 @@ const PROBES: [&str; 3] = ["/health", "/api/v1/health", "/ready"];
 pub(crate) enum Pace {
     /// It answers soon: bounded in time.
     Prompt,
-    /// It may wait for an operation: bounded in number only.
+    /// It may wait for an operation: bounded in number, and by the life of its credential.
     Patient,
     /// Strangers may write to it: bounded in time, and in number apart from everybody else's.
     Stranger,
@@ -77,7 +78,10 @@ pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, n
                 return ApiFailure::from(refusal).into_response();
             }
         }
+        let watch = Watch::new(app, request.method().clone(), request.headers().clone(), caller.0.clone());
+        request.extensions_mut().insert(watch.clone());
         request.extensions_mut().insert(caller);
+        return watch.stream(next.run(request).await);
     }
     next.run(request).await
 }
@@ -91,7 +95,11 @@ async fn require_current_key(app: &App) -> Result<(), ApiFailure> {
 }
 
 /// The caller of a request. The cookie of a browser counts only without a header `Authorization`.
-async fn bearer_or_cookie(app: &App, method: &Method, headers: &HeaderMap) -> Result<Caller, ApiFailure> {
+pub(crate) async fn bearer_or_cookie(
+    app: &App,
+    method: &Method,
+    headers: &HeaderMap,
+) -> Result<Caller, ApiFailure> {
     if let Some(party) = app.options.sign_on.as_ref().filter(|_| !headers.contains_key(AUTHORIZATION))
         && let Some(person) = cookies::person(&app.control, party.public_url(), method, headers).await?
     {
@@ -158,7 +166,10 @@ pub(crate) async fn admit(
             in_time(app.options.stranger_timeout, request, prompt).await
         }
         Pace::Patient => match app.patient.clone().try_acquire_owned() {
-            Ok(_place) => next.run(request).await,
+            Ok(_place) => match request.extensions_mut().remove::<Watch>() {
+                Some(watch) => watch.answer(next.run(request)).await,
+                None => next.run(request).await,
+            },
             Err(_) => ApiFailure::busy().into_response(),
         },
     }

@@ -32,6 +32,7 @@ mod status;
 mod stream;
 mod tls;
 mod views;
+mod watch;
 
 pub use endpoint::{EndpointInfo, Parameter, endpoints};
 pub use extension::{Admission, Call, Carried, Extension, File, Inner, Refusal, Reply, RouteSpec, dispatch};

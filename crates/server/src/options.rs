@@ -42,7 +42,7 @@ pub struct ServerOptions {
     pub max_streams: usize,
     /// How often an event stream without events says that it is alive.
     pub heartbeat: Duration,
-    /// How often an event stream looks for events of another process.
+    /// How often an event stream looks for events of another process, and a long request checks its credential again.
     pub poll: Duration,
     /// How long an event stream may live; a client opens it again where it ended.
     pub stream_lifetime: Duration,

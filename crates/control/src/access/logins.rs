@@ -235,9 +235,10 @@ pub(super) fn own_decision(p: &Principal, at: Timestamp, action: &str, subject: 
     AuditRecord { at, actor, project: None, action, subject, allowed: true, detail }
 }
 
-/// The error for a CI job that tries to create a credential.
+/// The error for a CI job that tries to create a credential or a trigger.
 pub(super) fn forbidden_to_jobs(action: &str) -> ControlError {
-    let message =
-        format!("A CI job's login cannot create credentials ({action}). Ask an admin to run this command.");
+    let message = format!(
+        "A CI job's login cannot create credentials or triggers, which would outlive it ({action}). Ask an admin, or use a service account's key."
+    );
     ControlError::new(WireCode::Forbidden, message)
 }

@@ -86,6 +86,12 @@ impl Deployer {
             elsewhere,
             note: prepared.state_edit.map(|edit| edit.command().to_owned()),
         };
+        // Planning goes on without its client, and may have taken minutes.
+        if principal.via.cutoff.is_set() {
+            let message =
+                "The credential ended or lost permissions while the plan was made. Nothing was started.";
+            return Err(ControlError::new(WireCode::Unauthorized, message));
+        }
         match self.engine.begin(request).await {
             Ok(_) => Ok(()),
             // The project was deleted since planning, which is allowed while it is empty.

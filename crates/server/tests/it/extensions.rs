@@ -186,3 +186,47 @@ fn an_invalid_route_is_an_error() {
         assert!(matches!(result, Err(RouteError::Invalid { .. })), "{path}: {result:?}");
     }
 }
+
+/// An extension whose route never answers. It passes on the caller.
+#[derive(Debug)]
+struct Endless(&'static [RouteSpec], tokio::sync::mpsc::UnboundedSender<Option<Principal>>);
+
+impl Extension for Endless {
+    fn name(&self) -> &'static str {
+        "endless"
+    }
+
+    fn routes(&self) -> &'static [RouteSpec] {
+        self.0
+    }
+
+    fn answer(&self, _: usize, call: Call) -> BoxFuture<'static, Result<Reply, Refusal>> {
+        self.1.send(call.principal).expect("the test listens");
+        Box::pin(std::future::pending())
+    }
+}
+
+/// INV-29.
+#[tokio::test]
+async fn a_request_that_waits_is_cut_when_its_credential_ends_or_loses_a_permission() {
+    let (sender, mut callers) = tokio::sync::mpsc::unbounded_channel();
+    let endless = Endless(getting("endless", "/endless", Admission::Patient).routes, sender);
+    let extensions = Extensions::default().with(Arc::new(endless)).expect("the route is valid");
+    let poll = std::time::Duration::from_millis(5);
+    let world = World::with(ServerOptions { extensions, poll, ..ServerOptions::default() }).await;
+    let person = world.person("ada", &[crate::people::allow(&["memories:*"], &["*"])]).await;
+    for status in [403, 401] {
+        let change = async {
+            let caller = callers.recv().await.flatten().expect("a caller");
+            if status == 403 {
+                person.may(&[crate::people::allow(&["agents:*"], &["*"])]).await;
+            } else {
+                world.send("DELETE", &format!("/users/{}", person.id), None).await;
+            }
+            caller
+        };
+        let (reply, caller) = tokio::join!(person.world.get("/endless"), change);
+        assert!(reply.status == status && reply.message().contains("during this request"), "{}", reply.text);
+        assert!(caller.via.cutoff.is_set());
+    }
+}

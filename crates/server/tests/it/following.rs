@@ -1,5 +1,6 @@
 //! Following an operation: pages and server-sent events.
 
+use crate::people::{allow, deny};
 use crate::world::{World, failing, memories};
 use axum::body::Body;
 use formwork_api::StreamItem;
@@ -157,4 +158,42 @@ async fn the_cancel_of_an_operation_of_another_process_is_stored_for_it() {
     world.client().cancel_operation(&operation, false).await.expect("accepted");
     let stored = world.store.reader().cancel_request(&operation.as_str().into()).await.expect("readable");
     assert_eq!(stored, Some(false));
+}
+
+/// Reads a stream until it says that it is alive; `false` if it breaks off first.
+async fn beats(body: &mut Body) -> bool {
+    loop {
+        let frame = tokio::time::timeout(Duration::from_secs(120), body.frame()).await.expect("not silent");
+        let Ok(frame) = frame.expect("it does not end cleanly") else { return false };
+        if frame.into_data().expect("data").starts_with(b": heartbeat") {
+            return true;
+        }
+    }
+}
+
+/// INV-29.
+#[tokio::test]
+async fn a_stream_breaks_off_when_its_credential_loses_a_permission_or_is_revoked_elsewhere() {
+    let (world, id) = World::interrupted(quick()).await;
+    let other = World::over(world.store.clone(), quick()).await;
+    let operation = world.client().get_formation(&id).await.expect("there").operation_id.expect("running");
+    let open = async |caller: &World| {
+        let request = caller.request("GET", &format!("/operations/{operation}/events"));
+        let request = request.header("accept", "text/event-stream").body(Body::empty()).expect("a request");
+        let mut body = caller.router.clone().oneshot(request).await.expect("infallible").into_body();
+        assert!(beats(&mut body).await);
+        body
+    };
+    let follows = allow(&["formations:*"], &["*"]);
+    let person = world.person("ada", std::slice::from_ref(&follows)).await;
+    let mut body = open(&person.world).await;
+    person.may(&[follows.clone(), allow(&["memories:*"], &["*"])]).await;
+    assert!(beats(&mut body).await && beats(&mut body).await, "a further permission cuts nothing");
+    person.may(&[follows, deny(&["formations:ListFormationEvents"])]).await;
+    assert!(!(beats(&mut body).await && beats(&mut body).await));
+
+    let token = world.post("/tokens", json!({ "name": "t" })).await;
+    let mut body = open(&world.bearing(token.body["token"].as_str().expect("the plaintext"))).await;
+    other.send("DELETE", &format!("/tokens/{}", token.id()), None).await;
+    assert!(!(beats(&mut body).await && beats(&mut body).await));
 }

@@ -3,7 +3,7 @@
 use super::browser::fetch;
 use super::{Company, SITE, faults};
 use crate::people::allow;
-use crate::world::{Reply, World, memories};
+use crate::world::{Reply, World, agent, memories};
 use axum::http::{HeaderMap, Method, header};
 use formwork_api::TokenRequest;
 use formwork_model::Json;
@@ -114,6 +114,37 @@ async fn a_job_cannot_create_credentials_even_as_an_admin() {
     ] {
         assert_eq!(job.post(path, body).await.status, 403, "{path}");
     }
+
+    let agent = company.first.post("/formations", json!({ "name": "s", "template": agent() })).await;
+    let trigger = |name: &str| json!({ "name": name, "type": "webhook", "target_type": "agent", "target_id": agent.body["outputs"]["botId"] });
+    let path = format!("/triggers/{}", company.first.made("/triggers", trigger("the admin's")).await);
+    let template =
+        json!({ "resources": { "Hook": { "type": "trigger", "properties": trigger("deployed") } } });
+    for (method, path, body) in [
+        ("POST", "/triggers".to_owned(), Some(trigger("direct"))),
+        ("POST", "/formations".to_owned(), Some(json!({ "name": "t", "template": template }))),
+        ("PATCH", path.clone(), Some(json!({ "input": { "message": "mine" } }))),
+        ("POST", format!("{path}/rotate-secret"), None),
+        ("GET", format!("{path}/secret"), None),
+    ] {
+        let reply = job.send(method, &path, body.as_ref()).await;
+        assert!(reply.status == 403 || method == "GET" && reply.status == 404, "{path}: {}", reply.text);
+    }
+    assert_eq!(job.get(&path).await.status, 200);
+}
+
+#[tokio::test]
+async fn tokens_that_match_no_rule_do_not_shut_their_repository_out() {
+    let Some(mut company) = Company::new().await else { return };
+    let pushed = json!({ "repository_id": "42", "event_name": "push" });
+    company.rule("apply", "ci", pushed, allow(&["*"], &["*"])).await;
+    let unmatched = company.job_token(github("42", "pull_request", "refs/pull/1/merge")).await;
+    for status in [400; 10].into_iter().chain([429]) {
+        assert_eq!(company.exchange(&unmatched).await.status, status);
+    }
+    company.job(github("42", "push", "refs/heads/main")).await;
+    assert_eq!(company.exchange(&unmatched).await.status, 429);
+    assert_eq!(company.audited("logins:SignIn").await.iter().filter(|it| it["allowed"] == false).count(), 10);
 }
 
 #[tokio::test]
@@ -131,10 +162,11 @@ async fn a_wrong_token_is_refused_and_failures_are_limited() {
     for _ in 0..10 {
         company.assert_job_refused(claims("2"), "its audience").await;
     }
-    company.set("faults", Json::Null);
     let limited = company.job_token(claims("2")).await;
     let reply = company.exchange(&limited).await;
     assert!(reply.status == 429 && reply.headers.contains_key("retry-after"), "{}", reply.text);
+    company.set("faults", Json::Null);
+    company.job(claims("2")).await;
 
     let token = company.job_token(claims("3")).await;
     assert_eq!(company.first.bearing(&token).get("/whoami").await.status, 401, "it is no bearer token");

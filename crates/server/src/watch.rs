@@ -1,0 +1,95 @@
+//! Cuts a long request or an event stream once its credential has ended or has lost a permission.
+//!
+//! The credential is checked against the store again and again, so a change through any server counts.
+
+use crate::failure::ApiFailure;
+use crate::guard;
+use crate::router::App;
+use axum::body::Body;
+use axum::http::{HeaderMap, Method, header};
+use axum::response::{IntoResponse, Response};
+use formwork_control::Principal;
+use formwork_model::WireCode;
+use futures_util::StreamExt as _;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A stream sends nothing on the strength of an older check than this.
+const FRESH: Duration = Duration::from_millis(100);
+
+/// The credential of a request, and the caller that it was when the request began.
+#[derive(Clone)]
+pub(crate) struct Watch(Arc<Watched>);
+
+struct Watched {
+    app: App,
+    method: Method,
+    headers: HeaderMap,
+    admitted: Principal,
+}
+
+impl Watch {
+    pub(crate) fn new(app: App, method: Method, headers: HeaderMap, admitted: Principal) -> Self {
+        Self(Arc::new(Watched { app, method, headers, admitted }))
+    }
+
+    /// Waits for an answer as long as the credential holds. To the route, a cut is a client that has gone.
+    pub(crate) async fn answer(&self, answer: impl Future<Output = Response>) -> Response {
+        let lost = async {
+            loop {
+                tokio::time::sleep(self.0.app.options.poll).await;
+                if let Err(failure) = self.check().await {
+                    break failure;
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            response = answer => response,
+            failure = lost => failure.into_response(),
+        }
+    }
+
+    /// Makes an event stream break off with the credential. A clean end could pass for a complete stream.
+    pub(crate) fn stream(self, response: Response) -> Response {
+        if response.headers().get(header::CONTENT_TYPE).is_none_or(|kind| kind != "text/event-stream") {
+            return response;
+        }
+        let poll = self.0.app.options.poll;
+        response.map(|body| {
+            let start = Some((self, body.into_data_stream(), Instant::now()));
+            Body::from_stream(futures_util::stream::unfold(start, move |open| async move {
+                let (watch, mut chunks, mut checked) = open?;
+                loop {
+                    let next = tokio::time::timeout(poll, chunks.next()).await;
+                    if checked.elapsed() >= poll.min(FRESH) {
+                        if watch.check().await.is_err() {
+                            return Some((Err(axum::Error::new("the credential no longer holds")), None));
+                        }
+                        checked = Instant::now();
+                    }
+                    if let Ok(chunk) = next {
+                        return Some((chunk?, Some((watch, chunks, checked))));
+                    }
+                }
+            }))
+        })
+    }
+
+    /// Fails if the credential has ended or has lost a permission. A fault of the store shows neither.
+    async fn check(&self) -> Result<(), ApiFailure> {
+        let Watched { app, method, headers, admitted } = &*self.0;
+        let (code, what) = match guard::bearer_or_cookie(app, method, headers).await {
+            Ok(now) if !now.0.retains_rights_of(admitted) => (WireCode::Forbidden, "lost a permission"),
+            Err(failure) if failure.is_unauthorized() => (WireCode::Unauthorized, "expired or was revoked"),
+            Ok(_) | Err(_) => return Ok(()),
+        };
+        admitted.via.cutoff.set();
+        let message = format!(
+            "The credential {what} during this request. Work that had started goes on: check the current state before \
+             you send it again."
+        );
+        Err(ApiFailure::new(code, message))
+    }
+}
