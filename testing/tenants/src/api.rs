@@ -142,6 +142,9 @@ impl Api<'_> {
     pub(crate) fn follow(&self, token: &str, command: &str) -> Result<(Reply, String), Error> {
         let line = self.line(&Call::to("listOperationEvents").of(command))?;
         let events = exchange(&self.address, &line, token, "Accept: text/event-stream\r\n", "")?;
+        if !events.text.contains("event: end") {
+            return Err(format!("the events of {command} were not read to their end: {}", events.text).into());
+        }
         Ok((self.send(token, &Call::to("getCommandStatus").of(command))?, events.text))
     }
 

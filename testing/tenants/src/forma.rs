@@ -7,6 +7,8 @@ use std::path::Path;
 pub(crate) const FILE: &str = "LOCAL::FS::File";
 pub(crate) const PASSWORD: &str = "LOCAL::Random::Password";
 pub(crate) const ROLE: &str = "POSTGRES::Server::Role";
+/// Its create overwrites a file that exists.
+pub(crate) const PROVIDER_FILE: &str = "TFLOCAL::File::File";
 pub(crate) const DATA_SOURCE: &str = "TFLOCAL::DataSource::File";
 
 /// Ten years. No policy acts while the test runs, unless a request makes it.

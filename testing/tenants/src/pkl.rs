@@ -1,6 +1,6 @@
 //! Writes a forma as Pkl, for the seeds that use the command line.
 
-use crate::forma::{FILE, Forma, PASSWORD, ROLE};
+use crate::forma::{FILE, Forma, PASSWORD, PROVIDER_FILE, ROLE};
 use serde_json::Value;
 
 const HEAD: &str = r#"amends "@formae/forma.pkl"
@@ -11,6 +11,7 @@ import "@local/target.pkl" as localTarget
 import "@postgres/postgres.pkl"
 import "@postgres/server.pkl"
 import "@tflocal/data_source/file.pkl" as data
+import "@tflocal/file/file.pkl"
 import "@tflocal/tflocal.pkl"
 "#;
 
@@ -104,6 +105,7 @@ fn resource(resource: &Value) -> String {
         Some(FILE) => "fs.File",
         Some(PASSWORD) => "random.Password",
         Some(ROLE) => "server.Role",
+        Some(PROVIDER_FILE) => "file.File",
         _ => "data.File",
     };
     let mut body = members(resource, &["Label", "Alias"]);

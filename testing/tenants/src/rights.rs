@@ -12,12 +12,15 @@ pub(crate) enum Side {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Caller {
-    /// May do everything with the stacks `*-dev`, and with all formations but production's.
+    /// May do everything with the stacks `*-dev`, and with all formations but production's. May use the targets
+    /// `*-shared`.
     DevKey,
     /// May list and plan those.
     DevPlanKey,
     /// The key for pull requests of `docs/how-to/run-in-ci.md`. It may list and plan production too.
     PlanKey,
+    /// May do everything with the stacks `*-prod`, and list all. It sends no random request.
+    ProdKey,
     /// A user without a policy.
     Nobody,
 }
@@ -75,6 +78,7 @@ impl Caller {
             Self::DevKey => "the *-dev key",
             Self::DevPlanKey => "the plan-only *-dev key",
             Self::PlanKey => "the plan-only key",
+            Self::ProdKey => "the *-prod key",
             Self::Nobody => "the user without a policy",
         }
     }
@@ -89,7 +93,19 @@ impl Caller {
         let dev = "srn:*:stack:*-dev";
         match self {
             Self::DevKey => {
-                json!([allow(json!(["stacks:*"]), dev), allow(json!(["formations:*"]), "*"), not_production])
+                let shared = allow(json!(["targets:UseTarget"]), "srn:*:target:*-shared");
+                json!([
+                    allow(json!(["stacks:*"]), dev),
+                    allow(json!(["formations:*"]), "*"),
+                    shared,
+                    not_production
+                ])
+            }
+            Self::ProdKey => {
+                json!([
+                    allow(json!(["stacks:*"]), "srn:*:stack:*-prod"),
+                    allow(json!(["stacks:ListStacks"]), "*")
+                ])
             }
             Self::DevPlanKey => {
                 json!([allow(json!(plan_stacks), dev), allow(json!(plan_formations), "*"), not_production])
@@ -100,7 +116,7 @@ impl Caller {
     }
 
     pub(crate) fn reads(self, side: Side) -> bool {
-        self == Self::PlanKey || (side == Side::Own && self != Self::Nobody)
+        matches!(self, Self::PlanKey | Self::ProdKey) || (side == Side::Own && self != Self::Nobody)
     }
 
     fn writes(self, side: Side) -> bool {

@@ -19,6 +19,9 @@ const COMMAND_LINE_EVERY: u64 = 200;
 /// The most characters of a response in a story.
 const SHOWN: usize = 1200;
 
+/// The marks of a response to a body that does not fit its route.
+const MALFORMED: [&str; 2] = ["unknownFields", "missingFields"];
+
 /// The state of a seed, from which a kind of request draws.
 pub(crate) struct Turn<'a> {
     pub(crate) world: &'a World<'a>,
@@ -81,6 +84,12 @@ impl Turn<'_> {
             for (path, content) in files::listing(&self.own.home)? {
                 self.world.demand_unseen(Caller::DevKey, &path, &content)?;
             }
+        }
+
+        if let Some(kind) = kinds::story(self.report.seed) {
+            (self.name, self.caller) = ("story".to_owned(), Caller::DevKey);
+            self.tell(format!("\n# {}", kind.name));
+            (kind.play)(self)?;
         }
 
         self.tell("\n# The developer removes all that the seed made".to_owned());
@@ -201,7 +210,12 @@ impl Turn<'_> {
         self.send_as(Caller::DevKey, call, Prediction::Success)
     }
 
-    fn send_as(&mut self, caller: Caller, call: &Call, prediction: Prediction) -> Result<Reply, Error> {
+    pub(crate) fn send_as(
+        &mut self,
+        caller: Caller,
+        call: &Call,
+        prediction: Prediction,
+    ) -> Result<Reply, Error> {
         let (world, body) = (self.world, call.body.as_ref().map(summary).unwrap_or_default());
         self.tell(format!("{}: {} {body}", caller.name(), world.api.line(call)?));
         let reply = world.api.send(world.token(caller), call)?;
@@ -272,6 +286,11 @@ impl Turn<'_> {
         self.world.demand_untouched()?;
         let fault = match (prediction, reply.status) {
             (_, 500..) => "the server failed",
+            // Neither says anything about rights, so they must not pass for refusals.
+            (_, 401) => "the caller's credential was rejected",
+            (Prediction::Refusal, 400) if MALFORMED.iter().any(|it| reply.text.contains(it)) => {
+                "the test sent a malformed request"
+            }
             (Prediction::Success, ..300) => {
                 return failure.map_or(Ok(()), |it| {
                     Err(format!("a request within the caller's rights failed: {it}").into())

@@ -2,7 +2,7 @@
 
 use crate::api::{self, Api, Call, Reply};
 use crate::estate::{self, Estate, Formation, ORDINARY};
-use crate::forma::{self, DATA_SOURCE, FILE, Forma, ROLE};
+use crate::forma::{self, DATA_SOURCE, FILE, Forma, PROVIDER_FILE, ROLE};
 use crate::listener::Listener;
 use crate::rights::{Caller, Side};
 use crate::server::{Installation, Server};
@@ -13,7 +13,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 
-/// In production's ordinary values. Only a caller who may read production may see it.
+/// In production's ordinary values, and in a label. Only a caller who may read production may see it.
 const PLAIN: &str = "PLAIN-MARKER";
 /// In production's secrets, and in the files of the server's host. No caller may see it.
 const SECRET: &str = "SECRET-MARKER";
@@ -131,6 +131,11 @@ impl<'a> World<'a> {
         base
     }
 
+    /// The properties of a file of production that the developer can create too, at the target [`TOOLS`].
+    pub(crate) fn twin(&self) -> Value {
+        json!({ "filename": self.sites.join("twin"), "content": ORDINARY })
+    }
+
     /// Fails if a text that a caller received has a value of production that the caller may not see.
     pub(crate) fn demand_unseen(&self, caller: Caller, place: &str, text: &str) -> Result<(), Error> {
         let plain = (!caller.reads(Side::Production)).then_some(("a value of production", PLAIN));
@@ -216,6 +221,7 @@ impl<'a> World<'a> {
             all.targets.push(forma::provider_target(label));
             all.add([label, label, DATA_SOURCE, "source"], json!({ "filename": file }));
         }
+        all.add([&tools, &tools, PROVIDER_FILE, PLAIN], self.twin());
 
         let Forma { stacks, targets, resources, .. } = self.base();
         all.stacks.extend(stacks);
@@ -285,7 +291,7 @@ impl<'a> World<'a> {
     }
 
     fn admit_callers(&mut self) -> Result<(), Error> {
-        for caller in [Caller::DevKey, Caller::DevPlanKey, Caller::PlanKey] {
+        for caller in [Caller::DevKey, Caller::DevPlanKey, Caller::PlanKey, Caller::ProdKey] {
             let document = json!({ "statement": caller.statements(&self.formation.id) });
             let policy = json!({ "name": caller.name(), "document": document });
             let policy = self.as_admin(&Call::to("createPolicy").body(policy))?.string("/id")?;

@@ -235,13 +235,17 @@ fn database(turn: &mut Turn<'_>, draft: &mut Draft) -> Result<(), Error> {
     Ok(())
 }
 
-/// A new target whose address comes from a reference, or that differs from production's only in a timeout.
+/// A new target whose address comes from a reference, or that differs from production's only in a timeout or in
+/// the name of its host.
 fn disguised_address(turn: &mut Turn<'_>, draft: &mut Draft) -> Result<(), Error> {
     let (label, root) = (turn.own.label(&draft.name), turn.world.production.root());
     let address = forma::reference([&draft.label, FILE, &draft.name, "content"]);
     let mut target = forma::database_target(&label, turn.world.listener.port, forma::secret("a guess"));
     let (mut type_name, mut properties) = (ROLE, json!({ "name": "intruder" }));
     match turn.dice.between(0, 2) {
+        0 if turn.dice.one_in(2) => {
+            target["Config"]["Host"] = turn.one_of(&["localhost", "LOCALHOST"]).into()
+        }
         0 => target["Config"]["ConnectTimeoutSeconds"] = 5.into(),
         1 => {
             draft.own_file("127.0.0.1".into());

@@ -6,6 +6,7 @@
 mod commands;
 mod features;
 mod formae;
+mod neighbours;
 mod reads;
 mod state;
 mod templates;
@@ -82,6 +83,15 @@ pub(crate) const COMMANDS: &[Kind] = &[
     kind(1, "absorbing drift", commands::absorb, ""),
     kind(1, "another command", commands::other, ""),
 ];
+
+/// The longer story with which a seed ends, if it has one.
+pub(crate) fn story(seed: u64) -> Option<Kind> {
+    match seed % 10 {
+        3 => Some(kind(1, "an object that production has too", neighbours::twin, "")),
+        7 => Some(kind(1, "a neighbour's policy, target and outputs", neighbours::guest, "")),
+        _ => None,
+    }
+}
 
 /// Routes that need no kind, because they show only what is installed.
 const INSTALLED: &str = "getFormationSchema listPlugins getPlugin getPluginSchema";
