@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// A stack of one resource, at a target with the same label and a zone of its own.
-fn site(stack: &str) -> Json {
+pub(crate) fn site(stack: &str) -> Json {
     let mut site = forma(stack, 1);
     site["Targets"] =
         json!([{ "Label": stack, "Namespace": "MEM", "Config": { "Zone": stack, "Token": "hush-hush" } }]);
@@ -21,13 +21,13 @@ fn site(stack: &str) -> Json {
     site
 }
 
-fn with(mut forma: Json, pointer: &str, value: Json) -> Json {
+pub(crate) fn with(mut forma: Json, pointer: &str, value: Json) -> Json {
     let (parent, key) = pointer.rsplit_once('/').unwrap();
     forma.pointer_mut(parent).unwrap()[key] = value;
     forma
 }
 
-fn referring(stack: &str, to: &str, visibility: &str) -> Json {
+pub(crate) fn referring(stack: &str, to: &str, visibility: &str) -> Json {
     let reference = json!({
         "$res": true, "$label": format!("{to}0"), "$type": "MEM::Test::Thing", "$stack": to, "$property": "value",
         "$visibility": visibility,
@@ -35,20 +35,20 @@ fn referring(stack: &str, to: &str, visibility: &str) -> Json {
     with(site(stack), "/Resources/0/Properties/uses", reference)
 }
 
-fn at_prod() -> Json {
+pub(crate) fn at_prod() -> Json {
     with(with(site("a-dev"), "/Targets", json!([])), "/Resources/0/Target", "prod".into())
 }
 
-fn ttl(seconds: u32, dependents: &str) -> Json {
+pub(crate) fn ttl(seconds: u32, dependents: &str) -> Json {
     json!({ "Type": "ttl", "Label": "life", "TTLSeconds": seconds, "OnDependents": dependents })
 }
 
-fn allow(action: &str, resource: &str) -> Json {
+pub(crate) fn allow(action: &str, resource: &str) -> Json {
     json!({ "effect": "Allow", "action": [action], "resource": [format!("srn:*:{resource}")] })
 }
 
 /// The missing permissions of a refusal, as `action type:name`.
-fn missing<T>(result: Result<T, ControlError>) -> Vec<String> {
+pub(crate) fn missing<T>(result: Result<T, ControlError>) -> Vec<String> {
     let error = result.err().expect("it is refused");
     assert_eq!(error.code, WireCode::Forbidden, "{error:?}");
     let words = |denied: &Json| {
@@ -65,11 +65,12 @@ impl World {
         Self::with(Cloud::default(), with(prod, "/Policies", json!([ttl(9_000_000, "abort")]))).await
     }
 
-    fn caller(&self, name: &str, statements: &[Json]) -> Principal {
+    pub(crate) fn caller(&self, name: &str, statements: &[Json]) -> Principal {
         let document = PolicyDocument::parse(&json!({ "statement": statements })).unwrap();
         let layer = Layer::Policies(vec![Policy { id: name.to_owned(), document: Some(Arc::new(document)) }]);
         Principal {
             actor: name.into(),
+            owner: name.into(),
             role: Role::User,
             subject: Arc::new(Subject::new(layer)),
             ..self.admin.clone()
@@ -77,11 +78,11 @@ impl World {
     }
 
     /// A caller who may do everything to the stacks `*-dev`, and `more`.
-    fn developer(&self, more: &[Json]) -> Principal {
+    pub(crate) fn developer(&self, more: &[Json]) -> Principal {
         self.caller("dev", &[&[allow("stacks:*", "stack:*-dev")], more].concat())
     }
 
-    async fn apply_for(&self, p: &Principal, forma: Json) -> Result<(), ControlError> {
+    pub(crate) async fn apply_for(&self, p: &Principal, forma: Json) -> Result<(), ControlError> {
         if let Some(operation) = self.control.formae().apply(p, self.request(forma)).await?.operation {
             self.succeeds(&operation).await;
         }
@@ -297,4 +298,31 @@ async fn a_target_within_a_directory_of_another_cannot_be_widened() {
         missing(world.apply_for(&dev, at("a-dev", "/srv/live")).await),
         ["targets:UseTarget target:live"]
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_that_is_cut_off_while_it_plans_starts_nothing() {
+    let world = World::with_prod().await;
+    let dev = world.developer(&[]);
+    dev.via.cutoff.set();
+    assert_eq!(world.apply_for(&dev, site("a-dev")).await.unwrap_err().code, WireCode::Unauthorized);
+    assert_eq!(world.provider.names(), ["prod0"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_key_of_the_same_account_with_the_same_policies_keeps_an_unused_target_and_policy() {
+    let world = World::with_prod().await;
+    let key = |name: &str, owner: &str, policy: &str| {
+        let account = world.caller(owner, &[allow("stacks:*", "stack:*")]);
+        let document = PolicyDocument::parse(&json!({ "statement": [allow("stacks:*", "stack:*-dev")] }));
+        let own = Policy { id: policy.to_owned(), document: Some(Arc::new(document.unwrap())) };
+        let subject = Subject::clone(&account.subject).under(Layer::Policies(vec![own]));
+        Principal { actor: name.into(), subject: Arc::new(subject), ..account }
+    };
+    let unused = |seconds| json!({ "Targets": site("a-dev")["Targets"], "Policies": [with(ttl(seconds, "abort"), "/Label", "idle".into())] });
+    world.apply_for(&key("old", "ci", "dev"), unused(60)).await.unwrap();
+    for stranger in [key("new", "ci", "other"), key("new", "somebody", "dev")] {
+        assert_eq!(missing(world.apply_for(&stranger, unused(90)).await), ["targets:UseTarget target:a-dev"]);
+    }
+    world.apply_for(&key("new", "ci", "dev"), unused(90)).await.unwrap();
 }

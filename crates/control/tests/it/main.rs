@@ -7,6 +7,7 @@ mod architecture;
 mod contents;
 mod effects;
 mod locks;
+mod neighbours;
 mod one_owner;
 mod opinions;
 mod overwrite;

@@ -29,3 +29,24 @@ fn a_refusal_names_each_action_and_resource_that_the_forma_reaches() {
     crate::golden!("effects_refusal", ran.stderr);
     assert_eq!(names(&cloud), ["one"]);
 }
+
+#[test]
+fn an_unused_target_passes_to_the_key_that_replaces_its_keeper() {
+    let (home, _cloud) = project();
+    let _agent = home.agent();
+    let statement = json!({ "effect": "Allow", "action": ["stacks:*"], "resource": ["srn:*:stack:si*"] });
+    let document = json!({ "statement": [statement] }).to_string();
+    let ids =
+        json!([home.json(&["create-policy", "--name", "ci", "--document", &document])["id"]]).to_string();
+    let [old, new] =
+        ["old", "new"].map(|name| home.json(&["create-api-key", "--name", name, "--policy-ids", &ids]));
+    let run = |key: &serde_json::Value, command: &str| {
+        home.run_with(&[command, "main.pkl", "--yes"], &[("FORMWORK_TOKEN", text(key, "key"))])
+    };
+    home.write("main.pkl", forma(&bucket("one", "size = 1")));
+    run(&old, "apply").ok();
+    run(&old, "destroy").ok();
+    run(&new, "apply").exits(5);
+    home.run(&["delete-api-key", text(&old, "id")]).ok();
+    run(&new, "apply").ok();
+}
