@@ -170,6 +170,11 @@ pub enum SecretPiece {
     /// A secret that only an object's provider knows. The driver fetches it just before the call, and keeps
     /// it only for that call.
     Output(Box<SecretOutput>),
+    /// The first piece of a computed value, with the name of each operand that is a reference. The other pieces are the
+    /// operands.
+    Formula(Box<(formwork_model::Formula, Vec<Option<String>>)>),
+    /// An operand that is not secret.
+    Operand(formwork_model::Operand),
 }
 
 /// A secret property of an object, which its provider returns only on request.

@@ -2,8 +2,10 @@
 
 use crate::step_properties::{Rows, value_of};
 use formwork_model::{
-    InputLeaf, InputPart, Inputs, Json, PlannedStack, Row, RowRef, Tree, Visibility, as_text,
+    Formula, InputLeaf, InputPart, Inputs, Json, Operand, PlannedStack, Row, RowRef, Tree, Visibility,
+    as_text,
 };
+use formwork_planner::referred_operand;
 use indexmap::IndexMap;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -35,13 +37,29 @@ fn shown(rows: Rows<'_, '_>, inputs: &Inputs) -> Option<Json> {
         Ok(match leaf {
             InputLeaf::Ref(bound) if bound.reference.visibility == Visibility::Opaque => Some(HIDDEN.into()),
             InputLeaf::Ref(bound) => value_of(rows, bound).ok(),
-            InputLeaf::Template(parts) => template(rows, parts).map(Json::String),
+            InputLeaf::Template(parts) => match Formula::of_inputs(parts) {
+                Some((formula, operands)) => computed(rows, &formula, operands),
+                None => template(rows, parts).map(Json::String),
+            },
             InputLeaf::Secret { .. } | InputLeaf::Kept(_) => Some(HIDDEN.into()),
         }
         .map(Tree::Plain))
     });
     let Ok(shown) = shown;
     shown.and_then(Tree::into_plain)
+}
+
+fn computed(rows: Rows<'_, '_>, formula: &Formula, parts: &[InputPart]) -> Option<Json> {
+    let operand = |part: &InputPart| match part {
+        InputPart::Ref(bound) if bound.reference.visibility == Visibility::Clear => {
+            Some(rows(&bound.row).map_or(Operand::Pending, |row| referred_operand(row, &bound.reference)))
+        }
+        _ => None,
+    };
+    match parts.iter().map(operand).collect::<Option<Vec<_>>>() {
+        Some(operands) => formula.evaluate(&operands).ok()?,
+        None => Some(HIDDEN.into()),
+    }
 }
 
 fn template(rows: Rows<'_, '_>, parts: &[InputPart]) -> Option<String> {

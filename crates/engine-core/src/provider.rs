@@ -8,8 +8,9 @@ use crate::step::{adopted, drifted, recorded};
 use crate::step_properties::Prepared;
 use crate::{Act, SecretFill};
 use formwork_model::{
-    Action, Certainty, ClientToken, Failure, InputLeaf, Inputs, Json, NativeId, Object, Outcome, Patch, Path,
-    Row, RowId, Step, StepId, Stored, TargetRev, Timestamp, TypeAbilities, TypeName, sha256_hex,
+    Action, Certainty, ClientToken, Failure, Formula, InputLeaf, InputPart, Inputs, Json, NativeId, Object,
+    Outcome, Patch, Path, Row, RowId, Step, StepId, Stored, TargetRev, Timestamp, TypeAbilities, TypeName,
+    sha256_hex,
 };
 use formwork_planner::{data_id, is_null_output, moved_only_as_declared};
 use std::convert::Infallible;
@@ -85,8 +86,7 @@ impl Operation {
     /// The inputs with null for each reference to an output that a provider left out because it is null; `None` if there
     /// is no such reference.
     pub(crate) fn with_null_outputs(&self, inputs: &Inputs) -> Option<Inputs> {
-        let is_null = |leaf: &InputLeaf| {
-            let InputLeaf::Ref(bound) = leaf else { return false };
+        let is_null = |bound: &formwork_model::BoundRef| {
             let Some(object) = self.row_for(&bound.row).and_then(|row| row.current.as_ref()) else {
                 return false;
             };
@@ -95,10 +95,22 @@ impl Operation {
                 is_null_output(of_type, (&object.sent, &object.echo), &bound.reference)
             })
         };
+        let nulled = |leaf: &InputLeaf| match leaf {
+            InputLeaf::Ref(bound) => is_null(bound).then_some(Inputs::Plain(Json::Null)),
+            InputLeaf::Template(parts) => {
+                let is_null = |part: &InputPart| matches!(part, InputPart::Ref(bound) if is_null(bound));
+                parts.iter().find(|part| is_null(part))?;
+                let (formula, operands) = Formula::of_inputs(parts)?;
+                let header = formula.with_nulls(&|at| operands.get(at).is_some_and(is_null)).header();
+                let parts = header.map(InputPart::Text).into_iter().chain(operands.iter().cloned());
+                Some(Inputs::Leaf(InputLeaf::Template(parts.collect())))
+            }
+            InputLeaf::Secret { .. } | InputLeaf::Kept(_) => None,
+        };
         let mut any = false;
-        inputs.for_each_leaf(&mut |_, leaf| any = any || is_null(leaf));
+        inputs.for_each_leaf(&mut |_, leaf| any = any || nulled(leaf).is_some());
         let Ok(mapped) = any.then_some(inputs)?.try_map::<_, Infallible>(&mut |_, leaf| {
-            Ok(Some(if is_null(leaf) { Inputs::Plain(Json::Null) } else { Inputs::Leaf(leaf.clone()) }))
+            Ok(Some(nulled(leaf).unwrap_or_else(|| Inputs::Leaf(leaf.clone()))))
         });
         mapped
     }

@@ -1,6 +1,8 @@
 //! The properties that a step sends: its inputs with references resolved against the rows, in the form that the
 //! ledger stores, and the slots where the driver fills in secrets.
 
+mod computed;
+
 use crate::{SecretFill, SecretOutput, SecretPiece};
 use formwork_model::{
     BoundRef, Digest, Failure, INPUT_DEPTH, InputLeaf, InputPart, Inputs, InstanceKey, Json, Object, Path,
@@ -38,6 +40,9 @@ pub(crate) enum Unresolved {
     /// Its value would make the properties deeper than they may be.
     #[error("`{0}` is nested too deeply for `{1}`: properties can have at most {INPUT_DEPTH} levels")]
     TooDeep(Ref, Path),
+    /// A formula fails on its value.
+    #[error("{0}")]
+    NotComputed(String),
 }
 
 impl Unresolved {
@@ -45,7 +50,7 @@ impl Unresolved {
         let code = match self {
             Self::Missing(_) => WireCode::Unknown,
             Self::Unavailable(_) => WireCode::SecretUnavailable,
-            Self::TooDeep(..) => WireCode::ValidationFailed,
+            Self::TooDeep(..) | Self::NotComputed(_) => WireCode::ValidationFailed,
         };
         Failure::new(code, self.to_string())
     }
@@ -72,7 +77,10 @@ impl Resolver<'_, '_> {
         let sent = inputs.try_map(&mut |path, leaf| {
             Ok(Some(match leaf {
                 InputLeaf::Ref(bound) => self.reference(bound, path, &mut fills)?,
-                InputLeaf::Template(parts) => self.template(parts, path, &mut fills)?,
+                InputLeaf::Template(parts) => match formwork_model::Formula::of_inputs(parts) {
+                    Some((formula, operands)) => self.computed(formula, operands, path, &mut fills)?,
+                    None => self.template(parts, path, &mut fills)?,
+                },
                 InputLeaf::Secret { slot, digest } => {
                     fills.push(SecretFill {
                         path: path.clone(),
@@ -312,7 +320,7 @@ impl Pieces {
     fn into_text(self) -> String {
         let texts = self.list.into_iter().map(|piece| match piece {
             SecretPiece::Text(text) | SecretPiece::Shown(text) => text,
-            SecretPiece::Slot(_) | SecretPiece::Output(_) => String::new(),
+            _ => String::new(),
         });
         texts.collect()
     }
@@ -323,6 +331,7 @@ impl Pieces {
         self.list.iter().filter_map(move |piece| match piece {
             SecretPiece::Text(text) | SecretPiece::Shown(text) => Some(TextPiece::Text(text.clone())),
             SecretPiece::Slot(_) | SecretPiece::Output(_) => digests.next().copied().map(TextPiece::Secret),
+            SecretPiece::Formula(_) | SecretPiece::Operand(_) => None,
         })
     }
 }

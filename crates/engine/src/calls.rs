@@ -8,6 +8,7 @@ use crate::place::{Misplaced, PlaceChecks};
 use crate::private::{self, PendingPrivate};
 use crate::rate::Rates;
 use crate::read_back::ReadBack;
+use crate::secrets::computed::{compute, traces_slot};
 use crate::secrets::fetch::Providers;
 use crate::secrets::inject::{EmptySlot, fill, without_secrets};
 use crate::secrets::provider_held::SecretSources;
@@ -167,7 +168,13 @@ impl Calls {
                     return Err(CallNotMade::Unasked(Failure::new(WireCode::OutcomeUnknown, message)));
                 }
                 let (filled, secret_paths) = self
-                    .filled((call.id.step, &call.row), &properties, secrets, &sources, call.not_after)
+                    .filled(
+                        (&*plugin, call.id.step, &call.row),
+                        &properties,
+                        secrets,
+                        &sources,
+                        call.not_after,
+                    )
                     .await?;
                 places.extend(secret_paths.iter().cloned());
                 Request::Create(CreateRequest {
@@ -179,7 +186,7 @@ impl Calls {
             }
             CallKind::Update { native_id, prior, sent, schema, desired, secrets, kept } => {
                 let (filled, secret_paths) = self
-                    .filled((call.id.step, &call.row), &desired, secrets, &sources, call.not_after)
+                    .filled((&*plugin, call.id.step, &call.row), &desired, secrets, &sources, call.not_after)
                     .await?;
                 places.extend(secret_paths.iter().cloned());
                 let patch = Patcher { schema: &schema, sent: &sent, filled: filled.expose(), kept: &kept };
@@ -222,14 +229,18 @@ impl Calls {
     /// Returns the properties with their secrets in plaintext, and the paths of those secrets.
     pub(crate) async fn filled(
         &self,
-        (step, row): (StepId, &RowId),
+        (plugin, step, row): (&dyn ResourcePlugin, StepId, &RowId),
         properties: &Stored,
         secrets: Vec<SecretFill>,
         sources: &SecretSources,
         not_after: Timestamp,
     ) -> Result<(Secret<Json>, Vec<Path>), CallNotMade> {
         let mut kept = self.row_secrets(row, &secrets).await?;
-        let secrets = self.fetch_secrets(secrets, sources, not_after, &mut kept).await?;
+        let mut secrets = self.fetch_secrets(secrets, sources, not_after, &mut kept).await?;
+        compute(&mut secrets, &self.slots, &mut kept).map_err(CallNotMade::Refused)?;
+        for traces in secrets.iter().filter_map(|fill| kept.get(&traces_slot(&fill.path))) {
+            plugin.conceal(traces);
+        }
         let filled = self.fill(properties, &secrets, &kept)?;
         self.secrets.learn(step, &secrets, filled.expose(), (&self.slots, &kept));
         Ok((filled, paths(&secrets)))
@@ -494,7 +505,7 @@ impl Calls {
             .flat_map(|fill| &fill.pieces)
             .filter_map(|piece| match piece {
                 SecretPiece::Slot(slot) => Some(slot),
-                SecretPiece::Text(_) | SecretPiece::Shown(_) | SecretPiece::Output(_) => None,
+                _ => None,
             })
             .filter(|slot| !self.slots.contains_key(*slot))
             .collect();

@@ -37,7 +37,7 @@ impl Calls {
         let AskCall { step, row, type_name, object, properties, secrets, deadline, .. } = call;
         let plugin = self.plugin(&type_name)?;
         let config = self.target_config(&*plugin, location).await?;
-        let filled = self.filled((step, &row), &properties, secrets, sources, deadline).await;
+        let filled = self.filled((&*plugin, step, &row), &properties, secrets, sources, deadline).await;
         let (properties, secret_paths) = filled.map_err(CallNotMade::into_failure)?;
         let context = CallContext { step: Some(step), row: Some(row.clone()), ..self.context(deadline) };
         let redactor = self.secrets.of_step(Some(step));

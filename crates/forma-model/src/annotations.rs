@@ -7,8 +7,8 @@
 use crate::extract::{Observed, ObservedLeaf, ObservedPart, elements, from_declared, from_stored};
 use crate::references;
 use formwork_model::{
-    Expr, ExprLeaf, Json, Part, Path, ProjectId, ReplaceOrder, ResourceDesired, Row, Schema, Segment, Stored,
-    Visibility,
+    Expr, ExprLeaf, Formula, Json, Part, Path, ProjectId, ReplaceOrder, ResourceDesired, Row, Schema,
+    Segment, Stored, Visibility,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -170,11 +170,15 @@ impl Form {
     /// A value that was sent, in this form; `None` if it can't have had it.
     fn of(&self, sent: &Observed, project: &ProjectId) -> Option<ObservedLeaf> {
         let Self::Embed(template) = self else { return Some(ObservedLeaf::Once(Box::new(sent.clone()))) };
-        let text = sent.as_plain()?.as_str()?;
+        let sent = sent.as_plain()?;
         let declared = references::parts(template, &mut |envelope| envelope.resolved(project)).ok()?;
         let Observed::Leaf(ObservedLeaf::Template { parts, .. }) = from_declared(&declared) else {
             return None;
         };
+        if matches!(&declared, Expr::Leaf(ExprLeaf::Template(parts)) if Formula::of_parts(parts).is_some()) {
+            return Some(ObservedLeaf::Template { parts, gave: Some(sent.clone()) });
+        }
+        let text = sent.as_str()?;
         parts.iter().try_fold(text, |rest, part| match part {
             ObservedPart::Text(literal) => rest.split_once(&**literal).map(|(_, rest)| rest),
             ObservedPart::Reference(_) => Some(rest),

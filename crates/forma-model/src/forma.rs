@@ -196,7 +196,8 @@ fn holds_secret(leaf: &ExprLeaf) -> bool {
             inner.for_each_leaf(&mut |_, leaf| found |= holds_secret(leaf));
             found
         }
-        ExprLeaf::Ref(_) | ExprLeaf::Template(_) | ExprLeaf::KeepPrevious => false,
+        ExprLeaf::Template(parts) => parts.iter().any(|part| matches!(part, formwork_model::Part::Secret(_))),
+        ExprLeaf::Ref(_) | ExprLeaf::KeepPrevious => false,
     }
 }
 

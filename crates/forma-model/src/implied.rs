@@ -119,6 +119,8 @@ impl Target {
                 other => children(other, &|_, child| sealed(child)),
             }
         }
+        // The state can encrypt only whole values.
+        let config = crate::frames::with_whole_secrets(&config);
         self.secret_keys.iter().fold(config, |config, keys| {
             let mut path = Path::root();
             let is_stored_clear = keys.iter().any(|key| {

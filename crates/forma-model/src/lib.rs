@@ -14,6 +14,7 @@ pub mod conceal;
 mod desire;
 pub mod extract;
 mod forma;
+mod frames;
 mod implied;
 mod inputs;
 pub mod platform;

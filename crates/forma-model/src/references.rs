@@ -1,18 +1,11 @@
-//! References in wire format, on their own and embedded in strings.
-//!
-//! This is the only module that reads the wire format of resolvables and embedded values.
+//! References in wire format. Those that are embedded in strings are in `frames`.
+
+pub(crate) use crate::frames::template;
+pub use crate::frames::{CLOSING, OPENING, has_frame, parts};
 
 use crate::platform;
-use base64::Engine as _;
-use formwork_model::{
-    Expr, ExprLeaf, Json, Part, Path, ProjectId, Ref, RefPath, RefTarget, Segment, StackKey, Visibility,
-};
+use formwork_model::{Json, Part, Path, ProjectId, Ref, RefPath, RefTarget, Segment, StackKey, Visibility};
 use std::sync::Arc;
-
-/// Begins a reference within a text.
-const OPENING: char = '\u{1e}';
-/// Ends it.
-const CLOSING: char = '\u{1f}';
 
 /// A reference as its author wrote it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -130,24 +123,6 @@ pub(crate) fn envelope(reference: &Ref) -> Json {
     Json::Object(members)
 }
 
-/// A text with references as the wire has it.
-pub(crate) fn template(parts: &[Part]) -> String {
-    let mut text = String::new();
-    for part in parts {
-        match part {
-            Part::Text(literal) => text.push_str(literal),
-            Part::Ref(reference) => {
-                let envelope = envelope(reference).to_string();
-                text.push(OPENING);
-                text.push_str(&base64::engine::general_purpose::STANDARD.encode(envelope));
-                text.push(CLOSING);
-            }
-            Part::Secret(secret) => text.push_str(&formwork_model::as_text(secret.expose())),
-        }
-    }
-    text
-}
-
 /// Formats a path with dots, as on the wire.
 pub fn dotted(path: &Path) -> String {
     let segment = |segment: &Segment| match segment {
@@ -182,49 +157,6 @@ pub fn path(text: &str) -> Path {
     segments.into_iter().collect()
 }
 
-/// Whether a string contains an embedded reference, or part of one.
-pub fn has_frame(text: &str) -> bool {
-    text.contains([OPENING, CLOSING])
-}
-
-/// Parses a string with embedded references. The result is a plain string if there are none.
-///
-/// # Errors
-/// A message if an embedded reference is malformed, or the error of `resolve`.
-pub fn parts(
-    template: &str,
-    resolve: &mut dyn FnMut(Envelope) -> Result<Ref, String>,
-) -> Result<Expr, String> {
-    let broken =
-        || "An embedded string contains part of a reference: interpolate whole references".to_owned();
-    let mut sections = template.split(OPENING);
-    let mut parts = Vec::new();
-    let mut push = |text: &str| {
-        if !text.is_empty() {
-            parts.push(Part::Text(text.into()));
-        }
-    };
-    push(sections.next().unwrap_or_default());
-    for section in sections {
-        let (frame, rest) = section.split_once(CLOSING).ok_or_else(broken)?;
-        let bytes = base64::engine::general_purpose::STANDARD.decode(frame).map_err(|_| broken())?;
-        let json: Json = serde_json::from_slice(&bytes).map_err(|_| broken())?;
-        let reference = resolve(Envelope::read(&json).ok_or_else(broken)?)?;
-        parts.push(Part::Ref(reference));
-        if !rest.is_empty() {
-            parts.push(Part::Text(rest.into()));
-        }
-    }
-    if parts.iter().any(|part| matches!(part, Part::Text(text) if has_frame(text))) {
-        return Err(broken());
-    }
-    Ok(if parts.iter().any(|part| matches!(part, Part::Ref(_))) {
-        Expr::Leaf(ExprLeaf::Template(parts))
-    } else {
-        Expr::Plain(Json::String(template.to_owned()))
-    })
-}
-
 /// A part of a text that must not be shown.
 pub(crate) fn secret_part(part: Part) -> Part {
     match part {
@@ -241,6 +173,8 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
     use super::*;
+    use base64::Engine as _;
+    use formwork_model::{Expr, ExprLeaf};
 
     #[test]
     fn a_backslash_takes_the_meaning_of_a_dot() {

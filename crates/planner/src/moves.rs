@@ -2,7 +2,8 @@
 
 use crate::PlanRequest;
 use formwork_model::{
-    Json, Label, Path, Ref, RefPath, Row, RowId, StackId, StackKey, Stored, TargetName, Visibility,
+    Json, Label, Operand, Path, Ref, RefPath, Row, RowId, Segment, StackId, StackKey, Stored, TargetName,
+    Visibility,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -49,6 +50,36 @@ pub fn referred_value(row: &Row, reference: &Ref) -> Option<Json> {
         RefPath::Output(name) => property(&Path::of([name]))?,
     };
     crate::planning::select_part(value, reference.json.as_ref())
+}
+
+/// Like [`referred_value`], as the operand of a formula.
+pub fn referred_operand(row: &Row, reference: &Ref) -> Operand {
+    let clear = row.current.as_ref().filter(|_| reference.visibility == Visibility::Clear);
+    let (Some(object), RefPath::Property(path)) = (clear, &reference.path) else {
+        return referred_value(row, reference).map_or(Operand::Pending, Operand::Known);
+    };
+    let observed = object.observed.as_ref().map(|(seen, _)| seen);
+    let mut places = std::iter::once(&object.echo).chain(observed).chain([&object.sent]);
+    match places.find_map(|stored| part_in_clear(stored, path.segments())) {
+        Some(Operand::Known(value)) => crate::planning::select_part(value, reference.json.as_ref())
+            .map_or(Operand::Missing, Operand::Known),
+        found => found.unwrap_or(Operand::Missing),
+    }
+}
+
+/// The value at a path; pending if it is secret, or inside a secret.
+fn part_in_clear(stored: &Stored, segments: &[Segment]) -> Option<Operand> {
+    match (stored, segments) {
+        (Stored::Object(members), [Segment::Key(key), rest @ ..]) => part_in_clear(members.get(key)?, rest),
+        (Stored::Array(items), [first, rest @ ..]) => part_in_clear(items.get(first.position()?)?, rest),
+        (Stored::Plain(value), _) => {
+            segments.iter().cloned().collect::<Path>().get(value).cloned().map(Operand::Known)
+        }
+        _ => match in_clear(stored.clone()) {
+            Some(value) => part_in_clear(&Stored::Plain(value), segments),
+            None => Some(Operand::Pending),
+        },
+    }
 }
 
 /// A stored value, unless it is or contains a secret.

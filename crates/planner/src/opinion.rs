@@ -71,6 +71,10 @@ pub enum Piece {
     Value(Secret<Json>),
     /// A secret of another resource.
     Lent(Box<Lender>),
+    /// The first piece of a computed secret. The other pieces are its operands.
+    Formula(formwork_model::Formula),
+    /// An operand that is not secret.
+    Operand(formwork_model::Operand),
 }
 
 /// A secret among the properties of another resource's object.

@@ -1,7 +1,7 @@
 //! A look at a declared value in which an expression may stand anywhere, so that one check serves
 //! templates and plain request bodies alike.
 
-use formwork_model::{Expr, ExprLeaf, Json, Part};
+use formwork_model::{Expr, ExprLeaf, Formula, Json, Part};
 use std::borrow::Cow;
 
 /// Stands in a text where a reference or a secret will be written. No sender can mean it: it is
@@ -102,7 +102,7 @@ impl<'a> Node<'a> {
     pub(crate) fn known_text(self) -> Option<Cow<'a, str>> {
         match self {
             Self::Plain(value) => value.as_str().map(Cow::Borrowed),
-            Self::Tree(Expr::Leaf(ExprLeaf::Template(parts))) => {
+            Self::Tree(Expr::Leaf(ExprLeaf::Template(parts))) if Formula::of_parts(parts).is_none() => {
                 let mut text = String::new();
                 for part in parts {
                     match part {

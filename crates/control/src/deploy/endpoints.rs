@@ -5,11 +5,11 @@ use super::scopes::is_target_named;
 use super::target_replacement::changed_keys;
 use formwork_engine::Endpoint;
 use formwork_model::{
-    Certainty, Desired, Expr, ExprLeaf, InstanceKey, Json, Object, Part, Path, Ref, RefTarget,
+    Certainty, Desired, Expr, ExprLeaf, Formula, InstanceKey, Json, Object, Operand, Path, Ref, RefTarget,
     ResourceDesired, Row, SecretSlots, SlotId, StackId, Stored, StoredLeaf, TARGET_TYPE, TargetRev,
-    Visibility, as_text, digest_of, is_target_stack,
+    Visibility, digest_of, is_target_stack,
 };
-use formwork_planner::{Move, referred_value};
+use formwork_planner::{Move, referred_operand, referred_value};
 
 /// The targets of a request, declared and stored.
 #[derive(Clone, Copy)]
@@ -134,12 +134,11 @@ impl StoredConfigBuilder<'_> {
             }
             ExprLeaf::Ref(reference) => self.plain_value(reference).map(Stored::Plain),
             ExprLeaf::Template(parts) => {
-                let part = |part: &Part| match part {
-                    Part::Text(text) => Some(text.to_string()),
-                    Part::Ref(reference) => self.plain_value(reference).as_ref().map(as_text),
-                    Part::Secret(_) => None,
+                let operand = |reference: &Ref| {
+                    let row = self.endpoints.referred(self.stack, reference);
+                    row.map_or(Operand::Pending, |row| referred_operand(row, reference))
                 };
-                parts.iter().map(part).collect::<Option<String>>().map(|text| Stored::Plain(text.into()))
+                Formula::value_of(parts, &operand).map(Stored::Plain)
             }
             ExprLeaf::KeepPrevious => previous(),
             ExprLeaf::Once(value) => previous().or_else(|| self.value(value, path)),

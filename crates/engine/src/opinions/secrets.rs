@@ -6,12 +6,13 @@ use crate::calls::missing_plugin;
 use crate::observe::Observer;
 use crate::private;
 use crate::rate::Share;
+use crate::secrets::computed::{Computed, evaluate};
 use crate::slots::open_row_slots;
 use crate::targets::{Config, TargetLocation, target_row};
 use formwork_engine_core::select;
 use formwork_model::{
-    Digest, Failure, Json, NativeId, Path, PlannedLeaf, Row, RowId, Secret, SecretSlots, SlotId, StackId,
-    TARGET_TYPE, TargetName, TargetRev, Tree, TypeName, WireCode, as_text,
+    Digest, Failure, Formula, Json, NativeId, Operand, Path, PlannedLeaf, Row, RowId, Secret, SecretSlots,
+    SlotId, StackId, TARGET_TYPE, TargetName, TargetRev, Tree, TypeName, WireCode, as_text,
 };
 use formwork_planner::{Lender, Piece, QuestionTarget, QuestionValue};
 use formwork_plugin::{CallContext, Private, ReadRequest, ResourcePlugin};
@@ -178,15 +179,23 @@ impl<'a> Opener<'a> {
         slot: &SlotId,
         secrets: &mut SecretSlots,
     ) -> Result<Secret<Json>, Failure> {
+        if let [Piece::Formula(formula), operands @ ..] = pieces {
+            let computed = self.compute(formula, operands).await?;
+            secrets.insert(SlotId::new(format!("{slot}:traces")), computed.traces);
+            return Ok(computed.value);
+        }
         let mut values = Vec::with_capacity(pieces.len());
         for (index, piece) in pieces.iter().enumerate() {
             values.push(match piece {
                 Piece::Value(value) => value.clone(),
                 Piece::Lent(lender) => {
-                    let value = self.fetch_lent(lender).await?;
+                    let value = self.fetch_lent(lender).await?.ok_or_else(|| {
+                        unavailable(lender, &format!("its provider does not return `{}`", lender.path))
+                    })?;
                     secrets.insert(SlotId::new(format!("{slot}:{index}")), value.clone());
                     value
                 }
+                Piece::Formula(_) | Piece::Operand(_) => continue,
             });
         }
         Ok(match <[_; 1]>::try_from(values) {
@@ -195,7 +204,30 @@ impl<'a> Opener<'a> {
         })
     }
 
-    async fn fetch_lent(&self, lender: &Lender) -> Result<Secret<Json>, Failure> {
+    async fn compute(&self, formula: &Formula, pieces: &[Piece]) -> Result<Computed, Failure> {
+        let known = |secret: &Secret<Json>| Operand::Known(secret.expose().clone());
+        let mut operands = Vec::with_capacity(pieces.len());
+        let mut names = Vec::with_capacity(pieces.len());
+        for piece in pieces {
+            operands.push(match piece {
+                Piece::Value(value) => (known(value), true),
+                Piece::Lent(lender) => {
+                    (self.fetch_lent(lender).await?.as_ref().map_or(Operand::Missing, known), true)
+                }
+                Piece::Operand(operand) => (operand.clone(), false),
+                Piece::Formula(_) => (Operand::Pending, true),
+            });
+            names.push(if let Piece::Lent(it) = piece {
+                Some(format!("{}.{}", it.label, it.path))
+            } else {
+                None
+            });
+        }
+        evaluate(formula, operands, "a value", &names)
+    }
+
+    /// Another resource's secret; `None` if its object has no such value.
+    async fn fetch_lent(&self, lender: &Lender) -> Result<Option<Secret<Json>>, Failure> {
         let key = (lender.type_name.clone(), lender.target.clone(), lender.native_id.clone());
         let properties = self.lent.get(key, self.read_unredacted(lender)).await?;
         let mut value = lender.path.get(properties.expose()).filter(|value| !value.is_null()).cloned();
@@ -203,9 +235,7 @@ impl<'a> Opener<'a> {
         if let (None, Some(row), Some(slot)) = (&value, &lender.row, &lender.written) {
             value = self.slots(row, |it| it == slot).await?.remove(slot).map(Secret::into_exposed);
         }
-        let part = value.and_then(|value| select(value, lender.json.as_ref()));
-        part.map(Secret::new)
-            .ok_or_else(|| unavailable(lender, &format!("its provider does not return `{}`", lender.path)))
+        Ok(value.and_then(|value| select(value, lender.json.as_ref())).map(Secret::new))
     }
 
     /// Reads an object's properties, including its secrets.

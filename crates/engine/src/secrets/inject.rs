@@ -66,6 +66,8 @@ fn join<'a>(
             SecretPiece::Slot(slot) => text.push_str(&as_text(of_slot(slot)?.expose())),
             // Provider-held secrets should have been fetched into slots before this point.
             SecretPiece::Output(output) => return Err(EmptySlot(SlotId::from(output.label.as_str()))),
+            // So should the results of formulas.
+            SecretPiece::Formula(_) | SecretPiece::Operand(_) => return Err(EmptySlot("formula".into())),
         }
     }
     Ok(Json::String(text))

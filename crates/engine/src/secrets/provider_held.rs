@@ -42,7 +42,7 @@ pub(crate) fn outputs(call: &Call) -> impl Iterator<Item = &SecretOutput> {
 pub(crate) fn outputs_in(secrets: &[SecretFill]) -> impl Iterator<Item = &SecretOutput> {
     secrets.iter().flat_map(|fill| &fill.pieces).filter_map(|piece| match piece {
         SecretPiece::Output(output) => Some(&**output),
-        SecretPiece::Text(_) | SecretPiece::Shown(_) | SecretPiece::Slot(_) => None,
+        _ => None,
     })
 }
 
@@ -61,9 +61,18 @@ impl Calls {
     ) -> Result<Vec<SecretFill>, CallNotMade> {
         let mut asked = Vec::with_capacity(fills.len());
         for (index, mut fill) in fills.into_iter().enumerate() {
+            let is_formula = matches!(fill.pieces.first(), Some(SecretPiece::Formula(_)));
             for (part, piece) in fill.pieces.iter_mut().enumerate() {
                 let SecretPiece::Output(output) = piece else { continue };
-                let value = self.fetch_secret(output, sources, not_after).await?;
+                let value = match self.fetch_secret(output, sources, not_after).await? {
+                    Ok(value) => value,
+                    // The formula may have a default.
+                    Err(_) if is_formula => {
+                        *piece = SecretPiece::Operand(formwork_model::Operand::Missing);
+                        continue;
+                    }
+                    Err(why) => return Err(refused(output, why)),
+                };
                 // This name cannot collide with a slot of an operation or a row.
                 let slot = SlotId::from(format!("call:{index}:{part}"));
                 slots.insert(slot.clone(), value);
@@ -74,12 +83,13 @@ impl Calls {
         Ok(asked)
     }
 
+    /// The inner error says why an object that was read has no such value.
     async fn fetch_secret(
         &self,
         output: &SecretOutput,
         sources: &SecretSources,
         not_after: Timestamp,
-    ) -> Result<Secret<Json>, CallNotMade> {
+    ) -> Result<Result<Secret<Json>, &'static str>, CallNotMade> {
         let plugin = self.plugin(&output.type_name).map_err(CallNotMade::Refused)?;
         let location = sources.location(output).ok_or_else(|| refused(output, "its target is unknown"))?;
         let target_config = self.target_config(&*plugin, location).await.map_err(CallNotMade::Refused)?;
@@ -122,13 +132,10 @@ impl Calls {
             Some(value) => {
                 // The plugin has seen this secret, so it must be redacted from the plugin's log too.
                 plugin.conceal(&Secret::new(value.clone()));
-                let part = select(value.clone(), output.json.as_ref());
-                let secret =
-                    Secret::new(part.ok_or_else(|| refused(output, "it has no value at that path"))?);
-                plugin.conceal(&secret);
-                Ok(secret)
+                let part = select(value.clone(), output.json.as_ref()).map(Secret::new);
+                Ok(part.inspect(|secret| plugin.conceal(secret)).ok_or("it has no value at that path"))
             }
-            None => Err(refused(output, "its provider does not return it")),
+            None => Ok(Err("its provider does not return it")),
         }
     }
 }

@@ -138,13 +138,16 @@ impl KnownSecrets {
         let is_known = |piece: &SecretPiece| match piece {
             SecretPiece::Slot(slot) => slots.contains_key(slot),
             SecretPiece::Shown(_) => true,
-            SecretPiece::Text(_) | SecretPiece::Output(_) => false,
+            _ => false,
         };
         let mut redactor = None;
         for fill in fills.iter().filter(|fill| !fill.pieces.iter().all(is_known)) {
             let Some(secret) = fill.path.get(filled) else { continue };
             let redactor = redactor.get_or_insert_with(|| OperationRedactor::clone(&self.common()));
             redactor.add(secret);
+            if let Some(traces) = own.get(&super::computed::traces_slot(&fill.path)) {
+                redactor.add(traces.expose());
+            }
             let pieces = fill.pieces.iter().filter(|_| fill.pieces.len() > 1);
             for piece in pieces {
                 if let SecretPiece::Slot(slot) = piece

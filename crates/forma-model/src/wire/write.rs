@@ -3,8 +3,8 @@
 //! The output of [`write()`] contains secrets in the clear. Send it only to the server that applies it.
 
 use crate::forma::{Forma, Resource, Target};
-use crate::references;
-use formwork_model::{Expr, ExprLeaf, Json, Visibility};
+use crate::{frames, references};
+use formwork_model::{Expr, ExprLeaf, Formula, Json, Part, Visibility};
 use indexmap::IndexMap;
 use serde_json::{Map, json};
 use std::borrow::Cow;
@@ -138,11 +138,16 @@ fn value(expr: &Expr, secrets: Secrets) -> Json {
 fn leaf(leaf: &ExprLeaf, strategy: &str, secrets: Secrets) -> Json {
     match leaf {
         ExprLeaf::Ref(reference) => references::envelope(reference),
+        ExprLeaf::Template(parts) if secrets == Secrets::Masked && has_secret(parts) => {
+            held(&MASK.into(), "Opaque", strategy)
+        }
         ExprLeaf::Template(parts) => {
-            let is_opaque = parts.iter().any(
-                |part| matches!(part, formwork_model::Part::Ref(it) if it.visibility == Visibility::Opaque),
-            );
-            json!({ "$embed": true, "$template": references::template(parts), "$opaque": is_opaque })
+            let is_opaque =
+                |part: &Part| matches!(part, Part::Ref(it) if it.visibility == Visibility::Opaque);
+            // The reader makes every reference of an opaque string secret. A formula's keep their own visibility.
+            let is_opaque = Formula::of_parts(parts).is_none() && parts.iter().any(is_opaque);
+            let template = if strategy == "SetOnce" { frames::once(parts) } else { frames::template(parts) };
+            json!({ "$embed": true, "$template": template, "$opaque": is_opaque })
         }
         ExprLeaf::Secret(_) if secrets == Secrets::Masked => held(&MASK.into(), "Opaque", strategy),
         ExprLeaf::Secret(secret) => held(secret.expose(), "Opaque", strategy),
@@ -156,6 +161,10 @@ fn leaf(leaf: &ExprLeaf, strategy: &str, secrets: Secrets) -> Json {
             other => value(other, secrets),
         },
     }
+}
+
+fn has_secret(parts: &[Part]) -> bool {
+    parts.iter().any(|part| matches!(part, Part::Secret(_)))
 }
 
 fn held(value: &Json, visibility: &str, strategy: &str) -> Json {

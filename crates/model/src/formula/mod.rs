@@ -8,6 +8,7 @@
 mod documents;
 mod error;
 mod functions;
+mod parts;
 mod preview;
 pub(crate) mod stored;
 #[cfg(test)]

@@ -10,12 +10,12 @@
 
 use super::request_index::RequestIndex;
 use crate::graph::narrow;
-use crate::moves::{in_clear, referred_value};
+use crate::moves::{in_clear, referred_operand, referred_value};
 use crate::object_name::unique_paths;
 use crate::{Move, ObjectName, PlanRequest};
 use formwork_model::{
-    Diagnostics, Expr, ExprLeaf, Json, LookupRule, Matching, Part, Path, Ref, Row, StackKey, Stored,
-    TARGET_TYPE, TargetName, TypeName, TypeRules, as_text, same,
+    Diagnostics, Expr, ExprLeaf, Formula, Json, LookupRule, Matching, Operand, Part, Path, Ref, Row,
+    StackKey, Stored, TARGET_TYPE, TargetName, TypeName, TypeRules, same,
 };
 use rustc_hash::FxHashMap;
 
@@ -270,22 +270,26 @@ impl<'a> RequestIndex<'a> {
             None => MatchValue::Known(Json::Null),
             Some(Expr::Plain(value)) => MatchValue::Known(value),
             Some(Expr::Leaf(ExprLeaf::Ref(reference))) => self.referred(node.stack, &reference),
-            Some(Expr::Leaf(ExprLeaf::Template(parts))) => {
-                let mut text = String::new();
-                for part in &parts {
-                    match part {
-                        Part::Text(literal) => text.push_str(literal),
-                        Part::Secret(_) => return MatchValue::Hidden,
-                        Part::Ref(reference) => match self.referred(node.stack, reference) {
-                            MatchValue::Known(value) => text.push_str(&as_text(&value)),
-                            other => return other,
-                        },
-                    }
-                }
-                MatchValue::Known(text.into())
-            }
+            Some(Expr::Leaf(ExprLeaf::Template(parts))) => self.templated(node.stack, &parts),
             Some(_) => MatchValue::Hidden,
         }
+    }
+
+    fn templated(&self, stack: usize, parts: &[Part]) -> MatchValue {
+        let row = |reference: &Ref| self.row_of(self.find(stack, &reference.to)).filter(|row| row.is_live());
+        let operand =
+            |reference: &Ref| row(reference).map_or(Operand::Pending, |row| referred_operand(row, reference));
+        if let Some(value) = Formula::value_of(parts, &operand) {
+            return MatchValue::Known(value);
+        }
+        let obstacle = |part: &Part| match part {
+            Part::Text(_) => None,
+            Part::Secret(_) => Some(MatchValue::Hidden),
+            Part::Ref(reference) => {
+                Some(self.referred(stack, reference)).filter(|it| !matches!(it, MatchValue::Known(_)))
+            }
+        };
+        parts.iter().find_map(obstacle).unwrap_or(MatchValue::Hidden)
     }
 
     fn referred(&self, stack: usize, reference: &Ref) -> MatchValue {

@@ -1,5 +1,6 @@
 //! Resolves a declaration's values as far as they are known at plan time.
 
+mod computed;
 mod foreseen;
 
 pub(crate) use foreseen::Sources;
@@ -161,7 +162,10 @@ impl<'a> Resolver<'_, 'a> {
         match leaf {
             ExprLeaf::Secret(value) => Some(self.secret(value.expose())),
             ExprLeaf::Ref(reference) => Some(self.reference(reference, path)),
-            ExprLeaf::Template(parts) => Some(self.template(parts, path)),
+            ExprLeaf::Template(parts) => Some(match formwork_model::Formula::of_parts(parts) {
+                Some((formula, operands)) => self.computed(&formula, operands, path),
+                None => self.template(parts, path),
+            }),
             ExprLeaf::KeepPrevious => {
                 let previous = self.previous_at(path)?;
                 if self.keeping.is_lost(&previous) {

@@ -176,8 +176,10 @@ fn filled(properties: &Stored, fills: &[SecretFill], secrets: &SecretSlots) -> J
                     .iter()
                     .map(|piece| match piece {
                         SecretPiece::Text(text) | SecretPiece::Shown(text) => text.clone(),
-                        // The simulated types answer no secrets.
-                        SecretPiece::Output(_) => String::new(),
+                        // The simulated types answer no secrets, and their declarations have no formulas.
+                        SecretPiece::Output(_) | SecretPiece::Formula(_) | SecretPiece::Operand(_) => {
+                            String::new()
+                        }
                         SecretPiece::Slot(slot) => {
                             secrets.get(slot).map(|secret| as_text(secret.expose())).unwrap_or_default()
                         }

@@ -157,7 +157,7 @@ impl Resolver<'_, '_> {
 }
 
 /// The path that a reference names among the properties; `None` for the native id.
-fn property(reference: &Ref) -> Option<Path> {
+pub(super) fn property(reference: &Ref) -> Option<Path> {
     match &reference.path {
         RefPath::NativeId => None,
         RefPath::Property(path) => Some(path.clone()),

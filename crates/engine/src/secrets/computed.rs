@@ -1,0 +1,64 @@
+//! Computes the formulas that have secrets, once their plaintexts are at hand.
+
+use formwork_engine_core::{SecretFill, SecretPiece};
+use formwork_model::{Failure, Formula, Json, Operand, Path, Secret, SecretSlots, SlotId, WireCode};
+
+/// A computed secret.
+pub(crate) struct Computed {
+    pub(crate) value: Secret<Json>,
+    /// The forms that its secrets take inside it, which are redacted too.
+    pub(crate) traces: Secret<Json>,
+}
+
+/// Evaluates a formula. Each operand comes with whether it is secret.
+pub(crate) fn evaluate(
+    formula: &Formula,
+    operands: Vec<(Operand, bool)>,
+    subject: &str,
+    names: &[Option<String>],
+) -> Result<Computed, Failure> {
+    let (operands, secret): (Vec<Operand>, Vec<bool>) = operands.into_iter().unzip();
+    match formula.evaluate(&operands) {
+        Ok(Some(value)) => {
+            let traces = formula.traces(&operands, &|at| secret.get(at) == Some(&true));
+            Ok(Computed { value: Secret::new(value), traces })
+        }
+        Ok(None) => {
+            let message = format!("the plaintext of a secret in {subject} is needed, but is not available");
+            Err(Failure::new(WireCode::SecretUnavailable, message))
+        }
+        Err(error) => Err(Failure::new(WireCode::ValidationFailed, error.message(subject, names, true))),
+    }
+}
+
+/// The slot for the traces of the value at a path. Its name cannot collide with a slot of an operation or a row.
+pub(crate) fn traces_slot(path: &Path) -> SlotId {
+    SlotId::from(format!("traces:{}", path.pointer()))
+}
+
+/// Replaces each formula in `fills` by a slot of `own` with its result. `slots` are the operation's.
+pub(crate) fn compute(
+    fills: &mut [SecretFill],
+    slots: &SecretSlots,
+    own: &mut SecretSlots,
+) -> Result<(), Failure> {
+    for SecretFill { path, pieces } in fills {
+        let [SecretPiece::Formula(formula), operands @ ..] = pieces.as_slice() else { continue };
+        let operand = |piece: &SecretPiece| match piece {
+            SecretPiece::Operand(operand) => (operand.clone(), false),
+            SecretPiece::Slot(slot) => {
+                let plaintext = slots.get(slot).or_else(|| own.get(slot));
+                (plaintext.map_or(Operand::Pending, |it| Operand::Known(it.expose().clone())), true)
+            }
+            _ => (Operand::Pending, true),
+        };
+        let (formula, names) = &**formula;
+        let computed =
+            evaluate(formula, operands.iter().map(operand).collect(), &format!("`{path}`"), names)?;
+        let slot = SlotId::from(format!("computed:{}", path.pointer()));
+        own.insert(slot.clone(), computed.value);
+        own.insert(traces_slot(path), computed.traces);
+        *pieces = vec![SecretPiece::Slot(slot)];
+    }
+    Ok(())
+}
