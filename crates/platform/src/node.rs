@@ -33,6 +33,11 @@ impl<'a> Node<'a> {
         matches!(self, Self::Tree(Expr::Leaf(_)))
     }
 
+    /// Whether it is a document or an operation on references, which may have literal text in it.
+    pub(crate) fn is_formula(self) -> bool {
+        matches!(self, Self::Tree(Expr::Leaf(ExprLeaf::Template(parts))) if Formula::of_parts(parts).is_some())
+    }
+
     pub(crate) fn is_null(self) -> bool {
         matches!(self, Self::Plain(Json::Null))
     }
@@ -102,7 +107,7 @@ impl<'a> Node<'a> {
     pub(crate) fn known_text(self) -> Option<Cow<'a, str>> {
         match self {
             Self::Plain(value) => value.as_str().map(Cow::Borrowed),
-            Self::Tree(Expr::Leaf(ExprLeaf::Template(parts))) if Formula::of_parts(parts).is_none() => {
+            Self::Tree(Expr::Leaf(ExprLeaf::Template(parts))) if !self.is_formula() => {
                 let mut text = String::new();
                 for part in parts {
                     match part {

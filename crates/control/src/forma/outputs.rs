@@ -10,9 +10,10 @@ use crate::{ControlError, Principal, access};
 use formwork_engine_core::shown_by;
 use formwork_forma_model::{Forma, Output, stack_id, wire};
 use formwork_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Part, Path, ProjectId, Ref, RefTarget,
-    Row, Tree, Visibility, as_text,
+    Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Formula, Json, Operand, Part, Path, ProjectId,
+    Ref, RefTarget, Row, Tree, Visibility,
 };
+use formwork_planner::referred_operand;
 use futures_util::future::BoxFuture;
 use indexmap::IndexMap;
 use std::collections::BTreeMap;
@@ -78,16 +79,14 @@ fn is_secret(value: &Expr) -> bool {
 }
 
 /// Replaces each reference in a value using `resolve`. `None` if one is unresolved or the value holds a secret.
-fn resolved(value: &Expr, resolve: &dyn Fn(&Ref) -> Option<Json>) -> Option<Json> {
-    let text = |part: &Part| match part {
-        Part::Text(text) => Some(text.to_string()),
-        Part::Ref(reference) => resolve(reference).map(|value| as_text(&value)),
-        Part::Secret(_) => None,
-    };
+fn resolved(value: &Expr, resolve: &dyn Fn(&Ref) -> Operand) -> Option<Json> {
     let plain = value.try_map::<Infallible, ()>(&mut |_, leaf| {
         let value = match leaf {
-            ExprLeaf::Ref(reference) => resolve(reference),
-            ExprLeaf::Template(parts) => parts.iter().map(text).collect::<Option<String>>().map(Json::from),
+            ExprLeaf::Ref(reference) => match resolve(reference) {
+                Operand::Known(value) => Some(value),
+                Operand::Missing | Operand::Pending => None,
+            },
+            ExprLeaf::Template(parts) => Formula::value_of(parts, resolve),
             ExprLeaf::Once(inner) => resolved(inner, resolve),
             ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => None,
         };
@@ -99,9 +98,42 @@ fn resolved(value: &Expr, resolve: &dyn Fn(&Ref) -> Option<Json>) -> Option<Json
 /// A stored output as a plan shows it, with references written `${stack/label.property}`.
 pub(crate) fn readable(stored: &Json) -> Json {
     let value = wire::read_value(stored.clone(), &ProjectId::from("")).ok();
+    let marked = |name: &str| format!("${{{name}}}");
+    let value = value.map(|it| with_previews(&it, &marked));
     value
-        .and_then(|it| resolved(&it, &|reference| Some(format!("${{{reference}}}").into())))
+        .and_then(|it| resolved(&it, &|reference| Operand::Known(marked(&reference.to_string()).into())))
         .unwrap_or_default()
+}
+
+/// A value in which each formula is replaced by its known text.
+fn with_previews(value: &Expr, mark: &dyn Fn(&str) -> String) -> Expr {
+    let preview = |parts: &[Part]| {
+        let (formula, operands) = Formula::of_parts(parts)?;
+        let name = |at: usize| match operands.get(at) {
+            Some(Part::Ref(reference)) => reference.to_string(),
+            _ => String::new(),
+        };
+        Some(Expr::Plain(formula.preview(&vec![Operand::Pending; operands.len()], &name, mark)))
+    };
+    let Ok(shown) = value.try_map(&mut |_, leaf| {
+        let shown = match leaf {
+            ExprLeaf::Template(parts) => preview(parts),
+            ExprLeaf::Once(inner) => Some(with_previews(inner, mark)),
+            _ => None,
+        };
+        Ok::<_, Infallible>(Some(shown.unwrap_or_else(|| Expr::Leaf(leaf.clone()))))
+    });
+    shown.unwrap_or_default()
+}
+
+/// The value of a reference, if the state shows it.
+fn shown(rows: &StackRows, reference: &Ref) -> Operand {
+    let Some(row) = row_of(rows, reference) else { return Operand::Pending };
+    match shown_by(row, reference) {
+        Some(value) => Operand::Known(value),
+        None if referred_operand(row, reference) == Operand::Missing => Operand::Missing,
+        None => Operand::Pending,
+    }
 }
 
 /// Points the references to a resource that moves at its new address. Returns whether there were any.
@@ -286,8 +318,7 @@ impl State {
                     let mut value = None;
                     if let Ok(declared) = wire::read_value(stored, &project) {
                         self.stacks.load_referred(p, &project, &declared, &mut rows).await?;
-                        value =
-                            resolved(&declared, &|reference| shown_by(row_of(&rows, reference)?, reference));
+                        value = resolved(&declared, &|reference| shown(&rows, reference));
                     }
                     match value {
                         Some(value) => drop(outputs.values.insert(name, value)),

@@ -199,11 +199,11 @@ impl<'ir> Vm<'ir> {
             MethodKind::External => {
                 let native = self.native_method(method, owner)?;
                 return match self.stack[base..base + method.arity] {
-                    [] => native(self, this, &[]),
-                    [only] => native(self, this, &[only]),
+                    [] => self.run_native(native, method.name, this, &[]),
+                    [only] => self.run_native(native, method.name, this, &[only]),
                     ref several => {
                         let args = Arguments::from_slice(several);
-                        native(self, this, &args)
+                        self.run_native(native, method.name, this, &args)
                     }
                 };
             }
@@ -250,15 +250,15 @@ impl<'ir> Vm<'ir> {
         this: Value,
     ) -> Result<Value> {
         let place = std::ptr::from_ref(member).addr();
-        if let Some(native) = self.natives.get(&place) {
-            return native(self, this, &[]);
+        let symbol = member.name.expect("an external property has a name");
+        if let Some(&native) = self.natives.get(&place) {
+            return self.run_native(native, symbol, this, &[]);
         }
-        let name = member.name.expect("an external property has a name");
-        let name = self.native_name(definer, name);
+        let name = self.native_name(definer, symbol);
         match crate::native::property(&name) {
             Some(native) => {
                 self.natives.insert(place, native);
-                native(self, this, &[])
+                self.run_native(native, symbol, this, &[])
             }
             None => Err(Raised::new(ErrorCode::Unsupported, format!("Property `{name}` is not supported."))),
         }

@@ -128,7 +128,9 @@ pub(crate) struct Vm<'ir> {
     depth: usize,
     ticks: u32,
     /// Whether a constraint is being evaluated: then checks leave nothing for later.
-    in_constraint: bool,
+    pub(crate) in_constraint: bool,
+    /// The host's check of calls on strings.
+    pub(crate) guard: Option<Box<crate::guard::Guard>>,
     stack_floor: usize,
     /// From so many bytes on, expressions free what they leave behind.
     pub(crate) frees_from: usize,
@@ -193,6 +195,7 @@ impl<'ir> Vm<'ir> {
             depth: 0,
             ticks: 0,
             in_constraint: false,
+            guard: None,
             stack_floor: top.saturating_sub(stack_size.saturating_sub(STACK_RESERVE)),
             trace,
             trace_mode: TraceMode::default(),

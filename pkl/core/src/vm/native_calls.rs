@@ -65,7 +65,7 @@ impl<'ir> Vm<'ir> {
             return self.call_method(receiver, call.name, args);
         }
         self.enter()?;
-        let result = native(self, receiver, args);
+        let result = self.run_native(native, call.name, receiver, args);
         self.leave();
         result
     }

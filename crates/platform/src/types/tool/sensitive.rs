@@ -37,7 +37,7 @@ fn is_credential(value: Node<'_>) -> bool {
     }
     let Some(text) = value.known_text() else {
         // A whole reference or parameter says for itself whether it is secret.
-        return !value.is_expression();
+        return !value.is_expression() || value.is_formula();
     };
     let parsed = tokens::parse(&text);
     parsed.tokens.is_empty() || !SCHEMES.contains(&parsed.rest.trim().to_ascii_lowercase().as_str())
