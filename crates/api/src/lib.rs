@@ -16,6 +16,7 @@ mod formation;
 mod inventory;
 pub mod json;
 mod large_answer;
+mod lookup;
 mod managed;
 mod operation;
 mod page;
@@ -62,6 +63,7 @@ pub use formation::{
 pub use formwork_http::Proxies;
 pub use inventory::{InstalledPlugin, PluginSchema, Stats, TargetsReaped};
 pub use large_answer::LargeAnswer;
+pub use lookup::{Lookup, LookupAnswer, LookupRequest, RecordedLookup};
 pub use managed::{MANAGED_BY, ManagedBy, WARNING};
 pub use operation::{FormationEvent, FormationOperation, Operation, OperationPlan, PlannedStep, SavedPlan};
 pub use page::Page;

@@ -17,6 +17,9 @@ pub struct PlanDetails {
     /// Of a plan that is only shown: the errors that applying it would end with, as far as they are known.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refusals: Vec<ErrorDetail>,
+    /// The lookups that the forma was evaluated with.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lookups: Vec<crate::Lookup>,
 }
 
 /// Further members of a change.

@@ -36,6 +36,9 @@ pub struct Plan {
     /// The errors that applying it would end with.
     #[serde(default)]
     pub refusals: Vec<ErrorDetail>,
+    /// The lookups that the forma was evaluated with.
+    #[serde(default)]
+    pub lookups: Vec<crate::Lookup>,
     /// The hash that approves this plan.
     pub plan_hash: Option<String>,
     /// The changes that the caller may not make.

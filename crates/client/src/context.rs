@@ -31,6 +31,8 @@ pub struct Context {
     pub(crate) downloaded: Arc<Mutex<BTreeMap<String, Arc<PluginSchema>>>>,
     /// The logins that a CI job's token was exchanged for.
     pub(crate) job_logins: crate::job_logins::JobLogins,
+    /// The source of the answers to lookups.
+    pub(crate) lookups: crate::forma::Lookups,
 }
 
 impl Context {
@@ -43,7 +45,14 @@ impl Context {
             observer,
             downloaded: Arc::default(),
             job_logins: crate::job_logins::JobLogins::default(),
+            lookups: crate::forma::Lookups::default(),
         }
+    }
+
+    /// The same context, in which formae get these answers to their lookups.
+    #[must_use]
+    pub fn with_lookups(self, lookups: &crate::forma::Lookups) -> Self {
+        Self { lookups: lookups.clone(), ..self }
     }
 
     pub(crate) fn notify(&self, notice: Notice<'_>) {

@@ -18,7 +18,7 @@ use crate::forma::{FormaPlanner, FormaStacks, Formae, State};
 use crate::formation::{FormationRecords, FormationViews, Formations, Templates};
 use crate::gate::Gatekeeper;
 use crate::instance::Instance;
-use crate::inventory::{DriftReports, Extractor, FormaGraphs, Inventory, Monitoring};
+use crate::inventory::{DriftReports, Extractor, FormaGraphs, Inventory, Lookups, Monitoring};
 use crate::objects::{Projects, Resources, default_project};
 use crate::operations::Operations;
 use crate::services::Services;
@@ -71,6 +71,7 @@ pub struct Control {
     inventory: Inventory,
     drift_reports: DriftReports,
     forma_graphs: FormaGraphs,
+    lookups: Lookups,
     extractor: Extractor,
     monitoring: Monitoring,
     projects: Projects,
@@ -221,6 +222,7 @@ impl Control {
                 deployer,
             ),
             forma_graphs: FormaGraphs::new(services, &projects, &planner),
+            lookups: Lookups::new(&projects, &formation_views, &stacks, &planner, deployer),
             extractor: Extractor::new(services, &projects, &authoriser, &formation_views, &stacks, deployer),
             monitoring: Monitoring::new(services, &projects, &stacks, &watched),
             projects: Projects::new(services, &projects, &authoriser),
@@ -368,6 +370,11 @@ impl Control {
     /// Builds the dependency graph of a forma.
     pub fn forma_graphs(&self) -> &FormaGraphs {
         &self.forma_graphs
+    }
+
+    /// Reads data sources and outputs for a forma that is being evaluated.
+    pub fn lookups(&self) -> &Lookups {
+        &self.lookups
     }
 
     /// Generates formae and templates from the state, from discovered resources and from Terraform state.

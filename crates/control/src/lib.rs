@@ -12,7 +12,7 @@
 //! | `formation/` | [`Templates`], [`Formations`], [`FormationViews`] | `FormationRecords` |
 //! | `forma/` | [`Formae`], [`State`] | `FormaPlanner`, `FormaStacks` |
 //! | `background/` | [`Syncer`], [`Discovery`], [`StackPolicies`], [`Reaper`], [`JobLeases`], [`RestoredWork`] | `HealthMonitor`, `Redeclarer`, `WatchedStacks` |
-//! | `inventory/` | [`Inventory`], [`DriftReports`], [`FormaGraphs`], [`Extractor`], [`Monitoring`] | |
+//! | `inventory/` | [`Inventory`], [`DriftReports`], [`FormaGraphs`], [`Lookups`], [`Extractor`], [`Monitoring`] | |
 //! | `objects/` | [`Projects`], [`Resources`] | |
 //! | top level | [`Instance`], [`ResourceTypes`], [`Gatekeeper`] | `FormationNames` |
 //!
@@ -74,6 +74,7 @@ pub use deploy::{
     ResourceDrift,
 };
 pub use error::{ControlError, Refusal};
+pub use forma::lookups::LookUp;
 pub use forma::outputs::StackOutputs;
 pub use forma::settings::SettingChange;
 pub use forma::state::{ForgetResources, StateEntry};
@@ -94,8 +95,8 @@ pub use instance::{Instance, key_of_store, with_inheritance};
 pub use inventory::{
     DriftReports, ExtractForma, ExtractFormat, ExtractTerraform, ExtractedForma, Extractor, FormaEdge,
     FormaEdgeKind, FormaGraph, FormaGraphs, FormaNode, FormationDrift, Inventory, InventoryPolicy,
-    InventoryQuery, InventoryResource, InventoryStack, InventoryTarget, Monitoring, ProjectDrift, StackDrift,
-    Stats, TerraformObject, Vitals,
+    InventoryQuery, InventoryResource, InventoryStack, InventoryTarget, Lookups, Monitoring, ProjectDrift,
+    StackDrift, Stats, TerraformObject, Vitals,
 };
 pub use objects::{Owner, Projects, Resources};
 pub use operations::{

@@ -45,6 +45,8 @@ pub struct Forma {
     pub selection: Selection,
     /// The variables that it was evaluated with, if the client has recorded them.
     pub inputs: Option<SourceInputs>,
+    /// The lookups that it was evaluated with.
+    pub lookups: Vec<crate::Lookup>,
     /// The source location of each declaration.
     pub source_map: Arc<SourceMap>,
 }

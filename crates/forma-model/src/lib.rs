@@ -17,6 +17,7 @@ mod forma;
 mod frames;
 mod implied;
 mod inputs;
+mod lookup;
 pub mod platform;
 pub mod references;
 mod safeguards;
@@ -31,5 +32,6 @@ pub use forma::{
 };
 pub use implied::secret;
 pub use inputs::SourceInputs;
+pub use lookup::{Lookup, LookupKind};
 pub use safeguards::Safeguards;
 pub use schemas::Schemas;

@@ -21,8 +21,8 @@ pub mod wire;
 
 pub use absorb::{Drafts, Editable, absorb};
 pub use formwork_forma_model::{
-    Adoption, Annotations, Description, DesireRequest, Forma, Named, Policy, Resource, Safeguards, Schemas,
-    Selection, SourceInputs, Stack, Target, TypeSchema, desired, is_forma_stack, platform, stack_id,
-    versions,
+    Adoption, Annotations, Description, DesireRequest, Forma, Lookup, LookupKind, Named, Policy, Resource,
+    Safeguards, Schemas, Selection, SourceInputs, Stack, Target, TypeSchema, desired, is_forma_stack,
+    platform, stack_id, versions,
 };
 pub use lower::{FormaError, FormaRequest, Invalid, evaluate, properties};

@@ -130,6 +130,18 @@ macro_rules! with_error_codes {
             /// A plan would delete an object that another resource has, or may have.
             SharedObject("shared-object", 400, 1, "shared-object.md")
                 refines Diagnostic(DiagnosticCode::BlockedDeletion);
+            /// A lookup has no complete answer.
+            LookupFailed("lookup-failed", 400, 1, "lookup-failed.md")
+                refines Diagnostic(DiagnosticCode::EvaluationFailed);
+            /// A lookup depends on something that is still to be created or changed.
+            LookupTooEarly("lookup-too-early", 400, 1, "lookup-too-early.md")
+                refines Diagnostic(DiagnosticCode::UnknownReference);
+            /// The parts of a forma that depend on a lookup were not checked.
+            LookupNotChecked("lookup-not-checked", 200, 0, "lookup-not-checked.md")
+                refines Diagnostic(DiagnosticCode::EvaluationFailed);
+            /// Another stack has looked up the outputs of one that is destroyed.
+            OutputsInUse("outputs-in-use", 200, 0, "outputs-in-use.md")
+                refines Diagnostic(DiagnosticCode::DependentNotDeclared);
         }
     };
 }

@@ -115,6 +115,7 @@ pub(crate) fn table() -> Vec<Endpoint> {
     all.extend(routes::inventory::endpoints());
     all.extend(routes::state::endpoints());
     all.extend(routes::terraform::endpoints());
+    all.extend(routes::lookups::endpoints());
     all.extend(routes::upkeep::endpoints());
     all.extend(routes::commands::endpoints());
     all.extend(routes::revisions::endpoints());

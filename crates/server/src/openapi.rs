@@ -261,6 +261,8 @@ fn schemas() -> Map<String, Json> {
     add::<wire::LeftOut>(&mut all);
     add::<wire::FormaPolicy>(&mut all);
     add::<wire::GraphForma>(&mut all);
+    add::<wire::LookupRequest>(&mut all);
+    add::<wire::LookupAnswer>(&mut all);
     add::<wire::CommandStatuses>(&mut all);
     add::<wire::CancelCommands>(&mut all);
     add::<wire::CanceledCommands>(&mut all);

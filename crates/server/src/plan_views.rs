@@ -36,6 +36,7 @@ pub(crate) fn forma(
     let details = planned.changes.iter().map(change_details).collect();
     let mut further = refusing(&planned.refusals);
     further.settings = planned.settings.iter().map(setting).collect();
+    further.lookups = planned.lookups.iter().map(crate::routes::lookups::view).collect();
     let mut plan = views::planned_forma(planned);
     // The properties may be large, and converting would copy them. So they are moved around the conversion.
     let take = |diff: &mut wire::PlanDiff| (diff.desired.take(), diff.current.take());

@@ -68,7 +68,7 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
         Command::Static(Static::Explain(arguments)) => return explain::run(&arguments),
         Command::Static(Static::ListCommands) => return completions::list(),
         Command::Static(Static::Pkl(command)) => return pkl::run(&command),
-        Command::Static(Static::Eval(arguments)) => return forma::eval(&arguments),
+        Command::Static(Static::Eval(arguments)) => return forma::eval(&global, &arguments),
         Command::Static(Static::Fmt(arguments)) => return fmt::run(&arguments),
         Command::Static(Static::Version) => return completions::version(),
         command => command,

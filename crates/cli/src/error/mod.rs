@@ -144,6 +144,7 @@ impl From<LoadError> for CommandError {
             LoadError::File(error) => error.into(),
             LoadError::Usage(error) => Self::Argument(error.to_string()),
             LoadError::Plugins(error) => Self::Session(error),
+            LoadError::Lookup(error) => error.into(),
         }
     }
 }

@@ -11,6 +11,7 @@ pub(crate) mod hint;
 pub(crate) mod inventory;
 pub(crate) mod json;
 pub(crate) mod literal;
+mod lookups;
 pub(crate) mod machine;
 pub(crate) mod notice;
 pub(crate) mod plan;

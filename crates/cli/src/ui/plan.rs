@@ -170,7 +170,7 @@ fn render_in_parts(
     for setting in settings {
         page.setting(setting);
     }
-    let mut text = page.text;
+    let mut text = page.text + &super::lookups::render(&planned.lookups, options.all_properties);
     if !page.lists_creates {
         let _ = writeln!(
             text,

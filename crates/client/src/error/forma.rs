@@ -30,6 +30,9 @@ pub enum LoadError {
     /// The plugins of this machine cannot be listed.
     #[error(transparent)]
     Plugins(#[from] SessionError),
+    /// The server refused a lookup, or could not be reached.
+    #[error(transparent)]
+    Lookup(formwork_api::ClientError),
 }
 
 impl From<Invalid> for LoadError {

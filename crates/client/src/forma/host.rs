@@ -62,15 +62,35 @@ impl FormaHost {
             project,
             drawn: Some(&self.host.drawn),
         };
+        self.host.lookups.begin();
         let mut evaluated = self.watched(|| evaluate(&self.host.evaluator, &request));
         if let Err(FormaError::Evaluate(error)) = &mut evaluated {
             limits::add_hint(error);
         }
         self.host.keep_trees();
         let (mut forma, warnings) = evaluated?;
+        forma.lookups = self.host.lookups.made();
+        self.demand_sound_lookups(&forma)?;
         forma.guard_credentials(formwork_platform::Platform::catalog);
         forma.inputs = Some(SourceInputs::of(&forma, &self.variables()));
         Ok((forma, warnings))
+    }
+
+    /// Rejects a lookup that bypasses the declaration of its target, and one in the forma's properties, which `--help`
+    /// and the parser of flags evaluate without a server.
+    fn demand_sound_lookups(&self, forma: &Forma) -> Result<(), FormaError> {
+        if forma.lookups.is_empty() {
+            return Ok(());
+        }
+        let reader = &self.host.lookups;
+        let mut found = Diagnostics::default();
+        found.extend(
+            reader.misdirected(forma).or_else(|| reader.made_by_properties(|| drop(self.properties()))),
+        );
+        if found.has_errors() {
+            return Err(FormaError::Invalid(Box::new(Invalid { found, source_map: forma.drawable() })));
+        }
+        Ok(())
     }
 
     /// The values that the forma has read, by `prop:NAME` and `env:NAME`, without those that name the command.
@@ -152,7 +172,7 @@ impl FormaHost {
 
     /// Converts an error of this forma, to diagnostics with source locations where that is possible.
     pub(super) fn failure(&self, error: FormaError) -> LoadError {
-        match error {
+        self.host.lookups.explain(match error {
             FormaError::Evaluate(error) => {
                 let text = |uri: &str| formwork_diagnostics::text::read(file_path(uri)?).ok();
                 let stopped = Invalid::stopped(&error, Self::base().as_deref(), text);
@@ -160,7 +180,7 @@ impl FormaHost {
             }
             FormaError::Invalid(invalid) => (*invalid).into(),
             error => UsageError::Module(Box::new(error)).into(),
-        }
+        })
     }
 
     fn watched<T>(&self, evaluate: impl FnOnce() -> T) -> T {

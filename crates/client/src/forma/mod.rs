@@ -3,6 +3,7 @@
 mod host;
 mod json_file;
 mod load;
+mod lookups;
 mod neighbours;
 mod plan;
 mod properties;
@@ -11,6 +12,8 @@ mod var_files;
 pub use host::FormaHost;
 pub use json_file::{DECLARING, is_json};
 pub use load::{Evaluated, FormaInput, check_versions, evaluate, load, reevaluate};
+pub(crate) use lookups::LookupReader;
+pub use lookups::{Checked, LookupOptions, Lookups, check};
 pub use neighbours::{AppliedStack, Neighbours};
 pub use plan::{plan, request};
 pub use properties::{Parameter, parameters};

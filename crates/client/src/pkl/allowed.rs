@@ -3,10 +3,20 @@
 use crate::error::EvalError;
 use pkl_core::reader::Allowed;
 
-/// The URI prefixes of the resources that are allowed by default. `libext:` calls built-in functions, and `tfvars:`
-/// reads files of the project.
-const RESOURCES: [&str; 9] =
-    ["prop:", "env:", "file:", "modulepath:", "package:", "projectpackage:", "https:", "libext:", "tfvars:"];
+/// The URI prefixes of the resources that are allowed by default. `libext:` calls built-in functions, `tfvars:` reads
+/// files of the project, and `lookup:` asks the server.
+const RESOURCES: [&str; 10] = [
+    "prop:",
+    "env:",
+    "file:",
+    "modulepath:",
+    "package:",
+    "projectpackage:",
+    "https:",
+    "libext:",
+    "tfvars:",
+    "lookup:",
+];
 
 /// The allowlist of modules. The default allows all.
 ///

@@ -6,6 +6,7 @@ use super::{allowed, limits, readers};
 use crate::context::{Context, Notice};
 use crate::error::EvalError;
 use crate::files::normal;
+use crate::forma::LookupReader;
 use crate::project::definition::nearest_project;
 use crate::project::schemas;
 use crate::settings::effective::Effective;
@@ -39,6 +40,8 @@ pub struct Host {
     pub project: Option<Project>,
     /// The random values that modules generated.
     pub(crate) drawn: Drawn,
+    /// The lookups that modules made.
+    pub(crate) lookups: LookupReader,
     /// The external properties that modules requested.
     requested: RequestedProperties,
     /// The edited modules that are read in place of their files.
@@ -215,7 +218,8 @@ impl Host {
         }
         // An external reader for the same scheme takes precedence over this one.
         let root = project.as_ref().and_then(Project::directory).unwrap_or_else(|| directory.clone());
-        builder = builder.resource_reader(TfvarsReader::new(root));
+        let lookups = LookupReader::new(&context.lookups);
+        builder = builder.resource_reader(TfvarsReader::new(root)).resource_reader(lookups.clone());
         let evaluator = pkl_project::attach(builder, Arc::clone(&dependencies), &packages, files).build();
         Ok(Self {
             evaluator,
@@ -225,6 +229,7 @@ impl Host {
             packages,
             project,
             drawn,
+            lookups,
             requested,
             drafts,
             user_settings,

@@ -32,6 +32,7 @@ pub(crate) mod host;
 pub(crate) mod import;
 pub(crate) mod import_calls;
 mod locks;
+mod lookups;
 mod observe;
 mod place_reads;
 mod place_records;
@@ -59,6 +60,7 @@ pub(crate) use effects::{
     Clearance, Effect, Effects, HIDDEN_RESOURCE, Keeper, Purpose, each_ref, forgotten_guest,
     forgotten_keeper, forgotten_reach, stored_reach,
 };
+pub(crate) use lookups::LookupPlace;
 pub(crate) use place_records::scope_records;
 pub(crate) use places::{Arrivals, Places};
 pub(crate) use safety::{Consent, FinishedPlan, Forecast, Overwrite, PreparedPlan, ResourceKey, Run, key_of};

@@ -268,6 +268,7 @@ impl Formae {
             self.stacks.cover_policies(p, &project, PolicyEdits::deleting(&settings)).await?;
             let mut prepared =
                 self.planner.plan_destroy(p, &project, &all, &doomed, &request.origin.consent()).await?;
+            warnings.extend(self.stacks.lookup_readers(p, &prepared.plan).await?);
             prepared.warnings.extend(warnings);
             if let DestroySelector::Declared(forma) = &request.what {
                 let project_id = request.project_id.as_ref();

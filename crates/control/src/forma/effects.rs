@@ -72,6 +72,7 @@ impl FormaPlanner {
             effects.add_shown(output.stack.unwrap_or_default(), output.value);
         }
         clearance.cover(effects).await?;
+        super::lookups::cover(&clearance, forma).await?;
         Ok(clearance)
     }
 }

@@ -17,6 +17,7 @@ mod forced;
 pub(crate) mod from_rows;
 pub(crate) mod guests;
 mod left_behind;
+pub(crate) mod lookups;
 mod moves;
 mod origin;
 pub(crate) mod outputs;

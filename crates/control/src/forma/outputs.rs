@@ -79,7 +79,7 @@ fn is_secret(value: &Expr) -> bool {
 }
 
 /// Replaces each reference in a value using `resolve`. `None` if one is unresolved or the value holds a secret.
-fn resolved(value: &Expr, resolve: &dyn Fn(&Ref) -> Operand) -> Option<Json> {
+pub(super) fn resolved(value: &Expr, resolve: &dyn Fn(&Ref) -> Operand) -> Option<Json> {
     let plain = value.try_map::<Infallible, ()>(&mut |_, leaf| {
         let value = match leaf {
             ExprLeaf::Ref(reference) => match resolve(reference) {
@@ -182,16 +182,16 @@ fn with_references(value: &Expr, change: &dyn Fn(&mut Ref)) -> Expr {
     changed.unwrap_or_default()
 }
 
-fn references(value: &Expr) -> Vec<Ref> {
+pub(super) fn references(value: &Expr) -> Vec<Ref> {
     let mut found = Vec::new();
     value.for_each_leaf(&mut |_, leaf| each_ref(leaf, &mut |reference| found.push(reference.clone())));
     found
 }
 
 /// The rows of stacks, by the stack's label.
-type StackRows = BTreeMap<String, Vec<Row>>;
+pub(super) type StackRows = BTreeMap<String, Vec<Row>>;
 
-fn row_of<'r>(rows: &'r StackRows, reference: &Ref) -> Option<&'r Row> {
+pub(super) fn row_of<'r>(rows: &'r StackRows, reference: &Ref) -> Option<&'r Row> {
     let RefTarget::Resource { stack: Some(stack), type_name, label } = &reference.to else { return None };
     let is_it = |row: &&Row| row.label == *label && type_name.as_ref().is_none_or(|it| *it == row.type_name);
     rows.get(&*stack.name)?.iter().filter(|row| row.current.is_some()).find(is_it)

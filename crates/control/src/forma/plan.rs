@@ -48,6 +48,8 @@ pub struct PlannedForma {
     pub unauthorized: Vec<DeniedAction>,
     /// Of a preview: the errors that its run would end with.
     pub refusals: Vec<Failure>,
+    /// The lookups that its forma was evaluated with.
+    pub lookups: Vec<formwork_forma_model::Lookup>,
 }
 
 impl PlannedForma {
@@ -152,7 +154,8 @@ impl Formae {
             let (project, ref p, PreparedForma { prepared, drift, .. }) =
                 self.authorise_and_plan(p, request).await?;
             self.deployer.demand_hash(&prepared, request.plan_hash).await?;
-            let planned = self.planner.shown(p, &project, &prepared, drift).await?;
+            let mut planned = self.planner.shown(p, &project, &prepared, drift).await?;
+            planned.lookups.clone_from(&request.forma.lookups);
             preview_forma(&self.deployer, p, (&prepared, planned), Some(decisions)).await
         })
     }
@@ -208,6 +211,7 @@ impl FormaPlanner {
             drift,
             unauthorized,
             refusals: Vec::new(),
+            lookups: Vec::new(),
         })
     }
 
@@ -289,6 +293,7 @@ impl FormaPlanner {
         if !instances.is_empty() {
             adoption::demand_no_writes(&planning.plan)?;
         }
+        super::lookups::demand_undisturbed(&request.forma, &planning.plan)?;
         self.demand_accepted(p, &input.desired, &planning.plan).await?;
         let forced = Forced::of(whole, &planning.plan)?;
         let consent = Consent { places: input.relocations.places, ..forced.consent(&input.desired) };

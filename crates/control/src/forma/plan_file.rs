@@ -27,6 +27,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The version of the file format.
 const FORMAT: u64 = 1;
+/// The version of a file with lookups, which a release that would not show them refuses.
+const FORMAT_WITH_LOOKUPS: u64 = 2;
 /// The member that identifies a plan file and holds its format version.
 const MARK: &str = "formwork_plan";
 /// The member with the secrets to send. Each is encrypted separately, so no plaintext buffer holds them all.
@@ -56,6 +58,8 @@ struct PublicPart {
     force: bool,
     plan_hash: PlanHash,
     plan: Plan,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    lookups: Vec<formwork_forma_model::Lookup>,
 }
 
 /// The encrypted inputs for starting the plan, other than its secrets.
@@ -107,7 +111,8 @@ impl Formae {
             let stacks = self.stacks.stacks_labelled(&project, &labels_of(&prepared.plan)).await?;
             let owners = Owners::of(&request.origin, NamedStack::docs(&stacks)?);
             let text = self.encode_plan_file(request, &project, &prepared, (records, p.effects()), owners)?;
-            let planned = self.planner.shown(p, &project, &prepared, drift).await?;
+            let mut planned = self.planner.shown(p, &project, &prepared, drift).await?;
+            planned.lookups.clone_from(&request.forma.lookups);
             Ok((preview_forma(&self.deployer, p, (&prepared, planned), None).await?, text))
         })
     }
@@ -121,7 +126,8 @@ impl Formae {
         owners: Option<Owners>,
     ) -> Result<String, ControlError> {
         let public = PublicPart {
-            formwork_plan: FORMAT,
+            formwork_plan: if request.forma.lookups.is_empty() { FORMAT } else { FORMAT_WITH_LOOKUPS },
+            lookups: request.forma.lookups.clone(),
             instance: self.key.id(),
             project_id: project.clone(),
             created_at: self.clock.now(),
@@ -196,12 +202,13 @@ impl Formae {
             }
             demand_rows_unchanged(&public.plan, &rest.used, &rows)?;
             let observed = rest.observed.into_iter().map(|seen| (seen.row().clone(), seen)).collect();
-            let PublicPart { plan, plan_hash: hash, .. } = public;
+            let PublicPart { plan, plan_hash: hash, lookups, .. } = public;
             let finished =
                 FinishedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings: Vec::new() };
             let consent = Consent { places: rest.places.into(), ..Consent::default() };
             let prepared = self.deployer.check(p, finished, &consent).await?;
-            let planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
+            let mut planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
+            planned.lookups = lookups;
             if request.simulate {
                 let planned = preview_forma(&self.deployer, p, (&prepared, planned), Some(decisions)).await?;
                 return Ok(AppliedForma { operation: None, planned });
@@ -224,7 +231,7 @@ impl Formae {
         let mut document: Json = read_stored(text).map_err(|_| refused("it is not a Formwork plan"))?;
         let format = document[MARK].as_u64();
         match format {
-            Some(FORMAT) => {}
+            Some(FORMAT | FORMAT_WITH_LOOKUPS) => {}
             Some(_) => return Err(refused("it was made by another version of Formwork; plan again")),
             None => return Err(refused("it is not a Formwork plan")),
         }

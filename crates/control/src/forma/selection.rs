@@ -78,6 +78,7 @@ pub(super) fn narrowed(forma: &Forma) -> Result<Option<Forma>, ControlError> {
         known_targets: forma.known_targets.clone(),
         selection: forma.selection.clone(),
         inputs: forma.inputs.clone(),
+        lookups: forma.lookups.clone(),
         source_map: std::sync::Arc::clone(&forma.source_map),
         ..Forma::default()
     }))

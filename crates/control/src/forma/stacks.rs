@@ -62,6 +62,9 @@ pub(crate) struct StackDoc {
     pub(crate) safeguards: Safeguards,
     #[serde(default, skip_serializing_if = "super::outputs::OutputDeclarations::is_empty")]
     pub(crate) outputs: super::outputs::OutputDeclarations,
+    /// The lookups of the last reconcile that changed it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) lookups: Vec<formwork_forma_model::Lookup>,
 }
 
 /// A stack that was renamed. The time distinguishes it from a later stack with the same label.
@@ -95,6 +98,7 @@ impl StackDoc {
             source_file: before.source_file,
             source_inputs: before.source_inputs,
             renamed_from: before.renamed_from,
+            lookups: before.lookups,
             safeguards: match mode {
                 Mode::Reconcile => stack.safeguards,
                 Mode::Patch => stack.safeguards.or(before.safeguards),
@@ -312,11 +316,12 @@ impl FormaStacks {
             if records_origin {
                 request.origin.record(&mut after);
                 after.source_inputs = self.inputs_digest(forma);
+                after.lookups = super::lookups::kept(forma);
             }
             let changes = SettingChange::of_stack(&before, &after, shared, place);
             let is_same_origin =
                 before.source_file == after.source_file && before.source_inputs == after.source_inputs;
-            if record.is_some() && changes.is_empty() && is_same_origin {
+            if record.is_some() && changes.is_empty() && is_same_origin && before.lookups == after.lookups {
                 continue;
             }
             settings.extend(changes);

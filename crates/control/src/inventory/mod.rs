@@ -5,6 +5,7 @@ mod extract;
 mod formation_state;
 mod graph;
 mod lists;
+mod lookups;
 mod stats;
 mod vitals;
 
@@ -14,6 +15,7 @@ pub use extract::{
 };
 pub use graph::{FormaEdge, FormaEdgeKind, FormaGraph, FormaGraphs, FormaNode};
 pub use lists::{InventoryPolicy, InventoryQuery, InventoryResource, InventoryStack, InventoryTarget};
+pub use lookups::Lookups;
 pub use stats::Stats;
 pub use vitals::{Monitoring, Vitals};
 

@@ -71,6 +71,8 @@ struct Document {
     #[serde(default)]
     selection: Selection,
     source_inputs: Option<crate::SourceInputs>,
+    #[serde(default)]
+    lookups: Vec<crate::Lookup>,
 }
 
 #[derive(Deserialize)]
@@ -175,6 +177,7 @@ fn from_document(document: Document, project: &ProjectId) -> Result<Forma, WireE
         has_ignored_outputs: document.has_ignored_outputs,
         selection: document.selection,
         inputs: document.source_inputs,
+        lookups: document.lookups,
         description: document.description.map(|said| Description { text: said.text, confirm: said.confirm }),
         properties: document.properties.unwrap_or_default(),
         stacks: stacks.map(|(index, stack)| reader.stack(index, stack)).collect::<Result<_, _>>()?,

@@ -11,6 +11,7 @@ pub(super) fn declared(forma: &Forma) -> Json {
     // A schema disappears with the last resource of its type, so schemas are not compared.
     document["Schemas"].take();
     document["SourceInputs"].take();
+    document["Lookups"].take();
     document
 }
 

@@ -141,7 +141,8 @@ impl Walk<'_, '_, '_> {
                 Ok(self::object(members, if at.pinned { at.span } else { span.unwrap_or(at.span) }))
             }
             Meaning::Reference => {
-                let reference = self.reference(value, at.span)?;
+                let reference = self.reference(value, at.span);
+                let reference = self.recovered(reference, at.span)?.flatten();
                 Ok(reference.map_or_else(|| Lowered::null(at.span), |it| leaf(ExprLeaf::Ref(it), at.span)))
             }
             Meaning::StackReference | Meaning::TargetReference => {

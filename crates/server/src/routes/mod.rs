@@ -10,6 +10,7 @@ pub(crate) mod formations;
 pub(crate) mod inventory;
 mod large_answer;
 pub(crate) mod logins;
+pub(crate) mod lookups;
 mod marks;
 pub(crate) mod operations;
 pub(crate) mod orchestrations;

@@ -18,7 +18,7 @@ use source::Source;
 use std::io::IsTerminal as _;
 
 pub(crate) async fn run(session: &Session, arguments: &Drift) -> Result<Exit, CommandError> {
-    let source = Source::of(arguments)?;
+    let source = Source::of(session, arguments)?;
     if let Some(source) = source.as_ref().filter(|_| arguments.absorb) {
         return absorb::run(session, arguments, source).await;
     }

@@ -30,7 +30,7 @@ enum Language {
 
 impl Source {
     /// Loads the source that the arguments name, if any.
-    pub(super) fn of(arguments: &Drift) -> Result<Option<Self>, CommandError> {
+    pub(super) fn of(session: &Session, arguments: &Drift) -> Result<Option<Self>, CommandError> {
         let named = arguments.file.clone().or_else(|| arguments.absorb.then(|| args::DEFAULT_FORMA.into()));
         let Some(file) = named else { return Ok(None) };
         let is_forma = file.extension().is_some_and(|extension| extension == "pkl");
@@ -45,7 +45,7 @@ impl Source {
                 return wrong("cannot tell which formation the template belongs to: pass the formation's id");
             }
             _ if file.as_os_str() == "-" => return wrong("`--file` must name a file"),
-            (true, None) => Language::forma(&file, arguments)?,
+            (true, None) => Language::forma(session, &file, arguments)?,
             (false, Some(_)) => Language::template(&file)?,
         };
         Ok(Some(Self { file, language }))
@@ -188,8 +188,9 @@ fn input<'a>(file: &'a Path, arguments: &'a Drift) -> FormaInput<'a> {
 }
 
 impl Language {
-    fn forma(file: &Path, arguments: &Drift) -> Result<Self, CommandError> {
-        let (host, evaluated) = evaluate(&context(), &input(file, arguments))?;
+    fn forma(session: &Session, file: &Path, arguments: &Drift) -> Result<Self, CommandError> {
+        let lookups = forma::lookups::through(session, arguments.project_id.as_ref(), false);
+        let (host, evaluated) = evaluate(&context().with_lookups(&lookups), &input(file, arguments))?;
         if let Some(stack) = arguments.stack()
             && evaluated.forma.resources.iter().all(|it| *it.stack != *stack)
         {

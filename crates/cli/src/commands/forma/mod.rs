@@ -2,6 +2,7 @@
 
 mod extract;
 mod inventory;
+pub(super) mod lookups;
 mod output;
 mod parked;
 mod plan_file;
@@ -29,7 +30,7 @@ pub(super) use work::{answers_yes, is_attended};
 use super::answer::{query_source, request_error, send_request};
 use super::language::{self, Language};
 use crate::args::{
-    Assignment, Consumer, FormaApply, FormaDestroy, FormaEval, Graph, GraphFormat, Machine, VarFiles,
+    Assignment, Consumer, FormaApply, FormaDestroy, FormaEval, Global, Graph, GraphFormat, Machine, VarFiles,
 };
 use crate::context::context;
 use crate::error::CommandError;
@@ -41,7 +42,7 @@ use crate::ui::text::shell_word;
 use crate::ui::{graph as drawn_graph, json, plan};
 use formwork_api::view::decode;
 use formwork_api::{FormaCommand, FormaCommandKind, GraphForma, HttpMethod, OnDependents, OnFailure};
-use formwork_client::forma::{self, Evaluated, FormaInput, request};
+use formwork_client::forma::{self, Evaluated, FormaInput, Lookups, request};
 use formwork_client::project::id::Source;
 use formwork_forma::wire::{self, Places};
 use serde_json::Value;
@@ -54,11 +55,15 @@ fn load_forma(
     (files, properties): (&VarFiles, &[Assignment]),
     command: &str,
     mode: &str,
+    lookups: &Lookups,
 ) -> Result<Evaluated, CommandError> {
     if !forma::is_json(file) {
         language::reject_other_files(file)?;
     }
-    Ok(forma::load(&context(), &FormaInput { file, var_files: &files.paths, properties, command, mode })?)
+    Ok(forma::load(
+        &context().with_lookups(lookups),
+        &FormaInput { file, var_files: &files.paths, properties, command, mode },
+    )?)
 }
 
 /// Plans a forma in reconcile mode.
@@ -72,13 +77,11 @@ pub(super) async fn planned(
         .map_err(|error| request_error(error, &evaluated.drawn))
 }
 
-pub(crate) fn eval(arguments: &FormaEval) -> Result<Exit, CommandError> {
-    let Evaluated { forma, .. } = load_forma(
-        &arguments.forma.file,
-        (&arguments.forma.var_files, &arguments.forma.property),
-        "eval",
-        arguments.mode(),
-    )?;
+pub(crate) fn eval(global: &Global, arguments: &FormaEval) -> Result<Exit, CommandError> {
+    let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
+    let load =
+        |lookups: &Lookups| load_forma(&arguments.forma.file, given, "eval", arguments.mode(), lookups);
+    let Evaluated { forma, .. } = lookups::on_demand(global, load)?;
     forma::check_versions(&context(), &forma)?;
     let document = wire::masked(&forma);
     let schema = match arguments.output.output_consumer {
@@ -115,8 +118,11 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
     template::reject_template_flags(arguments.template.name.as_ref(), &arguments.template.parameters)?;
     unfinished_import::reject(file)?;
     let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
-    let Evaluated { mut forma, drawn } = load_forma(file, given, "apply", mode)?;
-    forma.selection = selection::of(arguments);
+    let selection = selection::of(arguments);
+    let may_move = arguments.take_over || !selection.readdress.is_empty();
+    let lookups = lookups::through(session, arguments.project_id.as_ref(), may_move);
+    let Evaluated { mut forma, drawn } = load_forma(file, given, "apply", mode, &lookups)?;
+    forma.selection = selection;
     let request = FormaCommand {
         forma: Some(wire::write(&forma)),
         places: Some(Places::of(&forma.source_map).to_json()),
@@ -217,7 +223,9 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
             (FormaCommand { query: Some(query.clone()), ..base }, query_source(query), again)
         }
         (None, Some(file)) => {
-            let Evaluated { forma, drawn } = load_forma(file, given, "destroy", "none")?;
+            let load = |lookups: &Lookups| load_forma(file, given, "destroy", "none", lookups);
+            let scope = (arguments.project_id.as_ref(), arguments.take_over);
+            let Evaluated { forma, drawn } = lookups::as_applied(session, scope, load)?;
             let request = FormaCommand {
                 forma: Some(wire::write(&forma)),
                 places: Some(Places::of(&forma.source_map).to_json()),
@@ -267,8 +275,9 @@ pub(super) fn in_project(project: Option<&String>) -> String {
 
 /// Prints a forma's dependency graph.
 pub(crate) async fn graph(session: &Session, arguments: &Graph, file: &Path) -> Result<Exit, CommandError> {
+    let lookups = lookups::through(session, arguments.project_id.as_ref(), false);
     let Evaluated { forma, drawn } =
-        load_forma(file, (&arguments.var_files, &arguments.property), "eval", "none")?;
+        load_forma(file, (&arguments.var_files, &arguments.property), "eval", "none", &lookups)?;
     let body = GraphForma {
         project_id: arguments.project_id.clone(),
         forma: wire::write(&forma),

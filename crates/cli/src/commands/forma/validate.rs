@@ -1,20 +1,20 @@
 //! `validate`: runs the checks on a forma or a template that need no provider.
 
-use super::load_forma;
 use super::template::{self, reject_template_flags};
 use super::template_plan::locate_details;
 use crate::args::{DEFAULT_FORMA, Validate};
 use crate::commands::answer::{print_output, send_request};
-use crate::commands::language::Language;
+use crate::commands::language::{self, Language};
 use crate::commands::request::Body;
 use crate::commands::template_values;
+use crate::context::context;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{error, json, say};
 use formwork_api::view::decode;
 use formwork_api::{ApiError, ErrorDetail, GraphForma, HttpMethod, Validation};
-use formwork_client::forma::Evaluated;
+use formwork_client::forma::{self, Checked, Evaluated, FormaInput};
 use formwork_diagnostics::clean;
 use formwork_forma::wire::{self, Places};
 use formwork_model::{Severity, WireCode};
@@ -23,21 +23,36 @@ use std::path::Path;
 
 pub(crate) async fn validate(session: &Session, arguments: &Validate) -> Result<Exit, CommandError> {
     let file = arguments.forma.file.as_deref().unwrap_or(Path::new(DEFAULT_FORMA));
-    match Language::of(file, false) {
+    let unchecked = match Language::of(file, false) {
         Language::Forma => validate_forma(session, arguments, file).await?,
-        Language::Template => validate_template(session, arguments, file).await?,
-    }
+        Language::Template => validate_template(session, arguments, file).await.map(|()| Vec::new())?,
+    };
     let name = file.display().to_string();
-    print_output(&arguments.output, &json!({ "valid": true, "file": name }), || {
-        json::print_text(&format!("{} is valid.\n", clean(&name)))
+    let (mut answer, mut reservation) = (json!({ "valid": true, "file": name }), "");
+    if !unchecked.is_empty() {
+        answer["unchecked_lookups"] = unchecked.into();
+        reservation = ", as far as it can be checked without its lookups";
+    }
+    print_output(&arguments.output, &answer, || {
+        json::print_text(&format!("{} is valid{reservation}.\n", clean(&name)))
     })?;
     Ok(Exit::Done)
 }
 
-async fn validate_forma(session: &Session, arguments: &Validate, file: &Path) -> Result<(), CommandError> {
+/// Returns the lookups that were not performed.
+async fn validate_forma(
+    session: &Session,
+    arguments: &Validate,
+    file: &Path,
+) -> Result<Vec<String>, CommandError> {
     reject_template_flags(None, &arguments.parameters)?;
-    let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
-    let Evaluated { forma, drawn } = load_forma(file, given, "apply", "reconcile")?;
+    if !forma::is_json(file) {
+        language::reject_other_files(file)?;
+    }
+    let (var_files, properties) = (&arguments.forma.var_files.paths, &arguments.forma.property);
+    let input = FormaInput { file, var_files, properties, command: "apply", mode: "reconcile" };
+    let Checked { evaluated, unchecked } = forma::check(&context(), &input)?;
+    let Some(Evaluated { forma, drawn }) = evaluated else { return Ok(unchecked) };
     let body = json!(GraphForma {
         project_id: arguments.project_id.clone(),
         forma: wire::write(&forma),
@@ -45,7 +60,7 @@ async fn validate_forma(session: &Session, arguments: &Validate, file: &Path) ->
     });
     send_request(session, HttpMethod::Post, "/commands/graph", &[("validate", "true")], Some(&body), &drawn)
         .await?;
-    Ok(())
+    Ok(unchecked)
 }
 
 async fn validate_template(session: &Session, arguments: &Validate, file: &Path) -> Result<(), CommandError> {

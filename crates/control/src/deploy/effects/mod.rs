@@ -12,6 +12,7 @@ mod derive;
 mod guests;
 mod keeper;
 mod list;
+mod lookups;
 mod reach;
 mod rules;
 mod targets;

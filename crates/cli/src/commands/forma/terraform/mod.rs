@@ -26,7 +26,7 @@ use formwork_api::{
     ExtractedForma, FormaCommand, FormaCommandKind, FormaMode, HttpMethod, TerraformExtract,
     TerraformResource,
 };
-use formwork_client::forma::{Evaluated, request};
+use formwork_client::forma::{Evaluated, Lookups, request};
 use formwork_client::project::id::Source;
 use formwork_client::session::Need;
 use formwork_forma::extract::write::TerraformInstance;
@@ -84,8 +84,13 @@ impl Import<'_> {
         } else {
             note(&format!("Using the existing {}. To generate it again, delete it.", self.main.display()));
         }
-        let Evaluated { mut forma, drawn } =
-            load_forma(&self.main, (&VarFiles { paths: Vec::new() }, &[]), "apply", "reconcile")?;
+        let Evaluated { mut forma, drawn } = load_forma(
+            &self.main,
+            (&VarFiles { paths: Vec::new() }, &[]),
+            "apply",
+            "reconcile",
+            &Lookups::default(),
+        )?;
         // Built before the adoptions are attached, for the final plan.
         let plain = self.command(&forma);
         forma.selection.adopt = self.adoptions(&forma, is_new)?;

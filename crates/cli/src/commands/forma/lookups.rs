@@ -1,0 +1,52 @@
+//! Chooses how each command answers the lookups of its forma.
+
+use crate::args::Global;
+use crate::error::CommandError;
+use crate::session::Session;
+use formwork_client::forma::{Evaluated, LookupOptions, Lookups};
+use formwork_client::session::Need;
+use tokio::runtime::{Builder, Handle};
+
+/// The lookups of a command that has a session.
+pub(in crate::commands) fn through(
+    session: &Session,
+    project_id: Option<&String>,
+    take_over: bool,
+) -> Lookups {
+    let options = LookupOptions { project_id: project_id.cloned(), take_over, as_applied: false };
+    Lookups::through(session.client(), Handle::current(), options)
+}
+
+/// Loads a forma with the answers that its stacks were last applied with, so that it declares what was created then.
+pub(super) fn as_applied(
+    session: &Session,
+    (project_id, take_over): (Option<&String>, bool),
+    load: impl Fn(&Lookups) -> Result<Evaluated, CommandError>,
+) -> Result<Evaluated, CommandError> {
+    let options = LookupOptions { project_id: project_id.cloned(), take_over, as_applied: true };
+    let lookups = Lookups::through(session.client(), Handle::current(), options);
+    // Only the evaluation shows which stacks those are.
+    let evaluated = load(&lookups)?;
+    if lookups.narrow_to(&evaluated.forma) { load(&lookups) } else { Ok(evaluated) }
+}
+
+/// Loads a forma for a command that has no session. One is opened only if the forma has a lookup.
+pub(super) fn on_demand(
+    global: &Global,
+    load: impl Fn(&Lookups) -> Result<Evaluated, CommandError>,
+) -> Result<Evaluated, CommandError> {
+    let none = Lookups::default();
+    let loaded = load(&none);
+    if none.unanswered().is_empty() {
+        return loaded;
+    }
+    let runtime = Builder::new_multi_thread().enable_all().build().map_err(CommandError::Runtime)?;
+    let loaded = runtime.block_on(async {
+        let session = Session::connect(global, Need::Read).await?;
+        let loaded = load(&through(&session, None, false));
+        session.leave().await;
+        loaded
+    });
+    runtime.shutdown_background();
+    loaded
+}

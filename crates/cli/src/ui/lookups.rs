@@ -1,0 +1,64 @@
+//! The lookups of a plan, as text.
+
+use super::literal;
+use super::text::fitted;
+use formwork_api::Lookup;
+use formwork_diagnostics::clean;
+use std::fmt::Write as _;
+
+/// The most values that are shown of one lookup, unless all are asked for.
+const MAX_VALUES: usize = 12;
+
+/// A block for each lookup. Unless `is_whole`, long values are cut and only the first ones are shown.
+pub(super) fn render(lookups: &[Lookup], is_whole: bool) -> String {
+    let (mut text, mut is_cut) = (String::new(), false);
+    let mut line = |text: &mut String, line: String| {
+        let shown = if is_whole { line.clone() } else { fitted(&line, literal::WIDTH) };
+        is_cut |= shown != line;
+        let _ = writeln!(text, "{shown}");
+    };
+    let mut left_out = 0;
+    for lookup in lookups {
+        let mut heading = match &lookup.target {
+            Some(target) => format!("  ? looked up {} at {}", clean(&lookup.name), clean(target)),
+            None => format!("  ? looked up the outputs of {} {}", clean(&lookup.kind), clean(&lookup.name)),
+        };
+        if lookup.arguments.as_object().is_some_and(|it| !it.is_empty()) {
+            let _ = write!(heading, " {}", literal::inline(&lookup.arguments));
+        }
+        text.push('\n');
+        line(&mut text, heading);
+        let values = lookup.values.as_object().into_iter().flatten();
+        let values: Vec<_> =
+            values.filter(|(name, value)| lookup.arguments.get(name) != Some(*value)).collect();
+        let count = if is_whole { values.len() } else { values.len().min(MAX_VALUES) };
+        left_out += values.len() - count;
+        for (name, value) in &values[..count] {
+            line(&mut text, format!("      {} = {}", literal::key(name), literal::inline(value)));
+        }
+    }
+    if is_cut || left_out > 0 {
+        text.push_str("\nSome looked-up values are cut or left out; `--all-properties` shows them.\n");
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_plan_shows_each_lookup_with_its_values() {
+        let lookups: Vec<Lookup> = serde_json::from_value(json!([
+            {
+                "kind": "data", "name": "TF::DataSource::Zones", "target": "cloud", "arguments": { "state": "up" },
+                "values": { "state": "up", "names": ["a", "b\u{1b}"], "token": { "$secret": 0 }, "long": "x".repeat(120) },
+            },
+            { "kind": "stack", "name": "network", "values": { "vpcId": "vpc-1" } },
+        ]))
+        .expect("lookups");
+        insta::assert_snapshot!(render(&lookups, false));
+        assert!(render(&lookups, true).contains(&"x".repeat(120)));
+    }
+}

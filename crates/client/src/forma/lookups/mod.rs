@@ -1,0 +1,145 @@
+//! Answers the lookups of formae: the data sources and outputs that they read while they are evaluated.
+//!
+//! `@formae/lookup.pkl` reads `lookup:<question>`. The evaluation waits on its own thread while the server answers, so a
+//! lookup can depend on another, and the forma is evaluated once.
+
+mod reader;
+mod unchecked;
+
+pub(crate) use reader::LookupReader;
+pub use unchecked::{Checked, check};
+
+use formwork_api::view::decode;
+use formwork_api::{Client, ClientError, HttpMethod, LookupAnswer, LookupRequest, TransportError};
+use formwork_forma::{Forma, Lookup, LookupKind};
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
+use tokio::runtime::Handle;
+
+/// The source of the answers to one command's lookups. Its clones share them, so each distinct lookup is made once.
+///
+/// The default answers none: a forma with a lookup fails to evaluate.
+#[derive(Clone, Default)]
+pub struct Lookups {
+    source: Source,
+    state: Arc<Mutex<State>>,
+}
+
+#[derive(Clone, Default)]
+enum Source {
+    #[default]
+    None,
+    /// Stand-ins are used, to check the rest of the forma.
+    StandIns,
+    Server(Arc<Server>),
+}
+
+struct Server {
+    client: Client,
+    runtime: Handle,
+    options: LookupOptions,
+}
+
+/// The choices of a command that affect its lookups.
+#[derive(Clone, Debug, Default)]
+pub struct LookupOptions {
+    /// The project; the default one if `None`.
+    pub project_id: Option<String>,
+    /// Whether a target may lead to another place than the one that has its resources.
+    pub take_over: bool,
+    /// Whether to prefer the answers that stacks were last applied with, as a destroy must.
+    pub as_applied: bool,
+}
+
+#[derive(Default)]
+struct State {
+    answers: Vec<(LookupRequest, Lookup)>,
+    /// The answers that stacks were last applied with, each with the label of its stack.
+    recorded: Vec<(LookupRequest, Vec<(String, Lookup)>)>,
+    /// The stacks whose records count. All do, until the forma's own are known.
+    stacks: Option<BTreeSet<String>>,
+    /// The subjects of the lookups that no server was asked for.
+    unanswered: BTreeSet<String>,
+}
+
+impl Lookups {
+    /// Asks a server. The runtime must have worker threads, since the caller's thread waits for the evaluation.
+    pub fn through(client: &Client, runtime: Handle, options: LookupOptions) -> Self {
+        let server = Server { client: client.clone(), runtime, options };
+        Self { source: Source::Server(Arc::new(server)), state: Arc::default() }
+    }
+
+    /// The lookups that were met and not performed, as messages name them.
+    pub fn unanswered(&self) -> Vec<String> {
+        self.state().unanswered.iter().cloned().collect()
+    }
+
+    /// From now on, uses only the records of a forma's own stacks. Returns whether that changes an answer, in which case
+    /// the forma must be evaluated again.
+    pub fn narrow_to(&self, forma: &Forma) -> bool {
+        let declared = forma.stacks.iter().map(|stack| stack.label.to_string());
+        let own = Some(declared.chain(forma.resources.iter().map(|it| it.stack.to_string())).collect());
+        let mut state = self.state();
+        let before = std::mem::replace(&mut state.stacks, own);
+        let differs = |all: &[_]| agreed(all, before.as_ref()) != agreed(all, state.stacks.as_ref());
+        state.recorded.iter().any(|(_, all)| differs(all))
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn is_as_applied(&self) -> bool {
+        matches!(&self.source, Source::Server(server) if server.options.as_applied)
+    }
+
+    fn answer(&self, server: &Server, question: &LookupRequest) -> Result<Lookup, ClientError> {
+        let mut state = self.state();
+        if server.options.as_applied {
+            if state.recorded.iter().all(|(known, _)| known != question) {
+                let all = server.ask(question, true)?.recorded.into_iter();
+                let all =
+                    all.map(|it| Ok((it.stack, read(it.lookup)?))).collect::<Result<_, ClientError>>()?;
+                state.recorded.push((question.clone(), all));
+            }
+            let all = state.recorded.iter().find(|(known, _)| known == question);
+            if let Some(lookup) = all.and_then(|(_, all)| agreed(all, state.stacks.as_ref())) {
+                return Ok(lookup.clone());
+            }
+        }
+        if let Some((_, lookup)) = state.answers.iter().find(|(known, _)| known == question) {
+            return Ok(lookup.clone());
+        }
+        let lookup = read(server.ask(question, false)?.lookup.unwrap_or_default())?;
+        state.answers.push((question.clone(), lookup.clone()));
+        Ok(lookup)
+    }
+}
+
+impl Server {
+    fn ask(&self, question: &LookupRequest, recorded: bool) -> Result<LookupAnswer, ClientError> {
+        let mut request = question.clone();
+        request.project_id.clone_from(&self.options.project_id);
+        (request.take_over, request.recorded) = (self.options.take_over, recorded);
+        let left = pkl_core::host::deadline().map(|end| end.saturating_duration_since(Instant::now()));
+        let (client, body) = (self.client.clone().with_timeout(left), serde_json::json!(request));
+        let answer = self.runtime.block_on(client.request(HttpMethod::Post, "/lookups", &[], Some(&body)))?;
+        Ok(decode(&answer.body.unwrap_or_default())?)
+    }
+}
+
+/// The answer that all of these stacks were applied with; `None` if there is none, or they differ.
+fn agreed<'a>(all: &'a [(String, Lookup)], stacks: Option<&BTreeSet<String>>) -> Option<&'a Lookup> {
+    let mut counted = all.iter().filter(|(stack, _)| stacks.is_none_or(|own| own.contains(stack)));
+    let (_, first) = counted.next()?;
+    counted.all(|(_, other)| other.values == first.values).then_some(first)
+}
+
+/// An answer without values is an error, since a forma would take it for an empty one.
+fn read(lookup: formwork_api::Lookup) -> Result<Lookup, ClientError> {
+    let kind = LookupKind::parse(&lookup.kind).filter(|_| lookup.values.is_object());
+    let kind = kind.ok_or(TransportError::Unexpected { status: 200, source: None })?;
+    let formwork_api::Lookup { name, target, arguments, values, references, .. } = lookup;
+    Ok(Lookup { kind, name, target, arguments, values, references })
+}

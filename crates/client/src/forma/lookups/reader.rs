@@ -1,0 +1,227 @@
+//! The resource reader through which one evaluator makes its lookups.
+
+use super::{Lookups, Source};
+use crate::error::LoadError;
+use formwork_api::{ClientError, Detail, LookupRequest};
+use formwork_forma::{Forma, Lookup, LookupKind};
+use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Path};
+use pkl_core::host::{ReadError, Resource, ResourceReader};
+use pkl_core::reader::percent_decode_strict;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// The question that only tests whether lookups are allowed.
+const PROBE: &str = "needs-formwork";
+
+/// Reads `lookup:` URIs, and logs the lookups of the running evaluation.
+#[derive(Clone)]
+pub(crate) struct LookupReader {
+    lookups: Lookups,
+    log: Arc<Mutex<Log>>,
+}
+
+#[derive(Default)]
+struct Log {
+    made: Vec<(LookupRequest, Lookup)>,
+    failure: Option<Failure>,
+    /// The lookups of the evaluation that the running one repeats.
+    repeated: Option<Vec<(LookupRequest, Lookup)>>,
+}
+
+enum Failure {
+    /// Errors that are shown at the lookup's line.
+    Invalid(Vec<Diagnostic>),
+    Request(ClientError),
+}
+
+impl Failure {
+    fn new(subject: &str, why: &str, hint: &str) -> Self {
+        let message = format!("Cannot look up {subject}: {why}");
+        let error = Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message);
+        Self::Invalid(vec![error.refined(ErrorCode::LookupFailed).hint(hint)])
+    }
+
+    fn of_request(subject: &str, error: ClientError) -> Self {
+        let Some(refusal) = error.api() else { return Self::Request(error) };
+        let details = refusal.body.known_meta().details;
+        if !details.is_empty() {
+            return Self::Invalid(details.into_iter().map(diagnostic).collect());
+        }
+        if refusal.status == 404 && refusal.body.message.contains("no such route") {
+            return Self::new(subject, "the server is too old for lookups", "upgrade and restart it");
+        }
+        Self::Request(error)
+    }
+}
+
+fn diagnostic(detail: Detail) -> Diagnostic {
+    let code = detail.code.as_deref().and_then(DiagnosticCode::parse);
+    let error =
+        Diagnostic::error(code.unwrap_or(DiagnosticCode::EvaluationFailed), Path::root(), detail.message);
+    Diagnostic { hint: detail.hint, notes: detail.notes, ..error }
+}
+
+impl LookupReader {
+    pub(crate) fn new(lookups: &Lookups) -> Self {
+        Self { lookups: lookups.clone(), log: Arc::default() }
+    }
+
+    fn log(&self) -> MutexGuard<'_, Log> {
+        self.log.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Forgets the lookups of earlier evaluations.
+    pub(crate) fn begin(&self) {
+        let mut log = self.log();
+        (log.made, log.failure) = (Vec::new(), None);
+    }
+
+    /// The distinct lookups since [`begin`](Self::begin).
+    pub(crate) fn made(&self) -> Vec<Lookup> {
+        let mut made = Vec::new();
+        for (_, lookup) in &self.log().made {
+            if !made.contains(lookup) {
+                made.push(lookup.clone());
+            }
+        }
+        made
+    }
+
+    /// Runs an evaluation that gets the answers of `first`'s last one, whatever the configuration of its targets.
+    pub(crate) fn repeating<T>(&self, first: &Self, evaluate: impl FnOnce() -> T) -> T {
+        let earlier = first.log().made.clone();
+        self.log().repeated = Some(earlier);
+        let result = evaluate();
+        self.log().repeated = None;
+        result
+    }
+
+    /// The error for a lookup that was made at the stored configuration of a target which the forma declares.
+    pub(crate) fn misdirected(&self, forma: &Forma) -> Option<Diagnostic> {
+        self.log().made.iter().find_map(|(question, lookup)| {
+            let label = question.target.as_ref()?.as_str()?;
+            let target = forma.targets.iter().find(|it| it.label.as_str() == label)?;
+            let message =
+                format!("Cannot look up {lookup} at the stored target `{label}`: the forma declares it");
+            let error = Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message)
+                .refined(ErrorCode::LookupFailed)
+                .at(forma.source_map.place(&target.path));
+            Some(error.hint("pass the target itself to `lookup.data`, and not its `.res`"))
+        })
+    }
+
+    /// The error for a lookup that the evaluation of a forma's properties makes.
+    pub(crate) fn made_by_properties(&self, evaluate: impl FnOnce()) -> Option<Diagnostic> {
+        let earlier = std::mem::take(&mut self.log().made);
+        evaluate();
+        let (_, lookup) = std::mem::replace(&mut self.log().made, earlier).pop()?;
+        let message = format!("Cannot look up {lookup} for the default of a property");
+        let error = Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message);
+        let hint = "let the property be null, and write `properties.NAME ?? …` where it is used";
+        Some(error.refined(ErrorCode::LookupFailed).hint(hint))
+    }
+
+    /// Replaces the error that ended an evaluation with that of the lookup which caused it, at the same line.
+    pub(crate) fn explain(&self, error: LoadError) -> LoadError {
+        let found = match self.log().failure.take() {
+            None => return error,
+            Some(Failure::Request(error)) => return LoadError::Lookup(error),
+            Some(Failure::Invalid(found)) => found,
+        };
+        let (place, map) = match error {
+            LoadError::Invalid { diagnostics, map } => {
+                (diagnostics.errors().find_map(|it| it.place.clone()), map)
+            }
+            _ => (None, Box::default()),
+        };
+        let without_forma = "`formwork destroy --query stack:NAME` destroys a stack without its forma";
+        let note = self.lookups.is_as_applied().then_some(without_forma);
+        let mut diagnostics = Diagnostics::default();
+        diagnostics.extend(
+            found.into_iter().map(|it| note.into_iter().fold(it.at(place.clone()), Diagnostic::note)),
+        );
+        LoadError::Invalid { diagnostics, map }
+    }
+
+    /// The values of a lookup; null if stand-ins are to be used.
+    fn values(&self, encoded: &str) -> Result<Json, Failure> {
+        let question = percent_decode_strict(encoded).and_then(|text| serde_json::from_str(&text).ok());
+        let question = question.and_then(|it: LookupRequest| Some((LookupKind::parse(&it.kind)?, it)));
+        let Some((kind, question)) = question else {
+            return Err(Failure::new("this", "the question is malformed", "use `@formae/lookup.pkl`"));
+        };
+        let subject = kind.subject(&question.name);
+        let Source::Server(server) = &self.lookups.source else {
+            let unanswered = &mut self.lookups.state().unanswered;
+            unanswered.extend((unanswered.len() < Lookup::MAX_COUNT).then(|| subject.clone()));
+            return match self.lookups.source {
+                Source::StandIns => Ok(Json::Null),
+                _ => Err(Failure::new(
+                    &subject,
+                    "this command performs no lookups",
+                    "use `formwork eval` or `plan`",
+                )),
+            };
+        };
+        let mut log = self.log();
+        let lookup = match &log.repeated {
+            Some(earlier) => repeated(earlier, &question).ok_or_else(|| {
+                let hint = "a plan shows its lookups, so they must not depend on a secret variable, except for credentials";
+                Failure::new(&subject, "its arguments differ between two evaluations", hint)
+            })?,
+            None => self.lookups.answer(server, &question).map_err(|it| Failure::of_request(&subject, it))?,
+        };
+        let values = lookup.values.clone();
+        if log.made.iter().all(|(known, _)| *known != question) {
+            log.made.push((question, lookup));
+            let made: Vec<Lookup> = log.made.iter().map(|(_, lookup)| lookup.clone()).collect();
+            if let Some(excess) = Lookup::excess(&made) {
+                return Err(Failure::new(
+                    &subject,
+                    &excess,
+                    "use references (`.res`) where no loop or condition needs the value",
+                ));
+            }
+        }
+        Ok(values)
+    }
+}
+
+/// The earlier answer to a question, even if its target had another configuration.
+fn repeated(earlier: &[(LookupRequest, Lookup)], question: &LookupRequest) -> Option<Lookup> {
+    let label = question.target.as_ref().and_then(|it| it.as_str().or(it["Label"].as_str()));
+    let is_like = |(known, lookup): &&(LookupRequest, Lookup)| {
+        (&known.kind, &known.name, &known.arguments) == (&question.kind, &question.name, &question.arguments)
+            && lookup.target.as_deref() == label
+    };
+    let found = earlier.iter().find(|(known, _)| known == question).or_else(|| earlier.iter().find(is_like));
+    found.map(|(_, lookup)| lookup.clone())
+}
+
+impl ResourceReader for LookupReader {
+    fn scheme(&self) -> &'static str {
+        "lookup"
+    }
+
+    fn is_hierarchical(&self) -> bool {
+        false
+    }
+
+    fn read(&self, uri: &str) -> Result<Option<Resource>, ReadError> {
+        let question = uri.split_once(':').map_or("", |(_, rest)| rest);
+        let values = if question == PROBE { Ok(Json::Null) } else { self.values(question) };
+        let failure = match values {
+            Ok(values) => return Ok(Some(Resource::Text(values.to_string().into()))),
+            Err(failure) => failure,
+        };
+        let (message, hint) = match &failure {
+            Failure::Invalid(found) => {
+                found.first().map(|it| (format!("{}.", it.message), it.hint.clone())).unwrap_or_default()
+            }
+            Failure::Request(error) => (format!("A lookup failed: {error}"), None),
+        };
+        self.log().failure = Some(failure);
+        // This is the one kind of error that a program cannot catch, and that ends the whole evaluation. A forma that
+        // went on without the answer would declare too little, and its apply would delete the rest.
+        Err(ReadError::Told { code: pkl_core::ErrorCode::LimitExceeded, message, hint })
+    }
+}

@@ -1,0 +1,97 @@
+//! Checks a forma without performing its lookups.
+//!
+//! Lists and maps are then empty, and other values are instances of a class that fails wherever it is used. An error
+//! that these stand-ins may have caused is not held against the forma.
+
+use super::{Lookups, Source};
+use crate::context::{Context, Notice};
+use crate::error::LoadError;
+use crate::forma::{Evaluated, FormaInput, load};
+use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Severity, SourceMap};
+
+/// The name of the stand-ins' class in `@formae`.
+const STAND_IN: &str = "NotLookedUp";
+
+/// The beginnings of the evaluator's messages that no value can cause or cure.
+const CERTAIN: [&str; 6] = [
+    "Cannot find property",
+    "Cannot find method",
+    "Cannot find type",
+    "Cannot find module",
+    "Expected value of type",
+    "Duplicate definition",
+];
+
+/// A forma in which no error was found.
+#[derive(Debug)]
+pub struct Checked {
+    /// Its declarations, as far as they exist without lookups; `None` if some of them need a lookup's value.
+    pub evaluated: Option<Evaluated>,
+    /// The lookups that were not performed, as messages name them.
+    pub unchecked: Vec<String>,
+}
+
+/// Loads a forma without any lookup, and warns of what that leaves unchecked.
+///
+/// # Errors
+/// The forma has an error that does not depend on a lookup.
+pub fn check(context: &Context, input: &FormaInput<'_>) -> Result<Checked, LoadError> {
+    let lookups = Lookups { source: Source::StandIns, ..Lookups::default() };
+    let loaded = load(&context.clone().with_lookups(&lookups), input);
+    let unchecked = lookups.unanswered();
+    if unchecked.is_empty() {
+        return Ok(Checked { evaluated: Some(loaded?), unchecked });
+    }
+    let mut found = Diagnostics::default();
+    let (evaluated, map) = match loaded {
+        Ok(evaluated) => (Some(evaluated), Box::<SourceMap>::default()),
+        Err(LoadError::Invalid { diagnostics, map }) => {
+            found.extend(diagnostics.iter().filter_map(judged));
+            (None, map)
+        }
+        Err(LoadError::Eval(error)) if format!("{error:?}").contains(STAND_IN) => (None, Box::default()),
+        Err(error) => return Err(error),
+    };
+    if found.has_errors() {
+        return Err(LoadError::Invalid { diagnostics: found, map });
+    }
+    let message = format!("Nothing that depends on these lookups was checked: {}", unchecked.join(", "));
+    let mut warning =
+        not_checked(Diagnostic::warning(DiagnosticCode::EvaluationFailed, Path::root(), message));
+    if evaluated.is_none() {
+        warning = warning
+            .note("the forma is incomplete without them, so its plugins' rules were not checked either");
+    }
+    found.push(warning.hint("`formwork plan` performs the lookups, and checks everything"));
+    context.notify(Notice::Warnings { diagnostics: &found, map: &map });
+    Ok(Checked { evaluated, unchecked })
+}
+
+/// A diagnostic as it counts: not at all if a stand-in caused it, and as a warning if one may have.
+fn judged(diagnostic: &Diagnostic) -> Option<Diagnostic> {
+    let mut texts = std::iter::once(&diagnostic.message).chain(&diagnostic.notes).chain(&diagnostic.hint);
+    if texts.any(|text| text.contains(STAND_IN)) {
+        return None;
+    }
+    let is_certain = match diagnostic.code {
+        DiagnosticCode::EvaluationFailed => {
+            CERTAIN.iter().any(|start| diagnostic.message.starts_with(start))
+                && !diagnostic.message.contains("`null`")
+                && !diagnostic.message.contains("`Null`")
+                || diagnostic.message.ends_with("is required, but has no value")
+        }
+        // The resource, stack or target may be declared in a loop that stayed empty.
+        DiagnosticCode::UnknownReference | DiagnosticCode::MissingProperty => false,
+        _ => true,
+    };
+    if is_certain || diagnostic.severity != Severity::Error {
+        return Some(diagnostic.clone());
+    }
+    let message = format!("Not checked, because a lookup may change it: {}", diagnostic.message);
+    let warning = Diagnostic::warning(DiagnosticCode::EvaluationFailed, Path::root(), message);
+    Some(not_checked(warning).at(diagnostic.place.clone()))
+}
+
+fn not_checked(warning: Diagnostic) -> Diagnostic {
+    warning.refined(ErrorCode::LookupNotChecked)
+}

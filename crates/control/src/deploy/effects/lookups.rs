@@ -1,0 +1,57 @@
+//! The effects of a lookup. It belongs to no stack, and otherwise needs what a resource with the same references needs.
+
+use super::rules::Lack;
+use super::{Clearance, Effect, Effects, Purpose};
+use crate::access::stacks::{PLAN, STACK_SRN_TYPE};
+use crate::deploy::Deployer;
+use crate::{ControlError, Principal};
+use formwork_iam::{Context, Srn};
+use formwork_model::{Desired, ProjectId, Row};
+use std::sync::Arc;
+
+impl Deployer {
+    /// Authorises a caller who has this purpose for some stack. The permission to apply stands in for that to plan, since
+    /// an apply evaluates its forma too.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`.
+    pub(crate) async fn clear_lookup(
+        self: &Arc<Self>,
+        p: &Principal,
+        project: &ProjectId,
+        purpose: Purpose,
+    ) -> Result<Clearance, ControlError> {
+        let any = Srn::unknown(project, STACK_SRN_TYPE);
+        let may = |purpose: Purpose| p.subject.is_allowed_somewhere(purpose.action(), &any, &Context::new());
+        let only_applies = purpose.action() == PLAN && !may(purpose) && may(Purpose::Apply);
+        let purpose = if only_applies { Purpose::Apply } else { purpose };
+        self.clear(p, project, purpose, Effect::NoStack.into()).await
+    }
+}
+
+impl Clearance {
+    /// Authorises reading the data source that `desired` declares in a stack that is never stored.
+    pub(crate) async fn cover_lookup(&self, desired: &Desired, rows: &[Row]) -> Result<(), ControlError> {
+        let Effects(mut effects) = self.deployer.declared_effects(desired, rows);
+        effects.retain(|effect| !matches!(effect, Effect::Stack(_)));
+        self.cover(Effects(effects)).await
+    }
+
+    /// The audited error for a lookup whose caller [may not connect](Self::may_connect) with new inputs.
+    pub(crate) async fn refusal_to_look_up(&self, target: &str) -> Result<ControlError, ControlError> {
+        let lacks = self.covered().lacks_to_run.clone();
+        if lacks.is_empty() {
+            return self.refusal_to_connect(target).await;
+        }
+        let reason = format!("it reads a data source at `{target}` with inputs that were never applied");
+        self.refusal(&lacks.into_iter().map(|it| Lack { reason: reason.clone(), ..it }).collect()).await
+    }
+
+    /// Audits the secrets of stacks that a lookup sends to a provider.
+    pub(crate) async fn audit_lookup(&self) -> Result<(), ControlError> {
+        for record in self.secret_records() {
+            self.deployer.store.audit(record).await?;
+        }
+        Ok(())
+    }
+}

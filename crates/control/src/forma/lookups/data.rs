@@ -1,0 +1,250 @@
+//! Looks up a data source. It is planned as the only resource of a stack that is never stored, so its target, references
+//! and secrets are resolved exactly as those of a declared one.
+
+use super::{LookUp, failed, too_early, values};
+use crate::ControlError;
+use crate::deploy::target_replacement::{changed_keys, is_target};
+use crate::deploy::{Clearance, LookupPlace};
+use crate::forma::FormaPlanner;
+use crate::forma::outputs::references;
+use crate::forma::plan::FormaPlanInput;
+use formwork_forma_model::{DesireRequest, Forma, Lookup, LookupKind, desired, stack_id, wire};
+use formwork_model::{
+    Catalog as _, Desired, Expr, ExprLeaf, Json, Mode, OnFailure, Path, ProjectId, Ref, RefTarget, Row,
+    Stored, StoredLeaf, Visibility, is_target_stack, target_stack,
+};
+use serde_json::json;
+
+/// The stack in which a lookup is planned.
+const STACK: &str = "$lookup";
+
+/// A lookup of a data source, as a forma.
+pub(crate) struct DataQuestion {
+    pub(crate) asked: Lookup,
+    target: String,
+    forma: Forma,
+    desired: Desired,
+    /// All references in its arguments and its target.
+    references: Vec<Ref>,
+    /// Whether `asked` leaves out a secret argument.
+    is_masked: bool,
+}
+
+impl FormaPlanner {
+    /// Reads a request. Nothing is loaded.
+    pub(crate) fn data_question(
+        &self,
+        project: &ProjectId,
+        request: &LookUp,
+    ) -> Result<DataQuestion, ControlError> {
+        let declared = request.target.expose();
+        let Some(target) = declared.as_str().or(declared["Label"].as_str()).filter(|it| !it.is_empty())
+        else {
+            return Err(ControlError::validation("`target` must be a label, or a target with a `Label`."));
+        };
+        let arguments = Some(request.arguments.expose()).filter(|it| !it.is_null());
+        // The catalog knows which properties are secret, so the schema needs no hints.
+        let schema = json!({
+            "Identifier": "", "Fields": [], "Hints": {}, "Discoverable": false, "Extractable": false,
+            "Portable": false, "Parent": "", "ParentMappings": [],
+        });
+        let document = json!({
+            "Targets": Vec::from_iter(declared.is_object().then_some(declared)),
+            "Resources": [{
+                "Label": "lookup", "Type": request.name, "Stack": STACK, "Target": target, "Schema": schema,
+                "Properties": arguments.unwrap_or(&json!({})),
+            }],
+        });
+        // The cause may quote a credential.
+        let forma = wire::from_json(document, project)
+            .map_err(|_| ControlError::validation("`target` or `arguments` is not as in a forma in JSON."))?;
+        let how = DesireRequest {
+            project,
+            mode: Mode::Reconcile,
+            on_failure: OnFailure::Continue,
+            catalog: &*self.catalog,
+        };
+        let desired = desired(&forma, &how);
+        let (mut all, mut decisive) = (Vec::new(), Vec::new());
+        let (mut arguments, mut is_masked) = (Json::Null, false);
+        for stack in &desired.stacks {
+            let of_target = is_target_stack(&stack.id);
+            for resource in &stack.resources {
+                for reference in references(&resource.properties) {
+                    // Other credentials do not change the answer.
+                    if !of_target || reference.visibility == Visibility::Clear {
+                        decisive.push(wire::write_value(&Expr::Leaf(ExprLeaf::Ref(reference.clone()))));
+                    }
+                    all.push(reference);
+                }
+                if !of_target {
+                    arguments = values::arguments(&resource.properties);
+                    resource.properties.for_each_leaf(&mut |_, leaf| is_masked |= values::is_masked(leaf));
+                }
+            }
+        }
+        let asked = Lookup {
+            kind: LookupKind::Data,
+            name: request.name.clone(),
+            target: Some(target.to_owned()),
+            arguments,
+            values: Json::Null,
+            references: decisive,
+        };
+        Ok(DataQuestion { asked, target: target.to_owned(), forma, desired, references: all, is_masked })
+    }
+
+    /// Reads a data source, after authorising that and checking its target.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`, `RATE_LIMITED`.
+    pub(crate) async fn read_data(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        request: &LookUp,
+    ) -> Result<Lookup, ControlError> {
+        let DataQuestion { asked, target, forma, mut desired, references, is_masked } =
+            self.data_question(project, request)?;
+        self.demand_data_source(&asked)?;
+        demand_stacks_named(&asked, &references)?;
+        let targets = self.reader.rows(&target_stack(project)).await?;
+        crate::forma::secret_settings::seal(&mut desired, &forma, &targets);
+        let stored =
+            targets.iter().find(|row| row.label.as_str() == target).and_then(|it| it.current.as_ref());
+        let is_stored = stored.is_some_and(|object| self.is_declared_as(&desired, &object.sent));
+        if is_stored {
+            desired.stacks.retain(|stack| !is_target_stack(&stack.id));
+        }
+        p.cover_lookup(&desired, &targets).await?;
+        if stored.is_none() && forma.targets.is_empty() {
+            let hint = "if the forma declares it, pass the target itself and not its `.res`";
+            return Err(too_early(&asked, &format!("the target `{target}` is not stored"), hint));
+        }
+        let mut input = FormaPlanInput::new(desired);
+        (input.rows, input.known) = self.stored_rows(&input).await?;
+        let own = stack_id(project, STACK);
+        input.rows.retain(|row| row.stack != own);
+        p.cover_lookup(&input.desired, &input.rows).await?;
+        // As in a plan: whoever may only plan must not make a provider read with inputs that were never applied.
+        if !(p.may_connect()
+            || is_stored && !is_masked && self.stacks.was_applied(p, project, &asked).await?)
+        {
+            return Err(p.refusal_to_look_up(&target).await?);
+        }
+        demand_created(&asked, &input)?;
+        self.demand_valid(&forma, &input.desired, &targets)?;
+        let place = match (self.replacements(&forma, &targets)?.is_empty(), request.take_over) {
+            (false, _) => LookupPlace::Replaced,
+            (true, true) => LookupPlace::TakenOver,
+            (true, false) => LookupPlace::Recorded,
+        };
+        p.audit_lookup().await?;
+        let checked = self.deployer.check_lookup_target(p, (&input.desired, &input.rows), &target, place);
+        if let Some(failure) = checked.await? {
+            let why = format!("it is not known where the target `{target}` leads: {}", failure.message);
+            return Err(failed(&asked, &why, "make the target reachable, and try again"));
+        }
+        let values = self.ask(p, &asked, input).await?;
+        values::answered(asked, &values)
+    }
+
+    async fn ask(
+        &self,
+        p: &Clearance,
+        asked: &Lookup,
+        mut input: FormaPlanInput,
+    ) -> Result<Stored, ControlError> {
+        let planned = self.consulted_plan(p, &mut input).await;
+        let opinion = input.consultation.opinions.answers.into_values().next().unwrap_or_default();
+        let problem = |(path, text): &(Path, String)| {
+            if path.is_root() { text.clone() } else { format!("`{path}`: {text}") }
+        };
+        let problems: Vec<String> = opinion.problems.iter().map(problem).chain(opinion.failure).collect();
+        if !problems.is_empty() {
+            let hint =
+                "check its arguments and its target. It cannot read an object that this apply is to create";
+            return Err(failed(asked, &problems.join("; "), hint));
+        }
+        planned?;
+        opinion.values.ok_or_else(|| {
+            too_early(asked, "its arguments or its target are known only after an apply", USE_A_REFERENCE)
+        })
+    }
+
+    fn demand_data_source(&self, asked: &Lookup) -> Result<(), ControlError> {
+        match self.catalog.get(&asked.name.as_str().into()) {
+            Some(rules) if rules.abilities().data_source || rules.unavailable().is_some() => Ok(()),
+            Some(_) => Err(failed(
+                asked,
+                "it is a resource type, not a data source",
+                "refer to a resource by `.res`",
+            )),
+            None => Err(failed(
+                asked,
+                "no installed plugin has this type",
+                "`formwork plugin list` shows the plugins",
+            )),
+        }
+    }
+
+    /// Whether the declared target, if there is one, certainly has the stored configuration.
+    fn is_declared_as(&self, desired: &Desired, sent: &Stored) -> bool {
+        desired.stacks.iter().flat_map(|stack| &stack.resources).filter(|it| is_target(it)).all(|target| {
+            let mut is_comparable = true;
+            target.properties.for_each_leaf(&mut |path, leaf| {
+                is_comparable &= match leaf {
+                    ExprLeaf::Ref(_) => matches!(
+                        sent.at(path),
+                        Some(Stored::Leaf(StoredLeaf::Resolved { .. } | StoredLeaf::Held { .. }))
+                    ),
+                    ExprLeaf::Template(_) => false,
+                    ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious | ExprLeaf::Once(_) => {
+                        sent.at(path).is_some()
+                    }
+                };
+            });
+            let changed = changed_keys(&target.properties, sent, &self.key);
+            is_comparable && changed.iter().all(|key| key != "config" && key != "namespace")
+        })
+    }
+}
+
+const USE_A_REFERENCE: &str = "apply it first, from another forma or before you add the lookup. Or list the data source \
+     in `forma` and use its `.res`, which is read during the apply";
+
+/// The forma is not evaluated yet, so it cannot say which stack a resource is in. A guess could send one environment's
+/// credentials to another.
+fn demand_stacks_named(asked: &Lookup, references: &[Ref]) -> Result<(), ControlError> {
+    for reference in references {
+        if let RefTarget::Resource { stack, label, .. } = &reference.to
+            && stack.as_ref().is_none_or(|key| &*key.name == STACK)
+        {
+            let why = format!("it depends on the resource `{label}`, which names no stack");
+            let hint = format!("if `{label}` exists already, set its `stack`. If not, {USE_A_REFERENCE}");
+            return Err(too_early(asked, &why, &hint));
+        }
+    }
+    Ok(())
+}
+
+fn demand_created(
+    asked: &Lookup,
+    FormaPlanInput { desired, rows, .. }: &FormaPlanInput,
+) -> Result<(), ControlError> {
+    let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
+    for reference in resources.flat_map(|it| references(&it.properties)) {
+        let RefTarget::Resource { stack: Some(key), type_name, label } = &reference.to else { continue };
+        let stack = stack_id(&key.project, &key.name);
+        let is_it = |row: &Row| {
+            row.stack == stack
+                && row.label == *label
+                && type_name.as_ref().is_none_or(|it| *it == row.type_name)
+        };
+        if !rows.iter().any(|row| is_it(row) && row.current.is_some()) {
+            let why = format!("it depends on `{}/{label}`, which is not created yet", key.name);
+            return Err(too_early(asked, &why, USE_A_REFERENCE));
+        }
+    }
+    Ok(())
+}

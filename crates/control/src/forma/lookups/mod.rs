@@ -1,0 +1,59 @@
+//! Lookups: data sources and outputs that a forma reads while the client evaluates it.
+//!
+//! The client asks for each one, and sends the answers back with the forma. A plan is made from the evaluated forma
+//! alone and never repeats a lookup, so it cannot differ from the one that was shown.
+//!
+//! | file | job |
+//! |---|---|
+//! | `data.rs`, `outputs.rs` | answer a lookup |
+//! | `values.rs` | the form in which values leave the server |
+//! | `records.rs` | the lookups of a plan, and those that a stack keeps |
+
+mod data;
+mod outputs;
+mod records;
+mod values;
+
+pub(crate) use outputs::WantedOutputs;
+pub(super) use records::{cover, demand_undisturbed, kept};
+
+use crate::ControlError;
+use formwork_forma_model::{Lookup, LookupKind};
+use formwork_model::{Diagnostic, DiagnosticCode, ErrorCode, Json, Path, ProjectId, Secret};
+
+/// A request for one lookup.
+#[derive(Clone, Debug)]
+pub struct LookUp {
+    /// The project.
+    pub project_id: Option<ProjectId>,
+    /// Its source.
+    pub kind: LookupKind,
+    /// The type of the data source, or the name of the stack or formation.
+    pub name: String,
+    /// For a data source: the label of a stored target, or a declaration as in a forma in JSON.
+    pub target: Secret<Json>,
+    /// The properties of the data source; or the names of the wanted outputs, null for all.
+    pub arguments: Secret<Json>,
+    /// Whether the target may lead to another place than the one that has its resources.
+    pub take_over: bool,
+}
+
+/// The error for a lookup without a complete answer.
+pub(crate) fn failed(asked: &Lookup, why: &str, hint: &str) -> ControlError {
+    error((DiagnosticCode::EvaluationFailed, ErrorCode::LookupFailed), asked, why, hint)
+}
+
+/// The error for a lookup that depends on something which is still to be created or changed.
+pub(crate) fn too_early(asked: &Lookup, why: &str, hint: &str) -> ControlError {
+    error((DiagnosticCode::UnknownReference, ErrorCode::LookupTooEarly), asked, why, hint)
+}
+
+fn error(
+    (code, precise): (DiagnosticCode, ErrorCode),
+    asked: &Lookup,
+    why: &str,
+    hint: &str,
+) -> ControlError {
+    let error = Diagnostic::error(code, Path::root(), format!("Cannot look up {asked}: {why}"));
+    ControlError::validation("Nothing was changed.").with_diagnostics([error.refined(precise).hint(hint)])
+}

@@ -1,0 +1,103 @@
+//! Looks up the outputs of a stack.
+
+use super::{LookUp, failed, too_early, values};
+use crate::ControlError;
+use crate::deploy::{Clearance, Effect, Effects};
+use crate::forma::FormaStacks;
+use crate::forma::outputs::{StackRows, references, resolved, row_of};
+use crate::forma::stacks::StackDoc;
+use formwork_engine_core::shown_by;
+use formwork_forma_model::{Lookup, stack_id, wire};
+use formwork_model::{Expr, ExprLeaf, Json, ProjectId, Ref, RefTarget, Stored, StoredLeaf, digest_of};
+use indexmap::IndexMap;
+use serde::Deserialize as _;
+use std::collections::BTreeSet;
+
+/// The outputs that a lookup asks for.
+pub(crate) struct WantedOutputs {
+    pub(crate) asked: Lookup,
+    /// `None` for all.
+    names: Option<BTreeSet<String>>,
+}
+
+impl WantedOutputs {
+    pub(crate) fn of(request: &LookUp) -> Result<Self, ControlError> {
+        let names = Option::<BTreeSet<String>>::deserialize(request.arguments.expose())
+            .map_err(|_| ControlError::validation("`arguments` must be a list of the names of outputs."))?;
+        let asked = Lookup {
+            kind: request.kind,
+            name: request.name.clone(),
+            target: None,
+            arguments: serde_json::json!(names),
+            values: Json::Null,
+            references: Vec::new(),
+        };
+        Ok(Self { asked, names })
+    }
+
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.names.as_ref().is_none_or(|names| names.contains(name))
+    }
+
+    pub(crate) fn answered(self, outputs: &Stored, references: Vec<Json>) -> Result<Lookup, ControlError> {
+        values::answered(Lookup { references, ..self.asked }, outputs)
+    }
+}
+
+impl FormaStacks {
+    /// Resolves the wanted outputs of a stack against the state.
+    ///
+    /// # Errors
+    /// `FORBIDDEN` for the stack or one that its outputs refer to; `VALIDATION_FAILED` if an output has no value.
+    pub(crate) async fn read_outputs(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        request: &LookUp,
+    ) -> Result<Lookup, ControlError> {
+        let (label, wanted) = (&request.name, WantedOutputs::of(request)?);
+        p.cover(Effect::Refer(label.clone()).into()).await?;
+        let Some(record) = self.known_stack(project, label).await?.record else {
+            let hint =
+                "apply that stack first, from a forma of its own. Within one forma, use references (`.res`)";
+            return Err(too_early(&wanted.asked, "the stack was never applied, or was destroyed", hint));
+        };
+        let doc = StackDoc::read(&record)?;
+        let (mut outputs, mut rows, mut elsewhere) = (IndexMap::new(), StackRows::new(), Vec::new());
+        for (name, stored) in doc.outputs.iter().filter(|(name, _)| wanted.has(name)) {
+            let unavailable = || {
+                let why =
+                    format!("`{name}` refers to something that does not exist yet, is changing or is secret");
+                let hint = format!("apply `{label}` to the end, or read the other outputs with `outputsAs`");
+                failed(&wanted.asked, &why, &hint)
+            };
+            let declared = wire::read_value(stored.clone(), project).map_err(|_| unavailable())?;
+            let mut effects = Effects::default();
+            effects.add_shown(label, &declared);
+            p.cover(effects).await?;
+            for reference in references(&declared) {
+                let RefTarget::Resource { stack: Some(stack), .. } = &reference.to else { continue };
+                if !rows.contains_key(&*stack.name) {
+                    rows.insert(
+                        stack.name.to_string(),
+                        self.reader.rows(&stack_id(project, &stack.name)).await?,
+                    );
+                }
+                // A default must not stand in for a resource that is only not there yet.
+                if row_of(&rows, &reference).is_none_or(|row| row.intent.is_some()) {
+                    return Err(unavailable());
+                }
+                if *stack.name != **label {
+                    elsewhere.push(wire::write_value(&Expr::Leaf(ExprLeaf::Ref(reference))));
+                }
+            }
+            let value = resolved(&declared, &|it: &Ref| shown_by(row_of(&rows, it)?, it));
+            outputs.insert(name.as_str().into(), Stored::Plain(value.ok_or_else(unavailable)?));
+        }
+        let secret = Stored::Leaf(StoredLeaf::Digest(digest_of(&self.key, &Json::Null)));
+        for name in doc.secret_outputs.keys().filter(|name| wanted.has(name)) {
+            outputs.insert(name.as_str().into(), secret.clone());
+        }
+        wanted.answered(&Stored::object(outputs), elsewhere)
+    }
+}

@@ -1,0 +1,122 @@
+//! Answers the lookups of a forma that is being evaluated.
+
+use crate::access::authorise::AccessRequest;
+use crate::access::stacks::FORMATION_SRN_TYPE;
+use crate::access::{self, ProjectRecords};
+use crate::deploy::{Clearance, Deployer, Effect, Purpose};
+use crate::forma::lookups::{LookUp, WantedOutputs, failed, too_early};
+use crate::forma::{FormaPlanner, FormaStacks};
+use crate::formation::{FormationStatus, FormationViews};
+use crate::{ControlError, Principal};
+use formwork_forma_model::{Lookup, LookupKind};
+use formwork_iam::Srn;
+use formwork_model::{Json, ProjectId, Stored};
+use futures_util::future::BoxFuture;
+use std::sync::Arc;
+
+/// Reads data sources, and the outputs of stacks and formations, without their secrets.
+pub struct Lookups {
+    projects: Arc<ProjectRecords>,
+    formations: Arc<FormationViews>,
+    stacks: Arc<FormaStacks>,
+    planner: Arc<FormaPlanner>,
+    deployer: Arc<Deployer>,
+}
+
+impl Lookups {
+    pub(crate) fn new(
+        projects: &Arc<ProjectRecords>,
+        formations: &Arc<FormationViews>,
+        stacks: &Arc<FormaStacks>,
+        planner: &Arc<FormaPlanner>,
+        deployer: &Arc<Deployer>,
+    ) -> Self {
+        Self {
+            projects: projects.clone(),
+            formations: formations.clone(),
+            stacks: stacks.clone(),
+            planner: planner.clone(),
+            deployer: deployer.clone(),
+        }
+    }
+
+    /// Performs a lookup. Nothing is changed.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`; `VALIDATION_FAILED` if there is no complete answer, or none yet.
+    pub fn read<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a LookUp,
+    ) -> BoxFuture<'a, Result<Lookup, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, request.project_id.as_ref())?;
+            let p = &self.deployer.clear_lookup(p, &project, Purpose::Plan).await?;
+            self.projects.demand_project(&project).await?;
+            match request.kind {
+                LookupKind::Data => self.planner.read_data(p, &project, request).await,
+                LookupKind::Stack => self.stacks.read_outputs(p, &project, request).await,
+                LookupKind::Formation => self.read_formation(p, &project, request).await,
+            }
+        })
+    }
+
+    /// The answers that a lookup had when stacks were last applied, with the labels of those stacks. A destroy needs them,
+    /// because its forma must declare what was created then. No plugin is called.
+    ///
+    /// # Errors
+    /// `FORBIDDEN` if the caller could not use the lookup's target or stack now.
+    pub fn recorded<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a LookUp,
+    ) -> BoxFuture<'a, Result<Vec<(String, Lookup)>, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, request.project_id.as_ref())?;
+            let p = &self.deployer.clear_lookup(p, &project, Purpose::Destroy).await?;
+            let question = match request.kind {
+                LookupKind::Data => self.planner.data_question(&project, request)?.asked,
+                LookupKind::Stack | LookupKind::Formation => WantedOutputs::of(request)?.asked,
+            };
+            match request.kind {
+                LookupKind::Data => {
+                    p.cover(question.target.iter().cloned().map(Effect::UseTarget).collect()).await?
+                }
+                LookupKind::Stack => p.cover(Effect::Refer(request.name.clone()).into()).await?,
+                LookupKind::Formation => {
+                    // A formation that is gone has no id to ask about.
+                    let any = Srn::unknown(&project, FORMATION_SRN_TYPE);
+                    if !access::may(p, &AccessRequest::new("formations:GetFormation", &project, any))
+                        && self.formations.find(p, Some(&project), &request.name).await?.is_none()
+                    {
+                        return Ok(Vec::new());
+                    }
+                }
+            }
+            self.stacks.recorded_answers(p, &project, &question).await
+        })
+    }
+
+    async fn read_formation(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        request: &LookUp,
+    ) -> Result<Lookup, ControlError> {
+        let wanted = WantedOutputs::of(request)?;
+        let Some(formation) = self.formations.find(p, Some(project), &request.name).await? else {
+            let why = "there is no such formation, or you may not read it";
+            return Err(too_early(&wanted.asked, why, "deploy the formation first"));
+        };
+        if formation.status != FormationStatus::Active {
+            let why = "its last deploy has not succeeded, so they may be incomplete";
+            return Err(failed(&wanted.asked, why, "wait for the deploy, or repeat it"));
+        }
+        let Json::Object(outputs) = formation.outputs.unwrap_or_else(|| serde_json::json!({})) else {
+            return Err(failed(&wanted.asked, "they are not an object", "deploy the formation again"));
+        };
+        let outputs = outputs.into_iter().filter(|(name, _)| wanted.has(name));
+        let outputs = outputs.map(|(name, value)| (name.into(), Stored::Plain(value))).collect();
+        wanted.answered(&Stored::object(outputs), Vec::new())
+    }
+}

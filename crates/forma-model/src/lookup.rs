@@ -1,0 +1,102 @@
+//! The record of a lookup: a value that a forma read while it was evaluated.
+
+use formwork_model::Json;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// The source of a lookup's values.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum LookupKind {
+    /// A data source.
+    Data,
+    /// The outputs of a forma's stack.
+    Stack,
+    /// The outputs of a formation.
+    Formation,
+}
+
+impl LookupKind {
+    /// Its name on the wire.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Data => "data",
+            Self::Stack => "stack",
+            Self::Formation => "formation",
+        }
+    }
+
+    /// The kind with this name.
+    pub fn parse(name: &str) -> Option<Self> {
+        [Self::Data, Self::Stack, Self::Formation].into_iter().find(|kind| kind.as_str() == name)
+    }
+
+    /// Names a lookup of this kind in a message.
+    pub fn subject(self, name: &str) -> String {
+        match self {
+            Self::Data => format!("`{name}`"),
+            Self::Stack | Self::Formation => format!("the outputs of the {} `{name}`", self.as_str()),
+        }
+    }
+}
+
+/// A lookup with its answer. It holds no secret, and no configuration of a target.
+///
+/// In `arguments` and `values`, `{"$secret": 0}` stands for a secret, and every other key that begins with `$` has one
+/// more in front.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct Lookup {
+    /// Its source.
+    pub kind: LookupKind,
+    /// The type of the data source, or the name of the stack or formation.
+    pub name: String,
+    /// The target of a data source.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub target: Option<String>,
+    /// The properties of a data source, or the names of the wanted outputs; null for all outputs.
+    #[serde(default, skip_serializing_if = "Json::is_null")]
+    pub arguments: Json,
+    /// The answer, an object. It is null in the record of a stack if it was too large to keep.
+    #[serde(default, skip_serializing_if = "Json::is_null")]
+    pub values: Json,
+    /// The references whose stored values the answer depends on, as the wire has them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub references: Vec<Json>,
+}
+
+impl Lookup {
+    /// The most distinct lookups of one forma.
+    pub const MAX_COUNT: usize = 100;
+    /// The largest lookup, in bytes of JSON.
+    pub const MAX_BYTES: usize = 1 << 20;
+    /// The largest size of all lookups of one forma, in bytes of JSON.
+    pub const MAX_TOTAL_BYTES: usize = 8 << 20;
+
+    /// Whether both ask the same, as far as that can be told without their secrets.
+    pub fn asks_as(&self, other: &Self) -> bool {
+        (self.kind, &self.name, &self.target, &self.arguments)
+            == (other.kind, &other.name, &other.target, &other.arguments)
+    }
+
+    /// Its size in bytes of JSON.
+    pub fn size(&self) -> usize {
+        serde_json::to_vec(self).map_or(usize::MAX, |bytes| bytes.len())
+    }
+
+    /// The limit that a forma with these lookups exceeds, as a clause.
+    pub fn excess(lookups: &[Self]) -> Option<String> {
+        if lookups.len() > Self::MAX_COUNT {
+            return Some(format!("a forma can make at most {} distinct lookups", Self::MAX_COUNT));
+        }
+        let total = lookups.iter().map(Self::size).fold(0, usize::saturating_add);
+        (total > Self::MAX_TOTAL_BYTES)
+            .then(|| format!("the lookups of a forma can have at most {} MiB", Self::MAX_TOTAL_BYTES >> 20))
+    }
+}
+
+impl fmt::Display for Lookup {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.kind.subject(&self.name))
+    }
+}

@@ -1,0 +1,69 @@
+//! `/lookups`: reads a data source or outputs for a forma that is being evaluated.
+
+use super::{Answer, Reading, detached, json};
+use crate::endpoint::Endpoint;
+use crate::failure::ApiFailure;
+use crate::guard::Caller;
+use crate::openapi::reference;
+use crate::router::App;
+use axum::extract::{Request, State};
+use axum::http::{Method, StatusCode};
+use axum::routing::post;
+use formwork_api as wire;
+use formwork_control::{Gate, LookUp};
+use formwork_forma_model::{Lookup, LookupKind};
+use formwork_model::Secret;
+
+pub(crate) fn endpoints() -> Vec<Endpoint> {
+    vec![
+        Endpoint::new(Method::POST, "/lookups", "lookUp", "Read a data source or outputs", post(look_up))
+            .tag("formae")
+            .permission("stacks:PlanStack")
+            .body(reference("LookupRequest"))
+            .answers(200, reference("LookupAnswer"))
+            .refuses(&[400, 401, 403, 404, 413])
+            .patient(),
+    ]
+}
+
+async fn look_up(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
+    let reading = Reading::in_project(Gate::PlanForma, Lookup::MAX_BYTES);
+    let body: wire::LookupRequest = reading.read(&app, &principal, request).await?;
+    let kind = LookupKind::parse(&body.kind)
+        .ok_or_else(|| ApiFailure::validation("`kind` must be one of `data`, `stack`, `formation`"))?;
+    let recorded = body.recorded;
+    let request = LookUp {
+        project_id: body.project_id.map(Into::into),
+        kind,
+        name: body.name,
+        target: Secret::new(body.target.unwrap_or_default()),
+        arguments: Secret::new(body.arguments.unwrap_or_default()),
+        take_over: body.take_over,
+    };
+    let control = app.control.clone();
+    let answer = detached(async move {
+        let mut answer = wire::LookupAnswer::default();
+        if recorded {
+            for (stack, lookup) in control.lookups().recorded(&principal, &request).await? {
+                let mut one = wire::RecordedLookup::default();
+                (one.stack, one.lookup) = (stack, view(&lookup));
+                answer.recorded.push(one);
+            }
+        } else {
+            answer.lookup = Some(view(&control.lookups().read(&principal, &request).await?));
+        }
+        Ok(answer)
+    });
+    json(StatusCode::OK, &answer.await?)
+}
+
+pub(crate) fn view(lookup: &Lookup) -> wire::Lookup {
+    let mut view = wire::Lookup::default();
+    lookup.kind.as_str().clone_into(&mut view.kind);
+    view.name.clone_from(&lookup.name);
+    view.target.clone_from(&lookup.target);
+    view.arguments.clone_from(&lookup.arguments);
+    view.values.clone_from(&lookup.values);
+    view.references.clone_from(&lookup.references);
+    view
+}
