@@ -323,6 +323,8 @@ pub struct TypeSchema {
     pub schema: Schema,
     /// Hints of objects within mappings, with `*` for each key.
     pub member_hints: IndexMap<String, FieldHint>,
+    /// The write-only keys that are not secret, with dotted paths for nested objects.
+    pub not_secret: Vec<String>,
     /// The keys that aren't nested, with the name that each has in Pkl.
     pub names: IndexMap<Arc<str>, Arc<str>>,
 }

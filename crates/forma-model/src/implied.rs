@@ -87,7 +87,8 @@ impl Resource {
     /// The properties as they may be shown: the strings of write-only and secret fields are secrets.
     pub(crate) fn shown_properties(&self) -> Cow<'_, Expr> {
         let is_hidden = |(key, hint): &(&String, &FieldHint)| {
-            hint.opaque || hint.write_only && !self.schema.identifies(key)
+            hint.opaque
+                || hint.write_only && !self.schema.identifies(key) && !self.schema.not_secret.contains(key)
         };
         let hints = self.schema.schema.hints.iter().chain(&self.schema.member_hints).filter(is_hidden);
         hints.fold(Cow::Borrowed(&self.properties), |properties, (key, _)| {

@@ -88,7 +88,7 @@ impl Template {
             .collect()
     }
 
-    /// The template as shown to readers of the formation. Each top-level write-only property becomes
+    /// The template as shown to readers of the formation. Each secret write-only property becomes
     /// `{"no_echo": true}`, and so does a literal at a path that the type marks as a credential. Expressions stay
     /// readable.
     pub fn credentials_masked(&self, catalog: &dyn Catalog) -> Json {
@@ -98,8 +98,9 @@ impl Template {
             let path = resources_path().key(label.as_str()).key("properties");
             let Some(Json::Object(properties)) = path.get_mut(&mut masked) else { continue };
             for (name, property) in &rules.schema().properties {
+                let is_hidden = property.hint.write_only && !rules.not_secret().contains(&Path::of([name]));
                 if let Some(value) = properties.get_mut(&**name)
-                    && (property.hint.write_only || (property.hint.opaque && !names_something(value)))
+                    && (is_hidden || (property.hint.opaque && !names_something(value)))
                 {
                     *value = mask();
                 }

@@ -90,6 +90,14 @@ impl Path {
         other.0.starts_with(&self.0)
     }
 
+    /// Whether another path has exactly these keys, ignoring its indices. A `*` here stands for any key.
+    pub fn has_keys_of(&self, other: &Self) -> bool {
+        let mut keys = other.0.iter().filter(|segment| matches!(segment, Segment::Key(_)));
+        let is_any = |segment: &Segment| matches!(segment, Segment::Key(key) if &**key == "*");
+        self.0.iter().all(|own| keys.next().is_some_and(|key| key == own || is_any(own)))
+            && keys.next().is_none()
+    }
+
     /// The value at this path.
     pub fn get<'a>(&self, value: &'a Json) -> Option<&'a Json> {
         self.0.iter().try_fold(value, |value, segment| match (value, segment) {

@@ -59,6 +59,11 @@ pub trait TypeRules: Send + Sync {
         &[]
     }
 
+    /// The write-only keys whose strings are not secret. The paths have no indices, and `*` is any key of a mapping.
+    fn not_secret(&self) -> &[Path] {
+        &[]
+    }
+
     /// The names of the values that only the provider sets and that references can use.
     fn provider_outputs(&self) -> Vec<Arc<str>> {
         self.capabilities().outputs.clone()

@@ -2,7 +2,8 @@
 //!
 //! An opaque property is secret as a whole, and so is a write-only property of a platform or custom type. For the types of
 //! plugins `writeOnly` only means "never read back", but many schemas mark passwords no other way. So at a write-only key,
-//! at any depth, strings are secret, while booleans, numbers and the properties that identify the object are not.
+//! at any depth, strings are secret, while booleans, numbers and the properties that identify the object are not. Nor are
+//! the strings of a key that the schema declares `notSecret`.
 //!
 //! Earlier releases stored a write-only property as one secret, and a nested write-only string in plaintext.
 //! An unchanged value keeps the form it was stored in, because the change rule would treat a different form
@@ -67,7 +68,7 @@ pub fn is_write_only(schema: &Schema, path: &Path) -> bool {
 
 /// The secrets that the schema implies in a value at `at`, by their paths from that value.
 pub fn secret_paths(rules: &dyn TypeRules, at: &Path, value: &Json) -> Vec<Path> {
-    Secrecy { schema: rules.schema(), identity: rules.identity(), stored: None }.secrets_in(value, at)
+    Secrecy::of_type(rules).secrets_in(value, at)
 }
 
 /// Decides which values of one resource are secret.
@@ -76,6 +77,8 @@ pub(crate) struct Secrecy<'s> {
     pub(crate) schema: &'s Schema,
     /// The properties that identify the object.
     pub(crate) identity: &'s [Path],
+    /// The write-only keys whose strings are not secret.
+    pub(crate) not_secret: &'s [Path],
     /// The properties that were last sent, and the key of their digests.
     pub(crate) stored: Option<(&'s Stored, &'s InstanceKey)>,
 }
@@ -88,7 +91,17 @@ struct StoredForms {
     clear: Vec<Json>,
 }
 
-impl Secrecy<'_> {
+impl<'s> Secrecy<'s> {
+    /// The rules for a resource of which nothing is stored.
+    pub(crate) fn of_type(rules: &'s dyn TypeRules) -> Self {
+        Self {
+            schema: rules.schema(),
+            identity: rules.identity(),
+            not_secret: rules.not_secret(),
+            stored: None,
+        }
+    }
+
     fn rule(&self, path: &Path) -> Rule<'_> {
         match Rule::at(self.schema, path) {
             Rule::Strings if self.identity.iter().any(|it| it.contains(path)) => Rule::Shown,
@@ -98,7 +111,22 @@ impl Secrecy<'_> {
 
     /// Whether a string at `path` is secret.
     pub(crate) fn hides_strings(&self, path: &Path) -> bool {
-        matches!(self.rule(path), Rule::Strings | Rule::Whole)
+        match self.rule(path) {
+            Rule::Whole => true,
+            Rule::Strings => !self.is_not_secret(path),
+            _ => false,
+        }
+    }
+
+    fn is_not_secret(&self, path: &Path) -> bool {
+        self.not_secret.iter().any(|keys| keys.has_keys_of(path))
+    }
+
+    /// Whether a value that need not be secret was stored as a secret. `value` is `None` if it is not known yet, and
+    /// may then turn out to be the stored one.
+    fn stays_secret(&self, path: &Path, value: Option<&Json>) -> bool {
+        let forms = self.forms(path);
+        value.map_or(!forms.digests.is_empty(), |value| self.was_secret(&forms, value))
     }
 
     /// Replaces each secret in the literal at `at` with a leaf; `None` if it contains no secret.
@@ -125,6 +153,9 @@ impl Secrecy<'_> {
     pub(crate) fn hides_reference(&self, path: &Path, value: Option<&Json>) -> bool {
         match self.rule(path) {
             Rule::Whole => true,
+            Rule::Strings if !self.is_nested(path) && self.is_not_secret(path) => {
+                self.stays_secret(path, value)
+            }
             Rule::Strings if !self.is_nested(path) => {
                 value.is_none_or(|value| value.is_string() || self.was_secret(&self.forms(path), value))
             }
@@ -141,6 +172,7 @@ impl Secrecy<'_> {
         };
         match self.rule(path) {
             Rule::Whole => true,
+            Rule::Strings if self.is_not_secret(path) => self.stays_secret(path, text),
             Rule::Strings => !was_clear(),
             _ => false,
         }
@@ -168,7 +200,9 @@ impl Secrecy<'_> {
             Rule::Strings if self.identity.contains(path) => return,
             Rule::Strings => {
                 let forms = forms.get_or_init(|| self.forms(path));
-                if self.was_secret(forms, value) || value.is_string() && !forms.clear.contains(value) {
+                let is_hidden =
+                    || value.is_string() && !forms.clear.contains(value) && !self.is_not_secret(path);
+                if self.was_secret(forms, value) || is_hidden() {
                     return found.push(path.clone());
                 }
             }
@@ -242,6 +276,7 @@ mod tests {
             ("name", write_only(plugin(NestedHints::default()))),
             ("setup", write_only(plugin(NestedHints::default()))),
             ("force", write_only(plugin(NestedHints::default()))),
+            ("template", write_only(plugin(NestedHints::default()))),
             ("users", plugin(users)),
             ("custom", write_only(PropertySchema::new(Kind::Any, ""))),
         ];
@@ -255,7 +290,9 @@ mod tests {
 
     fn secrets(value: &Json, stored: Option<&Stored>) -> Vec<String> {
         let (schema, key, identity) = (schema(), key(), [Path::of(["name"])]);
-        let secrecy = Secrecy { schema: &schema, identity: &identity, stored: stored.map(|it| (it, &key)) };
+        let not_secret = [Path::of(["template"]), Path::of(["setup", "*", "notes"])];
+        let stored = stored.map(|it| (it, &key));
+        let secrecy = Secrecy { schema: &schema, identity: &identity, not_secret: &not_secret, stored };
         secrecy.secrets_in(value, &Path::root()).iter().map(ToString::to_string).collect()
     }
 
@@ -272,6 +309,27 @@ mod tests {
             secrets(&declared(), None),
             ["setup.keys[0]", "custom", "users[0].password", "users[1].password"]
         );
+    }
+
+    #[test]
+    fn a_key_that_is_not_secret_is_shown_once_its_stored_digest_is_outdated() {
+        let declared = json!({ "template": "zero", "setup": { "a": { "notes": ["n"], "key": "k" } } });
+        assert_eq!(secrets(&declared, None), ["setup.a.key"]);
+
+        let mut stored = Stored::Plain(json!({ "template": "zero" }));
+        stored.replace_plain(&Path::of(["template"]), |value| StoredLeaf::Digest(digest_of(&key(), &value)));
+        assert_eq!(secrets(&json!({ "template": "zero" }), Some(&stored)), ["template"]);
+        assert_eq!(secrets(&json!({ "template": "one" }), Some(&stored)), [""; 0]);
+
+        let (schema, key, path) = (schema(), key(), Path::of(["template"]));
+        let not_secret = std::slice::from_ref(&path);
+        let new = Secrecy { schema: &schema, identity: &[], not_secret, stored: None };
+        let old = Secrecy { stored: Some((&stored, &key)), ..new };
+        for (value, stays) in [(None, true), (Some(json!("zero")), true), (Some(json!("one")), false)] {
+            let value = value.as_ref();
+            assert_eq!([old.hides_reference(&path, value), old.hides_template(&path, value)], [stays; 2]);
+            assert!(!new.hides_reference(&path, value) && !new.hides_template(&path, value));
+        }
     }
 
     #[test]

@@ -24,6 +24,7 @@ pub struct PluginTypeRules {
     discovery: Option<Discovery>,
     parent: Option<Parent>,
     identity: Vec<Path>,
+    not_secret: Vec<Path>,
     unavailable: Option<String>,
 }
 
@@ -43,6 +44,7 @@ impl PluginTypeRules {
         let parent = parent(&descriptor);
         let discovery = descriptor.schema.discoverable.then(|| Discovery { parent: parent.clone() });
         let identity = identity::of(&descriptor, label);
+        let not_secret = not_secret(&descriptor);
         let descriptor = Some(descriptor);
         let abilities = TypeAbilities::default();
         Ok(Self {
@@ -54,6 +56,7 @@ impl PluginTypeRules {
             discovery,
             parent,
             identity,
+            not_secret,
             unavailable,
         })
     }
@@ -77,6 +80,7 @@ impl PluginTypeRules {
             discovery: None,
             parent: None,
             identity: Vec::new(),
+            not_secret: Vec::new(),
             unavailable: Some(why),
         }
     }
@@ -92,6 +96,7 @@ impl PluginTypeRules {
             discovery: self.discovery.clone(),
             parent: self.parent.clone(),
             identity: self.identity.clone(),
+            not_secret: self.not_secret.clone(),
             unavailable: Some(why),
         }
     }
@@ -106,6 +111,7 @@ impl PluginTypeRules {
         }
         rules.parent = parent(&descriptor);
         rules.identity = identity::of(&descriptor, None);
+        rules.not_secret = not_secret(&descriptor);
         rules.descriptor = Some(Arc::new(descriptor));
         rules
     }
@@ -153,6 +159,10 @@ impl TypeRules for PluginTypeRules {
 
     fn identity(&self) -> &[Path] {
         &self.identity
+    }
+
+    fn not_secret(&self) -> &[Path] {
+        &self.not_secret
     }
 
     fn provider_outputs(&self) -> Vec<Arc<str>> {
@@ -203,6 +213,11 @@ fn nested(descriptor: &ResourceDescriptor) -> Result<BTreeMap<&str, NestedHints>
         }
     }
     Ok(nested)
+}
+
+fn not_secret(descriptor: &ResourceDescriptor) -> Vec<Path> {
+    let path = |key: &String| key.split('.').map(|name| Segment::Key(name.into())).collect::<Path>();
+    descriptor.not_secret.iter().map(path).collect()
 }
 
 fn parent(descriptor: &ResourceDescriptor) -> Option<Parent> {

@@ -25,6 +25,9 @@ pub struct ResourceDescriptor {
     pub schema: Schema,
     /// Hints of objects within mappings, with `*` for each key.
     pub member_hints: IndexMap<String, FieldHint>,
+    /// The write-only keys that are not secret, with dotted paths for nested objects.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_secret: Vec<String>,
     /// The name in Pkl of each key that isn't nested.
     pub names: IndexMap<String, String>,
     /// The keys, not nested, that must have a value and have one if none is declared.

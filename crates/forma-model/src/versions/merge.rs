@@ -27,6 +27,7 @@ pub fn merged(mut types: Vec<ResourceDescriptor>) -> Vec<ResourceDescriptor> {
 fn add_older(newer: &mut ResourceDescriptor, older: ResourceDescriptor) {
     let gone = older.schema.fields.into_iter().filter(|field| !newer.schema.fields.contains(field));
     let gone: Vec<String> = gone.collect();
+    newer.not_secret.extend(older.not_secret.into_iter().filter(|key| gone.contains(key)));
     newer.schema.fields.extend(gone);
     for (hints, older) in
         [(&mut newer.schema.hints, older.schema.hints), (&mut newer.member_hints, older.member_hints)]

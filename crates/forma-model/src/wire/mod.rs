@@ -298,6 +298,7 @@ impl Reader<'_> {
             type_name: TypeName::from(crate::platform::type_name(type_name)),
             schema,
             member_hints: IndexMap::<String, FieldHint>::new(),
+            not_secret: Vec::new(),
             names: IndexMap::new(),
         });
         known.push(Arc::clone(&made));

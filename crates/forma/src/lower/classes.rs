@@ -166,11 +166,14 @@ impl Classes {
         let exported: Schema = from_tree(&session.export(schema)?).map_err(Stop::shape("Schema"))?;
         let member_hints: IndexMap<String, FieldHint> =
             from_tree(&session.export(member_hints)?).map_err(Stop::shape("memberHints"))?;
+        let not_secret = session.property(schema, "notSecret")?;
+        let not_secret = from_tree(&session.export(not_secret)?).map_err(Stop::shape("notSecret"))?;
         let names = plan.fields.iter().map(|field| (Arc::clone(&field.key), Arc::clone(&field.name)));
         let schema = Arc::new(TypeSchema {
             type_name: TypeName::from(crate::platform::type_name(&text(session, type_name)?)),
             schema: exported,
             member_hints,
+            not_secret,
             names: names.collect(),
         });
         self.schemas.insert(class, Arc::clone(&schema));

@@ -11,8 +11,13 @@ use formwork_model::{Diagnostic, DiagnosticCode, Path, Planned, PlannedLeaf, Ref
 impl RequestIndex<'_> {
     /// The rules for which values of a resource are secret, given the properties that were last sent.
     pub(crate) fn secrecy<'s>(&'s self, case: &Case<'s, '_>, previous: Option<&'s Stored>) -> Secrecy<'s> {
-        let identity = self.kind(case.node.kind).rules.as_ref().map_or(&[][..], |rules| rules.identity());
-        Secrecy { schema: case.schema, identity, stored: previous.map(|sent| (sent, self.request.key)) }
+        let rules = self.kind(case.node.kind).rules.as_ref();
+        Secrecy {
+            schema: case.schema,
+            identity: rules.map_or(&[][..], |rules| rules.identity()),
+            not_secret: rules.map_or(&[][..], |rules| rules.not_secret()),
+            stored: previous.map(|sent| (sent, self.request.key)),
+        }
     }
 }
 
@@ -73,7 +78,7 @@ impl<'a> Draft<'_, 'a> {
             Referent::Nothing | Referent::Several => None,
         };
         rules.is_some_and(|rules| {
-            let secrecy = Secrecy { schema: rules.schema(), identity: rules.identity(), stored: None };
+            let secrecy = Secrecy::of_type(&*rules);
             secrecy.hides_strings(&path) || rules.capabilities().credential_outputs.contains(name)
         })
     }

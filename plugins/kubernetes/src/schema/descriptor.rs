@@ -75,6 +75,7 @@ fn outline(resource: Resource) -> ResourceDescriptor {
             parent_mappings: Vec::new(),
         },
         member_hints: IndexMap::new(),
+        not_secret: Vec::new(),
         names: IndexMap::new(),
         defaults: Vec::new(),
         outputs: outputs.map(str::to_owned).collect(),

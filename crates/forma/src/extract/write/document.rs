@@ -88,7 +88,13 @@ pub fn document(
     let schemas = ByType::new(types, |it| {
         let type_name = it.type_name.as_str().into();
         let schema = it.schema.clone();
-        Arc::new(TypeSchema { type_name, schema, member_hints: IndexMap::new(), names: IndexMap::new() })
+        Arc::new(TypeSchema {
+            type_name,
+            schema,
+            member_hints: IndexMap::new(),
+            not_secret: Vec::new(),
+            names: IndexMap::new(),
+        })
     });
     let resources = labelled(request.resources.iter(), request.new_stack, reports);
     let adopted = Adopted::of(&resources);
