@@ -88,4 +88,4 @@ pub use terraform::{TerraformExtract, TerraformResource, TerraformTarget};
 pub use time::Time;
 pub use token::{NewToken, Token};
 pub use user::{AttachPolicies, AuditEntry, CreateUser, Credentials, Login, User, UserRole};
-pub use validation::{Detail, RelatedPlace, SourcePlace, Validation};
+pub use validation::{Detail, RelatedPlace, SourceLine, SourcePlace, Validation};

@@ -59,6 +59,28 @@ pub struct Detail {
     pub related: Vec<RelatedPlace>,
 }
 
+/// The beginning of a note that holds a [`SourceLine`]. A field would break callers that construct a [`Detail`].
+const SOURCE_LINE_NOTE: &str = "source line: ";
+
+/// A part of a line of the template that was sent, with its secrets masked by the server.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SourceLine {
+    /// The line, from 1.
+    pub line: u32,
+    /// The column at which the part begins, from 1, in characters.
+    pub column: u32,
+    /// The part.
+    pub text: String,
+}
+
+impl SourceLine {
+    /// Reads the line that one of a [`Detail`]'s notes holds; `None` for a note that is meant for people.
+    pub fn of_note(note: &str) -> Option<Self> {
+        serde_json::from_str(note.strip_prefix(SOURCE_LINE_NOTE)?).ok()
+    }
+}
+
 impl Detail {
     /// Returns the member `precise_code`, which may name a code of a newer server. In this struct it is one of the
     /// `notes`, as in a [`Diagnostic`].
@@ -67,7 +89,7 @@ impl Detail {
     }
 }
 
-/// A [`Detail`] as it is sent, with the precise code in a member of its own.
+/// A [`Detail`] as it is sent, with the precise code and the source lines in members of their own.
 #[derive(Serialize, Deserialize)]
 struct SentDetail {
     path: String,
@@ -92,12 +114,16 @@ struct SentDetail {
     notes: Vec<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     related: Vec<RelatedPlace>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    source_lines: Vec<SourceLine>,
 }
 
 impl From<Detail> for SentDetail {
     fn from(mut detail: Detail) -> Self {
         let precise_code = detail.precise_code().map(str::to_owned);
         detail.notes.retain(|note| !note.starts_with(Diagnostic::PRECISE_CODE_NOTE));
+        let source_lines = detail.notes.iter().filter_map(|note| SourceLine::of_note(note)).collect();
+        detail.notes.retain(|note| !note.starts_with(SOURCE_LINE_NOTE));
         let Detail { path, message, code, file, line, column, end_line, end_column, hint, notes, related } =
             detail;
         Self {
@@ -113,6 +139,7 @@ impl From<Detail> for SentDetail {
             hint,
             notes,
             related,
+            source_lines,
         }
     }
 }
@@ -121,6 +148,8 @@ impl From<SentDetail> for Detail {
     fn from(mut sent: SentDetail) -> Self {
         sent.notes
             .extend(sent.precise_code.take().map(|code| format!("{}{code}", Diagnostic::PRECISE_CODE_NOTE)));
+        let lines = sent.source_lines.iter();
+        sent.notes.extend(lines.map(|line| format!("{SOURCE_LINE_NOTE}{}", serde_json::json!(line))));
         let SentDetail {
             path,
             message,

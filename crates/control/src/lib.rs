@@ -85,8 +85,9 @@ pub use forma::{
 };
 pub use formation::{
     CreateFormation, Deploy, DiscoveryScope, FormationStatus, FormationView, FormationViews, Formations,
-    GraphEdgeView, GraphNodeView, GraphView, ObservePolicy, PlanFormation, PlannedFormation, Purge,
-    PurgedFormation, RevisionView, SavedPlanView, Templates, UpdateFormation, ValidateFormation, Validation,
+    GraphEdgeView, GraphNodeView, GraphView, MaskedSource, ObservePolicy, PlanFormation, PlannedFormation,
+    Purge, PurgedFormation, RevisionView, SavedPlanView, Templates, UpdateFormation, ValidateFormation,
+    Validation,
 };
 pub use gate::{Gate, Gatekeeper};
 pub use host_access::HostAccess;

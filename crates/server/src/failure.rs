@@ -20,6 +20,11 @@ pub(crate) struct ApiFailure {
 }
 
 impl ApiFailure {
+    /// Its structured details, if it has any.
+    pub(crate) fn meta_mut(&mut self) -> Option<&mut Json> {
+        self.body.meta.as_mut()
+    }
+
     /// An error with the status of its code.
     pub(crate) fn new(code: WireCode, message: impl Into<String>) -> Self {
         let body = ErrorDetail { code: code.as_str().to_owned(), message: message.into(), meta: None };

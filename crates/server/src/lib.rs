@@ -28,6 +28,7 @@ mod router;
 mod routes;
 mod serve;
 mod shutdown;
+mod source_lines;
 mod status;
 mod stream;
 mod tls;

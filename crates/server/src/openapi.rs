@@ -296,6 +296,19 @@ fn schemas() -> Map<String, Json> {
     if let Some(detail) = all.get_mut("Detail") {
         let description = "A code that is more precise than `code`; `formwork explain` describes each.";
         detail["properties"]["precise_code"] = json!({ "type": "string", "description": description });
+        detail["properties"]["source_lines"] = json!({
+            "type": "array",
+            "description": "Parts of the template's lines with secrets masked, where they have types that only the server knows.",
+            "items": {
+                "type": "object",
+                "required": ["line", "column", "text"],
+                "properties": {
+                    "line": { "type": "integer" },
+                    "column": { "type": "integer" },
+                    "text": { "type": "string" },
+                },
+            },
+        });
     }
     let mut types = openapi_schemas();
     for route in rest_routes() {

@@ -13,6 +13,7 @@ mod project_defaults;
 mod purge;
 mod record;
 mod saved;
+mod source_lines;
 mod targets;
 mod validate;
 mod view;
@@ -28,6 +29,7 @@ pub use purge::{Purge, PurgedFormation};
 pub use record::FormationStatus;
 pub(crate) use record::{FormationDoc, FormationRecord, PendingDeploy, TYPE as FORMATION, live_link};
 pub use saved::SavedPlanView;
+pub use source_lines::MaskedSource;
 pub use validate::{ValidateFormation, Validation};
 pub use view::FormationView;
 

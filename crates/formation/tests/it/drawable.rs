@@ -74,6 +74,54 @@ fn the_default_of_a_silent_parameter_is_blanked() {
 }
 
 #[test]
+fn columns_stay_where_they_are() {
+    assert_eq!(
+        drawn("{resources: {S: {type: secret, properties: {value: 'é€', name: b}}}}"),
+        "{resources: {S: {type: secret, properties: {value: '**', name: b}}}}"
+    );
+}
+
+#[test]
+fn a_secret_is_masked_however_it_reaches_its_property() {
+    let secret = |properties: &str| {
+        format!("resources:\n  S:\n    type: secret\n    properties:\n      name: shown\n{properties}\n")
+    };
+    for text in [
+        format!("metadata: {{ a: &pw s3cr3t }}\n{}", secret("      value: *pw")),
+        format!("metadata: {{ &pw s3cr3t : 1 }}\n{}", secret("      value: *pw")),
+        format!("metadata: &all {{ value: s3cr3t }}\n{}", secret("      <<: *all")),
+        format!("parameters: {{ P: {{ default: s3cr3t }} }}\n{}", secret("      value: { param: P }")),
+        format!(
+            "parameters: {{ P: {{ default: s3cr3t }} }}\n{}",
+            secret("      value: { sub: 's3cr3t${P}s3cr3t' }")
+        ),
+        secret("      value: >-\n        *s3cr3t\n        s3cr3t"),
+        secret("      value: top #s3cr3t"),
+        secret("      content: s3cr3t"),
+        secret("    value: s3cr3t"),
+        secret("  value: s3cr3t"),
+        secret("    propertes: { value: s3cr3t }"),
+        secret("Resources: { T: { type: secret, properties: { value: s3cr3t } } }"),
+        secret("parameters: { P: { NoEcho: true, Default: s3cr3t } }"),
+        secret("parameters: { P: { no_echo: true, allowed_values: [s3cr3t] } }"),
+        secret("parameters: { Password: s3cr3t }"),
+    ] {
+        let drawn = drawn(&text);
+        assert!(!drawn.contains("s3cr3t") && drawn.contains("name: shown"), "{drawn}");
+    }
+}
+
+#[test]
+fn names_in_a_secret_and_misspelt_plain_properties_are_shown() {
+    assert_eq!(
+        drawn(
+            "{resources: {S: {type: secret, dependson: [A], properties: {nmae: n, value: {sub: 'ab${P}c'}}}}}"
+        ),
+        "{resources: {S: {type: secret, dependson: [A], properties: {nmae: n, value: {sub: '**${P}*'}}}}}"
+    );
+}
+
+#[test]
 fn of_a_text_that_cannot_be_read_the_structure_is_left() {
     assert_eq!(
         drawn("resources:\n  S: { type: secret, properties: { value: 's3cr3t } }\n"),

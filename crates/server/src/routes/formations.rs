@@ -7,6 +7,7 @@ use crate::guard::Caller;
 use crate::openapi::{page_of, reference};
 use crate::query::Query;
 use crate::router::App;
+use crate::source_lines::SentTemplate;
 use crate::views;
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
@@ -183,19 +184,25 @@ async fn validate(
     let offline = query.flag(OFFLINE.name, false)?;
     let reading = Reading::open(app.options.formation_body);
     let body: ValidateFormation = reading.read(&app, &principal, request).await?;
+    let sent = SentTemplate::of(Some(&body.template));
     let request = views::validate(body);
     let validation = if offline {
-        app.control.templates().validate_offline(&principal, &request).await?
+        app.control.templates().validate_offline(&principal, &request).await
     } else {
-        app.control.templates().validate(&principal, &request).await?
+        app.control.templates().validate(&principal, &request).await
     };
-    json(StatusCode::OK, &views::validation(&validation))
+    let validation = sent.quoted_in_failure(&app, validation).await?;
+    let mut answer = serde_json::json!(views::validation(&validation));
+    sent.quote(&app, &mut answer).await;
+    json(StatusCode::OK, &answer)
 }
 
 async fn graph(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
     let reading = Reading::open(app.options.formation_body);
     let body: GraphFormation = reading.read(&app, &principal, request).await?;
-    json(StatusCode::OK, &views::graph(app.control.templates().graph(&views::template(body.template)).await?))
+    let sent = SentTemplate::of(Some(&body.template));
+    let graph = app.control.templates().graph(&views::template(body.template)).await;
+    json(StatusCode::OK, &views::graph(sent.quoted_in_failure(&app, graph).await?))
 }
 
 async fn schema(State(app): State<App>, Caller(_): Caller) -> Answer {
@@ -222,16 +229,19 @@ async fn plan(State(app): State<App>, Caller(principal): Caller, query: Query, r
             "`unknown_outcomes` requires `strict` or `destroy`, and cannot be saved",
         ));
     }
+    let sent = SentTemplate::of(body.template.as_ref());
     let plan = views::plan(body, take_over);
     let planned = if save {
         let control = app.control.clone();
-        detached(async move { control.formations().save_plan(&principal, plan).await }).await?
+        detached(async move { control.formations().save_plan(&principal, plan).await }).await
     } else if strict {
-        app.control.formations().plan_strictly(&principal, plan, &decisions).await?
+        app.control.formations().plan_strictly(&principal, plan, &decisions).await.map_err(ApiFailure::from)
     } else {
-        app.control.formations().plan(&principal, plan).await?
+        app.control.formations().plan(&principal, plan).await.map_err(ApiFailure::from)
     };
-    json(StatusCode::OK, &crate::plan_views::formation(planned))
+    let mut answer = crate::plan_views::formation(sent.quoted_in_failure(&app, planned).await?);
+    sent.quote(&app, &mut answer).await;
+    json(StatusCode::OK, &answer)
 }
 
 /// The formation in a request to plan a deletion.
@@ -248,9 +258,11 @@ async fn create(State(app): State<App>, Caller(principal): Caller, query: Query,
     let wait = query.flag(WAIT.name, true)?;
     let reading = Reading::in_project(Gate::CreateFormation, app.options.formation_body);
     let body: CreateFormation = reading.read(&app, &principal, request).await?;
+    let sent = SentTemplate::of(Some(&body.template));
     let create = views::create(body)?;
     let (control, asking) = (app.control.clone(), principal.clone());
-    let deploy = detached(async move { control.formations().create(&asking, create).await }).await?;
+    let deploy = detached(async move { control.formations().create(&asking, create).await }).await;
+    let deploy = sent.quoted_in_failure(&app, deploy).await?;
     deployed(&app, &principal, deploy, wait, StatusCode::CREATED).await
 }
 
@@ -265,9 +277,11 @@ async fn update(
     let id = StackId::from(id);
     let reading = Reading::new(Gate::UpdateFormation(id.clone()), app.options.formation_body);
     let body: UpdateFormation = reading.read(&app, &principal, request).await?;
+    let sent = SentTemplate::of(body.template.as_ref());
     let update = views::update(body, query.flag(TAKE_OVER.name, false)?)?;
     let (control, asking) = (app.control.clone(), principal.clone());
-    let deploy = detached(async move { control.formations().update(&asking, &id, update).await }).await?;
+    let deploy = detached(async move { control.formations().update(&asking, &id, update).await }).await;
+    let deploy = sent.quoted_in_failure(&app, deploy).await?;
     deployed(&app, &principal, deploy, wait, StatusCode::OK).await
 }
 

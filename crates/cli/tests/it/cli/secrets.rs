@@ -228,7 +228,7 @@ fn a_drawn_line_of_the_template_shows_no_literal_credential() {
     };
     let in_flow =
         format!("resources:\n  S: {{ type: secret, properties: {{ nmae: x, value: {LITERAL} }} }}\n");
-    assert!(drawn(&in_flow).contains("{ type: secret, properties: { nmae: *, value: ******"));
+    assert!(drawn(&in_flow).contains("{ type: secret, properties: { nmae: x, value: ******"));
     // Misspelt, of a type that is not known, in a header, and where nothing can be read.
     drawn(&format!("resources:\n  S: {{ type: secret, properties: {{ name: x, valeu: {LITERAL} }} }}\n"));
     drawn(&format!("resources:\n  S: {{ type: secert, properties: {{ name: x, value: {LITERAL} }} }}\n"));

@@ -1,0 +1,35 @@
+//! Puts the lines that the server has masked into a template that the client has masked. The client hides all
+//! properties of the types that it does not know.
+
+use formwork_api::{Detail, SourceLine};
+use formwork_model::{SourceFile, SourceMap};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+/// The template with the source lines of these details.
+pub(super) fn overlaid<'m>(map: &'m SourceMap, details: &[Detail]) -> Cow<'m, SourceMap> {
+    let mut parts: BTreeMap<u32, Vec<SourceLine>> = BTreeMap::new();
+    for part in details.iter().flat_map(|detail| &detail.notes).filter_map(|note| SourceLine::of_note(note)) {
+        parts.entry(part.line).or_default().push(part);
+    }
+    let ([file], false) = (map.files.as_slice(), parts.is_empty()) else { return Cow::Borrowed(map) };
+    let mut text = String::with_capacity(file.text.len());
+    for (line, number) in file.text.split_inclusive('\n').zip(1..) {
+        let Some(parts) = parts.get(&number) else {
+            text.push_str(line);
+            continue;
+        };
+        let mut letters: Vec<char> = line.chars().collect();
+        for part in parts {
+            let places = letters.iter_mut().skip(part.column.saturating_sub(1) as usize);
+            // Only masks are replaced, so the server cannot change the user's text.
+            for (place, letter) in places.zip(part.text.chars()) {
+                if *place == '*' && letter != '\n' {
+                    *place = letter;
+                }
+            }
+        }
+        text.extend(letters);
+    }
+    Cow::Owned(SourceMap { files: vec![SourceFile::new(file.name.clone(), text)], ..SourceMap::default() })
+}
