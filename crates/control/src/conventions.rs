@@ -6,8 +6,8 @@ use crate::formation::{FORMATION, FormationRecord, live_link};
 use crate::services::Services;
 use crate::{ControlError, Principal, access};
 use async_trait::async_trait;
-use formwork_forma_model::{is_forma_stack, stack_id};
-use formwork_model::{Action, Json, ProjectId, StackId, Step};
+use formwork_forma_model::{Annotations, is_forma_stack, stack_id};
+use formwork_model::{Json, ProjectId, StackId};
 use formwork_store_core::{ListQuery, Reader};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -50,15 +50,19 @@ impl StackConventions for FrontEndConventions {
         stack_id(project, name)
     }
 
-    /// Omits a forma's record of how it wrote its values, if the plan shows the values themselves.
-    fn shown_metadata(&self, step: &Step, metadata: &Json) -> Option<Json> {
+    /// Omits a forma's record of how it wrote its values, which is encoded.
+    fn shown_metadata(&self, stack: &StackId, metadata: &Json) -> Option<Json> {
         let mut metadata = metadata.clone();
-        if is_forma_stack(&step.stack) && step.action != Action::Record {
+        if is_forma_stack(stack) {
             let members = metadata.as_object_mut()?;
             members.shift_remove("Values");
             return (!members.is_empty()).then_some(metadata);
         }
         Some(metadata)
+    }
+
+    fn changed_forms(&self, stack: &StackId, metadata: [Option<&Json>; 2]) -> [Option<Json>; 2] {
+        if is_forma_stack(stack) { Annotations::changed_forms(metadata) } else { [None, None] }
     }
 }
 

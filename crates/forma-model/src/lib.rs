@@ -22,6 +22,7 @@ pub mod platform;
 pub mod references;
 mod safeguards;
 mod schemas;
+mod shown;
 pub mod versions;
 pub mod wire;
 
@@ -35,3 +36,4 @@ pub use inputs::SourceInputs;
 pub use lookup::{Lookup, LookupKind};
 pub use safeguards::Safeguards;
 pub use schemas::Schemas;
+pub use shown::without_encoding;

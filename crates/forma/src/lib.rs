@@ -23,6 +23,6 @@ pub use absorb::{Drafts, Editable, absorb};
 pub use formwork_forma_model::{
     Adoption, Annotations, Description, DesireRequest, Forma, Lookup, LookupKind, Named, Policy, Resource,
     Safeguards, Schemas, Selection, SourceInputs, Stack, Target, TypeSchema, desired, is_forma_stack,
-    platform, stack_id, versions,
+    platform, stack_id, versions, without_encoding,
 };
 pub use lower::{FormaError, FormaRequest, Invalid, evaluate, properties};

@@ -2,7 +2,7 @@
 
 use crate::ControlError;
 use async_trait::async_trait;
-use formwork_model::{Json, ProjectId, StackId, Step};
+use formwork_model::{Json, ProjectId, StackId};
 use formwork_store_core::Reader;
 use std::collections::BTreeMap;
 
@@ -29,6 +29,9 @@ pub(crate) trait StackConventions: Sync {
     /// The id of the stack that a reference from another stack names.
     fn stack_id(&self, project: &ProjectId, name: &str) -> StackId;
 
-    /// The part of a row's metadata that a plan shows for a step.
-    fn shown_metadata(&self, step: &Step, metadata: &Json) -> Option<Json>;
+    /// The part of a row's metadata that its author wrote.
+    fn shown_metadata(&self, stack: &StackId, metadata: &Json) -> Option<Json>;
+
+    /// The values that a row's old and new metadata declare in different ways, as people read them.
+    fn changed_forms(&self, stack: &StackId, metadata: [Option<&Json>; 2]) -> [Option<Json>; 2];
 }
