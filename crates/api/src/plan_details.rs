@@ -2,7 +2,7 @@
 //! [`PlanChange`](crate::PlanChange). Deserialize the same JSON object into these types to read them.
 
 use crate::{ErrorDetail, SourcePlace};
-use formwork_model::{Digest, Json, Planned, PlannedLeaf, Stored, StoredLeaf, Tree};
+use formwork_model::{Digest, Json, Path, Planned, PlannedLeaf, Segment, Stored, StoredLeaf, Tree};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
@@ -32,8 +32,8 @@ pub struct ChangeDetails {
     /// The top-level properties that differ. A create has this only if `diff.desired` holds a secret or an unknown value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub properties: Option<Vec<PropertyChange>>,
-    /// Changes to what only the state records of the resource: `deletion policy`, `metadata`, `dependencies`. A `no-op`
-    /// can have these, and then counts as a change.
+    /// Changes to what only the state records of the resource: `deletion policy`, `metadata`, `declaration`,
+    /// `dependencies`. A `no-op` can have these, and then counts as a change.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub settings: Vec<PropertyChange>,
     /// Of a `create`: the names of the values that the provider will set, which are known after the apply.
@@ -67,6 +67,11 @@ pub struct PropertyChange {
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Value>)]
     pub after: Option<Json>,
+    /// The unknown or secret strings in `after` that can be shown in part, by their JSON Pointers. Each is a list of
+    /// `{"text": TEXT}`, `{"unknown": REFERENCE}` and `{"secret": REFERENCE}`. The reference of a secret may be empty.
+    #[serde(default, skip_serializing_if = "serde_json::Map::is_empty")]
+    #[schema(value_type = Object)]
+    pub partial_texts: serde_json::Map<String, Json>,
     /// The paths whose change forces a replacement: the property itself, or keys inside it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub forces_replacement: Vec<String>,
@@ -133,6 +138,15 @@ impl PropertyChange {
             })
         });
         Self { name: name.to_owned(), before, after, ..Self::default() }
+    }
+
+    /// Adds the parts of the string at a path of the new value to [`partial_texts`](Self::partial_texts).
+    pub fn add_partial_text(&mut self, path: &Path, parts: Json) {
+        let encoded = |segment: &Segment| match segment {
+            Segment::Key(name) => Segment::Key(key(name).into()),
+            Segment::Index(_) => segment.clone(),
+        };
+        self.partial_texts.insert(path.segments().iter().map(encoded).collect::<Path>().pointer(), parts);
     }
 
     /// The change from one plain value to another.

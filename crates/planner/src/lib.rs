@@ -18,6 +18,7 @@ mod graph;
 mod moves;
 mod object_name;
 mod opinion;
+mod partial_text;
 mod planning;
 mod request;
 mod secrecy;
@@ -34,6 +35,7 @@ pub use opinion::{
     Lender, Opinion, Opinions, Piece, ProviderChange, Question, QuestionKey, QuestionTarget, QuestionValue,
     data_id, is_null_output,
 };
+pub use partial_text::{PartialText, TextPart};
 pub use planning::{RowMove, adopted_certainty, can_rename, plan_move, renames_object, request_replacement};
 #[doc(hidden)]
 pub use request::PlanOutput as Planning;

@@ -128,6 +128,8 @@ pub struct PlanOutput {
     pub secrets: SecretSlots,
     /// Warnings for the user.
     pub warnings: Diagnostics,
+    /// The strings that can be shown in part, in the order of their rows.
+    pub partial_texts: Vec<crate::PartialText>,
 }
 
 /// The result of one round of planning.

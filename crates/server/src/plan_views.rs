@@ -89,6 +89,9 @@ fn change_details(change: &control::PlanChange) -> wire::ChangeDetails {
 fn property(change: &control::PropertyChange) -> wire::PropertyChange {
     let mut view = wire::PropertyChange::new(&change.name, change.before.as_ref(), change.after.as_ref());
     view.forces_replacement = change.forces_replacement.iter().map(ToString::to_string).collect();
+    for (path, parts) in &change.partial_texts {
+        view.add_partial_text(path, serde_json::json!(parts));
+    }
     view.unordered = change.unordered;
     view.place = change.place.as_ref().map(Into::into);
     view

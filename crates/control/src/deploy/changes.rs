@@ -66,13 +66,15 @@ impl Deployer {
             {
                 adoption.follow(step);
                 adoption.details.follow(&prepared.plan, step);
+                adoption.details.add_partial_texts(step, &prepared.partial_texts);
             } else if let Some(action) =
                 wire_action(&prepared.plan, step).filter(|_| !only_moves(&prepared.plan, step))
             {
                 let observed = row.and_then(|row| prepared.observed.get(&row.id));
-                let details =
+                let mut details =
                     ChangeDetails::of(self.conventions, &prepared.plan, step, (row, observed), &label_of)
                         .with_outputs(step, &*self.catalog);
+                details.add_partial_texts(step, &prepared.partial_texts);
                 // Settings that are recorded ahead of an update are shown once, with the update.
                 let is_same_row = |id: &StepId| prepared.plan.step(*id).is_some_and(|it| it.row == step.row);
                 if let Some(last) =

@@ -22,11 +22,13 @@ impl Deployer {
         observed: BTreeMap<RowId, Observation>,
         consent: &Consent,
     ) -> Result<PreparedPlan, ControlError> {
-        let PlanOutput { plan, mut secrets, warnings } = output;
+        let PlanOutput { plan, mut secrets, warnings, partial_texts } = output;
         self.add_row_secrets(&plan, &rows, &mut secrets).await?;
         let (hash, warnings) = (plan.hash(), warnings.iter().cloned().collect());
-        self.check(p, FinishedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings }, consent)
-            .await
+        let finished = FinishedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings };
+        let mut prepared = self.check(p, finished, consent).await?;
+        prepared.partial_texts = partial_texts;
+        Ok(prepared)
     }
 
     /// Rejects a plan other than the approved one. If the approved plan was saved, the error names the first

@@ -79,6 +79,9 @@ struct SealedPart {
     /// The places that it was made for, where they were not the recorded ones.
     #[serde(default)]
     places: Arrivals,
+    /// The strings that can be shown in part.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    partial_texts: Vec<formwork_planner::PartialText>,
     /// The effects of its request, which are authorised again for whoever applies it.
     #[serde(default)]
     effects: Effects,
@@ -148,6 +151,7 @@ impl Formae {
             observed: prepared.observed.values().cloned().collect(),
             owners,
             places: prepared.places.arrivals(),
+            partial_texts: prepared.partial_texts.clone(),
             effects,
         };
         let mut document = serde_json::to_value(public).map_err(|_| unwritable())?;
@@ -206,7 +210,8 @@ impl Formae {
             let finished =
                 FinishedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings: Vec::new() };
             let consent = Consent { places: rest.places.into(), ..Consent::default() };
-            let prepared = self.deployer.check(p, finished, &consent).await?;
+            let mut prepared = self.deployer.check(p, finished, &consent).await?;
+            prepared.partial_texts = rest.partial_texts;
             let mut planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
             planned.lookups = lookups;
             if request.simulate {

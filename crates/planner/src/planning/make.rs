@@ -36,6 +36,7 @@ pub(crate) fn make(
     draft.warn_of_renames();
     draft.warn_of_unused_aliases();
     draft.warn_of_other_addresses();
+    let partial_texts = draft.partial_texts();
     let Draft { steps, mut bases, mut slots, types, .. } = draft;
     let steps = referrers_first(&world, steps, &mut bases, &mut found);
     let stacks = planned_stacks(&world, &mut slots);
@@ -51,7 +52,7 @@ pub(crate) fn make(
         bases,
         types,
     };
-    Ok(PlanOutput { plan, secrets: slots.secrets, warnings: found })
+    Ok(PlanOutput { plan, secrets: slots.secrets, warnings: found, partial_texts })
 }
 
 /// The stacks in id order, with their outputs and metadata.

@@ -2,6 +2,7 @@
 
 mod computed;
 mod foreseen;
+mod partial_texts;
 
 pub(crate) use foreseen::Sources;
 

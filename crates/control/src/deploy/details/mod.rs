@@ -7,8 +7,10 @@ pub use properties::PropertyChange;
 
 use super::StackConventions;
 use formwork_model::{
-    Action, Catalog, DeletionPolicy, Json, Observation, Plan, Row, RowRef, Segment, Step, StepId, TargetName,
+    Action, Catalog, DeletionPolicy, Json, Observation, Path, Plan, Row, RowRef, Segment, Step, StepId,
+    TargetName,
 };
+use formwork_planner::PartialText;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -52,7 +54,7 @@ impl ChangeDetails {
             steps: vec![step.id],
             target: Some(target.name.clone()).filter(|name| !name.as_str().is_empty()),
             properties: properties::changes(plan, step, object, observed),
-            settings: settings(conventions, step, row, label_of),
+            settings: settings(conventions, (plan, step), row, label_of),
             outputs: Vec::new(),
             keeps_object: step.action == Action::Forget,
             moved_from: moved_from(step),
@@ -70,6 +72,21 @@ impl ChangeDetails {
             self.outputs.retain(|name| declared(name).is_none());
         }
         self
+    }
+
+    /// Adds the known parts of a step's unknown and secret strings to its properties. `texts` are in the order of their rows.
+    pub(crate) fn add_partial_texts(&mut self, step: &Step, texts: &[PartialText]) {
+        let (Some(properties), Some(declared)) = (&mut self.properties, &step.after) else { return };
+        let first = texts.partition_point(|text| text.row < step.row);
+        for text in texts[first..].iter().take_while(|text| text.row == step.row) {
+            let Some((Segment::Key(name), within)) = text.path.segments().split_first() else { continue };
+            let Some(property) = properties.iter_mut().find(|it| it.name == *name) else { continue };
+            let within: Path = within.iter().cloned().collect();
+            // A provider's patch may have another value there than the declaration.
+            if property.after.as_ref().and_then(|after| after.at(&within)) == declared.at(&text.path) {
+                property.partial_texts.push((within, text.parts.clone()));
+            }
+        }
     }
 
     /// Adds the step that follows an import.
@@ -90,7 +107,7 @@ fn moved_from(step: &Step) -> BTreeMap<&'static str, String> {
 /// The settings of a resource that a step changes.
 fn settings(
     conventions: &dyn StackConventions,
-    step: &Step,
+    (plan, step): (&Plan, &Step),
     row: Option<&Row>,
     label_of: &dyn Fn(&RowRef) -> String,
 ) -> Vec<PropertyChange> {
@@ -110,9 +127,16 @@ fn settings(
     let [before, after] =
         [object.deletion_policy, step.deletion_policy].map(|it| Some(serde_json::json!(it)));
     changes.extend(PropertyChange::between("deletion policy", before, after));
-    let [before, after] =
-        [&row.declared_metadata(), &step.metadata].map(|it| conventions.shown_metadata(step, it.as_ref()?));
+    let stored = row.declared_metadata();
+    let metadata = [stored.as_ref(), step.metadata.as_ref()];
+    let [before, after] = metadata.map(|it| conventions.shown_metadata(&step.stack, it?));
     changes.extend(PropertyChange::between("metadata", before, after));
+    // If the object changes, in this step or the next, the diff of its properties shows how they are declared.
+    let next = plan.step(StepId(step.id.0 + 1)).filter(|next| next.row == step.row);
+    if step.action == Action::Record && !next.is_some_and(|next| next.action.has_effect()) {
+        let [before, after] = conventions.changed_forms(&step.stack, metadata);
+        changes.extend(PropertyChange::between("declaration", before, after));
+    }
     // If properties change too, their diff already shows the references.
     if step.action == Action::Record {
         let before: BTreeSet<RowRef> = row.references.iter().cloned().map(RowRef::Existing).collect();

@@ -4,7 +4,7 @@ use formwork_model::{
     Action, Json, Object, Observation, Patch, PatchOp, Path, Place, Plan, Planned, Segment, Step, Stored,
     UpdateMethod, same,
 };
-use formwork_planner::{Comparison, Verdict};
+use formwork_planner::{Comparison, TextPart, Verdict};
 use indexmap::IndexMap;
 use std::sync::Arc;
 
@@ -17,6 +17,8 @@ pub struct PropertyChange {
     pub before: Option<Stored>,
     /// Its new value; `None` if it is removed.
     pub after: Option<Planned>,
+    /// The unknown or secret strings in `after` that can be shown in part, by their paths from it.
+    pub partial_texts: Vec<(Path, Vec<TextPart>)>,
     /// The paths, from the resource's properties, whose change forces a replacement.
     pub forces_replacement: Vec<Path>,
     /// Whether it is a collection whose order has no meaning.
@@ -125,6 +127,7 @@ fn by_property(plan: &Plan, step: &Step, object: Option<&Object>, patch: &[Patch
                 name: Arc::clone(name),
                 before: old_value(sent, echo, current, after.as_ref()),
                 after,
+                partial_texts: Vec::new(),
                 forces_replacement: Vec::new(),
                 unordered: matches!(method, Some(UpdateMethod::Set | UpdateMethod::EntitySet(_))),
                 place: operation.place.clone(),

@@ -63,6 +63,8 @@ pub(crate) struct PreparedPlan {
     pub(crate) rows: Vec<Row>,
     pub(crate) observed: BTreeMap<RowId, Observation>,
     pub(crate) warnings: Vec<Diagnostic>,
+    /// The strings that can be shown in part, in the order of their rows.
+    pub(crate) partial_texts: Vec<formwork_planner::PartialText>,
     /// The command, if it only edits the state.
     pub(crate) state_edit: Option<StateEdit>,
     /// Where its targets lead.
@@ -106,6 +108,7 @@ impl Deployer {
             rows,
             observed,
             warnings,
+            partial_texts: Vec::new(),
             state_edit: None,
             places: Places::default(),
             _checked: (),
