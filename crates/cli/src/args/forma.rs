@@ -91,7 +91,7 @@ pub(crate) struct FormaApply {
     /// Show the plan without applying it
     #[arg(long)]
     pub(crate) simulate: bool,
-    /// List the properties of new resources even if there are more than 50
+    /// Show long values in full, and the properties of more than 50 new resources
     #[arg(long)]
     pub(crate) all_properties: bool,
     /// Replace this resource even if nothing changed (repeatable; also STACK/LABEL or STACK/TYPE/LABEL)

@@ -127,7 +127,7 @@ pub(crate) struct PlanFormation {
     pub(crate) no_refresh: bool,
     #[command(flatten)]
     pub(crate) on_failure: OnFailureArgs,
-    /// List the properties of new resources even if there are more than 50
+    /// Show long values in full, and the properties of more than 50 new resources
     #[arg(long)]
     pub(crate) all_properties: bool,
     /// Accept that a target now leads to another cluster, server or account

@@ -1,20 +1,29 @@
 //! Drift, as text on stderr.
 
 use super::diff::hunks;
-use super::plan::shown;
+use super::excerpt::{self, Extent};
+use super::literal;
+use super::partial_text::Marked;
+use super::value_diff::{self, Entry, Line, Tone};
 use crate::ui::style::Styles;
 use crate::ui::text::columns;
 use formwork_api::SourcePlace;
 use formwork_api::view::{DriftReport, DriftedProperty, DriftedResource};
 use formwork_diagnostics::clean;
+use formwork_model::mask;
 use owo_colors::OwoColorize as _;
 use serde_json::Value;
 use std::fmt::Write as _;
 
+/// The maximum width of a value that is shown on one line with its counterpart.
+const VALUE_WIDTH: usize = 60;
+/// Lists with more elements than this are compared as sequences, not index by index.
+const FEW: usize = 20;
+
 /// How changed values are shown.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Values {
-    /// On one line, cut if they are long.
+    /// On one line or, if they are long, by the parts around each difference.
     Short,
     /// In full, as the lines that differ.
     Diff,
@@ -125,41 +134,74 @@ fn changes(text: &mut String, changes: &[DriftedProperty], values: Values, style
         if values == Values::Diff {
             let [was, is] = both.map(in_full);
             let _ = write!(text, "      {name}{place}\n{}", hunks([&was, &is], 3, "        ", style));
-        } else {
-            for (name, [was, is]) in differences(name, both) {
-                let _ = writeln!(text, "      {}  {was} → {is}{place}", padded(&name, width));
-            }
+            continue;
+        }
+        let mut lines = differences(&name, both, width);
+        excerpt::limit(&mut lines, 0, excerpt::PROPERTY);
+        for line in &lines {
+            let _ = if line.text.starts_with("       ") {
+                writeln!(text, "{}", line.text.style(line.tone.style(style)))
+            } else {
+                writeln!(text, "{}{place}", line.text)
+            };
+        }
+        if lines.iter().any(excerpt::is_cut) {
+            let _ = writeln!(text, "        {}", "`drift --diff` shows all of it".style(style.quiet));
         }
     }
 }
 
-/// Shows two values on one line each. If truncation would hide the difference, it shows the differing members or
-/// elements instead.
-fn differences(name: String, both: [Option<&Value>; 2]) -> Vec<(String, [String; 2])> {
-    let lines = both.map(|value| value.map_or_else(|| "(not set)".to_owned(), shown));
+/// Shows two values on one line if they are short. Otherwise it shows the members, elements, lines or characters that differ.
+fn differences(name: &str, both: [Option<&Value>; 2], width: usize) -> Vec<Line> {
+    if let [Some(was), Some(is)] = both.map(short) {
+        let note = literal::lookalikes(&was, &is).map(|note| format!("   {note}")).unwrap_or_default();
+        return vec![Line {
+            tone: Tone::Plain,
+            text: format!("      {}  {was} → {is}{note}", padded(name, width)),
+        }];
+    }
     let parts: Vec<(String, [Option<&Value>; 2])> = match both {
-        _ if lines[0] != lines[1] || both[0] == both[1] => return vec![(name, lines)],
+        _ if both[0] == both[1] || both.iter().flatten().any(|value| **value == mask()) => Vec::new(),
         [Some(Value::Object(was)), Some(Value::Object(is))] => {
             let keys = was.keys().chain(is.keys().filter(|key| !was.contains_key(*key)));
             keys.map(|key| (key.clone(), [was.get(key), is.get(key)])).collect()
         }
-        [Some(Value::Array(was)), Some(Value::Array(is))] => {
-            (0..was.len().max(is.len())).map(|at| (at.to_string(), [was.get(at), is.get(at)])).collect()
+        [Some(Value::Array(was)), Some(Value::Array(is))] if was.len() == is.len() && is.len() <= FEW => {
+            (0..is.len()).map(|at| (at.to_string(), [was.get(at), is.get(at)])).collect()
         }
-        _ => return vec![(name, lines)],
+        _ => Vec::new(),
     };
+    if parts.is_empty() {
+        let [before, after] = both.map(|value| value.map(literal::with_secrets));
+        let entry = Entry { name, before: before.as_ref(), after: after.as_ref(), unordered: false };
+        return value_diff::changed(entry, (6, width), Extent::Excerpt);
+    }
     let differing = parts.into_iter().filter(|(_, [was, is])| was != is);
-    differing.flat_map(|(key, both)| differences(format!("{name}/{}", clean(&key)), both)).collect()
+    differing.flat_map(|(key, both)| differences(&format!("{name}/{}", clean(&key)), both, width)).collect()
+}
+
+/// A value on one line; `None` if it is too long for that.
+fn short(value: Option<&Value>) -> Option<String> {
+    let text = match value {
+        None => "(not set)".to_owned(),
+        Some(value) if *value == mask() => "(secret)".to_owned(),
+        Some(text @ Value::String(_)) => literal::inline(text),
+        Some(value) => super::text::escape_in_json(value.to_string(), literal::is_hidden),
+    };
+    (columns(&text) <= VALUE_WIDTH).then_some(text)
 }
 
 /// A value as lines to compare: a multi-line string as it is, and anything else as JSON with sorted keys.
 fn in_full(value: Option<&Value>) -> String {
     match value.cloned() {
         None => String::new(),
-        Some(Value::String(text)) if text.contains('\n') => text + "\n",
+        Some(Value::String(text)) if text.contains('\n') => {
+            Marked::plain(&text).split('\n').map(|line| literal::line(line) + "\n").collect()
+        }
         Some(mut value) => {
             value.sort_all_objects();
-            super::json::pretty(&value) + "\n"
+            let is_hidden = |letter: char| letter != '\n' && literal::is_hidden(letter);
+            super::text::escape_in_json(super::json::pretty(&value), is_hidden) + "\n"
         }
     }
 }
@@ -196,6 +238,20 @@ mod tests {
           ? acme_table  Row      t-1
               unreadable: the handler did not answer
         "#);
+    }
+
+    #[test]
+    fn long_values_show_the_parts_that_differ() {
+        let long = "x".repeat(5000);
+        let ports = |first: u32| (first..100).collect::<Vec<_>>();
+        let changes = json!([
+            { "path": "/content", "was": long, "is": format!("{long}END") },
+            { "path": "/spec", "was": { "ports": ports(0), "size": 1 }, "is": { "ports": ports(1), "size": 2 } },
+            { "path": "/name", "was": "pay", "is": "p\u{430}y" },
+            { "path": "/notes", "is": long },
+        ]);
+        let resource = json!({"logical_id": "a", "resource_type": "t", "physical_resource_id": "1", "status": "changed", "changes": changes});
+        insta::assert_snapshot!(plain(&json!({ "drifted": true, "checked": 1, "resources": [resource] })));
     }
 
     #[test]

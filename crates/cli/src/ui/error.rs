@@ -6,6 +6,7 @@ use crate::ui::{json, say, text};
 use formwork_api::{ApiError, Detail, RelatedPlace, SourcePlace};
 use formwork_client::error::EvalError;
 use formwork_diagnostics::{Color, render_human};
+use formwork_forma::without_encoding;
 use formwork_formation::drawable;
 use formwork_model::{
     Diagnostic, DiagnosticCode, Diagnostics, Path, Place, Segment, Severity, SourceFile, SourceMap,
@@ -51,7 +52,7 @@ pub(crate) fn print_pkl(error: &PklError) {
 /// Prints why a module can't be evaluated, in the form that Pkl's users know.
 fn print_evaluation(error: &pkl_core::Error) {
     let heading = "–– Pkl Error ––".style(Styles::new().error);
-    say(format_args!("{heading}\n{}", text::lines(error.to_string().trim_end())));
+    say(format_args!("{heading}\n{}", text::lines(&without_encoding(error.to_string().trim_end()))));
 }
 
 /// Prints all syntax errors of a Pkl file, each with its line.
@@ -118,8 +119,9 @@ fn print_refusal(error: &ApiError, map: &SourceMap) {
 
 /// Prints the details of a response, with the lines of the files that they name.
 pub(crate) fn print_details_in(details: &[Detail], severity: Severity, map: &SourceMap) {
+    let map = super::source_lines::overlaid(map, details);
     for detail in details {
-        print_diagnostic(&diagnostic(detail, severity, None), map);
+        print_diagnostic(&diagnostic(detail, severity, None), &map);
     }
 }
 
@@ -140,6 +142,7 @@ pub(crate) fn print_details(details: &[Detail], severity: Severity, source: Opti
     let drawn = |source: &SourceText| drawable(&source.text, &*Platform::catalog()).into_owned();
     let files = source.map(|source| SourceFile::new(source.name.as_str(), drawn(source)));
     let map = SourceMap { files: files.into_iter().collect(), ..SourceMap::default() };
+    let map = super::source_lines::overlaid(&map, details);
     for detail in details {
         print_diagnostic(&diagnostic(detail, severity, source), &map);
     }
@@ -152,6 +155,8 @@ pub(crate) fn print_diagnostics(found: &Diagnostics, map: &SourceMap) {
 
 fn print_diagnostic(diagnostic: &Diagnostic, source: &SourceMap) {
     let color = if crate::ui::style::stderr_is_coloured() { Color::Always } else { Color::Never };
+    let message = without_encoding(&diagnostic.message).into_owned();
+    let diagnostic = &Diagnostic { message, ..diagnostic.clone() };
     say(format_args!("{}\n", render_human(diagnostic, source, color).trim_end_matches('\n')));
 }
 
@@ -169,6 +174,7 @@ fn diagnostic(detail: &Detail, severity: Severity, source: Option<&SourceText>) 
     diagnostic.place = location(detail).and_then(|location| place(&location, source));
     diagnostic.hint = detail.hint.as_deref().map(crate::ui::hint::with_profile);
     diagnostic.notes.clone_from(&detail.notes);
+    diagnostic.notes.retain(|note| formwork_api::SourceLine::of_note(note).is_none());
     for RelatedPlace { message, place: location } in &detail.related {
         diagnostic = diagnostic.related(message.as_str(), place(location, source));
     }

@@ -1,40 +1,70 @@
-//! The values of a plan as text. Nothing is cut, and two different values never read the same: every character that
+//! The values of a plan as text. Two different values never read the same: every character that
 //! a terminal would hide, merge or act on is escaped.
 
+use super::excerpt::Extent;
+use super::long_line;
+use super::partial_text::{self, MARKER, Marked};
 use super::text::columns;
 use formwork_api::PropertyChange;
 use formwork_rules::is_invisible;
 use serde_json::Value;
 use std::fmt::Write as _;
 
-/// The width at which an object or a list is broken into lines. Strings are never broken.
+/// The width at which an object or a list is broken into lines. Of strings, only JSON is broken.
 pub(super) const WIDTH: usize = 100;
+/// Heads a string of JSON that is shown with line breaks of our own.
+pub(super) const JSON_NOTE: &str = "(JSON on one line)";
 
 /// Whether a value is the placeholder of a secret.
 pub(super) fn is_secret(value: &Value) -> bool {
     value.get(PropertyChange::SECRET).is_some()
 }
 
+/// Whether a value is a secret, or a string with one in it.
+pub(super) fn holds_secret(value: &Value) -> bool {
+    is_secret(value) || partial_text::has_secret(value)
+}
+
+/// Converts a value to the notation of plans, with masks shown as secrets.
+pub(crate) fn with_secrets(value: &Value) -> Value {
+    fn unmask(value: &mut Value) {
+        match value {
+            _ if *value == formwork_model::mask() => {
+                *value = serde_json::json!({ PropertyChange::SECRET: 0 });
+            }
+            Value::Array(items) => items.iter_mut().for_each(unmask),
+            Value::Object(members) => members.values_mut().for_each(unmask),
+            _ => {}
+        }
+    }
+    let mut value = PropertyChange::plain("", None, Some(value)).after.unwrap_or_default();
+    unmask(&mut value);
+    value
+}
+
 /// The members of an object; `None` for anything else, placeholders included.
 pub(super) fn members(value: &Value) -> Option<&serde_json::Map<String, Value>> {
-    value.as_object().filter(|_| !is_secret(value) && value.get(PropertyChange::UNKNOWN).is_none())
+    let placeholders = [PropertyChange::SECRET, PropertyChange::UNKNOWN, partial_text::PARTS];
+    value.as_object().filter(|members| !placeholders.iter().any(|key| members.contains_key(*key)))
 }
 
 /// Whether a value is a string with a line break before its end.
 pub(super) fn is_multiline(value: &Value) -> bool {
-    value.as_str().is_some_and(|text| text.strip_suffix('\n').unwrap_or(text).contains('\n'))
+    Marked::of(value).is_some_and(|text| text.strip_suffix('\n').unwrap_or(&text).contains('\n'))
 }
 
 /// A value on one line.
 pub(super) fn inline(value: &Value) -> String {
+    if let Some(text) = Marked::of(value) {
+        return quoted(&text);
+    }
     match value {
-        Value::String(text) => quoted(text),
         Value::Array(items) => format!("[{}]", items.iter().map(inline).collect::<Vec<_>>().join(", ")),
         Value::Object(_) if is_secret(value) => "(secret)".to_owned(),
         Value::Object(members) if members.is_empty() => "{}".to_owned(),
         Value::Object(members) => {
             if let Some(references) = value[PropertyChange::UNKNOWN].as_array() {
-                let references: Vec<_> = references.iter().filter_map(Value::as_str).map(escaped).collect();
+                let references: Vec<_> = references.iter().filter_map(Value::as_str).map(reference).collect();
                 let colon = if references.is_empty() { "" } else { ": " };
                 return format!("(known after apply{colon}{})", references.join(", "));
             }
@@ -60,37 +90,55 @@ pub(super) fn fitting(value: &Value, room: usize) -> Option<String> {
 fn has_multiline(value: &Value) -> bool {
     match value {
         Value::Array(items) => items.iter().any(has_multiline),
-        Value::Object(members) => members.values().any(has_multiline),
-        scalar => is_multiline(scalar),
+        _ => members(value).map_or_else(|| is_multiline(value), |it| it.values().any(has_multiline)),
     }
 }
 
 /// A value on as many lines as it needs. The first begins with `lead`.
-pub(super) fn block(lead: &str, value: &Value, room: usize) -> Vec<String> {
-    if let Some(text) = fitting(value, room.saturating_sub(columns(lead))) {
+pub(super) fn block(lead: &str, value: &Value, room: usize, extent: Extent) -> Vec<String> {
+    let breaks_json = extent == Extent::Excerpt && has_long_json(value);
+    if let Some(text) = fitting(value, room.saturating_sub(columns(lead))).filter(|_| !breaks_json) {
         return vec![format!("{lead}{text}")];
     }
     let room = room.saturating_sub(2);
-    let (open, inner, close): (_, Vec<String>, _) = match value {
-        Value::Array(items) => ("[", items.iter().flat_map(|item| block("", item, room)).collect(), "]"),
-        Value::Object(members) => {
+    let lines = |text: &str| text.split('\n').map(line).collect();
+    let (open, inner, close): (_, Vec<String>, _) = match (value, members(value)) {
+        (Value::Array(items), _) => {
+            ("[", items.iter().flat_map(|item| block("", item, room, extent)).collect(), "]")
+        }
+        (_, Some(members)) => {
             let member =
-                |(name, member): (&String, &Value)| block(&format!("{} = ", key(name)), member, room);
+                |(name, member): (&String, &Value)| block(&format!("{} = ", key(name)), member, room, extent);
             ("{", members.iter().flat_map(member).collect(), "}")
         }
-        text => (r#"""""#, text.as_str().unwrap_or_default().split('\n').map(line).collect(), r#"""""#),
+        _ => {
+            let text = Marked::of(value).unwrap_or_default();
+            match long_line::json_lines(&text).filter(|_| breaks_json) {
+                Some(json) => (JSON_NOTE, lines(&json), ""),
+                None => (r#"""""#, lines(&text), r#"""""#),
+            }
+        }
     };
     let inner = inner.into_iter().map(|line| format!("  {line}"));
-    std::iter::once(format!("{lead}{open}")).chain(inner).chain([close.to_owned()]).collect()
+    std::iter::once(format!("{lead}{open}"))
+        .chain(inner)
+        .chain((!close.is_empty()).then(|| close.to_owned()))
+        .collect()
 }
 
-/// One line of a multi-line string: as it is, or quoted if it would hide something.
+/// Whether a value is a string of JSON that is too long for its one line.
+pub(super) fn has_long_json(value: &Value) -> bool {
+    Marked::of(value).is_some_and(|text| text.len() > WIDTH && long_line::json_lines(&text).is_some())
+}
+
+/// One line of a [`Marked`] multi-line string: as it is, or quoted if it would hide something.
 pub(super) fn line(text: &str) -> String {
     let looks_quoted = text.trim_start().starts_with('"') && text.ends_with('"') && !text.starts_with(' ');
-    if looks_quoted || text.ends_with(' ') || text.chars().any(is_hidden) {
+    let hides = Marked::pieces(text).any(|(is_marker, piece)| !is_marker && piece.chars().any(is_hidden));
+    if looks_quoted || text.ends_with(' ') || hides {
         quoted(text)
     } else {
-        text.to_owned()
+        Marked::pieces(text).map(|(_, piece)| piece).collect()
     }
 }
 
@@ -103,11 +151,18 @@ pub(super) fn key(encoded: &str) -> String {
 pub(crate) fn name(name: &str) -> String {
     let is_word = name.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_')
         && name.chars().all(|letter| letter.is_ascii_alphanumeric() || "_-./".contains(letter));
-    if is_word { name.to_owned() } else { quoted(name) }
+    if is_word { name.to_owned() } else { format!("\"{}\"", escaped(name)) }
 }
 
-fn quoted(text: &str) -> String {
-    format!("\"{}\"", escaped(text))
+/// A [`Marked`] string, or a part of one, in quotes.
+pub(super) fn quoted(text: &str) -> String {
+    let piece = |(is_marker, piece): (bool, &str)| if is_marker { piece.to_owned() } else { escaped(piece) };
+    format!("\"{}\"", Marked::pieces(text).map(piece).collect::<String>())
+}
+
+/// The name of a reference. It may have quotes of its own, as in `db.host.split(",")`.
+pub(super) fn reference(name: &str) -> String {
+    name.split('"').map(escaped).collect::<Vec<_>>().join("\"")
 }
 
 fn escaped(text: &str) -> String {
@@ -122,8 +177,8 @@ fn escaped(text: &str) -> String {
     out
 }
 
-/// Whether a character is invisible, passes for a space, joins its neighbour or controls the terminal.
-fn is_hidden(letter: char) -> bool {
+/// Whether a character is invisible, passes for a space, joins its neighbour, controls the terminal or begins a marker.
+pub(super) fn is_hidden(letter: char) -> bool {
     if letter.is_ascii() {
         return letter.is_ascii_control();
     }
@@ -131,7 +186,7 @@ fn is_hidden(letter: char) -> bool {
     // the blank Braille pattern and the object replacement character count as printable there.
     is_invisible(letter)
         || letter.escape_debug().len() > 1
-        || matches!(letter, '\u{1100}'..='\u{11ff}' | '\u{2800}' | '\u{fffc}')
+        || matches!(letter, '\u{1100}'..='\u{11ff}' | '\u{2800}' | '\u{fffc}' | MARKER)
 }
 
 /// Names the code points in which two texts differ, if they might look the same: `a` and Cyrillic `а`.

@@ -1,10 +1,11 @@
 //! A plan, as text on stderr.
 
-use super::literal;
-use super::value_diff::{self, Entry, Line, Tone};
+use super::excerpt::{self, Extent};
+use super::value_diff::{self, Entry, Line};
+use super::{literal, partial_text};
 use crate::error::SourceText;
 use crate::ui::style::Styles;
-use crate::ui::text::{self, columns, fitted};
+use crate::ui::text::columns;
 use formwork_api::view::{self, Plan};
 use formwork_api::{PlanDiff, PropertyChange, SettingChange, SourcePlace};
 use formwork_diagnostics::clean;
@@ -14,8 +15,6 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-/// The maximum width of a value in a drift report.
-const VALUE_WIDTH: usize = 60;
 /// With more creates than this, their properties are left out.
 const MAX_DETAILED_CREATES: usize = 50;
 /// The size in bytes above which a plan is printed in parts.
@@ -44,7 +43,7 @@ const ACTIONS: [(&str, &str, &str); 10] = [
 pub(crate) struct Options<'a> {
     /// The template, if its locations do not name a file.
     pub(crate) source: Option<&'a SourceText>,
-    /// Whether the properties of creates are shown however many there are.
+    /// Whether the properties of creates are shown however many there are, and values however long they are.
     pub(crate) all_properties: bool,
 }
 
@@ -94,7 +93,7 @@ impl Change<'_> {
     /// The properties that it sets. An older agent sends only `diff`, and so does a create without placeholders.
     fn properties(&self) -> Vec<PropertyChange> {
         if let Some(properties) = &self.0.details.properties {
-            return properties.clone();
+            return properties.iter().map(partial_text::merged).collect();
         }
         let Some(PlanDiff { desired, current }) = &self.0.diff else { return Vec::new() };
         let current = current.as_ref().unwrap_or(&Value::Null);
@@ -161,6 +160,8 @@ fn render_in_parts(
         style,
         names_stacks: stacks.len() > 1,
         lists_creates: options.all_properties || creates <= MAX_DETAILED_CREATES,
+        extent: if options.all_properties { Extent::Whole } else { Extent::Excerpt },
+        is_cut: false,
         is_spaced: true,
     };
     for change in &shown {
@@ -176,6 +177,9 @@ fn render_in_parts(
             text,
             "\nThe properties of {creates} new resources are left out; `--all-properties` shows them."
         );
+    }
+    if page.is_cut {
+        text.push_str("\nParts of long values are left out; a plan with `--all-properties` shows them.\n");
     }
     if let Some(hash) = &planned.plan_hash {
         let _ = writeln!(text, "\nplan hash: {}", hash.style(style.quiet));
@@ -204,12 +208,16 @@ fn summary(changes: &[Change<'_>], settings: usize) -> String {
 }
 
 /// The text of a plan while it is written.
+#[expect(clippy::struct_excessive_bools, reason = "independent facts, not states")]
 struct Page<'a> {
     text: String,
     source: Option<&'a SourceText>,
     style: Styles,
     names_stacks: bool,
     lists_creates: bool,
+    extent: Extent,
+    /// Whether any part of a difference was left out.
+    is_cut: bool,
     /// Whether a blank line comes before the next change.
     is_spaced: bool,
 }
@@ -303,24 +311,20 @@ impl Page<'_> {
             let before = property.before.as_ref();
             let after = property.after.as_ref();
             let lines = match after {
-                Some(value) if is_new => value_diff::created(name, value, INDENT, width),
+                Some(value) if is_new => value_diff::added(name, value, (INDENT, width), self.extent),
                 _ => value_diff::changed(
                     Entry { name, before, after, unordered: property.unordered },
-                    INDENT,
-                    width,
+                    (INDENT, width),
+                    self.extent,
                 ),
             };
+            self.is_cut |= lines.iter().any(excerpt::is_cut);
             for (at, Line { tone, mut text }) in lines.into_iter().enumerate() {
                 if at == 0 {
                     text += &forces_replacement(property);
                     text += &self.place(columns(&text), property.place.as_ref());
                 }
-                let _ = match tone {
-                    Tone::Plain => writeln!(self.text, "{text}"),
-                    Tone::Removed => writeln!(self.text, "{}", text.style(self.style.error)),
-                    Tone::Added => writeln!(self.text, "{}", text.style(self.style.done)),
-                    Tone::Unchanged => writeln!(self.text, "{}", text.style(self.style.quiet)),
-                };
+                let _ = writeln!(self.text, "{}", text.style(tone.style(self.style)));
             }
         }
     }
@@ -342,14 +346,6 @@ fn forces_replacement(property: &PropertyChange) -> String {
         [path] if *path == property.name => "   forces replacement".to_owned(),
         paths => format!("   forces replacement: {}", clean(&paths.join(", "))),
     }
-}
-
-/// A value of a drift report on one line, cut where it is long.
-pub(crate) fn shown(value: &Value) -> String {
-    if *value == formwork_model::mask() {
-        return "(secret)".to_owned();
-    }
-    fitted(&text::json(value.to_string()), VALUE_WIDTH)
 }
 
 #[cfg(test)]
@@ -413,6 +409,32 @@ mod tests {
             ],
             "plan_hash": "abc",
         });
+        insta::assert_snapshot!(text(&planned, Options::default()));
+    }
+
+    #[test]
+    fn a_partly_known_string_has_a_marker_for_each_other_part() {
+        let (arn, secret) = (json!({ "unknown": "s/bucket.arn" }), json!({ "secret": "s/db.password" }));
+        let unknown = json!({ "$unknown": ["s/bucket.arn"] });
+        let policy = json!([
+            { "text": r#"{"Statement":[{"Action":["s3:GetObject"],"Effect":"Allow","Resource":""# }, arn,
+            { "text": r#"/${aws:username}/*"}],"Version":"2012-10-17"}"# },
+        ]);
+        let url = json!([{ "text": "pg://app:" }, secret, { "text": "@db" }]);
+        let planned = json!({ "changes": [
+            { "logical_id": "new", "resource_type": "t", "action": "create", "properties": [
+                { "name": "policy", "after": unknown, "partial_texts": { "": policy } },
+                { "name": "zone", "after": unknown, "partial_texts": { "": [{ "unknown": "s/a.zones.split(\",\").at(0)" }] } },
+                { "name": "forged", "after": "‹known after apply: s/bucket.arn›" },
+            ]},
+            { "logical_id": "old", "resource_type": "t", "action": "update", "properties": [
+                { "name": "config", "before": "a\nb\narn = 1\n", "after": unknown,
+                  "partial_texts": { "": [{ "text": "a\nb\narn = " }, arn, { "text": "\n" }] } },
+                { "name": "env", "before": { "NEW": "pg://app:canary@db", "SAME": { "$secret": 0 } },
+                  "after": { "NEW": { "$secret": 1 }, "SAME": { "$secret": 0 } },
+                  "partial_texts": { "/NEW": url, "/SAME": url } },
+            ]},
+        ]});
         insta::assert_snapshot!(text(&planned, Options::default()));
     }
 

@@ -1,9 +1,18 @@
 //! The difference between two values of a plan, down to the changed key, element or line.
 
 use super::diff::PATIENCE;
-use super::literal::{self, WIDTH, block, fitting, inline, is_multiline, is_secret, lookalikes, members};
+use super::excerpt::{self, Extent};
+use super::literal::{
+    self, JSON_NOTE, WIDTH, block, fitting, has_long_json, holds_secret, inline, is_multiline, is_secret,
+    lookalikes, members,
+};
+use super::long_line::{self, LONG, Stretch};
+use super::partial_text::Marked;
+use super::style::Styles;
 use super::text::columns;
+use formwork_api::PropertyChange;
 use formwork_model::{canonical, same};
+use owo_colors::Style;
 use serde_json::{Map, Value};
 use similar::{Algorithm, DiffTag, capture_diff_slices_deadline};
 use std::collections::HashMap;
@@ -20,6 +29,17 @@ pub(super) enum Tone {
     Removed,
     Added,
     Unchanged,
+}
+
+impl Tone {
+    pub(super) fn style(self, styles: Styles) -> Style {
+        match self {
+            Self::Plain => Style::new(),
+            Self::Removed => styles.error,
+            Self::Added => styles.done,
+            Self::Unchanged => styles.quiet,
+        }
+    }
 }
 
 /// One line of a difference, with its indentation.
@@ -45,29 +65,34 @@ pub(crate) fn name_width<'a>(names: impl Iterator<Item = &'a str>) -> usize {
     names.map(columns).filter(|width| *width <= NAME_WIDTH).max().unwrap_or(0)
 }
 
-/// The lines of a property of a new resource.
+/// The lines of a named value, in full.
 pub(crate) fn created(name: &str, value: &Value, indent: usize, width: usize) -> Vec<Line> {
-    let mut lines = Lines::default();
-    lines.all(Tone::Plain, indent, "", block(&padded(name, width), value, WIDTH.saturating_sub(indent)));
-    lines.0
+    added(name, value, (indent, width), Extent::Whole)
+}
+
+/// The lines of a property of a new resource.
+pub(super) fn added(name: &str, value: &Value, (indent, width): (usize, usize), extent: Extent) -> Vec<Line> {
+    let mut lines = Lines { all: Vec::new(), extent };
+    lines.all(
+        Tone::Plain,
+        indent,
+        "",
+        block(&padded(name, width), value, WIDTH.saturating_sub(indent), extent),
+    );
+    lines.limit(0, excerpt::PROPERTY);
+    lines.all
 }
 
 /// The lines of a property that changes; the first has its name.
-pub(super) fn changed(entry: Entry<'_>, indent: usize, width: usize) -> Vec<Line> {
-    let mut lines = Lines::default();
+pub(super) fn changed(entry: Entry<'_>, (indent, width): (usize, usize), extent: Extent) -> Vec<Line> {
+    let mut lines = Lines { all: Vec::new(), extent };
     lines.entry(entry, indent, width);
-    lines.0
+    lines.limit(0, excerpt::PROPERTY);
+    lines.all
 }
 
 fn padded(name: &str, width: usize) -> String {
     format!("{name}{}  ", " ".repeat(width.saturating_sub(columns(name))))
-}
-
-/// Whether two values are compared part by part.
-fn is_nested(old: &Value, new: &Value) -> bool {
-    members(old).is_some() && members(new).is_some()
-        || old.is_array() && new.is_array()
-        || old.is_string() && new.is_string() && (is_multiline(old) || is_multiline(new))
 }
 
 /// Runs of equal and of differing items, as ranges of the old and the new list.
@@ -91,12 +116,38 @@ fn runs<T: std::hash::Hash + Ord>(old: &[T], new: &[T]) -> Vec<(bool, Range<usiz
     runs
 }
 
-#[derive(Default)]
-struct Lines(Vec<Line>);
+struct Lines {
+    all: Vec<Line>,
+    extent: Extent,
+}
 
 impl Lines {
     fn push(&mut self, tone: Tone, indent: usize, text: &str) {
-        self.0.push(Line { tone, text: format!("{:indent$}{text}", "").trim_end_matches(' ').to_owned() });
+        let line = Line { tone, text: format!("{:indent$}{text}", "").trim_end_matches(' ').to_owned() };
+        self.all.push(if self.extent == Extent::Excerpt { excerpt::shortened(line) } else { line });
+    }
+
+    /// Counts the lines from the index `first` on that do not fit.
+    fn limit(&mut self, first: usize, room: excerpt::Room) {
+        if self.extent == Extent::Excerpt {
+            excerpt::limit(&mut self.all, first, room);
+        }
+    }
+
+    /// Whether two values are compared part by part.
+    fn is_nested(&self, old: &Value, new: &Value) -> bool {
+        let (Some(was), Some(is)) = (Marked::of(old), Marked::of(new)) else {
+            return members(old).is_some() && members(new).is_some() || old.is_array() && new.is_array();
+        };
+        let is_long = || was.len().min(is.len()) > LONG || Self::as_json(old, new).is_some();
+        !holds_secret(new)
+            && (is_multiline(old) || is_multiline(new) || self.extent == Extent::Excerpt && is_long())
+    }
+
+    /// Two strings of JSON with line breaks, if either is too long without.
+    fn as_json(old: &Value, new: &Value) -> Option<[String; 2]> {
+        let lines = |value: &Value| long_line::json_lines(&Marked::of(value)?);
+        (has_long_json(old) || has_long_json(new)).then(|| Some([lines(old)?, lines(new)?])).flatten()
     }
 
     fn all(&mut self, tone: Tone, indent: usize, sign: &str, lines: impl IntoIterator<Item = String>) {
@@ -115,22 +166,28 @@ impl Lines {
     /// Removed lines, then added ones.
     fn swap(&mut self, indent: usize, old: Vec<String>, new: Vec<String>) {
         let note = lookalikes(&old.join("\n"), &new.join("\n"));
-        self.all(Tone::Removed, indent, "- ", old);
-        self.all(Tone::Added, indent, "+ ", new);
+        let room = if old.is_empty() || new.is_empty() { excerpt::VALUE } else { excerpt::SIDE };
+        for (tone, sign, lines) in [(Tone::Removed, "- ", old), (Tone::Added, "+ ", new)] {
+            let first = self.all.len();
+            self.all(tone, indent, sign, lines);
+            self.limit(first, room);
+        }
         self.all(Tone::Unchanged, indent, "  ", note);
     }
 
     fn entry(&mut self, Entry { name, before, after, unordered }: Entry<'_>, indent: usize, width: usize) {
         let lead = padded(name, width);
+        let secret = serde_json::json!({ PropertyChange::SECRET: null });
+        // The old value may have the same secret in it, not yet marked as one.
+        let before = before.map(|old| if after.is_some_and(holds_secret) { &secret } else { old });
         match (before, after) {
-            // The old value may be the same secret, not yet marked as one.
             (_, Some(new)) if is_secret(new) => {
                 return self.push(Tone::Plain, indent, &format!("{lead}(secret)"));
             }
             (Some(old), Some(new)) if same(old, new) => {
                 return self.push(Tone::Plain, indent, &format!("{lead}(unchanged, sent again)"));
             }
-            (Some(old), Some(new)) if is_nested(old, new) => {
+            (Some(old), Some(new)) if self.is_nested(old, new) => {
                 self.push(Tone::Plain, indent, name);
                 return self.nested(old, new, unordered, indent + 2);
             }
@@ -146,25 +203,74 @@ impl Lines {
         }
         self.push(Tone::Plain, indent, name);
         let room = WIDTH.saturating_sub(indent + 4);
-        let [old, new] = [before, after].map(|value| value.map(|it| block("", it, room)).unwrap_or_default());
+        let [old, new] =
+            [before, after].map(|value| value.map(|it| block("", it, room, self.extent)).unwrap_or_default());
         self.swap(indent + 2, old, new);
     }
 
     fn nested(&mut self, old: &Value, new: &Value, unordered: bool, indent: usize) {
         match (old, new) {
-            (Value::Object(old), Value::Object(new)) => self.object(old, new, indent),
+            (Value::Object(was), Value::Object(is)) if members(new).is_some() => self.object(was, is, indent),
             (Value::Array(old), Value::Array(new)) if unordered => self.set(old, new, indent),
             (Value::Array(old), Value::Array(new)) => self.list(old, new, indent),
-            (Value::String(old), Value::String(new)) => self.text(old, new, indent),
-            _ => {}
+            _ => self.strings(old, new, indent),
+        }
+    }
+
+    fn strings(&mut self, old: &Value, new: &Value, indent: usize) {
+        let first = self.all.len();
+        let [was, is] = [old, new].map(|value| Marked::of(value).unwrap_or_default());
+        match Self::as_json(old, new).filter(|_| self.extent == Extent::Excerpt) {
+            Some([was, is]) => {
+                self.push(Tone::Unchanged, indent + 2, JSON_NOTE);
+                self.text(&was, &is, indent);
+            }
+            None if is_multiline(old) || is_multiline(new) => self.text(&was, &is, indent),
+            None => self.characters(&was, &is, indent),
+        }
+        self.limit(first, excerpt::VALUE);
+    }
+
+    /// The differences between two long texts, each with the characters around it.
+    fn characters(&mut self, old: &str, new: &str, indent: usize) {
+        let stretches = long_line::stretches(old, new);
+        let last = stretches.len().saturating_sub(1);
+        for (at, stretch) in stretches.into_iter().enumerate() {
+            match stretch {
+                Stretch::Same(count) => self.unchanged(indent, count, " character"),
+                Stretch::Different(old, new) => {
+                    let [head, tail] = [at > 0, at < last].map(|is_cut| if is_cut { "…" } else { "" });
+                    let [old, new] =
+                        [old, new].map(|text| vec![format!("{head}{}{tail}", literal::quoted(text))]);
+                    self.swap(indent, old, new);
+                }
+            }
+        }
+    }
+
+    /// Lines that take the place of others. Long ones are compared by character.
+    fn changed_lines(&mut self, removed: &[&str], added: &[&str], indent: usize) {
+        let has_long = |lines: &[&str]| lines.iter().any(|line| line.len() > LONG);
+        if self.extent == Extent::Whole || !has_long(removed) || !has_long(added) {
+            let [old, new] =
+                [removed, added].map(|lines| lines.iter().map(|line| shown_line(line)).collect());
+            self.swap(indent, old, new);
+        } else if removed.len() == added.len() && removed.len() > 1 {
+            for (old, new) in removed.chunks(1).zip(added.chunks(1)) {
+                self.changed_lines(old, new, indent);
+            }
+        } else {
+            self.characters(&removed.concat(), &added.concat(), indent);
         }
     }
 
     fn object(&mut self, old: &Map<String, Value>, new: &Map<String, Value>, indent: usize) {
-        let room = WIDTH.saturating_sub(indent + 2);
+        let (room, extent) = (WIDTH.saturating_sub(indent + 2), self.extent);
         let only = |own: &Map<String, Value>, other: &Map<String, Value>| -> Vec<String> {
             let alone = own.iter().filter(|(key, _)| !other.contains_key(*key));
-            alone.flat_map(|(key, value)| block(&format!("{} = ", literal::key(key)), value, room)).collect()
+            alone
+                .flat_map(|(key, value)| block(&format!("{} = ", literal::key(key)), value, room, extent))
+                .collect()
         };
         let shared = || new.iter().filter_map(|(key, after)| Some((key, old.get(key)?, after)));
         let changed: Vec<_> = shared()
@@ -207,11 +313,13 @@ impl Lines {
 
     /// Elements that take the place of others. Large ones that correspond to each other are compared part by part.
     fn elements(&mut self, mut removed: &[&Value], mut added: &[(usize, &Value)], indent: usize) {
-        let room = WIDTH.saturating_sub(indent + 2);
+        let (room, extent) = (WIDTH.saturating_sub(indent + 2), self.extent);
         while let ([old, other_old @ ..], [(at, new), other_new @ ..]) = (removed, added)
-            && is_nested(old, new)
+            && self.is_nested(old, new)
             && !same(old, new)
-            && (fitting(old, room).is_none() || fitting(new, room).is_none())
+            && (fitting(old, room).is_none()
+                || fitting(new, room).is_none()
+                || members(new).is_none() && !new.is_array())
         {
             self.push(
                 Tone::Plain,
@@ -222,18 +330,22 @@ impl Lines {
             (removed, added) = (other_old, other_new);
         }
         // A value that has become a secret must not be shown beside it.
-        let hides = added.iter().any(|(_, new)| is_secret(new));
+        let hides = added.iter().any(|(_, new)| holds_secret(new));
         let old = removed.iter().flat_map(|old| match old {
             Value::String(_) if hides => vec!["(secret)".to_owned()],
-            _ => block("", old, room),
+            _ => block("", old, room, extent),
         });
-        self.swap(indent, old.collect(), added.iter().flat_map(|(_, new)| block("", new, room)).collect());
+        self.swap(
+            indent,
+            old.collect(),
+            added.iter().flat_map(|(_, new)| block("", new, room, extent)).collect(),
+        );
     }
 
     /// A line diff, with one line of context around each change.
     fn text(&mut self, old: &str, new: &str, indent: usize) {
         let [old, new] = [old, new].map(|text| text.split_inclusive('\n').collect::<Vec<_>>());
-        let shown = |line: &&str| literal::line(line.strip_suffix('\n').unwrap_or(line));
+        let shown = |line: &&str| shown_line(line);
         let runs = runs(&old, &new);
         let last = runs.len().saturating_sub(1);
         for (at, (is_equal, removed, added)) in runs.into_iter().enumerate() {
@@ -248,7 +360,7 @@ impl Lines {
                 self.all(Tone::Unchanged, indent, "  ", removed[tail..].iter().map(shown));
                 continue;
             }
-            self.swap(indent, removed.iter().map(shown).collect(), added.iter().map(shown).collect());
+            self.changed_lines(removed, added, indent);
         }
         let [had, has] = [old, new].map(|lines| lines.last().is_some_and(|line| line.ends_with('\n')));
         if had != has {
@@ -256,6 +368,10 @@ impl Lines {
             self.push(Tone::Plain, indent, note);
         }
     }
+}
+
+fn shown_line(line: &str) -> String {
+    literal::line(line.strip_suffix('\n').unwrap_or(line))
 }
 
 /// The items of one list that have no equal in the other, with their indexes.

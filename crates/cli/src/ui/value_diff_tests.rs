@@ -1,5 +1,4 @@
 use super::*;
-use formwork_api::PropertyChange;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use serde_json::json;
@@ -9,7 +8,7 @@ fn shown(before: Option<&Value>, after: Option<&Value>, unordered: bool) -> Stri
     let sent = serde_json::to_string(&PropertyChange::plain("p", before, after)).expect("JSON");
     let change: PropertyChange = serde_json::from_str(&sent).expect("a change");
     let entry = Entry { name: "p", before: change.before.as_ref(), after: change.after.as_ref(), unordered };
-    changed(entry, 0, 0).into_iter().map(|line| line.text + "\n").collect()
+    changed(entry, (0, 0), Extent::Excerpt).into_iter().map(|line| line.text + "\n").collect()
 }
 
 fn diff(before: &Value, after: &Value) -> String {
@@ -71,6 +70,51 @@ fn values_that_look_alike_read_differently() {
     insta::assert_snapshot!(text);
 }
 
+#[test]
+fn long_values_show_each_difference_and_count_the_rest() {
+    let line =
+        |first: &str, second: &str| format!("{0}{first}{0}{second}{0}", "日本語のテキスト".repeat(500));
+    let lines = |middle: String| format!("{}\n{middle}\nend\n", "y".repeat(3000));
+    let policy = |action: &str| {
+        let statement = json!({ "Effect": "Allow", "Action": [action, "s3:List"], "Resource": "arn:aws:s3:::a,{b}/*", "Condition": {} });
+        json!(json!({ "Version": "2012-10-17", "Statement": [statement] }).to_string())
+    };
+    let pairs = [
+        (json!("x".repeat(200_000) + "1"), json!("x".repeat(200_000) + "2")),
+        (json!(line("a", "")), json!(line("b", "inserted"))),
+        (json!(lines(line("a", ""))), json!(lines(format!("new\n{}", line("b", ""))))),
+        (json!([line("a", "")]), json!([line("", "")])),
+        (policy("s3:Get"), policy("s3:*")),
+    ];
+    insta::assert_snapshot!(pairs.iter().map(|(before, after)| diff(before, after)).collect::<String>());
+}
+
+#[test]
+fn too_many_differences_are_counted_and_still_tell_values_apart() {
+    let numbered = |word: &str, last: &str| {
+        let line = |at: usize| if at.is_multiple_of(2) { format!("{word} {at}") } else { at.to_string() };
+        (0..1200).map(line).chain([last.to_owned()]).collect::<Vec<_>>()
+    };
+    let shapes: [fn(Vec<String>) -> Value; 5] = [
+        |lines| json!(lines),
+        |lines| json!(lines.join("\n")),
+        |lines| json!(lines.join(&"-".repeat(100))),
+        |lines| json!(lines.concat()),
+        |lines| json!(json!(lines).to_string()),
+    ];
+    for shape in shapes {
+        let [before, one, two] =
+            [("old", "0"), ("new", "1"), ("new", "2")].map(|(word, last)| shape(numbered(word, last)));
+        for before in [Some(&before), None] {
+            let [one, two] = [&one, &two].map(|after| shown(before, Some(after), false));
+            assert!(one.len() < 20_000 && one.contains("left out") && one.contains("new 0"), "{one}");
+            assert_ne!(one, two);
+        }
+        let entry = Entry { name: "p", before: Some(&before), after: Some(&one), unordered: false };
+        assert!(changed(entry, (0, 0), Extent::Whole).iter().any(|line| line.text.contains("new 1198")));
+    }
+}
+
 /// Pieces of strings that are easy to confuse with each other, or with the plan's own notation.
 const PIECES: [&str; 40] = [
     "a",
@@ -116,7 +160,7 @@ const PIECES: [&str; 40] = [
 ];
 
 fn text(rng: &mut ChaCha8Rng) -> String {
-    let long = if rng.random_ratio(1, 8) { "x".repeat(120) } else { String::new() };
+    let long = if rng.random_ratio(1, 8) { "x".repeat(rng.random_range(120..320)) } else { String::new() };
     (0..rng.random_range(0..6)).fold(long, |text, _| text + PIECES[rng.random_range(0..PIECES.len())])
 }
 
@@ -182,7 +226,8 @@ fn the_text_tells_every_new_value_from_every_other() {
         let mut seen: HashMap<String, Option<String>> = HashMap::new();
         for after in &afters {
             let text = shown(before.as_ref(), after.as_ref(), false);
-            let is_visible = |letter: char| letter == '\n' || letter == '→' || (' '..='~').contains(&letter);
+            let is_visible =
+                |letter: char| letter == '\n' || "→…‹›".contains(letter) || (' '..='~').contains(&letter);
             assert!(text.chars().all(is_visible) && !text.contains(" \n"), "seed {seed}: {text:?}");
             let key = after.as_ref().map(canonical);
             let first = seen.entry(text.clone()).or_insert_with(|| key.clone());

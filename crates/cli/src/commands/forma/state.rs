@@ -9,7 +9,7 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{json, literal, plan, table, value_diff};
 use formwork_api::view::decode;
-use formwork_api::{FormaCommandKind, HttpMethod, PropertyChange, StateCommand, StateEntry, StateMove};
+use formwork_api::{FormaCommandKind, HttpMethod, StateCommand, StateEntry, StateMove};
 use formwork_client::forma::request;
 use formwork_client::project::id::Source;
 use formwork_diagnostics::clean;
@@ -141,7 +141,7 @@ fn format_entry(entry: &StateEntry) -> String {
         // Omit the attributes that only repeat an applied property.
         let members = members.filter(|(name, value)| known.get(*name) != Some(*value));
         let members: Vec<_> =
-            members.map(|(name, value)| (literal::name(name), with_secrets(value))).collect();
+            members.map(|(name, value)| (literal::name(name), literal::with_secrets(value))).collect();
         if members.is_empty() {
             continue;
         }
@@ -152,21 +152,4 @@ fn format_entry(entry: &StateEntry) -> String {
         }
     }
     text
-}
-
-/// Converts a value to the notation of plans, with masks shown as secrets.
-fn with_secrets(value: &Value) -> Value {
-    fn unmask(value: &mut Value) {
-        match value {
-            _ if *value == formwork_model::mask() => {
-                *value = serde_json::json!({ PropertyChange::SECRET: 0 });
-            }
-            Value::Array(items) => items.iter_mut().for_each(unmask),
-            Value::Object(members) => members.values_mut().for_each(unmask),
-            _ => {}
-        }
-    }
-    let mut value = PropertyChange::plain("", None, Some(value)).after.unwrap_or_default();
-    unmask(&mut value);
-    value
 }

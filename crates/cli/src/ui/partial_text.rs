@@ -1,0 +1,86 @@
+//! Strings of which a plan knows only parts. They are shown like other strings, with a marker for each other part.
+
+use super::literal;
+use formwork_api::PropertyChange;
+use serde_json::{Value, json};
+use std::borrow::Cow;
+
+/// The key of the object that stands for such a string, and holds its parts.
+pub(super) const PARTS: &str = "$parts";
+/// Begins a marker. It is escaped in values, so that none can pass for one.
+pub(super) const MARKER: char = '‹';
+/// Stands before and after each marker in a [`Marked`] string.
+pub(super) const FENCE: char = '\u{fdd0}';
+
+/// A property with its partly known strings in the place of their placeholders.
+pub(super) fn merged(property: &PropertyChange) -> PropertyChange {
+    let mut merged = property.clone();
+    for (pointer, parts) in std::mem::take(&mut merged.partial_texts) {
+        let Some(placeholder) = merged.after.as_mut().and_then(|after| after.pointer_mut(&pointer)) else {
+            continue;
+        };
+        match parts.as_array().map(Vec::as_slice) {
+            // An unchanged secret must stay equal to its old value.
+            _ if property.before.as_ref().is_some_and(|before| has(before, placeholder)) => {}
+            Some([only]) if only["unknown"].is_string() => {
+                *placeholder = json!({ PropertyChange::UNKNOWN: [only["unknown"]] });
+            }
+            Some([_, _, ..]) => *placeholder = json!({ PARTS: parts }),
+            _ => {}
+        }
+    }
+    merged
+}
+
+fn has(value: &Value, part: &Value) -> bool {
+    match value {
+        _ if value == part => true,
+        Value::Array(items) => items.iter().any(|item| has(item, part)),
+        Value::Object(members) => members.values().any(|member| has(member, part)),
+        _ => false,
+    }
+}
+
+/// Whether a value is a partly known string with a secret in it.
+pub(super) fn has_secret(value: &Value) -> bool {
+    value
+        .get(PARTS)
+        .and_then(Value::as_array)
+        .is_some_and(|parts| parts.iter().any(|it| it.get("secret").is_some()))
+}
+
+/// Strings in which each marker is between two [`FENCE`]s. A marker is ready to print, and has no line break.
+pub(super) struct Marked;
+
+impl Marked {
+    /// A string, or a partly known one; `None` for any other value.
+    pub(super) fn of(value: &Value) -> Option<Cow<'_, str>> {
+        if let Some(text) = value.as_str() {
+            return Some(Self::plain(text));
+        }
+        let part = |part: &Value| {
+            let marker = match ["text", "unknown", "secret"].map(|kind| part[kind].as_str()) {
+                [Some(text), ..] => return Self::plain(text).into_owned(),
+                [_, Some(name), _] => format!("known after apply: {}", literal::reference(name)),
+                [_, _, Some("")] => "secret".to_owned(),
+                [_, _, Some(name)] => format!("secret: {}", literal::reference(name)),
+                _ => "not shown".to_owned(),
+            };
+            format!("{FENCE}{MARKER}{marker}›{FENCE}")
+        };
+        Some(Cow::Owned(value.get(PARTS)?.as_array()?.iter().map(part).collect()))
+    }
+
+    /// A string without markers.
+    pub(super) fn plain(text: &str) -> Cow<'_, str> {
+        if !text.contains(FENCE) {
+            return Cow::Borrowed(text);
+        }
+        Cow::Owned(text.replace(FENCE, &format!("{FENCE}{MARKER}U+FDD0›{FENCE}")))
+    }
+
+    /// The texts and the markers of a string, each with whether it is a marker.
+    pub(super) fn pieces(text: &str) -> impl Iterator<Item = (bool, &str)> {
+        [false, true].into_iter().cycle().zip(text.split(FENCE))
+    }
+}
