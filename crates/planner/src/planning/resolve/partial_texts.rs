@@ -1,7 +1,8 @@
 //! Finds the known text around the unknown and secret parts of strings.
 //!
 //! If a string is only unknown, its text is safe to show: it will be shown in full once it is known. If it is secret, its
-//! text may be the secret itself, so it is shown only where it is certain that the secret is in another part.
+//! text may be the secret itself: a forma can declare a whole string secret, and that leaves no trace in its parts. A
+//! template cannot, so the text of its `sub` is shown unless the property is secret.
 
 use super::{RefValue, Resolver, SecretSource};
 use crate::planning::case::Case;
@@ -10,15 +11,13 @@ use crate::planning::draft::Draft;
 use crate::planning::request_index::Seen;
 use crate::{PartialText, TextPart};
 use formwork_model::{
-    Diagnostics, Formula, InputLeaf, InputPart, Json, Matching, Operand, Path, Planned, PlannedLeaf, Ref,
-    Step, Visibility, as_text,
+    Diagnostics, Formula, InputLeaf, InputPart, Matching, Operand, Path, Planned, PlannedLeaf, Ref, Step,
+    Visibility, as_text,
 };
 use std::cell::RefCell;
 
-/// Stands in a formula's preview for a part that is not known. It is a noncharacter, which texts do not contain.
+/// Stands in a formula's preview for a part that is not known. A text that has this noncharacter is not shown.
 const GAP: char = '\u{fdd0}';
-/// Begins the name of an operand that is secret.
-const SECRET: char = '\u{fdd1}';
 
 impl Draft<'_, '_> {
     /// The partly known strings of all declared resources, in the order of their rows.
@@ -72,75 +71,63 @@ impl Resolver<'_, '_> {
             PlannedLeaf::Secret(_) => (&[], true),
             PlannedLeaf::Kept(_) => return None,
         };
-        if is_secret && !self.has_public_text(parts, path) {
+        if let Some((formula, operands)) = Formula::of_inputs(parts) {
+            return if is_secret { None } else { self.previewed(&formula, operands, awaited) };
+        }
+        let is_template = self.world.stack(self.stack).matching == Matching::Label;
+        if is_secret && (!is_template || self.secrecy.hides_strings(path)) {
             return None;
         }
-        let shown = match Formula::of_inputs(parts) {
-            Some((formula, operands)) => {
-                previewed(&formula, operands.iter().map(|part| self.operand(part, awaited)).collect())?
-            }
-            None => joined(parts.iter().map(|part| match self.operand(part, awaited) {
-                Ok(value) => TextPart::Text(as_text(&value)),
-                Err(gap) => gap,
-            })),
-        };
+        let shown = joined(parts.iter().map(|part| self.shown_part(part, awaited)));
         // If no part is secret, the string is secret for another reason, such as the form that it is stored in.
         (!is_secret || shown.iter().any(|part| matches!(part, TextPart::Secret(_)))).then_some(shown)
     }
 
-    /// Whether the text of a secret string is certainly not a secret itself. Its property must not be secret. A template
-    /// has no other way to make text secret. A forma can wrap a whole string, which makes all its references secret.
-    fn has_public_text(&self, parts: &[InputPart], path: &Path) -> bool {
-        let is_clear = |part: &InputPart| matches!(part, InputPart::Ref(bound) if bound.reference.visibility == Visibility::Clear);
-        let is_template = self.world.stack(self.stack).matching == Matching::Label;
-        !self.secrecy.hides_strings(path) && (is_template || parts.iter().any(is_clear))
-    }
-
-    /// The value of a part, or the marker that stands for it.
-    fn operand(&self, part: &InputPart, awaited: &[Ref]) -> Result<Json, TextPart> {
+    fn shown_part(&self, part: &InputPart, awaited: &[Ref]) -> TextPart {
         let reference: &Ref = match part {
-            InputPart::Text(text) => return Ok(Json::from(&**text)),
-            InputPart::Secret { .. } => return Err(TextPart::Secret(String::new())),
+            InputPart::Text(text) => return TextPart::Text(text.to_string()),
+            InputPart::Secret { .. } => return TextPart::Secret(String::new()),
             InputPart::Ref(bound) => &bound.reference,
         };
-        if reference.visibility == Visibility::Opaque {
-            return Err(TextPart::Secret(reference.to_string()));
-        }
-        match self.known(reference) {
-            RefValue::Secret(_) => Err(TextPart::Secret(reference.to_string())),
-            RefValue::Value(value) if !awaited.contains(reference) => Ok(value),
-            RefValue::Value(_) | RefValue::Unknown => Err(TextPart::Unknown(reference.to_string())),
+        match (reference.visibility, self.known(reference)) {
+            (Visibility::Opaque, _) | (_, RefValue::Secret(_)) => TextPart::Secret(reference.to_string()),
+            (_, RefValue::Value(value)) if !awaited.contains(reference) => TextPart::Text(as_text(&value)),
+            _ => TextPart::Unknown(reference.to_string()),
         }
     }
-}
 
-/// The parts of a formula's result; `None` if that is not a string.
-fn previewed(formula: &Formula, operands: Vec<Result<Json, TextPart>>) -> Option<Vec<TextPart>> {
-    let name = |operand: &Result<Json, TextPart>| match operand {
-        Err(TextPart::Secret(name)) => format!("{SECRET}{name}"),
-        Err(TextPart::Unknown(name) | TextPart::Text(name)) => name.clone(),
-        Ok(value) => value.to_string(),
-    };
-    let names: Vec<String> = operands.iter().map(name).collect();
-    let operands: Vec<Operand> =
-        operands.into_iter().map(|operand| operand.map_or(Operand::Pending, Operand::Known)).collect();
-    let gaps = RefCell::new(Vec::new());
-    let mark = |description: &str| {
-        let mut gaps = gaps.borrow_mut();
-        gaps.push(match description.strip_prefix(SECRET) {
-            Some(name) => TextPart::Secret(name.replace(SECRET, "")),
-            None if description.contains(SECRET) => TextPart::Secret(String::new()),
-            None => TextPart::Unknown(description.to_owned()),
+    /// The parts of the result of a formula that has no secret; `None` if that is not a string.
+    fn previewed(&self, formula: &Formula, parts: &[InputPart], awaited: &[Ref]) -> Option<Vec<TextPart>> {
+        let references = parts.iter().map(|part| match part {
+            InputPart::Ref(bound) => Some(&*bound.reference),
+            InputPart::Text(_) | InputPart::Secret { .. } => None,
         });
-        format!("{GAP}{}{GAP}", gaps.len() - 1)
-    };
-    let preview = formula.preview(&operands, &|at| names.get(at).cloned().unwrap_or_default(), &mark);
-    let gaps = gaps.into_inner();
-    let part = |(at, piece): (usize, &str)| match at % 2 {
-        0 => Some(TextPart::Text(piece.to_owned())),
-        _ => gaps.get(piece.parse::<usize>().ok()?).cloned(),
-    };
-    preview.as_str()?.split(GAP).enumerate().map(part).collect::<Option<Vec<_>>>().map(joined)
+        let references: Vec<&Ref> = references.collect::<Option<_>>()?;
+        let operand = |reference: &&Ref| match self.known(reference).or_else(|| self.null_output(reference)) {
+            _ if awaited.contains(*reference) => Operand::Pending,
+            RefValue::Value(value) => Operand::Known(value),
+            RefValue::Secret(_) => Operand::Pending,
+            RefValue::Unknown => Operand::Missing,
+        };
+        let operands: Vec<Operand> = references.iter().map(operand).collect();
+        let gaps = RefCell::new(Vec::new());
+        let mark = |description: &str| {
+            let mut gaps = gaps.borrow_mut();
+            gaps.push(TextPart::Unknown(description.to_owned()));
+            format!("{GAP}{}{GAP}", gaps.len() - 1)
+        };
+        let name = |at: usize| references.get(at).map(ToString::to_string).unwrap_or_default();
+        let preview = formula.preview(&operands, &name, &mark);
+        let (pieces, gaps) = (preview.as_str()?.split(GAP), gaps.into_inner());
+        if pieces.clone().count() != 2 * gaps.len() + 1 {
+            return None;
+        }
+        let part = |(at, piece): (usize, &str)| match at % 2 {
+            0 => Some(TextPart::Text(piece.to_owned())),
+            _ => gaps.get(piece.parse::<usize>().ok()?).cloned(),
+        };
+        pieces.enumerate().map(part).collect::<Option<Vec<_>>>().map(joined)
+    }
 }
 
 /// The parts, with neighbouring texts joined and empty ones left out.
