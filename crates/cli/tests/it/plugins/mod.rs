@@ -47,6 +47,7 @@ pub(crate) mod real;
 mod round_trips;
 mod safeguards;
 mod secrets;
+mod shown_values;
 mod storm;
 mod talkative;
 #[cfg(feature = "terraform")]

@@ -1,7 +1,7 @@
 //! Write-only properties: their strings are secret, and otherwise they are properties like any other.
 
 use crate::plugins::formae::assert_not_in;
-use crate::plugins::reach::{World, reference};
+use crate::plugins::reach::{World, reference, resource};
 use crate::plugins::round_trips::assert_unchanged;
 use formwork_plugin_fake_cloud::{NAMED, RESOURCE};
 use serde_json::json;
@@ -10,6 +10,11 @@ use std::fs;
 /// A world whose schema, in the plugin and in the project, has these lines replaced.
 pub(crate) fn world_with(edits: &[(&str, &str)]) -> World {
     let world = World::new();
+    edit_schema(&world, edits);
+    world
+}
+
+fn edit_schema(world: &World, edits: &[(&str, &str)]) {
     let installed = world.home.data().join("plugins/fake-cloud/v0.1.0/schema/pkl/generic.pkl");
     let schema =
         edits.iter().fold(fs::read_to_string(&installed).expect("it is there"), |schema, (old, new)| {
@@ -18,7 +23,6 @@ pub(crate) fn world_with(edits: &[(&str, &str)]) -> World {
         });
     fs::write(installed, &schema).expect("it can be written");
     world.home.write("generic.pkl", schema);
-    world
 }
 
 const FIELDS: &str = "  password: String?
@@ -86,4 +90,27 @@ fn the_identifier_may_be_write_only() {
     world.home.run(&["extract", "out", "--secrets", "keep"]).ok();
     assert_unchanged(&world.home, "net.pkl", &[]);
     assert_unchanged(&world.home, "out/main.pkl", &[]);
+}
+
+#[test]
+fn a_string_that_is_declared_not_secret_is_shown_and_its_stored_digest_is_no_change() {
+    let old =
+        "writeOnly = true }\n  password: (String | formae.SecretValue)?\n}\n\n/// An object in a `Resource`";
+    let world = world_with(&[(old, &format!("createOnly = true; {old}"))]);
+    let write = |resources: &[(&str, &str)]| {
+        let declared = |(label, value): &(&str, &str)| resource(label, &format!("password = \"{value}\""));
+        let resources: String = resources.iter().map(declared).collect();
+        world.write("net.pkl", "net", &world.target("a", "token-1"), &resources);
+    };
+    write(&[("one", "first")]);
+    assert!(!world.apply("net.pkl", &[]).ok().shown().contains("\"first\""));
+
+    edit_schema(&world, &[(old, &format!("notSecret = true; {old}"))]);
+    assert_unchanged(&world.home, "net.pkl", &[]);
+    write(&[("one", "first"), ("two", "second")]);
+    let applied = world.apply("net.pkl", &[]).ok().shown();
+    assert!(applied.contains("1 to create · 2 unchanged") && applied.contains("\"second\""), "{applied}");
+    assert_unchanged(&world.home, "net.pkl", &[]);
+    assert!(world.home.run(&["eval", "net.pkl"]).ok().stdout.contains("password: second"));
+    assert!(world.home.run(&["extract", "--secrets", "keep"]).ok().stdout.contains("password = \"second\""));
 }
