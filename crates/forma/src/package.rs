@@ -27,6 +27,7 @@ static FILES: &[(&str, &str)] = files! {
     "formae.pkl"
     "internal/catalog.pkl"
     "internal/config.pkl"
+    "internal/documents.pkl"
     "internal/frames.pkl"
     "internal/instants.pkl"
     "internal/library.pkl"

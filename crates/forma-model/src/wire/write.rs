@@ -164,8 +164,13 @@ fn leaf(leaf: &ExprLeaf, strategy: &str, secrets: Secrets) -> Json {
     }
 }
 
+/// Whether a template has a secret's plaintext, or is a document that is secret as a whole.
 fn has_secret(parts: &[Part]) -> bool {
-    parts.iter().any(|part| matches!(part, Part::Secret(_)))
+    parts.iter().any(|part| match part {
+        Part::Secret(_) => true,
+        Part::Ref(it) => it.visibility == Visibility::Opaque && Formula::of_parts(parts).is_some(),
+        Part::Text(_) => false,
+    })
 }
 
 fn held(value: &Json, visibility: &str, strategy: &str) -> Json {

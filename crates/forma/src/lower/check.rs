@@ -88,6 +88,7 @@ impl Walk<'_, '_, '_> {
             let first = self.place_of_path(first);
             self.push_at(diagnostic.related("first here", first));
         }
+        self.check_names(forma);
         self.check_aliases(forma);
         self.check_references(forma, &mut suggest);
         self.check_credentials(forma);
@@ -266,7 +267,7 @@ impl Walk<'_, '_, '_> {
         }
     }
 
-    fn push_at(&mut self, diagnostic: Diagnostic) {
+    pub(super) fn push_at(&mut self, diagnostic: Diagnostic) {
         let place = self.place_of_path(&diagnostic.path);
         self.push(diagnostic.at(place));
     }

@@ -15,6 +15,8 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
         session: &'w mut Session<'s, 'ir>,
         request: &'w FormaRequest<'_>,
     ) -> Result<(Forma, Diagnostics), Stop> {
+        let leaks = super::leaks::Leaks::default();
+        session.guard_strings(Box::new(leaks.clone()));
         let root = session.module();
         let Some(contents) = session.find_property(root, CONTENTS)? else {
             return Err(Stop::Refused(FormaError::NotAForma));
@@ -27,6 +29,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
             contents,
             classes,
             sources: Sources::new(request.base),
+            leaks,
             found: Diagnostics::default(),
             reported: HashSet::new(),
             stacks: HashMap::new(),

@@ -6,6 +6,7 @@
 mod check;
 mod classes;
 mod contents;
+mod leaks;
 mod options;
 mod references;
 mod report;
@@ -178,6 +179,7 @@ struct Walk<'w, 's, 'ir> {
     contents: Handle,
     classes: Classes,
     sources: Sources,
+    leaks: leaks::Leaks,
     found: Diagnostics,
     /// The diagnostics already reported, since one error may be reached by several paths.
     reported: HashSet<(Option<formwork_model::Place>, String)>,

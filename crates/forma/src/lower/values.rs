@@ -105,6 +105,9 @@ impl Walk<'_, '_, '_> {
             self.report(at.span, DiagnosticCode::MisplacedExpression, message);
             return Lowered::null(at.span);
         }
+        if self.report_leak(text, at.span) {
+            return Lowered::null(at.span);
+        }
         Lowered::plain(text, at.span)
     }
 
@@ -126,11 +129,17 @@ impl Walk<'_, '_, '_> {
 
     /// Reads the key of an entry, which must be a string.
     fn key(&mut self, key: Handle, at: At) -> Result<Option<Arc<str>>, Stop> {
-        if let View::String(text) = self.session.view(key)? {
+        let (text, is_string) = match self.session.view(key)? {
+            View::String(text) => (text, true),
+            _ => (self.session.text_of(key)?.into(), false),
+        };
+        if let Some(message) = self.referring_name("A key", &text) {
+            self.report(at.span, DiagnosticCode::MisplacedExpression, message);
+        } else if is_string {
             return Ok(Some(text));
+        } else {
+            self.report(at.span, DiagnosticCode::WrongType, format!("The key `{text}` must be a string"));
         }
-        let shown = self.session.text_of(key)?;
-        self.report(at.span, DiagnosticCode::WrongType, format!("The key `{shown}` must be a string"));
         Ok(None)
     }
 
@@ -321,6 +330,8 @@ impl Walk<'_, '_, '_> {
             [property("value")?, property("visibility")?, property("strategy")?, property("isHashed")?];
         let mut lowered = if matches!(self.session.view(hashed)?, View::Bool(true)) {
             leaf(ExprLeaf::KeepPrevious, at.span)
+        } else if let Some(embedded) = self.session.find_property(value, "$embedded")? {
+            return self.embedded(embedded, at.span);
         } else {
             let held = text(self.session, held)?;
             self.text(&held, at)
@@ -336,11 +347,14 @@ impl Walk<'_, '_, '_> {
 
     /// Lowers a string with references.
     fn embedded(&mut self, value: Handle, span: Span) -> Result<Lowered, Stop> {
-        let template = self.session.property(value, "template")?;
+        let template = self.session.property(value, "$template")?;
         let template = text(self.session, template)?;
         let parts = references::parts(&template, &mut |envelope| self.enveloped(envelope));
         Ok(match parts {
-            Ok(value) => Lowered::new(value, span),
+            Ok(value) => {
+                self.check_embedded(&value, span);
+                Lowered::new(value, span)
+            }
             Err(message) => {
                 self.report(span, DiagnosticCode::InvalidExpression, message);
                 Lowered::null(span)

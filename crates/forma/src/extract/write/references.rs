@@ -97,8 +97,21 @@ impl Values<'_, '_> {
     }
 
     fn template(&mut self, parts: &[ObservedPart], shape: &TypeShape) -> WriteResult {
-        if !takes(shape, &[Kind::Embedded]) {
-            return Err(Unwritable::new("it is a string with references, which its type does not accept"));
+        if !takes(shape, &[Kind::Embedded, Kind::Reference]) {
+            if !takes(shape, &[Kind::Secret]) {
+                return Err(Unwritable::new(
+                    "it is a string with references, which its type does not accept",
+                ));
+            }
+            let Written { code, notes } = self.embedded(parts)?;
+            return Ok(Written { code: self.formae("value", code), notes });
+        }
+        self.embedded(parts)
+    }
+
+    fn embedded(&mut self, parts: &[ObservedPart]) -> WriteResult {
+        if let Some(written) = self.formula(parts) {
+            return written;
         }
         let mut pieces = Vec::with_capacity(parts.len());
         let mut notes = Vec::new();
@@ -119,7 +132,7 @@ impl Values<'_, '_> {
     }
 
     /// Writes a reference as an expression, or returns the reason why it cannot be.
-    fn referred(&mut self, to: &Ref) -> Result<Written, String> {
+    pub(super) fn referred(&mut self, to: &Ref) -> Result<Written, String> {
         let named = |found: Option<&Symbol>, known: &Referents| found.map(|symbol| known.reference(*symbol));
         let (stack, type_name, label) = match &to.to {
             RefTarget::Stack(stack) => {

@@ -1,0 +1,100 @@
+//! Writes documents and operations on references.
+
+use super::ObservedPart;
+use super::tree::{ClassName, Code, Member, MemberKind, Piece};
+use super::values::{Unwritable, Values, WriteResult, Written};
+use formwork_model::{Formula, Function, Json, Part, Term};
+use std::sync::Arc;
+
+impl Values<'_, '_> {
+    /// Writes a template that is a formula; `None` for an ordinary one.
+    pub(super) fn formula(&mut self, parts: &[ObservedPart]) -> Option<WriteResult> {
+        let part = |part: &ObservedPart| match part {
+            ObservedPart::Text(text) => Part::Text(Arc::clone(text)),
+            ObservedPart::Reference(to) => Part::Ref(to.clone()),
+        };
+        let parts: Vec<Part> = parts.iter().map(part).collect();
+        let (formula, operands) = Formula::of_parts(&parts)?;
+        let mut writer = Writer { values: self, operands, notes: Vec::new() };
+        Some(writer.receiver(formula.term()).map(|code| Written { code, notes: writer.notes }))
+    }
+}
+
+struct Writer<'w, 'v, 'a> {
+    values: &'w mut Values<'v, 'a>,
+    operands: &'w [Part],
+    notes: Vec<String>,
+}
+
+impl Writer<'_, '_, '_> {
+    /// A term as something that has the methods of a reference.
+    fn receiver(&mut self, term: &Term) -> Result<Code, Unwritable> {
+        let code = self.term(term)?;
+        let is_string = matches!(code, Code::Text(_) | Code::Interpolated(_));
+        Ok(if is_string { self.values.formae("embed", code) } else { code })
+    }
+
+    fn term(&mut self, term: &Term) -> Result<Code, Unwritable> {
+        let (function, arguments) = match term {
+            Term::Literal(value) => return Ok(literal(value)),
+            Term::Operand(at) => {
+                let Some(Part::Ref(to)) = self.operands.get(*at) else { return Err(malformed()) };
+                let written = self.values.referred(to).map_err(Unwritable::new)?;
+                self.notes.extend(written.notes);
+                return Ok(written.code);
+            }
+            Term::Call(function, arguments) => (*function, arguments),
+        };
+        if let Some((receiver, rest)) = arguments.split_first().filter(|_| function.is_method()) {
+            let receiver = self.receiver(receiver)?;
+            return Ok(receiver.call(function.name(), self.terms(rest)?));
+        }
+        let mut codes = self.terms(arguments)?.into_iter();
+        Ok(match function {
+            Function::Text => Code::Interpolated(
+                codes
+                    .map(|it| if let Code::Text(text) = it { Piece::Text(text) } else { Piece::Code(it) })
+                    .collect(),
+            ),
+            Function::Array => listing(codes),
+            Function::Object => {
+                let mut members = Vec::new();
+                while let (Some(Code::Text(key)), Some(value)) = (codes.next(), codes.next()) {
+                    members.push((key, value));
+                }
+                mapping(members.into_iter())
+            }
+            _ => self.values.formae(function.name(), codes.next().ok_or_else(malformed)?),
+        })
+    }
+
+    fn terms(&mut self, terms: &[Term]) -> Result<Vec<Code>, Unwritable> {
+        terms.iter().map(|term| self.term(term)).collect()
+    }
+}
+
+fn malformed() -> Unwritable {
+    Unwritable::new("its expression is malformed")
+}
+
+fn literal(value: &Json) -> Code {
+    match value {
+        Json::Null => Code::Null,
+        Json::Bool(value) => Code::Bool(*value),
+        Json::Number(number) => {
+            number.as_i64().map_or_else(|| Code::Float(number.as_f64().unwrap_or_default()), Code::Int)
+        }
+        Json::String(text) => Code::text(text.as_str()),
+        Json::Array(items) => listing(items.iter().map(literal)),
+        Json::Object(members) => mapping(members.iter().map(|(key, it)| (key.as_str().into(), literal(it)))),
+    }
+}
+
+fn listing(items: impl Iterator<Item = Code>) -> Code {
+    Code::New(ClassName::BuiltIn("Listing"), items.map(|it| Member::from(MemberKind::Element(it))).collect())
+}
+
+fn mapping(members: impl Iterator<Item = (Arc<str>, Code)>) -> Code {
+    let members = members.map(|(key, value)| Member::from(MemberKind::Entry(key, value)));
+    Code::New(ClassName::BuiltIn("Mapping"), members.collect())
+}
