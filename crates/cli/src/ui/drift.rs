@@ -155,13 +155,16 @@ fn changes(text: &mut String, changes: &[DriftedProperty], values: Values, style
 fn differences(name: &str, both: [Option<&Value>; 2], width: usize) -> Vec<Line> {
     if let [Some(was), Some(is)] = both.map(short) {
         let note = literal::lookalikes(&was, &is).map(|note| format!("   {note}")).unwrap_or_default();
-        return vec![Line {
-            tone: Tone::Plain,
-            text: format!("      {}  {was} → {is}{note}", padded(name, width)),
-        }];
+        return vec![Line::new(Tone::Plain, format!("      {}  {was} → {is}{note}", padded(name, width)))];
+    }
+    if both[0] == both[1] {
+        return vec![Line::new(
+            Tone::Plain,
+            format!("      {}  (a secret in it changed)", padded(name, width)),
+        )];
     }
     let parts: Vec<(String, [Option<&Value>; 2])> = match both {
-        _ if both[0] == both[1] || both.iter().flatten().any(|value| **value == mask()) => Vec::new(),
+        _ if both.iter().flatten().any(|value| **value == mask()) => Vec::new(),
         [Some(Value::Object(was)), Some(Value::Object(is))] => {
             let keys = was.keys().chain(is.keys().filter(|key| !was.contains_key(*key)));
             keys.map(|key| (key.clone(), [was.get(key), is.get(key)])).collect()

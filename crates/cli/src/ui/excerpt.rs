@@ -49,7 +49,7 @@ pub(super) fn shortened(line: Line) -> Line {
         Tone::Unchanged => format!("‹{count} unchanged characters›"),
         _ => note(&format!("{count} characters"), &line.text[from..to]),
     };
-    Line { tone: line.tone, text: format!("{}{note}{}", &line.text[..from], &line.text[to..]) }
+    Line::new(line.tone, format!("{}{note}{}", &line.text[..from], &line.text[to..]))
 }
 
 /// Replaces the lines from the index `first` on that do not fit with a note.
@@ -64,16 +64,13 @@ pub(super) fn limit(lines: &mut Vec<Line>, first: usize, room: Room) {
         return;
     }
     let rest = lines.split_off(kept);
-    let counts: String = [(Tone::Removed, "removed"), (Tone::Added, "added")]
-        .into_iter()
-        .map(|(tone, word)| (rest.iter().filter(|line| line.tone == tone).count(), word))
-        .filter(|(count, _)| *count > 0 && *count < rest.len())
-        .map(|(count, word)| format!("{count} {word}"))
-        .collect::<Vec<_>>()
-        .join(", ");
-    let what = match counts.as_str() {
-        "" => format!("{} more lines", rest.len()),
-        counts => format!("{} more lines ({counts})", rest.len()),
+    let count: usize = rest.iter().map(|line| line.count).sum();
+    let of_tone = |tone| rest.iter().filter(|line| line.tone == tone).map(|line| line.count).sum::<usize>();
+    let what = match [Tone::Removed, Tone::Added].map(of_tone) {
+        [removed, added] if removed > 0 && added > 0 => {
+            format!("{count} more lines ({removed} removed, {added} added)")
+        }
+        _ => format!("{count} more lines"),
     };
     let hidden = rest.iter().map(|line| line.text.as_str()).collect::<Vec<_>>().join("\n");
     let tone =
@@ -84,7 +81,7 @@ pub(super) fn limit(lines: &mut Vec<Line>, first: usize, room: Room) {
         Tone::Plain | Tone::Unchanged => "",
     };
     let indent = hidden.len() - hidden.trim_start_matches(' ').len();
-    lines.push(Line { tone, text: format!("{:indent$}{sign}{}", "", note(&what, &hidden)) });
+    lines.push(Line { tone, count, text: format!("{:indent$}{sign}{}", "", note(&what, &hidden)) });
 }
 
 fn note(what: &str, hidden: &str) -> String {

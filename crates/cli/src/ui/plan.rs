@@ -319,7 +319,7 @@ impl Page<'_> {
                 ),
             };
             self.is_cut |= lines.iter().any(excerpt::is_cut);
-            for (at, Line { tone, mut text }) in lines.into_iter().enumerate() {
+            for (at, Line { tone, mut text, .. }) in lines.into_iter().enumerate() {
                 if at == 0 {
                     text += &forces_replacement(property);
                     text += &self.place(columns(&text), property.place.as_ref());

@@ -47,6 +47,14 @@ impl Tone {
 pub(crate) struct Line {
     pub(super) tone: Tone,
     pub(crate) text: String,
+    /// The number of lines that it stands for: one, unless it is a note about lines that are left out.
+    pub(super) count: usize,
+}
+
+impl Line {
+    pub(super) fn new(tone: Tone, text: String) -> Self {
+        Self { tone, text, count: 1 }
+    }
 }
 
 /// A named value before and after.
@@ -123,7 +131,7 @@ struct Lines {
 
 impl Lines {
     fn push(&mut self, tone: Tone, indent: usize, text: &str) {
-        let line = Line { tone, text: format!("{:indent$}{text}", "").trim_end_matches(' ').to_owned() };
+        let line = Line::new(tone, format!("{:indent$}{text}", "").trim_end_matches(' ').to_owned());
         self.all.push(if self.extent == Extent::Excerpt { excerpt::shortened(line) } else { line });
     }
 
