@@ -87,6 +87,9 @@ pub struct StackOutputs {
     /// The id of the project directory that owns the stack, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source_project: Option<String>,
+    /// The environment of that project which the stack belongs to, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source_environment: Option<String>,
     /// The forma that last changed the stack: relative to that directory, and otherwise absolute.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source_file: Option<String>,

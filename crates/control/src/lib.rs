@@ -39,6 +39,7 @@ mod control;
 mod conventions;
 mod deploy;
 mod engine;
+mod environment;
 mod error;
 mod finish;
 mod forma;
@@ -73,6 +74,7 @@ pub use deploy::{
     ChangeDetails, Decisions, DeniedAction, DriftChange, DriftFound, PlanChange, PlanDiff, PropertyChange,
     ResourceDrift,
 };
+pub use environment::EnvironmentName;
 pub use error::{ControlError, Refusal};
 pub use forma::lookups::LookUp;
 pub use forma::outputs::StackOutputs;

@@ -7,7 +7,7 @@ use super::cascade::CascadedChange;
 use super::plan::stack_labels;
 use super::stacks::{NamedStack, StackDoc};
 use crate::deploy::Consent;
-use crate::{ApplyForma, ControlError};
+use crate::{ApplyForma, ControlError, EnvironmentName};
 use formwork_forma_model::Forma;
 use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Mode, Path, Plan, WireCode};
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,7 @@ const MAX_FILE: usize = 4096;
 pub struct Origin {
     project: Option<String>,
     file: Option<String>,
+    environment: Option<EnvironmentName>,
     take_over: bool,
 }
 
@@ -38,7 +39,13 @@ impl Origin {
         if file.as_ref().is_some_and(|file| file.len() > MAX_FILE) {
             return Err(ControlError::validation(format!("`SourceFile` is longer than {MAX_FILE} bytes")));
         }
-        Ok(Self { project, file, take_over })
+        Ok(Self { project, file, environment: None, take_over })
+    }
+
+    /// The same origin, for a request that is made for an environment of the project.
+    #[must_use]
+    pub fn in_environment(self, environment: Option<EnvironmentName>) -> Self {
+        Self { environment, ..self }
     }
 
     /// Why a string cannot be a project's id, as the end of a sentence.
@@ -71,49 +78,62 @@ impl Origin {
     /// [`check`](Self::check) for stacks that a request changes indirectly: by a cascade, or by moving a resource out.
     /// Those are applied from other files anyway, so only their project counts, and in either mode.
     pub(super) fn check_reached(&self, stacks: &[StackDoc]) -> Result<Vec<Diagnostic>, ControlError> {
-        let owned =
-            |stack: &&StackDoc| stack.source_project.is_some() && stack.source_project != self.project;
+        let owned = |stack: &&StackDoc| {
+            stack.source_project.is_some() && stack.source_project != self.project
+                || self.other_environment(stack).is_some()
+        };
         let stacks: Vec<StackDoc> = stacks.iter().filter(owned).cloned().collect();
         let hint = "this plan changes resources of that stack; pass `--take-over` to allow it";
-        self.findings(Mode::Reconcile, &stacks, None, hint)
+        self.findings(Mode::Reconcile, &stacks, None, [hint; 2])
     }
 
     /// Warnings for the stacks that were last applied from somewhere else. A destroy counts as a reconcile.
     ///
     /// # Errors
-    /// `VALIDATION_FAILED` if a reconcile names a stack of another project and does not take it over.
+    /// `VALIDATION_FAILED` if a reconcile names a stack of another project, or any request one of another environment,
+    /// and does not take it over.
     pub(super) fn check(
         &self,
         mode: Mode,
         stacks: &[StackDoc],
         forma: Option<&Forma>,
     ) -> Result<Vec<Diagnostic>, ControlError> {
-        let hint = if forma.is_some() {
-            "give this stack another label, or pass `--take-over` if it is the same stack"
+        let hints = if forma.is_some() {
+            [
+                "give this stack another label, or pass `--take-over` if it is the same stack",
+                "make the stack's label depend on a variable that differs between the environments, or pass \
+                 `--take-over` to move the stack",
+            ]
         } else {
-            "run this command in that project, or pass `--take-over`"
+            [
+                "run this command in that project, or pass `--take-over`",
+                "run this command in that environment, or pass `--take-over`",
+            ]
         };
-        self.findings(mode, stacks, forma, hint)
+        self.findings(mode, stacks, forma, hints)
     }
 
+    /// The hints are for a stack of another project, and for one of another environment.
     fn findings(
         &self,
         mode: Mode,
         stacks: &[StackDoc],
         forma: Option<&Forma>,
-        hint: &str,
+        [project_hint, environment_hint]: [&str; 2],
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let mut errors = Diagnostics::default();
         let mut warnings = Vec::new();
+        let mut owner = "project";
         for stack in stacks {
             let Some(message) = self.difference(mode, stack) else { continue };
             let path = forma.and_then(|forma| declared_at(forma, &stack.label));
             let place = forma.zip(path).and_then(|(forma, path)| forma.source_map.place(path));
             let code = DiagnosticCode::AmbiguousName;
             let path = path.cloned().unwrap_or_default();
-            let is_foreign =
-                self.project.as_ref().zip(stack.source_project.as_ref()).is_some_and(|(a, b)| a != b);
-            if is_foreign && mode == Mode::Reconcile && !self.take_over {
+            let is_elsewhere = self.other_environment(stack).is_some();
+            if (is_elsewhere || self.is_foreign(stack) && mode == Mode::Reconcile) && !self.take_over {
+                let hint = if is_elsewhere { environment_hint } else { project_hint };
+                owner = if is_elsewhere { "environment" } else { owner };
                 errors.push(
                     Diagnostic::error(code, path, message)
                         .refined(ErrorCode::StackAppliedElsewhere)
@@ -129,19 +149,46 @@ impl Origin {
             }
         }
         if errors.has_errors() {
-            let error = ControlError::validation("Another project owns the stack. Nothing was changed.");
+            let error =
+                ControlError::validation(format!("Another {owner} owns the stack. Nothing was changed."));
             return Err(error.with_diagnostics(errors.errors().cloned()));
         }
         Ok(warnings)
     }
 
+    /// Whether this origin and a stack both have a project, and not the same one.
+    fn is_foreign(&self, stack: &StackDoc) -> bool {
+        self.project.as_ref().zip(stack.source_project.as_ref()).is_some_and(|(a, b)| a != b)
+    }
+
+    /// The environment of a stack of this project, if the request is for another one or for none. A request that names
+    /// neither a project nor an environment is not restricted.
+    fn other_environment<'s>(&self, stack: &'s StackDoc) -> Option<&'s EnvironmentName> {
+        let is_restricted = (self.project.is_some() || self.environment.is_some()) && !self.is_foreign(stack);
+        stack.source_environment.as_ref().filter(|it| is_restricted && self.environment.as_ref() != Some(it))
+    }
+
+    /// The environment that a stack has after this origin has applied it. The first apply for an environment claims the
+    /// stack even if nothing else changes, since the next might be another environment's.
+    pub(super) fn environment_after(&self, mode: Mode, stack: &StackDoc) -> Option<EnvironmentName> {
+        if self.take_over && mode == Mode::Reconcile {
+            return self.environment.clone();
+        }
+        let claimed = self.environment.as_ref().filter(|_| !self.is_foreign(stack));
+        stack.source_environment.as_ref().or(claimed).cloned()
+    }
+
     /// A message that says where a stack was applied from, if that differs from this origin. A patch is usually a
     /// separate file, so only its project counts.
     fn difference(&self, mode: Mode, stack: &StackDoc) -> Option<String> {
+        let label = &stack.label;
+        if let Some(other) = self.other_environment(stack) {
+            let own = self.environment.as_ref().map(|own| format!(", not to `{own}`")).unwrap_or_default();
+            return Some(format!("The stack `{label}` belongs to the environment `{other}`{own}"));
+        }
         if self.project.is_none() && self.file.is_none() {
             return None;
         }
-        let label = &stack.label;
         match (
             stack.source_project.as_ref().filter(|owner| self.project.as_ref() != Some(owner)),
             &stack.source_file,
@@ -169,6 +216,7 @@ impl Origin {
     pub(super) fn has_applied(&self, stack: &StackDoc) -> bool {
         self.file.is_some()
             && self.file == stack.source_file
+            && self.other_environment(stack).is_none()
             && (self.project.is_none() || self.project == stack.source_project)
     }
 
@@ -292,6 +340,35 @@ mod tests {
                 (owner, Some("other.pkl"))
             );
         }
+    }
+
+    #[test]
+    fn a_stack_belongs_to_the_first_environment_that_applies_it() {
+        let of = |project, name: Option<&str>, take_over| {
+            origin(project, None, take_over)
+                .in_environment(name.map(|it| EnvironmentName::new(it).expect("valid")))
+        };
+        let dev = of(Some("a"), Some("dev"), false);
+        let mut stack = applied_from(&dev);
+        assert_eq!(of(Some("b"), Some("dev"), false).environment_after(Mode::Patch, &stack), None);
+        stack.source_environment = dev.environment_after(Mode::Patch, &stack);
+        for (project, name, take_over, mode, expected) in [
+            (Some("a"), Some("dev"), false, Mode::Reconcile, Some("dev")),
+            (Some("a"), Some("prod"), false, Mode::Reconcile, None),
+            (Some("a"), Some("prod"), false, Mode::Patch, None),
+            (Some("a"), None, false, Mode::Reconcile, None),
+            (None, Some("prod"), false, Mode::Reconcile, None),
+            (None, None, false, Mode::Reconcile, Some("dev")),
+            (Some("b"), Some("prod"), false, Mode::Patch, Some("dev")),
+            (Some("a"), Some("prod"), true, Mode::Patch, Some("dev")),
+            (Some("a"), Some("prod"), true, Mode::Reconcile, Some("prod")),
+        ] {
+            let origin = of(project, name, take_over);
+            let checked = origin.check(mode, std::slice::from_ref(&stack), None);
+            let after = checked.ok().and_then(|_| origin.environment_after(mode, &stack));
+            assert_eq!(after.as_ref().map(EnvironmentName::as_str), expected, "{origin:?} as {mode:?}");
+        }
+        assert!(of(Some("a"), Some("prod"), false).check_reached(&[stack]).is_err());
     }
 
     #[test]

@@ -34,6 +34,8 @@ pub struct StackOutputs {
     pub unavailable: Vec<String>,
     /// The id of the project directory that owns the stack.
     pub source_project: Option<String>,
+    /// The environment of that project which the stack belongs to.
+    pub source_environment: Option<String>,
     /// The forma of the last reconcile that changed the stack.
     pub source_file: Option<String>,
 }
@@ -312,6 +314,7 @@ impl State {
                     values: IndexMap::new(),
                     unavailable: Vec::new(),
                     source_project: record.doc.source_project,
+                    source_environment: record.doc.source_environment.map(|name| name.to_string()),
                     source_file: record.doc.source_file,
                 };
                 for (name, stored) in record.doc.outputs {

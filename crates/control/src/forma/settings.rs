@@ -85,6 +85,11 @@ impl SettingChange {
         if before.source_project != after.source_project {
             value("project", "", [before, after].map(|doc| doc.source_project.clone().map(Json::from)), None);
         }
+        if before.source_environment != after.source_environment {
+            let names =
+                [before, after].map(|doc| doc.source_environment.as_ref().map(|it| it.as_str().into()));
+            value("environment", "", names, None);
+        }
         let (old, new) = (before.safeguards, after.safeguards);
         for (name, flags) in [("protect", [old.protect, new.protect]), ("retain", [old.retain, new.retain])] {
             if flags[0] != flags[1] {

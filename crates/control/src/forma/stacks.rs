@@ -6,7 +6,7 @@ use super::guests::GuestVersion;
 use super::settings::SettingChange;
 use crate::access::stacks::stack_request;
 use crate::query::Query;
-use crate::{ApplyForma, ControlError, Principal, access};
+use crate::{ApplyForma, ControlError, EnvironmentName, Principal, access};
 use formwork_engine::Ending;
 use formwork_forma_model::{Forma, Safeguards, Stack, stack_id};
 use formwork_model::{
@@ -48,6 +48,9 @@ pub(crate) struct StackDoc {
     /// The id of the project of formae that owns it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) source_project: Option<String>,
+    /// The environment of that project which it belongs to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) source_environment: Option<EnvironmentName>,
     /// The forma of the last reconcile that changed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) source_file: Option<String>,
@@ -95,6 +98,7 @@ impl StackDoc {
             policy_author: before.policy_author,
             guest_of,
             source_project: before.source_project,
+            source_environment: before.source_environment,
             source_file: before.source_file,
             source_inputs: before.source_inputs,
             renamed_from: before.renamed_from,
@@ -318,6 +322,7 @@ impl FormaStacks {
                 after.source_inputs = self.inputs_digest(forma);
                 after.lookups = super::lookups::kept(forma);
             }
+            after.source_environment = request.origin.environment_after(mode, &before);
             let changes = SettingChange::of_stack(&before, &after, shared, place);
             let is_same_origin =
                 before.source_file == after.source_file && before.source_inputs == after.source_inputs;

@@ -156,6 +156,7 @@ impl State {
         let empty = |label: &str| StackDoc { label: label.to_owned(), ..StackDoc::default() };
         let arrived = docs.entry(to.stack.to_owned()).or_insert_with(|| StackDoc {
             source_project: origin.project().map(str::to_owned).or(left.source_project),
+            source_environment: left.source_environment,
             ..empty(to.stack)
         });
         if is_last {

@@ -124,6 +124,7 @@ impl Formations {
                 resolved_parameters: resolved_parameters(&checked.template, &supplied),
             };
             let doc = FormationDoc::creating(&request.name, request.metadata, pending);
+            let doc = FormationDoc { environment: self.environment.clone(), ..doc };
             let record = doc.insert(&stack, &project);
             let start = StartOperation {
                 principal: p,
@@ -166,6 +167,7 @@ impl Formations {
             self.authoriser.permit(p, &existing.question("formations:UpdateFormation"), id.as_str()).await?;
         let p = &self.clear(p, &existing.project, Purpose::Apply, Some(id)).await?;
         check_metadata(request.metadata.as_ref().and_then(Option::as_ref))?;
+        let environment = self.claim(&existing.doc, request.take_over)?;
         self.deployer.demand_idle(p, &existing.id).await?;
         let input =
             self.formation_records.template_of(request.template, request.revision, Some(&existing)).await?;
@@ -192,6 +194,7 @@ impl Formations {
         let operation = OperationId::from(ids::mint("form_op"));
         let doc = FormationDoc {
             status: FormationStatus::Updating,
+            environment,
             metadata: request.metadata.unwrap_or_else(|| existing.doc.metadata.clone()),
             pending: Some(PendingDeploy {
                 operation: operation.clone(),

@@ -127,6 +127,7 @@ impl Formations {
         existing: &FormationRecord,
         take_over: bool,
     ) -> Result<PreparedPlan, ControlError> {
+        self.claim(&existing.doc, take_over)?;
         let rows = self.reader.rows(&existing.id).await?;
         let desired = nothing_desired(existing);
         let planning = plan(&PlanRequest {

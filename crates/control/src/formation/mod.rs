@@ -3,6 +3,7 @@
 mod deploy;
 mod destroy;
 mod discover;
+mod environment;
 mod former_ids;
 mod graph;
 mod history;
@@ -33,11 +34,11 @@ pub use source_lines::MaskedSource;
 pub use validate::{ValidateFormation, Validation};
 pub use view::FormationView;
 
-use crate::TypeCatalog;
 use crate::access::{Authoriser, ProjectRecords};
 use crate::blocking::BlockingPool;
 use crate::deploy::Deployer;
 use crate::services::Services;
+use crate::{EnvironmentName, TypeCatalog};
 use formwork_engine::Clock;
 use formwork_formation::Limits;
 use formwork_model::InstanceKey;
@@ -109,6 +110,7 @@ impl FormationViews {
 }
 
 /// Plans, creates, updates and deletes formations, and applies saved plans.
+#[derive(Clone)]
 pub struct Formations {
     projects: Arc<ProjectRecords>,
     authoriser: Arc<Authoriser>,
@@ -121,6 +123,8 @@ pub struct Formations {
     catalog: Arc<TypeCatalog>,
     key: InstanceKey,
     clock: Arc<dyn Clock>,
+    /// The environment that the requests are made for.
+    environment: Option<EnvironmentName>,
 }
 
 impl Formations {
@@ -144,6 +148,7 @@ impl Formations {
             catalog: services.catalog.clone(),
             key: services.key.clone(),
             clock: services.clock.clone(),
+            environment: None,
         }
     }
 }

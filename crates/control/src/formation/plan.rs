@@ -165,6 +165,9 @@ impl Formations {
             // The plan keeps this consent for the user who applies it.
             access::demand(p, &record.question("formations:UpdateFormation"))?;
         }
+        if let Some(record) = &existing {
+            self.claim(&record.doc, request.take_over)?;
+        }
         self.projects.demand_project(&project).await?;
         let input =
             self.formation_records.template_of(request.template, request.revision, existing.as_ref()).await?;

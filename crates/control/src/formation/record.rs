@@ -2,9 +2,9 @@
 //! appear anywhere in it.
 
 use super::former_ids::FormerIds;
-use crate::ControlError;
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
+use crate::{ControlError, EnvironmentName};
 use formwork_iam::Srn;
 use formwork_model::{
     Failure, InstanceKey, Json, OperationId, OperationKind, ProjectId, Sealed, StackId, WireCode,
@@ -73,6 +73,9 @@ pub(crate) struct FormationDoc {
     pub(crate) revision: u64,
     #[serde(default, skip_serializing_if = "FormerIds::is_empty")]
     pub(crate) former_ids: FormerIds,
+    /// The environment that it belongs to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) environment: Option<EnvironmentName>,
     /// The running deploy, if any.
     #[serde(default)]
     pub(crate) pending: Option<PendingDeploy>,
@@ -153,6 +156,7 @@ impl FormationDoc {
             error: None,
             revision: 0,
             former_ids: FormerIds::default(),
+            environment: None,
             pending: Some(pending),
         }
     }

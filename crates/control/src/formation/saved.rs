@@ -9,7 +9,7 @@ use super::record::{
 use crate::access::authorise::Permit;
 use crate::deploy::{Arrivals, Consent, Decisions, FinishedPlan, Purpose, Run, StartOperation};
 use crate::input::check_name;
-use crate::{ControlError, Principal, access, ids};
+use crate::{ControlError, EnvironmentName, Principal, access, ids};
 use formwork_model::{
     Digest, Failure, Json, OperationId, OperationKind, Plan, PlanHash, Row, RowState, Sealed, Secret,
     SecretSlots, SlotId, StackId, StackKey, Timestamp, WireCode, digest_of,
@@ -49,6 +49,12 @@ struct ApplyInputs {
     /// The places that it was made for, where they were not the recorded ones.
     #[serde(default)]
     places: Arrivals,
+    /// The environment that it was made for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    environment: Option<EnvironmentName>,
+    /// The environment that the formation had at planning time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    base_environment: Option<EnvironmentName>,
 }
 
 /// Inputs for saving a plan.
@@ -73,6 +79,8 @@ impl Formations {
             template: seal_template(&self.key, &owner, template),
             resolved_parameters,
             places,
+            environment: self.environment.clone(),
+            base_environment: existing.and_then(|record| record.doc.environment.clone()),
         };
         let seal = |slot: &SlotId, secret: &Secret<Json>| {
             self.key.seal(&aad(hash, slot), secret.expose().to_string().as_bytes())
@@ -171,6 +179,13 @@ impl Formations {
                 "The formation was deployed with another template since the plan was made. Plan again.",
             ));
         }
+        if request.environment.is_some() {
+            let is_unchanged = existing.doc.environment == request.base_environment;
+            self.in_environment(request.environment.clone()).claim(&existing.doc, is_unchanged).map_err(|_| {
+                let message = "Another environment has taken over the formation since the plan was made. Plan again.";
+                ControlError::new(WireCode::PlanOutdated, message)
+            })?;
+        }
         Ok(existing)
     }
 
@@ -190,6 +205,7 @@ impl Formations {
             let (saved, request) = self.saved(p, hash).await?;
             let permit = self.permit_apply(p, &saved, &request, name).await?;
             let p = &self.clear(p, &saved.project, Purpose::Apply, request.formation.as_ref()).await?;
+            self.demand_planned_here(request.environment.as_ref())?;
             let mut secrets = SecretSlots::new();
             for (slot, sealed) in &saved.slots {
                 secrets.insert(slot.clone(), self.open_slot(hash, slot, sealed)?);
@@ -274,6 +290,7 @@ impl Formations {
         let doc = FormationDoc {
             status: FormationStatus::Updating,
             pending: Some(pending),
+            environment: request.environment.or_else(|| existing.doc.environment.clone()),
             ..existing.doc.clone()
         };
         let record = doc.update(&stack, Some(existing.version));
@@ -300,7 +317,9 @@ impl Formations {
         let template = seal_template(&self.key, &stack, &template);
         let kind = OperationKind::Create;
         let pending = pending(operation, kind, template, request.resolved_parameters);
-        let record = FormationDoc::creating(name, None, pending).insert(&stack, &saved.project);
+        let doc =
+            FormationDoc { environment: request.environment, ..FormationDoc::creating(name, None, pending) };
+        let record = doc.insert(&stack, &saved.project);
         Ok(Destination { stack, rows: Vec::new(), record, kind })
     }
 

@@ -81,6 +81,12 @@ pub(super) const SOURCE_PROJECT: Parameter = Parameter {
     doc: "The id in the caller's `formwork.json`. A stack that another such project owns is not reconciled or destroyed. The forma's member `SourceFile` may name its file.",
 };
 
+pub(super) const SOURCE_ENVIRONMENT: Parameter = Parameter {
+    name: "source_environment",
+    kind: "string",
+    doc: "The environment in the caller's `formwork.json`. A stack or formation of another environment is not changed without `take_over`.",
+};
+
 pub(super) const TAKE_OVER: Parameter = Parameter {
     name: "take_over",
     kind: "boolean",
@@ -92,7 +98,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         Endpoint::new(Method::POST, "/commands", "submitCommand", "Apply or destroy a forma", post(submit))
             .tag("formae")
             .permission("stacks:ApplyStack")
-            .query([UNKNOWN_OUTCOMES, SOURCE_PROJECT, TAKE_OVER])
+            .query([UNKNOWN_OUTCOMES, SOURCE_PROJECT, SOURCE_ENVIRONMENT, TAKE_OVER])
             .body(reference("FormaCommand"))
             .form(command_form::schema())
             .answers(200, reference("FormaAnswer"))
@@ -161,7 +167,11 @@ pub(super) async fn run(app: App, principal: Principal, body: wire::FormaCommand
 pub(super) fn origin(query: &Query, forma: Option<&Json>) -> Result<Origin, ApiFailure> {
     let project = query.text(SOURCE_PROJECT.name).map(str::to_owned);
     let file = forma.and_then(|forma| forma["SourceFile"].as_str()).map(str::to_owned);
-    Ok(Origin::new(project, file, query.flag(TAKE_OVER.name, false)?)?)
+    Ok(Origin::new(project, file, query.flag(TAKE_OVER.name, false)?)?.in_environment(environment(query)?))
+}
+
+pub(super) fn environment(query: &Query) -> Result<Option<formwork_control::EnvironmentName>, ApiFailure> {
+    Ok(query.text(SOURCE_ENVIRONMENT.name).map(formwork_control::EnvironmentName::new).transpose()?)
 }
 
 pub(super) fn decisions(query: &Query) -> Result<Decisions, ApiFailure> {

@@ -1,5 +1,6 @@
 //! `/formations`: the routes of the template workflow.
 
+use super::formae::{SOURCE_ENVIRONMENT, environment};
 use super::{Answer, Id, Reading, detached, json, page};
 use crate::endpoint::{Endpoint, PAGING, Parameter};
 use crate::failure::ApiFailure;
@@ -63,7 +64,7 @@ const PLAN_HASH: Parameter = Parameter {
 const TAKE_OVER: Parameter = Parameter {
     name: "take_over",
     kind: "boolean",
-    doc: "Accept that a target now leads to another cluster, server or account than the one that has its resources.",
+    doc: "Accept that a target now leads to another cluster, server or account than the one that has its resources, or that the formation is of another environment.",
 };
 
 const ITEM: &str = "/formations/{formation_id}";
@@ -114,7 +115,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             route(Method::POST, "/formations/plan", "PlanFormation", "Plan a deploy", post(plan)),
             "PlanFormation",
         )
-        .query([STRICT, DESTROY, super::formae::UNKNOWN_OUTCOMES, TAKE_OVER])
+        .query([STRICT, DESTROY, super::formae::UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, TAKE_OVER])
         .body(reference("PlanFormation"))
         .answers(200, reference("PlanResult"))
         .refuses(&[400, 404, 409, 413, 502])
@@ -123,7 +124,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             route(Method::POST, "/formations", "CreateFormation", "Create a formation", post(create)),
             "CreateFormation",
         )
-        .query([WAIT])
+        .query([WAIT, SOURCE_ENVIRONMENT])
         .body(reference("CreateFormation"))
         .answers(201, reference("Formation"))
         .answers(202, reference("OperationAccepted"))
@@ -144,7 +145,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             route(Method::PUT, ITEM, "UpdateFormation", "Deploy a formation again", put(update)),
             "UpdateFormation",
         )
-        .query([WAIT, TAKE_OVER])
+        .query([WAIT, SOURCE_ENVIRONMENT, TAKE_OVER])
         .body(reference("UpdateFormation"))
         .answers(200, reference("Formation"))
         .answers(202, reference("OperationAccepted"))
@@ -154,7 +155,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             route(Method::DELETE, ITEM, "DeleteFormation", "Tear a formation down", delete(destroy)),
             "DeleteFormation",
         )
-        .query([WAIT, ADOPT, DISCARD, PLAN_HASH, TAKE_OVER])
+        .query([WAIT, ADOPT, DISCARD, PLAN_HASH, SOURCE_ENVIRONMENT, TAKE_OVER])
         .answers(200, reference("DeleteResult"))
         .answers(202, reference("OperationAccepted"))
         .refuses(&[400, 404, 409])
@@ -215,12 +216,10 @@ async fn plan(State(app): State<App>, Caller(principal): Caller, query: Query, r
     let reading = Reading::in_project(Gate::PlanFormation, app.options.formation_body);
     let body: PlanFormation = reading.read(&app, &principal, request).await?;
     let decisions = super::formae::decisions(&query)?;
+    let formations = app.control.formations().in_environment(environment(&query)?);
     if destroy {
-        let planned = app
-            .control
-            .formations()
-            .plan_deletion(&principal, &formation_to_delete(body)?, &decisions, take_over)
-            .await?;
+        let planned =
+            formations.plan_deletion(&principal, &formation_to_delete(body)?, &decisions, take_over).await?;
         return json(StatusCode::OK, &crate::plan_views::formation(planned));
     }
     let save = body.save.unwrap_or(false);
@@ -232,12 +231,11 @@ async fn plan(State(app): State<App>, Caller(principal): Caller, query: Query, r
     let sent = SentTemplate::of(body.template.as_ref());
     let plan = views::plan(body, take_over);
     let planned = if save {
-        let control = app.control.clone();
-        detached(async move { control.formations().save_plan(&principal, plan).await }).await
+        detached(async move { formations.save_plan(&principal, plan).await }).await
     } else if strict {
-        app.control.formations().plan_strictly(&principal, plan, &decisions).await.map_err(ApiFailure::from)
+        formations.plan_strictly(&principal, plan, &decisions).await.map_err(ApiFailure::from)
     } else {
-        app.control.formations().plan(&principal, plan).await.map_err(ApiFailure::from)
+        formations.plan(&principal, plan).await.map_err(ApiFailure::from)
     };
     let mut answer = crate::plan_views::formation(sent.quoted_in_failure(&app, planned).await?);
     sent.quote(&app, &mut answer).await;
@@ -260,8 +258,9 @@ async fn create(State(app): State<App>, Caller(principal): Caller, query: Query,
     let body: CreateFormation = reading.read(&app, &principal, request).await?;
     let sent = SentTemplate::of(Some(&body.template));
     let create = views::create(body)?;
-    let (control, asking) = (app.control.clone(), principal.clone());
-    let deploy = detached(async move { control.formations().create(&asking, create).await }).await;
+    let (formations, asking) =
+        (app.control.formations().in_environment(environment(&query)?), principal.clone());
+    let deploy = detached(async move { formations.create(&asking, create).await }).await;
     let deploy = sent.quoted_in_failure(&app, deploy).await?;
     deployed(&app, &principal, deploy, wait, StatusCode::CREATED).await
 }
@@ -279,8 +278,9 @@ async fn update(
     let body: UpdateFormation = reading.read(&app, &principal, request).await?;
     let sent = SentTemplate::of(body.template.as_ref());
     let update = views::update(body, query.flag(TAKE_OVER.name, false)?)?;
-    let (control, asking) = (app.control.clone(), principal.clone());
-    let deploy = detached(async move { control.formations().update(&asking, &id, update).await }).await;
+    let (formations, asking) =
+        (app.control.formations().in_environment(environment(&query)?), principal.clone());
+    let deploy = detached(async move { formations.update(&asking, &id, update).await }).await;
     let deploy = sent.quoted_in_failure(&app, deploy).await?;
     deployed(&app, &principal, deploy, wait, StatusCode::OK).await
 }
@@ -311,9 +311,10 @@ async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id, 
     let decisions = decisions(&query)?;
     let take_over = query.flag(TAKE_OVER.name, false)?;
     let approved = views::plan_hash(query.text(PLAN_HASH.name).map(str::to_owned))?;
-    let (control, asking) = (app.control.clone(), principal.clone());
+    let (formations, asking) =
+        (app.control.formations().in_environment(environment(&query)?), principal.clone());
     let deploy = detached(async move {
-        control.formations().delete_as_planned(&asking, &id.into(), &decisions, approved, take_over).await
+        formations.delete_as_planned(&asking, &id.into(), &decisions, approved, take_over).await
     })
     .await?;
     if !wait {

@@ -1,5 +1,6 @@
 //! `/plans`: plans that were kept, by their hash.
 
+use super::formae::{SOURCE_ENVIRONMENT, environment};
 use super::formations::{WAIT, deployed};
 use super::{Answer, Id, Reading, detached, json};
 use crate::endpoint::Endpoint;
@@ -31,7 +32,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .tag("formations")
         .permission("formations:UpdateFormation")
-        .query([WAIT])
+        .query([WAIT, SOURCE_ENVIRONMENT])
         .body(reference("ApplyPlan"))
         .answers(200, reference("Formation"))
         .answers(202, reference("OperationAccepted"))
@@ -63,9 +64,9 @@ async fn apply(
     let hash = hash(&id)?;
     let body: ApplyPlan =
         Reading::new(Gate::ApplyPlan(hash), app.options.body).read(&app, &principal, request).await?;
-    let (control, asking) = (app.control.clone(), principal.clone());
+    let (formations, asking) =
+        (app.control.formations().in_environment(environment(&query)?), principal.clone());
     let deploy =
-        detached(async move { control.formations().apply_plan(&asking, hash, body.name.as_deref()).await })
-            .await?;
+        detached(async move { formations.apply_plan(&asking, hash, body.name.as_deref()).await }).await?;
     deployed(&app, &principal, deploy, wait, StatusCode::OK).await
 }

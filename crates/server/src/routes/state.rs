@@ -1,6 +1,6 @@
 //! `/state` and `/outputs`: the state of formae, and the outputs of their stacks.
 
-use super::formae::{PROJECT, SOURCE_PROJECT, TAKE_OVER, applied, origin};
+use super::formae::{PROJECT, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, applied, origin};
 use super::{Answer, Reading, detached, json};
 use crate::endpoint::{Endpoint, Parameter};
 use crate::failure::ApiFailure;
@@ -49,7 +49,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .tag("formae")
         .permission("stacks:DestroyStack")
-        .query([SOURCE_PROJECT, TAKE_OVER])
+        .query([SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
         .body(reference("StateCommand"))
         .answers(200, reference("FormaAnswer"))
         .answers(202, reference("FormaAnswer"))
@@ -64,7 +64,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .tag("formae")
         .permission("stacks:ApplyStack")
-        .query([SOURCE_PROJECT, TAKE_OVER])
+        .query([SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
         .body(reference("StateMove"))
         .answers(200, reference("FormaAnswer"))
         .answers(202, reference("FormaAnswer"))
@@ -152,6 +152,7 @@ async fn outputs(State(app): State<App>, Caller(principal): Caller, query: Query
         let mut view = wire::StackOutputs::default();
         (view.stack, view.unavailable) = (found.stack, found.unavailable);
         (view.source_project, view.source_file) = (found.source_project, found.source_file);
+        view.source_environment = found.source_environment;
         view.outputs = found.values.into_iter().collect();
         view
     };
