@@ -260,6 +260,9 @@ pub struct ErrorMeta {
     /// The create whose outcome is unknown, by the name that `--adopt` and `--discard` take.
     #[serde(deserialize_with = "or_default")]
     pub unknown_outcome: Option<String>,
+    /// The native id of the object that a create found in its way.
+    #[serde(deserialize_with = "or_default")]
+    pub existing_id: Option<String>,
 }
 
 /// A resource that depends on one that would be replaced or deleted.

@@ -68,7 +68,7 @@ impl Operation {
 
     /// Handles the answer of the current attempt.
     fn conclude(&mut self, now: Timestamp, key: Key, answer: Answer) {
-        let answer = self.normalize_id(key, answer);
+        let answer = self.name_existing(key, self.normalize_id(key, answer));
         if code_of(&answer) == Some(Code::AlreadyExists) && self.release_taken_over(now, key) {
             return;
         }
@@ -112,6 +112,25 @@ impl Operation {
                 self.doubt(now, key, failure_of(answer), answered);
             }
         }
+    }
+
+    /// Adds the id of the object that is in a create's way to its failure, so that the user can import it. The provider
+    /// may name it, or the declaration may determine it.
+    fn name_existing(&self, key: Key, mut answer: Answer) -> Answer {
+        if let Answer::Failure { code: Code::AlreadyExists, failure, native_id } = &mut answer
+            && self.kind(key) == IntentKind::Create
+        {
+            let declared = self.intent(key).and_then(|intent| match &intent.lookup {
+                Lookup::ByNativeId(id) => Some(id),
+                _ => None,
+            });
+            if let Some(id) = native_id.as_ref().or(declared)
+                && let Some(meta) = failure.meta.get_or_insert_with(|| serde_json::json!({})).as_object_mut()
+            {
+                meta.insert("existing_id".to_owned(), id.as_str().into());
+            }
+        }
+        answer
     }
 
     /// Whether a replacement failed with `ALREADY_EXISTS`, and the plan has a fallback step for that.

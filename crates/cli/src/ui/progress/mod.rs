@@ -1,5 +1,6 @@
 //! Progress on stderr: live on a terminal, one line per event elsewhere.
 
+mod already_exists;
 mod bar;
 mod screen;
 mod unknown_outcome;
@@ -46,6 +47,7 @@ pub(crate) struct Progress {
     failures: Vec<String>,
     /// The creates whose outcome stayed unknown, by the names that `--adopt` and `--discard` take.
     unknown: Vec<String>,
+    existing: already_exists::Existing,
     /// Where the resources are declared, by type and label; read at the first failure.
     places: Option<HashMap<(String, String), String>>,
     /// The resources that are only removed from the state, for the steps that fail or are skipped; read with `places`.
@@ -112,6 +114,7 @@ impl Progress {
             bar: Bar::default(),
             failures: Vec::new(),
             unknown: Vec::new(),
+            existing: already_exists::Existing::default(),
             places: None,
             forgets: HashSet::new(),
             ticker,
@@ -121,6 +124,11 @@ impl Progress {
     /// Whether the view is drawn on a terminal, where it has a bar.
     pub(crate) fn is_live(&self) -> bool {
         self.mode == Mode::Live
+    }
+
+    /// Records whether the state is this machine's own, which the advice after a failure may mention.
+    pub(crate) fn set_local(&mut self, is_local: bool) {
+        self.existing.is_local = is_local;
     }
 
     /// Sets the steps that the bar counts. Call it before the first event.
@@ -136,6 +144,7 @@ impl Progress {
 
     /// Sets the steps whose source locations are shown with their failures.
     pub(crate) fn locate(&mut self, steps: Vec<PlannedStep>) {
+        self.existing.note_plan(&steps);
         // Labels are unique only within a stack, and calling a delete a forget would be the worse mistake.
         let named = |action: &str| -> HashSet<_> {
             let steps = steps.iter().filter(|step| step.action == action);
@@ -250,6 +259,7 @@ impl Progress {
                 let why = clean(&format!("{why}{place}"));
                 self.marked("✗", self.style.error, &format!("{subject}{took}  {why}"));
                 self.failures.push(subject.to_owned());
+                self.existing.note_failure(event);
                 self.unknown.extend(event.error.as_ref().and_then(unknown_outcome::name));
             }
         }
@@ -318,6 +328,10 @@ impl Progress {
         {
             // No step has failed, so nothing above says why. The message names the next command.
             return self.say(&Line::plain(clean(&format!("  {}: {}", error.code, error.message))));
+        }
+        let advice = if self.unknown.is_empty() { self.existing.advice() } else { Vec::new() };
+        for line in advice {
+            self.say(&Line::plain(clean(&line)));
         }
         if let Some(next) = next.filter(|_| !self.unknown.is_empty()) {
             for line in unknown_outcome::advice(&self.unknown, next) {

@@ -1,0 +1,63 @@
+//! Advice after a create that found its object in the way.
+
+use formwork_api::{OperationEvent, PlannedStep};
+use formwork_model::{EventAction, OperationErrorCode};
+
+/// The most resources that get a line of their own.
+const LISTED: usize = 10;
+
+/// The creates that failed with `ALREADY_EXISTS`.
+#[derive(Debug, Default)]
+pub(super) struct Existing {
+    /// Each resource's label, and the object's id if it is known.
+    found: Vec<(String, Option<String>)>,
+    is_template: bool,
+    /// Whether the state is this machine's own.
+    pub(super) is_local: bool,
+    /// Whether the plan is known, and has no resource that the state had.
+    was_empty: bool,
+}
+
+impl Existing {
+    pub(super) fn note_plan(&mut self, steps: &[PlannedStep]) {
+        self.was_empty = !steps.is_empty() && steps.iter().all(|step| step.physical_resource_id.is_none());
+    }
+
+    pub(super) fn note_failure(&mut self, event: &OperationEvent) {
+        let error = event.error.as_ref().filter(|it| it.code == OperationErrorCode::AlreadyExists.as_str());
+        // A replacement has an object already, so it cannot import another.
+        if let (Some(error), Some(label), EventAction::Create) = (error, &event.logical_id, event.action) {
+            self.found.push((label.clone(), error.known_meta().existing_id));
+            self.is_template = event.formation_id.starts_with("form_");
+        }
+    }
+
+    /// The lines that say how to import the objects. There are none if no create failed in this way.
+    pub(super) fn advice(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        if self.found.is_empty() {
+            return lines;
+        }
+        if self.is_local && self.was_empty {
+            lines.push("  note: this machine had no state for these resources. If the project was applied on another".to_owned());
+            lines.push(
+                "        machine, share that state: set `server` or `database` in `formwork.json`".to_owned(),
+            );
+        }
+        lines.push(
+            "  to manage an object that exists already, import it by adding to its resource:".to_owned(),
+        );
+        for (label, id) in self.found.iter().take(LISTED) {
+            let id = id.as_deref().unwrap_or("…");
+            lines.push(if self.is_template {
+                format!("    {label}: `import: {}`", serde_json::Value::from(id))
+            } else {
+                format!("    {label}: `formwork {{ importId = {} }}`", pkl_data::literal::plain(id))
+            });
+        }
+        lines.extend(
+            (self.found.len() > LISTED).then(|| format!("    and {} more", self.found.len() - LISTED)),
+        );
+        lines
+    }
+}
