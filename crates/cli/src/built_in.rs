@@ -99,7 +99,7 @@ pub(crate) fn has_name_or_namespace(name: &str) -> bool {
 /// The built-in plugins, for the host. A command that only reads must not create the data directory, so until that
 /// exists their files go into the user's cache.
 pub(crate) fn plugins(data_dir: &DataDir) -> BuiltInPlugins {
-    let data = data_dir.exists().then(|| data_dir.path().to_owned());
+    let data = data_dir.root().is_dir().then(|| data_dir.root().to_owned());
     let parents = data.into_iter().chain(formwork_client::settings::cache_directory());
     BuiltInPlugins {
         plugins: PLUGINS.iter().map(|(plugin, _)| *plugin).collect(),

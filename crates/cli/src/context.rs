@@ -4,7 +4,9 @@ use crate::error::CommandError;
 use crate::{args, built_in, log, ui};
 use formwork_client::context::{Context, Notice, Observer};
 use formwork_client::error::Overrun;
-use formwork_config::{EvalLimits, LogLevel};
+use formwork_client::project::Project;
+use formwork_config::{Environment, EvalLimits, LogLevel, name};
+use std::path::Path;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 static CONTEXT: LazyLock<Mutex<Context>> = LazyLock::new(|| {
@@ -19,6 +21,14 @@ pub(crate) fn configure(profile: Option<String>, eval_limits: EvalLimits) {
     ui::hint::set_profile(profile.as_deref());
     context.profile = profile;
     context.eval_limits = eval_limits;
+}
+
+/// Records the project of a path or of the working directory, with the environment of the flag or else of the variable.
+pub(crate) fn select_project(path: Option<&Path>, flag: Option<&str>) {
+    let variable = Environment::from_process().path(name::ENVIRONMENT);
+    let variable = variable.as_ref().map(|name| name.to_string_lossy());
+    let project = Project::select(path, flag.or(variable.as_deref()));
+    CONTEXT.lock().unwrap_or_else(PoisonError::into_inner).project = project.map(|found| found.map(Arc::new));
 }
 
 /// The context for a call of the library.

@@ -27,8 +27,16 @@ fn main() -> ExitCode {
     if let Some(exit) = built_in::serve_if_asked() {
         return exit;
     }
-    context::configure(None, args::scan_eval_limits(std::env::args_os()));
-    let parameters = |file: &Path| formwork_client::forma::parameters(&context::context(), file);
+    let scan = |flag| args::scan_flag(std::env::args_os(), flag);
+    context::configure(scan("profile"), args::scan_eval_limits(std::env::args_os()));
+    let parameters = |file: &Path| {
+        context::select_project(Some(file), scan("environment").as_deref());
+        if context::context().project().is_err() {
+            // The flag may turn out to be a property's.
+            context::select_project(Some(file), None);
+        }
+        formwork_client::forma::parameters(&context::context(), file)
+    };
     let invocation = match args::parse(std::env::args_os(), parameters) {
         Ok(invocation) => invocation,
         Err(error) => return exit::usage(&error),
@@ -37,6 +45,7 @@ fn main() -> ExitCode {
         Ok(code) => code.into(),
         Err(error) => {
             ui::error::print(&error);
+            commands::explain_project(&error);
             error.exit().into()
         }
     }

@@ -1,13 +1,15 @@
 //! The link between the library and the program that uses it: the program's choices, and the events that it receives.
 
-use crate::error::Overrun;
+use crate::error::{Overrun, ProjectError};
+use crate::named_state::NamedState;
+use crate::project_file::Project;
 use formwork_api::PluginSchema;
 use formwork_config::{DataDir, EvalLimits, LogLevel};
 use formwork_model::{Diagnostics, SourceMap};
 use formwork_plugin_host::BuiltInPlugins;
 use pkl_project::PackageId;
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 
@@ -22,6 +24,9 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 pub struct Context {
     /// The profile to connect with. `None` leaves the choice to the environment and the configuration file.
     pub profile: Option<String>,
+    /// The project that the program works in, which may name the state and variable files. If it could not be
+    /// [selected](Project::select), every call that depends on it fails with that error.
+    pub project: Result<Option<Arc<Project>>, ProjectError>,
     /// The limits for evaluating a forma. They override those of the environment and the project.
     pub eval_limits: EvalLimits,
     /// Lists the plugins that are compiled into the program, with the directories for their files.
@@ -36,10 +41,11 @@ pub struct Context {
 }
 
 impl Context {
-    /// Creates a context with no profile, no limits of its own and no built-in plugins.
+    /// Creates a context with no profile, no project, no limits of its own and no built-in plugins.
     pub fn new(observer: Arc<dyn Observer>) -> Self {
         Self {
             profile: None,
+            project: Ok(None),
             eval_limits: EvalLimits::default(),
             built_in: |_| BuiltInPlugins::default(),
             observer,
@@ -53,6 +59,24 @@ impl Context {
     #[must_use]
     pub fn with_lookups(self, lookups: &crate::forma::Lookups) -> Self {
         Self { lookups: lookups.clone(), ..self }
+    }
+
+    /// The project that the program works in, if any.
+    ///
+    /// # Errors
+    /// It could not be selected.
+    pub fn project(&self) -> Result<Option<&Project>, ProjectError> {
+        self.project.as_ref().map(Option::as_deref).map_err(Clone::clone)
+    }
+
+    /// The name of the selected environment.
+    pub fn environment(&self) -> Option<&str> {
+        self.project().ok()??.environment()
+    }
+
+    /// The variable files of the selected environment, followed by these, which override them.
+    pub fn var_files(&self, given: &[PathBuf]) -> Vec<PathBuf> {
+        [self.project().ok().flatten().map_or(&[][..], Project::var_files), given].concat()
     }
 
     pub(crate) fn notify(&self, notice: Notice<'_>) {
@@ -96,6 +120,15 @@ pub enum Notice<'a> {
         /// The file that records the earlier use.
         marker: &'a Path,
     },
+    /// A variable or a profile overrides the state that the project names.
+    StateOverridden {
+        /// The project's state.
+        state: &'a NamedState,
+        /// The address that is used instead; `None` for a file of this machine.
+        used: Option<&'a str>,
+    },
+    /// A file is checked without the project's state, for this reason.
+    WithoutState(&'a str),
     /// The data directory's admin token had been revoked. This file now has a new one.
     AdminTokenRenewed(&'a Path),
     /// The data directory has a new admin token, so the earlier one with this id was revoked.

@@ -63,7 +63,7 @@ impl Connection {
                 let name = || named.unwrap_or("default").to_owned();
                 let base_url = base_url.ok_or_else(|| ConfigError::ProfileWithoutUrl { name: name() })?;
                 let ca_cert = ca_cert.or_else(|| profile.ca_cert.clone());
-                Ok(Self::Remote { base_url, token: profile.token.clone().or(token), ca_cert })
+                Ok(Self::Remote { token: profile.token_for(&base_url).or(token), base_url, ca_cert })
             }
             (None, Some(name), None) => Err(ConfigError::ProfileNotFound {
                 name: name.to_owned(),
@@ -146,6 +146,15 @@ mod tests {
     fn a_url_variable_replaces_the_one_of_the_profile() {
         let pairs = [("SOAT_BASE_URL", "http://env")];
         assert_eq!(resolved(None, &pairs, FILE), "http://env, default-token");
+    }
+
+    #[test]
+    fn a_saved_login_goes_only_to_its_own_server() {
+        let file = r#"{"default": {"baseUrl": "https://own/", "token": "fwl_1"}}"#;
+        assert_eq!(resolved(None, &[("FORMWORK_URL", "https://OWN:443")], file), "https://OWN:443, fwl_1");
+        for url in ["https://other", "http://own", "https://own/other"] {
+            assert_eq!(resolved(None, &[("FORMWORK_URL", url)], file), format!("{url}, no token"));
+        }
     }
 
     #[test]

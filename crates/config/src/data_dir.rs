@@ -1,6 +1,6 @@
 //! The data directory: where it is, what is in it, and that nobody else can get at it.
 
-use crate::{ConfigError, Environment, name};
+use crate::{ConfigError, Environment, SharedDatabase, name};
 use std::fs::{self, DirBuilder};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
@@ -8,12 +8,41 @@ use std::path::{Path, PathBuf};
 
 /// A data directory, which may not exist yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DataDir(PathBuf);
+pub struct DataDir {
+    /// The directory with the plugins.
+    root: PathBuf,
+    /// The directory with the files of one store: `root`, or a directory below it.
+    path: PathBuf,
+}
 
 impl DataDir {
     /// The data directory at a path.
     pub fn at(path: impl Into<PathBuf>) -> Self {
-        Self(path.into())
+        let path = path.into();
+        Self { root: path.clone(), path }
+    }
+
+    /// The directory for a database that a project names. It has its own lock, socket and key, since one process serves
+    /// one store, and it shares the plugins. Its name is short because a socket's path is limited.
+    #[must_use]
+    pub fn for_database(&self, database: &SharedDatabase) -> Self {
+        let name = &formwork_model::sha256_hex(database.place().as_bytes())[..16];
+        Self { root: self.root.clone(), path: self.root.join("db").join(name) }
+    }
+
+    /// The data directory that contains this one, if this one is [for a project's database](Self::for_database).
+    pub fn parent(&self) -> Option<Self> {
+        (self.path != self.root).then(|| Self::at(&self.root))
+    }
+
+    /// The top of the data directory.
+    pub fn root(&self) -> &Path {
+        &self.root
+    }
+
+    /// The directory with a file for each project that no longer uses this directory's own state.
+    pub fn moved_projects(&self) -> PathBuf {
+        self.root.join("moved")
     }
 
     /// `FORMWORK_DATA_DIR`, else `$XDG_DATA_HOME/formwork`, else `~/.local/share/formwork`. A
@@ -23,63 +52,63 @@ impl DataDir {
     /// [`ConfigError::NoHome`] when none of the variables is set.
     pub fn locate(environment: &Environment) -> Result<Self, ConfigError> {
         if let Some(path) = environment.path(name::DATA_DIR) {
-            return Ok(Self(path));
+            return Ok(Self::at(path));
         }
         let share = environment
             .path(name::XDG_DATA_HOME)
             .filter(|path| path.is_absolute())
             .or_else(|| Some(environment.path(name::HOME)?.join(".local/share")));
-        share.map(|share| Self(share.join("formwork"))).ok_or(ConfigError::NoHome)
+        share.map(|share| Self::at(share.join("formwork"))).ok_or(ConfigError::NoHome)
     }
 
     /// The directory itself.
     pub fn path(&self) -> &Path {
-        &self.0
+        &self.path
     }
 
     /// The instance key.
     pub fn instance_key(&self) -> PathBuf {
-        self.0.join("instance.key")
+        self.path.join("instance.key")
     }
 
     /// The admin's bearer token.
     pub fn admin_token_file(&self) -> PathBuf {
-        self.0.join("admin.token")
+        self.path.join("admin.token")
     }
 
     /// The ledger, where no other is configured.
     pub fn database(&self) -> PathBuf {
-        self.0.join("formwork.db")
+        self.path.join("formwork.db")
     }
 
     /// The file that shows that the directory was used with a PostgreSQL ledger.
     pub fn postgres_marker(&self) -> PathBuf {
-        self.0.join("postgres.marker")
+        self.path.join("postgres.marker")
     }
 
     /// The plugins of the user, where `FORMWORK_PLUGIN_DIR` names no other directory.
     pub fn plugins(&self) -> PathBuf {
-        self.0.join("plugins")
+        self.root.join("plugins")
     }
 
     /// What the schemas of plugins say.
     pub fn plugin_cache(&self) -> PathBuf {
-        self.0.join("plugin-cache")
+        self.root.join("plugin-cache")
     }
 
     /// What the agent of this directory holds.
     pub fn agent_lock(&self) -> PathBuf {
-        self.0.join("agent.lock")
+        self.path.join("agent.lock")
     }
 
     /// Where the agent of this directory listens.
     pub fn agent_socket(&self) -> PathBuf {
-        self.0.join("agent.sock")
+        self.path.join("agent.sock")
     }
 
     /// Whether the directory is there. A read-only command on none creates nothing.
     pub fn exists(&self) -> bool {
-        self.0.is_dir()
+        self.path.is_dir()
     }
 
     /// Makes the directory with mode 0700 where it is missing, and checks one that is there.
@@ -88,19 +117,20 @@ impl DataDir {
     /// [`ConfigError::NotADirectory`], [`ConfigError::OpenDirectory`] when group or others could
     /// plant files in it, [`ConfigError::Io`] when the operating system refuses.
     pub fn prepare(&self) -> Result<(), ConfigError> {
+        self.parent().map_or(Ok(()), |parent| parent.prepare())?;
         let failed =
-            |action| move |source: io::Error| ConfigError::Io { action, path: self.0.clone(), source };
-        match fs::metadata(&self.0) {
-            Ok(found) if !found.is_dir() => Err(ConfigError::NotADirectory { path: self.0.clone() }),
+            |action| move |source: io::Error| ConfigError::Io { action, path: self.path.clone(), source };
+        match fs::metadata(&self.path) {
+            Ok(found) if !found.is_dir() => Err(ConfigError::NotADirectory { path: self.path.clone() }),
             Ok(found) => {
                 let mode = found.permissions().mode() & 0o7777;
                 if mode & 0o022 == 0 {
                     return Ok(());
                 }
-                Err(ConfigError::OpenDirectory { path: self.0.clone(), mode })
+                Err(ConfigError::OpenDirectory { path: self.path.clone(), mode })
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                DirBuilder::new().recursive(true).mode(0o700).create(&self.0).map_err(failed("create"))
+                DirBuilder::new().recursive(true).mode(0o700).create(&self.path).map_err(failed("create"))
             }
             Err(error) => Err(failed("read")(error)),
         }

@@ -77,7 +77,7 @@ impl Settings {
         // The key and the token are named too, since each may be a link, or have a hard link elsewhere. `/proc` has the
         // environment of this process.
         let mut paths =
-            vec![data.path().to_owned(), data.instance_key(), data.admin_token_file(), "/proc".into()];
+            vec![data.root().to_owned(), data.instance_key(), data.admin_token_file(), "/proc".into()];
         if let Database::Sqlite(file) = &self.database {
             paths.extend(DATABASE_FILES.map(|ending| {
                 let mut path = file.clone();
@@ -91,6 +91,7 @@ impl Settings {
             environment.path(name::PLUGIN_CONFIG).or_else(|| crate::plugins::usual_file(environment)),
         );
         paths.extend(Profiles::files(environment));
+        paths.extend(crate::ConfirmedDatabases::file(environment));
         paths.iter().filter_map(|path| std::path::absolute(path).ok()).collect()
     }
 }

@@ -3,7 +3,7 @@
 //! [`VARIABLES`] and [`FILES`] list all of it with defaults and one sentence each; the reference
 //! page is made from them. Parsing is a function of an [`Environment`] value; only
 //! [`Environment::from_process`], [`DataDir::prepare`], [`DataDir::admin_token`],
-//! [`PluginSettings::read`] and [`Profiles::read`] touch the outside.
+//! [`PluginSettings::read`], [`Profiles::read`] and [`ConfirmedDatabases`] touch the outside.
 //!
 //! **Architecture invariant:** no other crate reads an environment variable or knows a file name of
 //! the data directory. The OpenTelemetry SDK reads some of its standard variables by itself.
@@ -25,6 +25,7 @@ mod plugins;
 mod profile;
 mod reference;
 mod settings;
+mod shared_database;
 mod variables;
 
 pub use connection::{Connection, ConnectionRequest};
@@ -41,4 +42,5 @@ pub use plugins::{PluginEntry, PluginSettings, is_private_variable};
 pub use profile::{Profile, Profiles};
 pub use reference::reference_page;
 pub use settings::{LogLevel, Settings};
+pub use shared_database::{ConfirmedDatabases, SharedDatabase};
 pub use variables::{FILES, FileEntry, VARIABLES, Variable, name};

@@ -11,6 +11,9 @@ use std::path::{Path, PathBuf};
 /// The settings of a profile, as its file spells them.
 const KEYS: [&str; 3] = ["baseUrl", "token", "caCert"];
 
+/// The start of the tokens that `formwork login` saves.
+const LOGIN_PREFIX: &str = "fwl_";
+
 /// A server with the token for it.
 #[derive(Clone, Debug, Default)]
 pub struct Profile {
@@ -20,6 +23,23 @@ pub struct Profile {
     pub token: Option<Secret<String>>,
     /// The file of the certificate authorities to trust for it.
     pub ca_cert: Option<PathBuf>,
+}
+
+impl Profile {
+    /// The token to send to a server. A saved login goes only to the server that issued it. A key may be valid at
+    /// several addresses, and scripts rely on its being sent to the one in the environment.
+    pub(crate) fn token_for(&self, url: &str) -> Option<Secret<String>> {
+        let is_own = self.base_url.as_deref().is_none_or(|own| plain_url(own) == plain_url(url));
+        self.token.clone().filter(|token| is_own || !token.expose().starts_with(LOGIN_PREFIX))
+    }
+}
+
+/// A URL with its host in lower case, and without a default port or a final slash.
+fn plain_url(url: &str) -> String {
+    let Some((scheme, rest)) = url.split_once("://") else { return url.to_owned() };
+    let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
+    let host = host.strip_suffix(if scheme == "https" { ":443" } else { ":80" }).unwrap_or(host);
+    format!("{scheme}://{}/{}", host.to_ascii_lowercase(), path.trim_end_matches('/'))
 }
 
 /// The profiles of one user, from all files.
@@ -81,6 +101,11 @@ impl Profiles {
     /// The profile of this name.
     pub fn get(&self, name: &str) -> Option<&Profile> {
         self.by_name.get(name)
+    }
+
+    /// All profiles, sorted by name.
+    pub fn iter(&self) -> impl Iterator<Item = (&str, &Profile)> {
+        self.by_name.iter().map(|(name, profile)| (name.as_str(), profile))
     }
 
     /// The files that were looked into.

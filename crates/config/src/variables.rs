@@ -80,6 +80,8 @@ variables! {
         "A PEM file of the certificate authorities to trust for the server. It affects no other connection.";
     PROFILE = "FORMWORK_PROFILE", default "`default`", Public,
         "The profile to use. Overrides `SOAT_PROFILE`.";
+    ENVIRONMENT = "FORMWORK_ENVIRONMENT", default "none", Public,
+        "The [environment](../how-to/environments.md) of the project to use. `--environment` overrides it.";
     SOAT_BASE_URL = "SOAT_BASE_URL", default "", Public,
         "An alias of `FORMWORK_URL`, for compatibility with the `soat` CLI.";
     SOAT_TOKEN = "SOAT_TOKEN", default "", Secret,
@@ -226,6 +228,16 @@ pub const FILES: &[FileEntry] = &[
         doc: "The Unix socket on which the agent listens.",
     },
     FileEntry {
+        path: "$FORMWORK_DATA_DIR/db",
+        mode: Some(0o700),
+        doc: "For each database that a `formwork.json` names, a directory with its own key, token, lock and socket.",
+    },
+    FileEntry {
+        path: "$FORMWORK_DATA_DIR/moved",
+        mode: None,
+        doc: "A file for each project whose stacks in `formwork.db` are ignored, since `formwork init --ignore-local-state`.",
+    },
+    FileEntry {
         path: "$FORMWORK_DATA_DIR/plugins",
         mode: None,
         doc: "The user's plugins, unless `FORMWORK_PLUGIN_DIR` names another directory.",
@@ -249,6 +261,11 @@ pub const FILES: &[FileEntry] = &[
         path: "$XDG_CONFIG_HOME/formwork/config.json",
         mode: None,
         doc: "Profiles: `{\"<name>\": {\"baseUrl\": …, \"token\": …, \"caCert\": …}}`.",
+    },
+    FileEntry {
+        path: "$XDG_CONFIG_HOME/formwork/databases.json",
+        mode: Some(0o600),
+        doc: "The URLs of the databases that projects may use, as a JSON list. `formwork configure --database` adds one.",
     },
     FileEntry {
         path: "~/.soat/config.json",

@@ -31,6 +31,11 @@ impl Parameters {
         self.0.get(keyword).map(|value| value.expose().as_str()).filter(|value| !value.is_empty())
     }
 
+    /// Whether a parameter is set, even to an empty value.
+    pub(crate) fn has(&self, keyword: &str) -> bool {
+        self.0.contains_key(keyword)
+    }
+
     /// Sets a parameter that nothing has set yet.
     pub(crate) fn fall_back(&mut self, keyword: &'static str, value: &str) {
         self.0.entry(keyword).or_insert_with(|| Secret::new(value.to_owned()));

@@ -17,6 +17,7 @@ mod keywords;
 mod passfile;
 mod service;
 mod settings;
+mod shared;
 mod surroundings;
 mod tls;
 
@@ -24,5 +25,6 @@ pub use connect::{Connected, connect};
 pub use error::{ConnectError, SettingsError, is_lost};
 pub use keywords::is_keyword;
 pub use settings::Settings;
+pub use shared::{SharingError, check_shared, place_of};
 pub use surroundings::Surroundings;
 pub use tls::{Authorities, Rejection, Tls, TlsError, TlsOptions, Trust, tls_error};

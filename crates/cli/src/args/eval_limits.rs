@@ -37,18 +37,10 @@ pub(super) fn parsed(matches: &ArgMatches) -> EvalLimits {
     }
 }
 
-/// The flags' values on a command line that is not parsed yet. Parsing evaluates the forma's properties, since they
-/// are flags too, and that evaluation needs the limits.
+/// The flags' values on a command line that is not parsed yet.
 pub(crate) fn scan_eval_limits(line: impl Iterator<Item = OsString>) -> EvalLimits {
-    let line: Vec<String> = line.map(|word| word.to_string_lossy().into_owned()).collect();
-    let value = |long: &str| {
-        [format!("--formwork-{long}"), format!("--{long}")].iter().find_map(|flag| {
-            line.iter().enumerate().find_map(|(at, word)| match word.strip_prefix(flag.as_str())? {
-                "" => line.get(at + 1).cloned(),
-                rest => rest.strip_prefix('=').map(str::to_owned),
-            })
-        })
-    };
+    let line: Vec<OsString> = line.collect();
+    let value = |long: &str| super::scan_flag(line.iter().cloned(), long);
     EvalLimits {
         time: value(TIMEOUT).and_then(|text| EvalLimits::parse_time(&text).ok()),
         memory: value(MEMORY).and_then(|text| EvalLimits::parse_memory(&text).ok()),

@@ -71,7 +71,7 @@ fn option_rows(tree: &Command) -> Vec<(String, String)> {
         }
         Some((format!("--{}{value}", option.get_long()?), help))
     };
-    let own = [("-h, --help", "Print help"), ("-V, --version", "Print the version")];
+    let own = [("-h, --help", "Print help; -V or --version prints the version")];
     let global = tree.get_arguments().filter(|option| !option.is_hide_set()).filter_map(row);
     global.chain(own.map(|(name, help)| (name.to_owned(), help.to_owned()))).collect()
 }

@@ -28,6 +28,7 @@ mod records;
 mod reference;
 mod resource;
 mod routed;
+mod scan;
 mod soat_names;
 mod spelling;
 mod state;
@@ -85,6 +86,7 @@ pub(crate) use records::{
 };
 pub(crate) use resource::{ResourceAction, ResourceCall};
 pub(crate) use routed::RoutedCall;
+pub(crate) use scan::scan_flag;
 pub(crate) use spelling::kebab;
 pub(crate) use state::{ShowOutput, State, StateApproval, StateScope};
 pub(crate) use user::{AttachUserPolicies, CreateUser, Credentials, ListAuditEntries, Role, UserId};
@@ -114,6 +116,18 @@ struct Cli {
 /// Flags of every command.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Global {
+    /// Use this environment of the project's `formwork.json`
+    #[arg(
+        long,
+        global = true,
+        alias = "formwork-environment",
+        value_name = "NAME",
+        help_heading = "Global options"
+    )]
+    pub(crate) environment: Option<String>,
+    /// Whether the line has `--environment`, and a property of the forma has taken it.
+    #[arg(skip)]
+    pub(crate) is_environment_hidden: bool,
     /// Connect with this profile of the configuration file
     #[arg(long, global = true, value_name = "NAME", help_heading = "Global options")]
     pub(crate) profile: Option<String>,
@@ -419,6 +433,7 @@ pub(crate) fn parse(
     cli.global.eval_limits = eval_limits::parsed(&matches);
     cli.global.lock_timeout = lock_timeout::parsed(&matches);
     matches.subcommand_name().unwrap_or_default().clone_into(&mut cli.global.command);
+    cli.global.is_environment_hidden = properties::hides_environment(&matches, &parameters);
     properties::take(&mut cli.command, &matches, &parameters);
     if let Static::Status(Status::Agent(output)) = cli.command {
         cli.command = Static::Agent(Agent::Status(output));

@@ -37,7 +37,8 @@ pub(crate) fn calls_pkl(arguments: impl IntoIterator<Item = OsString>) -> bool {
         if !flag && !std::mem::take(&mut value_follows) {
             return argument == "pkl";
         }
-        value_follows = flag && ["--profile", "--progress", "--color"].iter().any(|name| argument == *name);
+        value_follows = flag
+            && ["--environment", "--profile", "--progress", "--color"].iter().any(|name| argument == *name);
     }
     false
 }

@@ -97,7 +97,7 @@ pub(crate) struct AgentStart {
 #[derive(Debug, Args)]
 pub(crate) struct Configure {
     /// The server's address: `http://…`, `https://…` or `unix:…`
-    #[arg(long, value_name = "URL", required_unless_present_any = ["token", "ca_cert"])]
+    #[arg(long, value_name = "URL", required_unless_present_any = ["token", "ca_cert", "database"])]
     pub(crate) base_url: Option<String>,
     /// The token; `-` reads it from `FORMWORK_TOKEN`, or else from standard input
     #[arg(long, value_name = "TOKEN", allow_hyphen_values = true, value_parser = secret)]
@@ -105,6 +105,9 @@ pub(crate) struct Configure {
     /// A PEM file of the certificate authorities to trust for this server, instead of the system's
     #[arg(long, value_name = "FILE")]
     pub(crate) ca_cert: Option<PathBuf>,
+    /// Let projects use the PostgreSQL database at exactly this URL, with your `PG*` variables and files
+    #[arg(long, value_name = "URL", value_parser = secret, conflicts_with_all = ["base_url", "token", "ca_cert"])]
+    pub(crate) database: Option<Secret<String>>,
 }
 
 /// Wraps a credential from the command line, so that it is never printed.

@@ -43,6 +43,9 @@ const ALWAYS_RESERVED: [&str; 7] =
 /// The prefix under which a flag is available when a property has its name.
 const OWN: &str = "formwork-";
 
+/// The only global flag that is not reserved.
+const ENVIRONMENT: &str = "environment";
+
 /// formae's old way to name the file.
 const FILE_FLAG: &str = "--forma-file";
 
@@ -150,8 +153,14 @@ impl FormaLine {
     }
 
     /// The command with a flag for each property, and its own flags out of their way.
-    fn with_flags(&self, command: Command, parameters: &[Parameter]) -> Command {
+    fn with_flags(&self, mut command: Command, parameters: &[Parameter]) -> Command {
         let taken: Vec<String> = parameters.iter().map(|parameter| kebab(&parameter.flag)).collect();
+        if taken.iter().any(|name| name.trim_start_matches(OWN) == ENVIRONMENT) {
+            // A flag of the command replaces the global one with its id, which still works before the command's name.
+            let help = "Use this environment of the project's `formwork.json`";
+            command = command
+                .arg(Arg::new(ENVIRONMENT).long(ENVIRONMENT).global(true).value_name("NAME").help(help));
+        }
         let command = command.mut_args(|arg| {
             let Some(long) = arg.get_long() else { return arg };
             let mut names = vec![long.to_owned()];
@@ -227,6 +236,12 @@ fn property_flag(parameter: &Parameter) -> Arg {
 
 fn id(flag: &str) -> String {
     format!("property:{flag}")
+}
+
+/// Whether a property has taken the value of `--environment`.
+pub(super) fn hides_environment(matches: &ArgMatches, parameters: &[Parameter]) -> bool {
+    let property = parameters.iter().find(|it| kebab(&it.flag) == ENVIRONMENT);
+    property.zip(matches.subcommand()).is_some_and(|(it, (_, matches))| matches.contains_id(&id(&it.flag)))
 }
 
 /// Adds the values of the properties' flags to those that `-p` gives.
@@ -321,6 +336,24 @@ mod tests {
             assert_eq!(arguments.watch.status_output_layout, Layout::Detailed);
             assert!(arguments.forma.property.is_empty());
         }
+    }
+
+    #[test]
+    fn a_property_takes_the_environment_flag_only_after_the_command() {
+        let file = tempfile::Builder::new().suffix(".pkl").tempfile().expect("a file");
+        let parsed = |line: &str, flag: &str| {
+            let property =
+                Parameter { flag: flag.to_owned(), type_name: "String".to_owned(), doc: None, default: None };
+            let words = line.split(' ').map(OsString::from).chain([file.path().into()]);
+            let global = args::parse(words, |_| vec![property]).expect(line).global;
+            (global.environment.unwrap_or_default(), global.is_environment_hidden)
+        };
+        let (selected, hidden) = (("a".to_owned(), false), (String::new(), true));
+        assert_eq!(parsed("f plan --environment a", "env"), selected);
+        assert_eq!(parsed("f plan --environment a", "environment"), hidden);
+        assert_eq!(parsed("f plan --formwork-environment a", "environment"), selected);
+        assert_eq!(parsed("f --environment a plan --force", "environment"), selected);
+        assert_eq!(parsed("f --environment a plan --all-properties", "environment"), selected);
     }
 
     #[test]

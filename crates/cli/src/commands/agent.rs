@@ -7,8 +7,8 @@ use crate::exit::Exit;
 use crate::interrupt::StopRequest;
 use crate::ui::{machine, say};
 use formwork_client::error::SessionError;
-use formwork_client::session::{Holder, Host, current, restored};
-use formwork_config::{Environment, Settings};
+use formwork_client::session::{Holder, Host, current, destination, restored};
+use formwork_config::Settings;
 use formwork_server::Tls;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
@@ -20,7 +20,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(crate) async fn run(_: &Global, command: Agent) -> Result<Exit, CommandError> {
-    let settings = Settings::from_environment(&Environment::from_process())?;
+    let settings = destination::agent_settings(&context())?;
     match command {
         Agent::Start(arguments) => start(settings, &arguments).await,
         Agent::Status(output) => status(&settings, &output).await,

@@ -6,7 +6,7 @@ use crate::exit::Exit;
 use crate::ui::json;
 use formwork_api::ServerUrl;
 use formwork_client::error::SessionError;
-use formwork_config::{ConfigError, Environment, Profiles, name};
+use formwork_config::{ConfigError, ConfirmedDatabases, Environment, Profiles, SharedDatabase, name};
 use formwork_diagnostics::text;
 use formwork_files::{Flush, Mode};
 use serde_json::{Map, Value, json};
@@ -20,6 +20,9 @@ const MAX_TOKEN: u64 = 64 << 10;
 /// Writes one profile and preserves the others. The token is never printed.
 pub(crate) fn run(global: &Global, arguments: &Configure) -> Result<Exit, CommandError> {
     let environment = Environment::from_process();
+    if let Some(url) = &arguments.database {
+        return confirm_database(url.expose(), &environment);
+    }
     let profile = global.profile.as_deref().unwrap_or("default");
     if let Some(url) = &arguments.base_url {
         url.parse::<ServerUrl>().map_err(SessionError::Endpoint)?;
@@ -50,6 +53,17 @@ pub(crate) fn run(global: &Global, arguments: &Configure) -> Result<Exit, Comman
     }
     write(&path, &Value::Object(profiles))?;
     json::print(&answer)?;
+    Ok(Exit::Done)
+}
+
+/// Adds a database to those that a project's `formwork.json` may name.
+fn confirm_database(url: &str, environment: &Environment) -> Result<Exit, CommandError> {
+    let database = SharedDatabase::parse(url)
+        .map_err(|problem| CommandError::Argument(format!("`--database` {problem}")))?;
+    let path = ConfirmedDatabases::file(environment)
+        .ok_or_else(|| CommandError::Argument("cannot save the database: `HOME` is not set".to_owned()))?;
+    ConfirmedDatabases::add(&path, &database)?;
+    json::print(&json!({ "database": url, "file": path }))?;
     Ok(Exit::Done)
 }
 

@@ -1,7 +1,8 @@
 //! Deploys and deletes formations: starts the operation, follows it and prints the result.
 
 use super::formation::{path, taking_over};
-use super::request::{Body, json_flag, parameter_bag, required_template, template};
+use super::request::{Body, json_flag, required_template, template};
+use super::template_values::formation_parameters;
 use crate::args::{
     ApplyPlan, CreateFormation, Decisions, DeleteFormation, OperationId, ParameterArgs, TemplateArgs,
     UpdateFormation,
@@ -16,6 +17,7 @@ use crate::ui::text::{self, shell_word};
 use crate::ui::{json, say};
 use formwork_api::view::{Outcome, decode};
 use formwork_api::{ApiError, Client, DeleteResult, ErrorDetail, HttpMethod, OperationAccepted, StreamItem};
+use formwork_client::session::Planned;
 use formwork_diagnostics::clean;
 use formwork_model::{OperationStatus, WireCode};
 use serde_json::{Value, json};
@@ -31,10 +33,13 @@ pub(crate) async fn create(session: &Session, arguments: &CreateFormation) -> Re
         .with("name", Some(arguments.name.as_str()))
         .with("template", Some(source.text.as_str()))
         .with("metadata", metadata)
-        .with("parameters", parameter_bag(&arguments.parameters, Some(&source))?)
+        .with("parameters", formation_parameters(&arguments.parameters, Some(&source))?)
         .with("plan_hash", arguments.plan_hash.as_deref())
         .with("on_failure", arguments.on_failure.get())
         .build();
+    session
+        .demand_nothing_left_behind(Planned::Formation(&arguments.name), arguments.project_id.as_deref())
+        .await?;
     let begun = start(session, (HttpMethod::Post, "/formations", DO_NOT_WAIT), Some(&body), NEVER).await;
     let begun = begun.map_err(|error| error.in_source(Some(source)))?;
     let given = retry_flags(&arguments.template, &arguments.parameters);
@@ -47,7 +52,7 @@ pub(crate) async fn update(session: &Session, arguments: &UpdateFormation) -> Re
     let body = Body::default()
         .with("template", source.as_ref().map(|source| source.text.as_str()))
         .with("metadata", metadata)
-        .with("parameters", parameter_bag(&arguments.parameters, source.as_ref())?)
+        .with("parameters", formation_parameters(&arguments.parameters, source.as_ref())?)
         .with("plan_hash", arguments.plan_hash.as_deref())
         .with("on_failure", arguments.on_failure.get())
         .with("revision", arguments.revision)
@@ -79,7 +84,8 @@ async fn start(
     replans: &[WireCode],
 ) -> Result<Value, CommandError> {
     let client = session.client().clone().with_timeout(None);
-    let send = async || Ok(client.request(method, path, query, body).await?.body.unwrap_or_default());
+    let query = session.in_environment(query);
+    let send = async || Ok(client.request(method, path, &query, body).await?.body.unwrap_or_default());
     lock_wait::retry(session, replans, send).await
 }
 
@@ -229,6 +235,7 @@ pub(super) async fn follow(
     next: Option<Next<'_>>,
 ) -> Result<Option<Exit>, CommandError> {
     let mut progress = Progress::new(session.progress());
+    progress.set_local(session.address().is_none());
     let mut stream = session.client().follow_operation(operation, 0);
     let mut interrupts = session.interrupts();
     // If the plan cannot be read, progress is shown without a bar.

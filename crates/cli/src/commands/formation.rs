@@ -1,7 +1,8 @@
 //! The formation commands that deploy nothing.
 
 use super::basics::{borrowed, page_query, print_validation, show};
-use super::request::{Body, parameter_bag, required_template, template};
+use super::request::{Body, required_template, template};
+use super::template_values::formation_parameters;
 use crate::args::{FormationEvents, FormationId, ListFormations, PlanFormation, ValidateFormation};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -15,7 +16,7 @@ use serde_json::Value;
 /// Validates a template. An invalid one prints a normal result rather than an error, but sets the exit code.
 pub(crate) async fn validate(session: &Session, arguments: &ValidateFormation) -> Result<Exit, CommandError> {
     let source = required_template(&arguments.template)?;
-    let parameters = parameter_bag(&arguments.parameters, Some(&source))?;
+    let parameters = formation_parameters(&arguments.parameters, Some(&source))?;
     let body =
         Body::default().with("template", Some(source.text.as_str())).with("parameters", parameters).build();
     let answer = session.client().request(HttpMethod::Post, "/formations/validate", &[], Some(&body)).await;
@@ -33,15 +34,15 @@ pub(crate) async fn plan(session: &Session, arguments: &PlanFormation) -> Result
         .with("project_id", arguments.project_id.as_deref())
         .with("formation_id", arguments.formation_id.as_deref())
         .with("template", source.as_ref().map(|source| source.text.as_str()))
-        .with("parameters", parameter_bag(&arguments.parameters, source.as_ref())?)
+        .with("parameters", formation_parameters(&arguments.parameters, source.as_ref())?)
         .with("revision", arguments.revision)
         .with("observe", arguments.no_refresh.then_some("off"))
         .with("on_failure", arguments.on_failure.get())
         .with("save", arguments.save.then_some(true))
         .build();
     let client = session.client().clone().with_timeout(None);
-    let query = taking_over(arguments.take_over);
-    let answer = client.request(HttpMethod::Post, "/formations/plan", query, Some(&body)).await;
+    let query = session.in_environment(taking_over(arguments.take_over));
+    let answer = client.request(HttpMethod::Post, "/formations/plan", &query, Some(&body)).await;
     let mut planned =
         answer.map_err(|error| CommandError::from(error).in_source(source.clone()))?.body.unwrap_or_default();
     if session.keeps_nothing() {

@@ -11,6 +11,7 @@ mod completions;
 mod configure;
 mod deploy;
 mod drift;
+mod environment;
 mod explain;
 mod files;
 mod fmt;
@@ -39,6 +40,8 @@ mod template_values;
 mod unread;
 mod users;
 
+pub(crate) use environment::explain as explain_project;
+
 use crate::args::{Agent, Command, Commands, Invocation, Schema, Static, Status};
 use crate::context;
 use crate::error::CommandError;
@@ -54,8 +57,9 @@ use formwork_client::session::{Need, telemetry};
 pub(crate) fn run(invocation: Invocation) -> Result<Exit, CommandError> {
     style::choose(invocation.global.color);
     context::configure(invocation.global.profile.clone(), invocation.global.eval_limits);
-    local_only::note(&invocation.command);
     machine::choose(&invocation.command);
+    environment::select(&invocation.global, &invocation.command).inspect_err(machine::print_error)?;
+    local_only::note(&invocation.command);
     execute(invocation).inspect_err(machine::print_error)
 }
 
@@ -116,7 +120,7 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
 fn runtime(command: &Command) -> Result<tokio::runtime::Runtime, CommandError> {
     let mut builder = match need(command) {
         Need::Nothing => tokio::runtime::Builder::new_current_thread(),
-        Need::Read | Need::Follow | Need::Write => tokio::runtime::Builder::new_multi_thread(),
+        Need::Check | Need::Read | Need::Follow | Need::Write => tokio::runtime::Builder::new_multi_thread(),
     };
     builder.enable_all().build().map_err(CommandError::Runtime)
 }
@@ -131,17 +135,17 @@ fn need(command: &Command) -> Need {
         // A forma may refer to stored resources; a template is self-contained.
         Command::Static(Static::Graph(arguments)) => {
             if arguments.forma().is_some() {
-                Need::Read
+                Need::Check
             } else {
                 Need::Nothing
             }
         }
+        Command::Static(Static::Validate(_)) => Need::Check,
         Command::Static(Static::PlanFormation(arguments)) if arguments.save => Need::Write,
         Command::Static(Static::Command(Commands::Status(arguments))) if arguments.watch => Need::Follow,
         Command::Static(Static::Status(Status::Command(arguments))) if arguments.watch => Need::Follow,
         Command::Static(
             Static::Inventory(_)
-            | Static::Validate(_)
             | Static::Output(_)
             | Static::Extract(_)
             | Static::Command(_)

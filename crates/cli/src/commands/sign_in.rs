@@ -9,8 +9,9 @@ use crate::session::Session;
 use crate::ui::{json, notice, say};
 use formwork_api::ServerUrl;
 use formwork_client::session::DeviceSignIn;
+use formwork_client::session::destination::{self, Destination};
 use formwork_client::session::remote::Remote;
-use formwork_config::{Connection, ConnectionRequest, Environment, Profiles, name};
+use formwork_config::{Environment, Profiles, name};
 use formwork_diagnostics::clean;
 use serde_json::{Value, json};
 
@@ -24,8 +25,7 @@ struct Configuration {
 impl Configuration {
     fn read() -> Result<Self, CommandError> {
         let environment = Environment::from_process();
-        let variable = environment.text(name::PROFILE)?.or(environment.text(name::SOAT_PROFILE)?);
-        let profile = context().profile.unwrap_or_else(|| variable.unwrap_or("default").to_owned());
+        let profile = destination::profile(&context())?.unwrap_or_else(|| "default".to_owned());
         Ok(Self { profiles: Profiles::read(&environment)?, environment, profile })
     }
 
@@ -109,13 +109,11 @@ pub(super) async fn login(arguments: &Login) -> Result<Exit, CommandError> {
 /// keeps it, so that the command can be repeated.
 pub(super) async fn logout(session: &Session) -> Result<Exit, CommandError> {
     let configuration = Configuration::read()?;
-    let Configuration { environment, profiles, profile } = &configuration;
-    let flag = context().profile;
-    let connection =
-        Connection::resolve(ConnectionRequest { profile: flag.as_deref() }, environment, profiles)?;
-    let (url, token) = match &connection {
-        Connection::Remote { base_url, token, .. } => (Some(base_url.as_str()), token.as_ref()),
-        Connection::Local { token } => (None, token.as_ref()),
+    let Configuration { environment, profile, .. } = &configuration;
+    let destination = Destination::of(&context())?;
+    let (url, token) = match &destination {
+        Destination::Server { url, token, .. } => (Some(url.as_str()), token.as_ref()),
+        Destination::Store { token, .. } => (None, token.as_ref()),
     };
     let Some(token) = token else {
         say(format_args!("You are not logged in."));

@@ -19,12 +19,13 @@ pub(super) fn template_parameters(
     flags: &ParameterArgs,
 ) -> Result<Option<Map<String, Value>>, CommandError> {
     let from_flags = parameter_bag(flags, Some(template))?;
-    if files.paths.is_empty() && property.is_empty() {
+    let paths = context().var_files(&files.paths);
+    if paths.is_empty() && property.is_empty() {
         return Ok(from_flags);
     }
     let document = template_value(template);
     let declared = document["parameters"].as_object().into_iter().flat_map(Map::keys).cloned().collect();
-    let variables = Variables::read(&context(), &files.paths, declared)?;
+    let variables = Variables::read(&context(), &paths, declared)?;
     if !document.is_null() {
         variables.warn_of_unused(&context(), "the template has no such parameter", |_| false);
     }
@@ -37,6 +38,25 @@ pub(super) fn template_parameters(
     }
     all.extend(from_flags.unwrap_or_default());
     Ok(Some(all))
+}
+
+/// The parameters of a formation command: those of the environment's variable files, and the flags'.
+///
+/// # Errors
+/// As [`template_parameters`]; or there are such files, and no template that says which of their variables it takes.
+pub(super) fn formation_parameters(
+    flags: &ParameterArgs,
+    template: Option<&SourceText>,
+) -> Result<Option<Map<String, Value>>, CommandError> {
+    match template {
+        Some(template) if !context().var_files(&[]).is_empty() => {
+            template_parameters(template, (&VarFiles { paths: Vec::new() }, &[]), flags)
+        }
+        None if !context().var_files(&[]).is_empty() => Err(CommandError::Argument(
+            "the environment's variable files need the template: pass `--template-file`".to_owned(),
+        )),
+        _ => parameter_bag(flags, template),
+    }
 }
 
 /// Parses a template. Returns null if it is malformed, which the server reports.

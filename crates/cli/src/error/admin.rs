@@ -49,7 +49,8 @@ impl OperatorError {
         let hint = match self {
             Self::Session(error) => return error.hint(),
             Self::Remote => {
-                "run it on a server's machine, with the server's environment and without `FORMWORK_URL` or a profile"
+                "run it on a server's machine, with the server's environment, without `FORMWORK_URL` or a profile, \
+                 and outside a project that names a server"
             }
             Self::InUse { .. } => {
                 "stop the agent with `formwork agent stop`, or wait for the running command"

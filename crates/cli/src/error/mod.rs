@@ -16,7 +16,9 @@ use crate::exit::Exit;
 use crate::parameters::ParameterError;
 use formwork_api::{ApiError, ClientError, TransportError};
 use formwork_client::env_file::EnvFileError;
-use formwork_client::error::{EvalError, FileError, LoadError, Overrun, SchemaError, SessionError};
+use formwork_client::error::{
+    EvalError, FileError, LoadError, Overrun, ProjectError, SchemaError, SessionError,
+};
 use formwork_http::TlsFailure;
 use formwork_model::{Diagnostics, SourceMap};
 use std::io;
@@ -149,6 +151,12 @@ impl From<LoadError> for CommandError {
     }
 }
 
+impl From<ProjectError> for CommandError {
+    fn from(error: ProjectError) -> Self {
+        Self::Session(error.into())
+    }
+}
+
 impl From<SchemaError> for CommandError {
     fn from(error: SchemaError) -> Self {
         Self::Pkl(EvalError::Schemas(error).into())
@@ -169,6 +177,7 @@ impl CommandError {
         match self {
             Self::Api { error, .. } | Self::Refused { error, .. } => Exit::for_code(&error.body.code),
             Self::Argument(_) | Self::Parameter(_) | Self::UnknownCode { .. } => Exit::Usage,
+            Self::Session(SessionError::Project(error)) if error.is_usage() => Exit::Usage,
             _ => Exit::Failed,
         }
     }
@@ -180,6 +189,7 @@ impl CommandError {
             Self::Refused { error, .. } => forma_hint(error).or_else(|| response_hint(error)),
             Self::Config(error) => error.hint(),
             Self::Session(error) => error.hint(),
+            Self::Pkl(PklError::Eval(EvalError::Schemas(SchemaError::Lookup(error)))) => error.hint(),
             Self::Pkl(error) => error.hint().map(str::to_owned),
             Self::Overrun(error) => Some(error.hint().to_owned()),
             Self::Operator(error) => error.hint(),

@@ -8,13 +8,14 @@ use crate::exit::Exit;
 use crate::interrupt::Interrupts;
 use formwork_api::Client;
 use formwork_client::error::SessionError;
-use formwork_client::session::{self, Need};
+use formwork_client::session::{self, Need, Planned};
 use lock_wait::LockWait;
 use std::cell::Cell;
 
 /// A connection for one command.
 pub(crate) struct Session {
     inner: session::Session,
+    environment: Option<String>,
     progress: args::Progress,
     interrupts: Cell<u32>,
     lock_wait: LockWait,
@@ -29,6 +30,7 @@ impl Session {
         let inner = session::Session::connect(&context(), need).await?;
         Ok(Self {
             inner,
+            environment: context().environment().map(str::to_owned),
             progress: global.progress,
             interrupts: Cell::new(0),
             lock_wait: LockWait::new(global.lock_timeout),
@@ -37,6 +39,29 @@ impl Session {
 
     pub(crate) fn client(&self) -> &Client {
         self.inner.client()
+    }
+
+    /// The address of the server or the database; `None` if the state is on this machine.
+    pub(crate) fn address(&self) -> Option<&str> {
+        self.inner.address()
+    }
+
+    /// A query with the selected environment added, for a request that plans or changes a stack or a formation.
+    pub(crate) fn in_environment<'a>(&'a self, query: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
+        query
+            .iter()
+            .copied()
+            .chain(self.environment.as_deref().map(|name| ("source_environment", name)))
+            .collect()
+    }
+
+    /// Fails if a plan would create again what this machine's own state has.
+    pub(crate) async fn demand_nothing_left_behind(
+        &self,
+        planned: Planned<'_>,
+        project_id: Option<&str>,
+    ) -> Result<(), SessionError> {
+        self.inner.demand_nothing_left_behind(&context(), planned, project_id).await
     }
 
     pub(crate) fn progress(&self) -> args::Progress {

@@ -4,13 +4,19 @@
 use crate::args::{self, Assignment, ParameterArgs, VarFiles};
 use crate::ui::text::{lines, shell_word};
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, OnceLock, PoisonError};
 
 /// Stands for a value that the user must fill in.
 const OMITTED: char = '…';
 
 /// The commands that never use a profile.
 const LOCAL: [&str; 8] = ["admin", "agent", "explain", "fmt", "help", "init", "pkl", "provider"];
+
+/// The commands that never use an environment, or are suggested with all that they need.
+const OUTSIDE_PROJECTS: [&str; 7] = ["configure", "explain", "fmt", "help", "login", "pkl", "provider"];
+
+/// The flag that names this process's environment, after a space; empty if none is selected.
+static ENVIRONMENT_FLAG: OnceLock<String> = OnceLock::new();
 
 /// The flag that names this process's profile, after a space; empty if none was passed.
 static PROFILE_FLAG: Mutex<String> = Mutex::new(String::new());
@@ -21,27 +27,39 @@ pub(crate) fn set_profile(profile: Option<&str>) {
         profile.map(|name| format!(" --profile {}", shell_word(name))).unwrap_or_default();
 }
 
-/// The start of a command: the program, and the profile if one was passed.
+/// Records the selected environment.
+pub(crate) fn set_environment(environment: Option<&str>) {
+    ENVIRONMENT_FLAG
+        .get_or_init(|| environment.map(|name| format!(" --environment {name}")).unwrap_or_default());
+}
+
+/// The start of a command: the program, with the profile and the environment if there are any. Before the command's
+/// name, no property of a forma can take these flags.
 pub(crate) fn program() -> String {
-    format!("{}{}", args::program(), profile_flag())
+    format!("{}{}{}", args::program(), profile_flag(), environment_flag())
+}
+
+fn environment_flag() -> &'static str {
+    ENVIRONMENT_FLAG.get().map_or("", String::as_str)
 }
 
 fn profile_flag() -> String {
     PROFILE_FLAG.lock().unwrap_or_else(PoisonError::into_inner).clone()
 }
 
-/// Adds the profile to the commands in a hint that was written without knowing it, such as a server's.
+/// Adds the profile and the environment to the commands in a hint that was written without knowing them, such as a server's.
 pub(crate) fn with_profile(hint: &str) -> String {
-    with_flag(hint, &profile_flag())
+    with_flags(hint, &profile_flag(), environment_flag())
 }
 
-fn with_flag(hint: &str, flag: &str) -> String {
+fn with_flags(hint: &str, profile: &str, environment: &str) -> String {
     let extended = |code: &str| {
         let (program, rest) = code.split_once(' ')?;
         let command = rest.split(' ').next()?;
-        let needs_it =
-            ["formwork", "soat"].contains(&program) && !command.starts_with('-') && !LOCAL.contains(&command);
-        needs_it.then(|| format!("{program}{flag} {rest}"))
+        let profile = if LOCAL.contains(&command) { "" } else { profile };
+        let environment = if OUTSIDE_PROJECTS.contains(&command) { "" } else { environment };
+        let needs_them = ["formwork", "soat"].contains(&program) && !command.starts_with('-');
+        needs_them.then(|| format!("{program}{profile}{environment} {rest}"))
     };
     let parts: Vec<String> =
         hint.split('`').map(|it| extended(it).unwrap_or_else(|| it.to_owned())).collect();
@@ -108,12 +126,16 @@ mod tests {
     #[test]
     fn a_command_that_uses_the_server_gets_the_profile_once() {
         let hint = "run `formwork destroy --query stack:a` or `formwork init`, not `--force`";
-        let once = with_flag(hint, " --profile prod");
+        let once = with_flags(hint, " --profile prod", "");
         assert_eq!(
             once,
             "run `formwork --profile prod destroy --query stack:a` or `formwork init`, not `--force`"
         );
-        assert_eq!(with_flag(&once, " --profile prod"), once);
+        assert_eq!(with_flags(&once, " --profile prod", ""), once);
+        assert_eq!(
+            with_flags("`formwork init --create-state`, `formwork fmt`", " --profile p", " --environment e"),
+            "`formwork --environment e init --create-state`, `formwork fmt`"
+        );
     }
 
     #[test]

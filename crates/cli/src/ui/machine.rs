@@ -4,7 +4,7 @@ use super::{json, yaml};
 use crate::args::{Agent, Command, Commands, Consumer, FormaOutput, Inventory, Machine, Static, Status};
 use crate::error::{CommandError, PklError};
 use formwork_api::{Detail, ErrorBody, ErrorDetail};
-use formwork_client::error::{EvalError, FileError};
+use formwork_client::error::{EvalError, FileError, SessionError};
 use formwork_model::{Diagnostics, WireCode};
 use std::error::Error;
 use std::io;
@@ -81,6 +81,7 @@ fn detail(error: &CommandError) -> ErrorDetail {
         }
         CommandError::Argument(_)
         | CommandError::File(FileError::JsonForma { .. } | FileError::ProjectId { .. })
+        | CommandError::Session(SessionError::Project(_))
         | CommandError::Parameter(_)
         | CommandError::Pkl(PklError::Eval(EvalError::Evaluation(_) | EvalError::Project(_)))
         | CommandError::Overrun(_) => of(WireCode::ValidationFailed),

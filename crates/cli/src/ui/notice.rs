@@ -23,6 +23,15 @@ pub(crate) fn print(notice: Notice<'_>) {
             ledger.display(),
             marker.display()
         ),
+        Notice::StateOverridden { state, used } => {
+            let used = used.map_or_else(|| "a file of this machine".to_owned(), |used| format!("`{used}`"));
+            return warn(&format!(
+                "`formwork.json` names {state}, but a variable or a profile overrides it with {used}"
+            ));
+        }
+        Notice::WithoutState(reason) => {
+            return warn(&format!("stored resources and the server's plugins are not checked: {reason}"));
+        }
         Notice::AdminTokenRenewed(file) => {
             return warn(&format!("the admin token was revoked, so `{}` now has a new one", file.display()));
         }

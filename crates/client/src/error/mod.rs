@@ -3,6 +3,7 @@
 mod file;
 mod forma;
 mod pkl;
+mod project;
 mod schema;
 mod session;
 
@@ -11,5 +12,6 @@ pub(crate) use forma::with_cause;
 pub use forma::{LoadError, UsageError};
 pub use pkl::{EvalError, Overrun};
 pub(crate) use pkl::{MEMORY_HINT, TIME_HINT};
+pub use project::{LocalFiles, ProjectError};
 pub use schema::SchemaError;
 pub use session::SessionError;

@@ -1,5 +1,6 @@
 //! Errors in opening a session or serving a data directory.
 
+use super::ProjectError;
 use formwork_api::EndpointError;
 use formwork_config::ConfigError;
 use formwork_control::{ControlError, RegistrationError};
@@ -45,6 +46,10 @@ pub enum SessionError {
     Authorities(#[from] formwork_http::RootsError),
     #[error(transparent)]
     Config(#[from] ConfigError),
+    #[error(transparent)]
+    Project(#[from] ProjectError),
+    #[error("cannot read the project's database")]
+    ProjectDatabase(#[source] Box<formwork_store::admin::AdminError>),
 }
 
 impl SessionError {
@@ -88,6 +93,10 @@ impl SessionError {
                 Some("`FORMWORK_CA_CERT` and a profile's `caCert` must name a PEM file of certificates".to_owned())
             }
             Self::Config(error) => error.hint(),
+            Self::Project(error) => error.hint(),
+            Self::ProjectDatabase(_) => Some(
+                "check `database` in `formwork.json`; its password comes from `PGPASSWORD` or `~/.pgpass`".to_owned(),
+            ),
             _ => None,
         }
     }

@@ -19,7 +19,7 @@ use std::sync::Arc;
 pub struct FormaInput<'a> {
     /// The file. It is evaluated in the nearest project above it.
     pub file: &'a Path,
-    /// Files with values for its properties. Later files override earlier ones.
+    /// Files with values for its properties. Later files override earlier ones, and all those of the context's environment.
     pub var_files: &'a [PathBuf],
     /// Values for its properties, which override those of the files.
     pub properties: &'a [Assignment],
@@ -62,6 +62,7 @@ pub fn load(context: &Context, input: &FormaInput<'_>) -> Result<Evaluated, Load
 /// [`LoadError`].
 pub fn evaluate(context: &Context, input: &FormaInput<'_>) -> Result<(FormaHost, Evaluated), LoadError> {
     let FormaInput { file, var_files, properties, command, mode } = *input;
+    let var_files = &context.var_files(var_files);
     let declared = if var_files.is_empty() { Vec::new() } else { parameters(context, file) };
     let variables = Variables::read(context, var_files, declared.into_iter().map(|it| it.flag).collect())?;
     let from_files = variables.values().filter(|(name, _)| properties.iter().all(|it| it.name != *name));

@@ -190,14 +190,14 @@ impl Search<'_> {
         let mut current = self.forma.property_values();
         current.extend(given.clone());
         let names: Vec<String> = current.keys().cloned().collect();
+        let var_files = self.host.context().var_files(self.input.var_files);
         let mut guesses = Vec::new();
         for (name, old) in &current {
             for new in self.forma.stacks.iter().filter_map(|own| substitute(&own.label, old, label)) {
-                let files =
-                    self.input.var_files.iter().map(|it| it.to_string_lossy().replace(old.as_str(), new));
+                let files = var_files.iter().map(|it| it.to_string_lossy().replace(old.as_str(), new));
                 let files: Vec<PathBuf> = files.map(PathBuf::from).collect();
                 let mut values = given.clone();
-                if files != self.input.var_files
+                if files != var_files
                     && let Ok(read) = Variables::read(self.host.context(), &files, names.clone())
                 {
                     values.extend(read.values().map(|(name, value)| (name.to_owned(), value.to_owned())));

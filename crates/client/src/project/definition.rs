@@ -10,10 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-/// Whether a directory is the root of a project. A broken link counts as a `PklProject`.
-pub fn is_project(directory: &Path) -> bool {
-    directory.join(PROJECT_FILE).symlink_metadata().is_ok()
-}
+pub use crate::project_file::is_project;
 
 /// The nearest directory from here upwards that has a project.
 pub fn nearest_project(directory: &Path) -> Option<PathBuf> {

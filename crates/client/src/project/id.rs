@@ -3,14 +3,11 @@
 use super::definition::is_project;
 use crate::error::FileError;
 use crate::files;
-use formwork_api::json;
-use formwork_control::Origin;
+use crate::project_file::{MAX_BYTES, ProjectFile};
 use std::path::{Path, PathBuf};
 
-/// The file that holds the id.
-pub const FILE: &str = "formwork.json";
-/// The maximum size of that file.
-const MAX_BYTES: u64 = 64 << 10;
+pub use crate::project_file::FILE;
+
 /// The maximum length, in characters, of a name that is derived from a directory.
 const MAX_NAME: usize = 60;
 
@@ -62,13 +59,8 @@ fn find(directory: &Path) -> Result<Option<(&Path, String)>, FileError> {
         }
         read => read?,
     };
-    let invalid = |problem: String| FileError::ProjectId { path: path.clone(), problem };
-    let document = files::json_text(&text, json::REQUEST_DEPTH).map_err(invalid)?;
-    let id = document["id"].as_str().ok_or_else(|| invalid("it has no string `id`".to_owned()))?;
-    match Origin::id_problem(id) {
-        Some(problem) => Err(invalid(format!("`id` {problem}"))),
-        None => Ok(Some((root, id.to_owned()))),
-    }
+    let file = ProjectFile::parse(&text).map_err(|problem| FileError::ProjectId { path, problem })?;
+    Ok(Some((root, file.id)))
 }
 
 /// The name of a new project, from its directory. It needs no quoting in Pkl, a shell or a query.
@@ -104,6 +96,7 @@ pub fn new_file(name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use formwork_control::Origin;
     use std::fs;
 
     #[test]

@@ -1,7 +1,10 @@
-//! A project's files: its `PklProject`, its id, its lock and its copies of schemas.
+//! A project's files: its `PklProject`, its `formwork.json`, its lock and its copies of schemas.
 
 pub mod definition;
 pub mod id;
 pub mod lock;
 pub mod schemas;
 pub mod served;
+
+pub use crate::named_state::{NamedServer, NamedState};
+pub use crate::project_file::Project;

@@ -96,7 +96,7 @@ impl Host {
     }
 
     /// Creates a host that serves only this command, from a store in memory.
-    async fn in_memory(context: &Context, settings: &Settings) -> Result<Self, SessionError> {
+    pub(super) async fn in_memory(context: &Context, settings: &Settings) -> Result<Self, SessionError> {
         let (plugins, types) = outside_types(context, custom_types(settings)?, settings).await?;
         let owner = OwnerId::from(format!("{}@nowhere", std::process::id()));
         let store = stores::in_memory();
@@ -115,6 +115,24 @@ impl Host {
             plugins,
             lock: None,
         })
+    }
+
+    /// Records an instance key in a new store, which thereby counts as a state.
+    pub(super) async fn initialise(
+        context: &Context,
+        settings: &Settings,
+        store: Arc<dyn Store>,
+    ) -> Result<(), SessionError> {
+        settings.data_dir.prepare()?;
+        let key = stores::instance_key(settings, &*store).await?;
+        let (plugins, types) = outside_types(context, CustomTypes::default(), settings).await?;
+        let owner = Holder::command(now_millis(), false).owner();
+        let opened = open_with(store, key, options(owner), types).await;
+        if let Ok((control, _)) = &opened {
+            control.instance().shutdown(GRACE).await;
+        }
+        plugins.stop().await;
+        opened.map(drop)
     }
 
     async fn serve(

@@ -42,6 +42,14 @@ pub fn of_store(settings: &Settings, named: Option<KeyId>) -> Result<InstanceKey
         (Some(key), Some(id)) if key.id() == id => return Ok(key),
         (key, Some(id)) => (key, id),
     };
+    // The database was used through `FORMWORK_DATABASE_URL` before its project named it.
+    if let Some(parent) = settings.data_dir.parent().filter(|_| key.is_none())
+        && let Ok(Some(earlier)) = InstanceKey::load(&parent.instance_key())
+        && earlier.id() == id
+    {
+        write(&path, &earlier).map_err(|source| KeyError::Create { path, source })?;
+        return Ok(earlier);
+    }
     // An interrupted rotation has changed the store's key, but has not renamed the key file yet.
     if settings.instance_key.is_none()
         && let Some(new) = InstanceKey::load(&pending(settings))?.filter(|new| new.id() == id)

@@ -41,6 +41,11 @@ impl LocalServer {
         Self { context, settings, need, host: SetOnce::new(), entered: AtomicBool::new(false) }
     }
 
+    /// A server that is this process, whichever other one serves the data directory.
+    pub(super) fn of_host(context: Context, settings: Settings, host: Host) -> Self {
+        Self { host: SetOnce::new_with(Some(host)), ..Self::new(context, settings, Need::Nothing) }
+    }
+
     pub(super) fn host(&self) -> Option<&Host> {
         self.host.get()
     }

@@ -4,11 +4,13 @@
 mod admin_token;
 mod agents;
 mod background;
+pub mod destination;
 mod device_sign_in;
 mod host;
 mod job_login;
 mod jobs;
 pub mod keys;
+mod left_behind;
 mod locator;
 mod lock;
 mod need;
@@ -23,20 +25,31 @@ pub mod telemetry;
 
 pub use device_sign_in::DeviceSignIn;
 pub use host::Host;
+pub use left_behind::{Planned, ignore_local_state};
 pub use lock::{DataLock, Holder, current};
 pub use need::Need;
 
-use crate::context::{BoxFuture, Context};
+use crate::context::{BoxFuture, Context, Notice};
 use crate::error::SessionError;
-use formwork_api::Client;
-use formwork_config::{Connection, ConnectionRequest, Environment, Profiles, Settings};
+use destination::Destination;
+use formwork_api::{Client, ClientError, HttpMethod};
+use formwork_config::{Environment, Settings};
+use formwork_model::Secret;
 use locator::{LocalServer, Requests};
+use std::fmt::Display;
 use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a command that can do without its project's server waits for it.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A connection to a server. Call [`Session::leave`] before dropping it, or its operations are interrupted.
 pub struct Session {
     client: Client,
     location: Server,
+    address: Option<String>,
+    /// Whether the state is the one that the project names.
+    is_projects: bool,
 }
 
 enum Server {
@@ -47,7 +60,7 @@ enum Server {
 }
 
 impl Session {
-    /// Connects to the configured server, or else to that of the data directory.
+    /// Connects to the context's [`Destination`].
     ///
     /// # Errors
     /// The configuration cannot be used, or this process cannot serve the data directory.
@@ -56,27 +69,70 @@ impl Session {
     }
 
     async fn open(context: &Context, need: Need) -> Result<Self, SessionError> {
-        let environment = Environment::from_process();
-        let profiles = Profiles::read(&environment)?;
-        let request = ConnectionRequest { profile: context.profile.as_deref() };
-        let token = match Connection::resolve(request, &environment, &profiles)? {
-            Connection::Remote { base_url, token, ca_cert } => {
-                let client =
-                    remote::Remote::new(context, &base_url, token, ca_cert.as_deref(), &environment)?.client;
-                return Ok(Self::new(client, Server::Remote));
+        let destination = match Destination::of(context) {
+            Err(error @ SessionError::Project(_)) if need.is_optional() && context.project().is_ok() => {
+                return Self::without_state(context, &error).await;
             }
-            Connection::Local { token } => token,
+            other => other?,
         };
-        let settings = Settings::from_environment(&environment)?;
+        let state = context.project()?.and_then(|project| project.state().ok().flatten());
+        let is_projects = state.is_some_and(|state| destination.is(state));
+        let address = destination.address()?;
+        if let Some(state) = state.filter(|_| !is_projects) {
+            context.notify(Notice::StateOverridden { state, used: address.as_deref() });
+        }
+        let may_do_without = is_projects && need.is_optional();
+        let session = match &destination {
+            Destination::Server { url, token, ca_cert } => {
+                let environment = Environment::from_process();
+                let client =
+                    remote::Remote::new(context, url, token.clone(), ca_cert.as_deref(), &environment)?
+                        .client;
+                if may_do_without && let Err(error @ ClientError::Transport(_)) = probe(&client).await {
+                    return Self::without_state(context, &error).await;
+                }
+                Self::new(client, Server::Remote)
+            }
+            Destination::Store { token, .. } => {
+                match Self::of_store(context, destination.settings()?, token.clone(), need).await {
+                    Err(error) if may_do_without => return Self::without_state(context, &error).await,
+                    other => other?,
+                }
+            }
+        };
+        Ok(Self { address, is_projects, ..session })
+    }
+
+    async fn of_store(
+        context: &Context,
+        settings: Settings,
+        token: Option<Secret<String>>,
+        need: Need,
+    ) -> Result<Self, SessionError> {
         let server = Arc::new(LocalServer::new(context.clone(), settings, need));
         server.enter().await?;
         let client = Client::located(Arc::new(Requests(server.clone()))).with_bearer(server.token(token)?);
         Ok(Self::new(client, Server::Local(server)))
     }
 
+    /// A session on an empty store in memory, for a command that only checks a file while its project's state is out of
+    /// reach.
+    async fn without_state(context: &Context, reason: &(dyn Display + Sync)) -> Result<Self, SessionError> {
+        context.notify(Notice::WithoutState(&reason.to_string()));
+        let settings = Settings::from_environment(&Environment::from_process())?;
+        let host = Host::in_memory(context, &settings).await?;
+        let client = host.client().clone();
+        Ok(Self::new(client, Server::Local(Arc::new(LocalServer::of_host(context.clone(), settings, host)))))
+    }
+
     fn new(client: Client, location: Server) -> Self {
         let client = client.with_traceparent(telemetry::traceparent());
-        Self { client, location }
+        Self { client, location, address: None, is_projects: false }
+    }
+
+    /// The address of the server or the database; `None` if the state is on this machine.
+    pub fn address(&self) -> Option<&str> {
+        self.address.as_deref()
     }
 
     /// The client that sends the session's requests.
@@ -139,4 +195,10 @@ impl Session {
             host.stop().await;
         }
     }
+}
+
+/// Sends a small request, to find out whether a server responds.
+async fn probe(client: &Client) -> Result<(), ClientError> {
+    let client = client.clone().with_bearer(None).with_timeout(Some(PROBE_TIMEOUT));
+    client.request(HttpMethod::Get, "/users/me", &[], None).await.map(drop)
 }

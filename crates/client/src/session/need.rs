@@ -5,6 +5,8 @@
 pub enum Need {
     /// No store: the command only validates.
     Nothing,
+    /// Read access if the project's state can be reached, and otherwise none: the command only checks a forma.
+    Check,
     /// Read access. A missing store is not created.
     Read,
     /// Read access, and the recovery of operations whose process has died.
@@ -14,6 +16,11 @@ pub enum Need {
 }
 
 impl Need {
+    /// Whether the command still runs if its project's state is out of reach.
+    pub(super) fn is_optional(self) -> bool {
+        matches!(self, Self::Nothing | Self::Check)
+    }
+
     /// Whether a process that becomes the server for this need recovers interrupted operations.
     pub(super) fn recovers(self) -> bool {
         matches!(self, Self::Follow | Self::Write)

@@ -1,12 +1,14 @@
 //! The configured server, for commands that open no session but may need one of its plugins.
 
+use super::destination::Destination;
 use super::job_login::JobLogin;
 use super::telemetry;
 use crate::context::Context;
-use crate::error::SessionError;
+use crate::error::{ProjectError, SessionError};
+use crate::named_state::NamedState;
 use crate::settings::proxies;
 use formwork_api::{Client, ClientError, HttpMethod, ServerUrl, TransportError};
-use formwork_config::{Connection, ConnectionRequest, Environment, Profiles};
+use formwork_config::Environment;
 use formwork_http::Roots;
 use formwork_model::Secret;
 use serde::de::DeserializeOwned;
@@ -46,18 +48,21 @@ impl Remote {
         Ok(Self { url, client })
     }
 
-    /// The server that the variables or the profile name, if any. Nothing is sent yet.
+    /// The server that is the context's [`Destination`], if any. Nothing is sent yet.
     ///
     /// # Errors
     /// The configuration cannot be used.
     pub fn configured(context: &Context) -> Result<Option<Self>, SessionError> {
-        let environment = Environment::from_process();
-        let request = ConnectionRequest { profile: context.profile.as_deref() };
-        match Connection::resolve(request, &environment, &Profiles::read(&environment)?)? {
-            Connection::Local { .. } => Ok(None),
-            Connection::Remote { base_url, token, ca_cert } => {
-                Self::new(context, &base_url, token, ca_cert.as_deref(), &environment).map(Some)
+        let is_server = |state: &NamedState| matches!(state, NamedState::Server(_));
+        let names_server = context.project()?.is_some_and(|project| project.states().any(is_server));
+        match Destination::of(context) {
+            Ok(Destination::Server { url, token, ca_cert }) => {
+                Self::new(context, &url, token, ca_cert.as_deref(), &Environment::from_process()).map(Some)
             }
+            Ok(Destination::Store { .. })
+            | Err(SessionError::Project(ProjectError::UnconfirmedDatabase { .. })) => Ok(None),
+            Err(SessionError::Project(ProjectError::NoEnvironment { .. })) if !names_server => Ok(None),
+            Err(error) => Err(error),
         }
     }
 

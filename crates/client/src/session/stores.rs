@@ -1,9 +1,11 @@
 //! The store that the settings name.
 
-use crate::context::{Context, Notice};
-use crate::error::SessionError;
+use super::left_behind::local_files;
+use crate::context::{BoxFuture, Context, Notice};
+use crate::error::{ProjectError, SessionError};
 use formwork_config::{Database, Settings};
-use formwork_model::InstanceKey;
+use formwork_model::{InstanceKey, Secret};
+use formwork_store::admin::{Access, Ledger};
 use formwork_store::{
     MemOptions, MemStore, PostgresOptions, PostgresStore, SqliteOptions, SqliteStore, Store,
 };
@@ -14,7 +16,7 @@ use std::sync::Arc;
 /// Opens the store that the settings name.
 ///
 /// # Errors
-/// It can't be opened.
+/// It can't be opened, or it is a project's database and has no state.
 pub(super) async fn open(context: &Context, settings: &Settings) -> Result<Arc<dyn Store>, SessionError> {
     Ok(match &settings.database {
         Database::Sqlite(path) => {
@@ -22,6 +24,9 @@ pub(super) async fn open(context: &Context, settings: &Settings) -> Result<Arc<d
             Arc::new(SqliteStore::open(path, &SqliteOptions::default())?)
         }
         Database::Postgres(url) => {
+            if settings.data_dir.parent().is_some() && !has_state(url).await? {
+                return Err(ProjectError::NoState(local_files(&settings.data_dir)).into());
+            }
             let store = PostgresStore::open(url.expose(), &PostgresOptions::default()).await?;
             // A failure is ignored: the marker only enables a warning.
             drop(
@@ -32,6 +37,37 @@ pub(super) async fn open(context: &Context, settings: &Settings) -> Result<Arc<d
                     .open(settings.data_dir.postgres_marker()),
             );
             Arc::new(store)
+        }
+    })
+}
+
+/// Whether a database has Formwork's tables and the record of a key. Nothing is written.
+async fn has_state(url: &Secret<String>) -> Result<bool, SessionError> {
+    let url = url.clone();
+    let (answer, answered) = tokio::sync::oneshot::channel();
+    // The database client blocks, and must not run on a thread of the runtime.
+    let reader = std::thread::spawn(move || {
+        drop(answer.send(Ledger::postgres(url.expose(), Access::Read).and_then(|mut it| it.instance())));
+    });
+    let record = answered.await.unwrap_or_else(|_| match reader.join() {
+        Err(panic) => std::panic::resume_unwind(panic),
+        Ok(()) => unreachable!("a reader that does not panic answers"),
+    });
+    Ok(record.map_err(|error| SessionError::ProjectDatabase(Box::new(error)))?.is_some())
+}
+
+/// Creates an empty state in a PostgreSQL database, with its instance key. Returns `false` if there is one already.
+///
+/// # Errors
+/// The database or the data directory cannot be used.
+pub fn create<'a>(context: &'a Context, settings: &'a Settings) -> BoxFuture<'a, Result<bool, SessionError>> {
+    Box::pin(async move {
+        match &settings.database {
+            Database::Postgres(url) if !has_state(url).await? => {
+                let store = PostgresStore::open(url.expose(), &PostgresOptions::default()).await?;
+                super::Host::initialise(context, settings, Arc::new(store)).await.map(|()| true)
+            }
+            _ => Ok(false),
         }
     })
 }

@@ -7,21 +7,23 @@ mod rotate;
 
 use super::basics::show;
 use crate::args::{Admin, Global};
+use crate::context::context;
 use crate::error::{CommandError, OperatorError};
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::say;
 use formwork_api::HttpMethod;
-use formwork_client::error::SessionError;
+use formwork_client::error::{ProjectError, SessionError};
+use formwork_client::session::destination::Destination;
 use formwork_client::session::{DataLock, Holder, Need};
-use formwork_config::{Connection, ConnectionRequest, Database, Environment, Profiles, Settings, name};
+use formwork_config::{Database, Environment, Settings, name};
 use formwork_engine::{Clock as _, SystemClock};
 use formwork_store::admin::{Access, AdminError, Ledger};
 
 pub(crate) async fn run(global: &Global, command: Admin) -> Result<Exit, CommandError> {
     match command {
         Admin::Backup { file, as_is, force } => {
-            let settings = local_settings(global)?;
+            let settings = local_settings()?;
             blocking(move || backup::backup(&settings, &file, as_is, force)).await?;
         }
         Admin::Verify { file } => blocking(move || backup::verify(&file)).await?,
@@ -29,11 +31,11 @@ pub(crate) async fn run(global: &Global, command: Admin) -> Result<Exit, Command
             restore::run(global, file, key_file, revocations_from).await?;
         }
         Admin::RotateKey { new_key_file } => {
-            let settings = local_settings(global)?;
+            let settings = local_settings()?;
             blocking(move || rotate::rotate(&settings, new_key_file.as_deref())).await?;
         }
         Admin::Prune(arguments) => {
-            let settings = local_settings(global)?;
+            let settings = local_settings()?;
             blocking(move || prune::prune(&settings, &arguments)).await?;
         }
         Admin::PurgeSecretOutputs { dry_run } => {
@@ -67,15 +69,14 @@ async fn blocking<T: Send + 'static>(
 
 /// The settings of this machine's ledger. Fails if a remote server is configured, since the user probably means that
 /// server's ledger.
-fn local_settings(global: &Global) -> Result<Settings, CommandError> {
-    let environment = Environment::from_process();
-    let request = ConnectionRequest { profile: global.profile.as_deref() };
-    if let Connection::Remote { .. } =
-        Connection::resolve(request, &environment, &Profiles::read(&environment)?)?
-    {
-        return Err(OperatorError::Remote.into());
+fn local_settings() -> Result<Settings, CommandError> {
+    match Destination::of(&context()) {
+        Ok(Destination::Server { .. })
+        | Err(SessionError::Project(ProjectError::UnconfirmedServer { .. })) => {
+            Err(OperatorError::Remote.into())
+        }
+        destination => Ok(destination?.settings()?),
     }
-    Ok(Settings::from_environment(&environment)?)
 }
 
 fn open(settings: &Settings, access: Access) -> Result<Ledger, AdminError> {

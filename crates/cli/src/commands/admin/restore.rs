@@ -26,7 +26,7 @@ pub(super) async fn run(
     key_file: Option<PathBuf>,
     later: Option<PathBuf>,
 ) -> Result<(), CommandError> {
-    let settings = local_settings(global)?;
+    let settings = local_settings()?;
     let (done, held) =
         blocking(move || fill(&settings, &file, key_file.as_deref(), later.as_deref())).await?;
     match &done.revocations {
@@ -36,7 +36,7 @@ pub(super) async fn run(
              work again: revoke them again.",
         ),
     }
-    let paused = restored::pause(&context(), &local_settings(global)?).await?;
+    let paused = restored::pause(&context(), &local_settings()?).await?;
     drop(held);
     if !paused.is_empty() {
         print(&format_paused(&paused));

@@ -221,6 +221,7 @@ async fn plan_template(
         .with("parameters", template_values::template_parameters(&template, given, &arguments.parameters)?)
         .build();
     let client = session.client().clone().with_timeout(None);
-    let answer = client.request(HttpMethod::Post, "/formations/plan", &[], Some(&body)).await;
+    let query = session.in_environment(&[]);
+    let answer = client.request(HttpMethod::Post, "/formations/plan", &query, Some(&body)).await;
     Ok(answer.map_err(|error| CommandError::from(error).in_source(Some(template)))?.body.unwrap_or_default())
 }

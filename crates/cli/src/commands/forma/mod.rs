@@ -6,6 +6,7 @@ pub(super) mod lookups;
 mod output;
 mod parked;
 mod plan_file;
+mod plan_scope;
 mod selection;
 mod state;
 mod template;
@@ -44,6 +45,7 @@ use formwork_api::view::decode;
 use formwork_api::{FormaCommand, FormaCommandKind, GraphForma, HttpMethod, OnDependents, OnFailure};
 use formwork_client::forma::{self, Evaluated, FormaInput, Lookups, request};
 use formwork_client::project::id::Source;
+use formwork_client::session::Planned;
 use formwork_forma::wire::{self, Places};
 use serde_json::Value;
 use std::path::Path;
@@ -64,6 +66,18 @@ fn load_forma(
         &context().with_lookups(lookups),
         &FormaInput { file, var_files: &files.paths, properties, command, mode },
     )?)
+}
+
+/// Fails if one of a forma's stacks is only in this machine's own state, while the project names another.
+async fn demand_nothing_left_behind(
+    session: &Session,
+    forma: &formwork_forma::Forma,
+    project_id: Option<&str>,
+) -> Result<(), CommandError> {
+    let labels = forma.resources.iter().map(|it| &*it.stack);
+    let former = forma.stacks.iter().filter_map(|it| Some((&*it.label, it.alias.as_deref()?)));
+    let planned = Planned::Stacks { labels: &labels.collect(), former: &former.collect() };
+    Ok(session.demand_nothing_left_behind(planned, project_id).await?)
 }
 
 /// Plans a forma in reconcile mode.
@@ -123,6 +137,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
     let lookups = lookups::through(session, arguments.project_id.as_ref(), may_move);
     let Evaluated { mut forma, drawn } = load_forma(file, given, "apply", mode, &lookups)?;
     forma.selection = selection;
+    demand_nothing_left_behind(session, &forma, arguments.project_id.as_deref()).await?;
     let request = FormaCommand {
         forma: Some(wire::write(&forma)),
         places: Some(Places::of(&forma.source_map).to_json()),
@@ -167,7 +182,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
 
 /// Applies a saved plan. The plan is shown first, since the file is not readable by people.
 async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> Result<Exit, CommandError> {
-    let text = plan_file::read(file)?;
+    let text = plan_scope::checked(session, plan_file::read(file)?)?;
     if let Some(saved) = template_plan::SavedPlan::parse(&text, file)? {
         return template::apply_saved(session, arguments, saved).await;
     }
@@ -226,6 +241,7 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
             let load = |lookups: &Lookups| load_forma(file, given, "destroy", "none", lookups);
             let scope = (arguments.project_id.as_ref(), arguments.take_over);
             let Evaluated { forma, drawn } = lookups::as_applied(session, scope, load)?;
+            demand_nothing_left_behind(session, &forma, arguments.project_id.as_deref()).await?;
             let request = FormaCommand {
                 forma: Some(wire::write(&forma)),
                 places: Some(Places::of(&forma.source_map).to_json()),

@@ -21,6 +21,9 @@ pub(crate) async fn output(session: &Session, arguments: &ShowOutput) -> Result<
     let here = if arguments.stack.is_none() { Source::of_working_directory()?.project } else { None };
     // Inside a project, other projects' stacks are considered only with `--stack`.
     stacks.retain(|it| here.is_none() || it.source_project.is_none() || it.source_project == here);
+    if let Some(own) = crate::context::context().environment().filter(|_| arguments.stack.is_none()) {
+        stacks.retain(|it| it.source_environment.as_deref().is_none_or(|name| name == own));
+    }
     // Formations are searched only if no forma's stack matches.
     let chosen = match choose(stacks, arguments)? {
         Some(chosen) => Some(chosen),

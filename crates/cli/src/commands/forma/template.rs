@@ -25,6 +25,7 @@ use formwork_api::{
 };
 use formwork_client::forma::request;
 use formwork_client::project::id::Source;
+use formwork_client::session::Planned;
 use formwork_model::{SourceFile, SourceMap, WireCode};
 use formwork_platform::Platform;
 use serde_json::{Map, Value, json};
@@ -82,6 +83,7 @@ pub(super) async fn apply(
     let name = required_name(&arguments.template)?;
     let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
     let parameters = template_values::template_parameters(&template, given, &arguments.template.parameters)?;
+    session.demand_nothing_left_behind(Planned::Formation(name), arguments.project_id.as_deref()).await?;
     let attempt = async || {
         let existing = formation_name::find(session, name, arguments.project_id.as_deref()).await?;
         let drawn = drawn(&template);
@@ -235,7 +237,8 @@ impl FormationChange {
     ) -> Result<Value, CommandError> {
         let outcomes = outcomes.filter(|_| !save).map(Value::to_string);
         let post = async |flag: &str, body: Value| {
-            let mut query = vec![(flag, "true")];
+            let mut query = session.in_environment(&[(flag, "true")]);
+            let required = query.len();
             query.extend_from_slice(taking_over(self.take_over));
             query.extend(outcomes.as_deref().map(|outcomes| ("unknown_outcomes", outcomes)));
             let path = "/formations/plan";
@@ -244,7 +247,8 @@ impl FormationChange {
                 Err(CommandError::Refused { error, .. })
                     if outcomes.is_some() && error.body.known_meta().unknown_fields.is_some() =>
                 {
-                    send_request(session, HttpMethod::Post, path, &query[..1], Some(&body), drawn).await
+                    send_request(session, HttpMethod::Post, path, &query[..required], Some(&body), drawn)
+                        .await
                 }
                 answer => answer,
             }
@@ -312,7 +316,7 @@ impl FormationChange {
         let item = |id: &str| format!("/formations/{}", Client::segment(id));
         let adopt = decisions.adopt.join(",");
         let discard = decisions.discard.join(",");
-        let mut query = vec![NO_WAIT];
+        let mut query = session.in_environment(&[NO_WAIT]);
         // A new formation has nothing to take over.
         if !matches!(&self.action, Action::Deploy(deploy) if deploy.existing.is_none()) {
             query.extend_from_slice(taking_over(self.take_over));

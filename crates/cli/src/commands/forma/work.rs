@@ -2,7 +2,7 @@
 
 use super::parked::Parked;
 use super::template::FormationChange;
-use super::{plan_file, selection};
+use super::{plan_file, plan_scope, selection};
 use crate::args::{Consumer, FormaDecisions, FormaOutput, Layout};
 use crate::commands::answer::{exit_code, response_body, send_request};
 use crate::commands::deploy::{follow, unknown_outcomes};
@@ -120,7 +120,10 @@ impl Work<'_> {
             if let Route::Formation(change) = &self.route {
                 change.reject_drift(&planned)?;
             }
-            plan_file::write(path, planned.plan_file.as_deref().unwrap_or_default())?;
+            plan_file::write(
+                path,
+                &plan_scope::with_header(session, planned.plan_file.as_deref().unwrap_or_default()),
+            )?;
             let file = crate::ui::text::lines(&crate::ui::text::shell_word(&path.display().to_string()));
             say(format_args!(
                 "{0}: saved the plan to {file}; to apply it, run `{1} apply --plan {file}`",
@@ -303,6 +306,7 @@ impl Work<'_> {
             ("take_over", self.take_over.then_some("true").or(is_guarded.then_some("false"))),
         ];
         let query: Vec<_> = query.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+        let query = session.in_environment(&query);
         if let Route::State(edit) = &self.route {
             let (path, body) = edit.clone().into_request(request);
             return send_request(session, formwork_api::HttpMethod::Post, path, &query, Some(&body), drawn)

@@ -4,6 +4,7 @@ mod included;
 #[cfg(feature = "terraform")]
 mod providers;
 mod starter;
+mod state;
 
 #[cfg(feature = "terraform")]
 pub(crate) use providers::{pin, unpin};
@@ -57,7 +58,10 @@ pub(crate) async fn run(command: Project) -> Result<Exit, CommandError> {
 
 /// `init`: creates a starter project that declares one file, or restores the schemas of an existing project.
 pub(crate) async fn init(arguments: &Init) -> Result<Exit, CommandError> {
-    let Init { directory, include, upgrade } = arguments;
+    let Init { directory, include, upgrade, create_state, ignore_local_state } = arguments;
+    if *create_state || *ignore_local_state {
+        return print(&state::prepare(arguments).await?);
+    }
     if is_project(directory) {
         let included = if include.is_empty() {
             Vec::new()

@@ -1,0 +1,85 @@
+//! Binds a plan file to its environment and its state. Two states may share an instance key, and two environments a
+//! state, so the server cannot tell that a plan was made for another.
+//!
+//! The scope is a line of JSON before the plan. Versions that do not know it reject the file.
+
+use crate::context::context;
+use crate::error::CommandError;
+use crate::session::Session;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+/// The only member of the first line.
+const MARK: &str = "formwork_plan_scope";
+
+/// The environment and the state of a command.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Scope {
+    environment: Option<String>,
+    /// The address of the server or the database; `None` for a machine's own state.
+    state: Option<String>,
+}
+
+impl Scope {
+    fn of(session: &Session) -> Self {
+        Self {
+            environment: context().environment().map(str::to_owned),
+            state: session.address().map(str::to_owned),
+        }
+    }
+
+    fn environment(&self) -> String {
+        self.environment
+            .as_ref()
+            .map_or_else(|| "no environment".to_owned(), |it| format!("the environment `{it}`"))
+    }
+
+    fn state(&self) -> String {
+        self.state
+            .as_ref()
+            .map_or_else(|| "a machine's own state".to_owned(), |it| format!("the state at `{it}`"))
+    }
+}
+
+/// The text of a plan file. It has a scope if the project has an environment or names its state.
+pub(super) fn with_header(session: &Session, plan: &str) -> String {
+    let context = context();
+    let project = context.project().ok().flatten();
+    if project.is_some_and(|it| it.environment().is_some() || matches!(it.state(), Ok(Some(_)))) {
+        format!("{}\n{plan}", json!({ MARK: Scope::of(session) }))
+    } else {
+        plan.to_owned()
+    }
+}
+
+/// The plan in the text of a plan file. Outside a project, as in a job that has only the file, the plan's own
+/// environment holds.
+///
+/// # Errors
+/// It was made for another environment or another state.
+pub(super) fn checked(session: &Session, mut text: String) -> Result<String, CommandError> {
+    let now = Scope::of(session);
+    let end = text.find('\n').filter(|_| text.starts_with(&format!("{{\"{MARK}\"")));
+    let made = match end {
+        Some(end) => {
+            let header: serde_json::Value =
+                serde_json::from_str(text.drain(..=end).as_str()).unwrap_or_default();
+            Scope::deserialize(&header[MARK]).map_err(|_| {
+                CommandError::Argument("the plan was edited or damaged; save a new one".to_owned())
+            })?
+        }
+        None => Scope { environment: None, state: now.state.clone() },
+    };
+    let (made, now) = if now.environment.is_some() && made.environment != now.environment {
+        (made.environment(), now.environment())
+    } else if made.state != now.state {
+        (made.state(), now.state())
+    } else {
+        return Ok(text);
+    };
+    Err(CommandError::Argument(format!(
+        "the plan was made for {made}, and this command uses {now}. Apply it in the project and the environment that it \
+         was made for, or save a new one"
+    )))
+}

@@ -1,0 +1,214 @@
+//! Parses `formwork.json`. A pull request can edit it, so it holds no credential and names nothing outside the project.
+
+use crate::files;
+use crate::named_state::NamedState;
+use formwork_api::json;
+use formwork_control::{EnvironmentName, Origin};
+use formwork_model::Suggest;
+use indexmap::IndexMap;
+use serde_json::{Map, Value};
+use std::path::{Component, Path, PathBuf};
+
+/// The maximum size of the file.
+pub(crate) const MAX_BYTES: u64 = 64 << 10;
+
+const KEYS: [&str; 5] = ["id", "project", "server", "database", "environments"];
+const ENVIRONMENT_KEYS: [&str; 3] = ["varFiles", "server", "database"];
+/// Parts of keys that were probably meant to name the state or its credentials.
+const MEANT_FOR_STATE: [&str; 11] =
+    ["server", "database", "backend", "state", "url", "db", "env", "var", "profile", "token", "password"];
+
+/// The content of a `formwork.json`.
+#[derive(Clone, Debug)]
+pub(crate) struct ProjectFile {
+    pub(crate) id: String,
+    pub(super) state: Option<NamedState>,
+    pub(super) environments: IndexMap<String, Environment>,
+    /// The unknown keys of a file that has nothing but an id. Such a file has always been allowed to have them.
+    pub(super) ignored: Vec<String>,
+}
+
+/// An entry of `environments`.
+#[derive(Clone, Debug)]
+pub(super) struct Environment {
+    /// Relative to the project.
+    pub(super) var_files: Vec<PathBuf>,
+    /// Its own state, or else the project's.
+    pub(super) state: Option<NamedState>,
+}
+
+impl ProjectFile {
+    /// # Errors
+    /// The problem, as a clause. It quotes no value, since one may be a credential.
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+        let Value::Object(members) = files::json_text(text, json::REQUEST_DEPTH)? else {
+            return Err("it must be a JSON object".to_owned());
+        };
+        let has_only_id = KEYS[1..].iter().all(|key| !members.contains_key(*key));
+        let mut ignored = Vec::new();
+        for key in unknown_keys(&members, &KEYS) {
+            if !has_only_id || is_meant_for_formwork(key) {
+                return Err(unknown_key(key, "", &KEYS));
+            }
+            ignored.push(key.to_owned());
+        }
+        let state = state(&members, "")?;
+        let environments = match members.get("environments") {
+            None => IndexMap::new(),
+            Some(Value::Object(entries)) => (entries.iter())
+                .map(|(name, entry)| Ok((name.clone(), Environment::parse(name, entry, state.as_ref())?)))
+                .collect::<Result<_, String>>()?,
+            Some(_) => return Err(r#"`environments` must be an object such as `{"dev": {}}`"#.to_owned()),
+        };
+        let names_state = state.is_some() || environments.values().any(|it| it.state.is_some());
+        Ok(Self { id: id(&members, names_state)?, state, environments, ignored })
+    }
+
+    /// Whether a text is JSON with none of this file's keys, such as a template that happens to have its name.
+    pub(super) fn is_other_document(text: &str) -> bool {
+        let document = serde_json::from_str::<Map<String, Value>>(text);
+        document.is_ok_and(|members| !members.keys().any(|key| is_meant_for_formwork(key)))
+    }
+}
+
+impl Environment {
+    fn parse(name: &str, entry: &Value, inherited: Option<&NamedState>) -> Result<Self, String> {
+        if let Some(problem) = EnvironmentName::problem(name) {
+            return Err(format!("the name of the environment `{name}` {problem}"));
+        }
+        let place = format!(" of the environment `{name}`");
+        let Value::Object(members) = entry else {
+            return Err(format!(
+                r#"the value{place} must be an object such as `{{"varFiles": ["{name}.yaml"]}}`"#
+            ));
+        };
+        if let Some(key) = unknown_keys(members, &ENVIRONMENT_KEYS).next() {
+            return Err(unknown_key(key, &place, &ENVIRONMENT_KEYS));
+        }
+        let paths =
+            members.get("varFiles").cloned().map_or(Ok(Vec::new()), serde_json::from_value::<Vec<String>>);
+        let paths = paths.map_err(|_| format!("`varFiles`{place} must be a list of paths"))?;
+        if let Some(path) = paths.iter().find(|path| !stays_inside(path)) {
+            return Err(format!(
+                "`{path}` in `varFiles`{place} must be a relative path with `/` and without `..`"
+            ));
+        }
+        let var_files = paths.into_iter().map(PathBuf::from).collect();
+        Ok(Self { var_files, state: state(members, &place)?.or_else(|| inherited.cloned()) })
+    }
+}
+
+fn stays_inside(path: &str) -> bool {
+    let is_plain = |part| matches!(part, Component::Normal(_) | Component::CurDir);
+    !path.is_empty() && !path.contains('\\') && Path::new(path).components().all(is_plain)
+}
+
+/// The project's id. Earlier versions read `id` and ignore all other keys, so they would plan a project with a server
+/// against this machine's empty state. They reject a file without `id`, which is why such a project has another key.
+fn id(members: &Map<String, Value>, names_state: bool) -> Result<String, String> {
+    let (key, value) = match (members.get("id"), members.get("project")) {
+        (Some(_), Some(_)) => return Err("it has both `id` and `project`; remove `id`".to_owned()),
+        (Some(_), None) if names_state => {
+            return Err(
+                "it names a server or a database, which older versions of Formwork would ignore. Rename the \
+                        key `id` to `project`, so that they stop instead"
+                    .to_owned(),
+            );
+        }
+        (None, Some(value)) => ("project", Some(value)),
+        (None, None) if names_state => ("project", None),
+        (value, None) => ("id", value),
+    };
+    let id = value.and_then(Value::as_str);
+    let id = id.ok_or_else(|| format!(r#"it has no string `{key}`; add `"{key}": "a-unique-name"`"#))?;
+    Origin::id_problem(id).map_or_else(|| Ok(id.to_owned()), |problem| Err(format!("`{key}` {problem}")))
+}
+
+fn state(members: &Map<String, Value>, place: &str) -> Result<Option<NamedState>, String> {
+    let (key, parsed) = match (members.get("server"), members.get("database")) {
+        (None, None) => return Ok(None),
+        (Some(url), None) => ("server", NamedState::server(url.as_str().unwrap_or_default())),
+        (None, Some(url)) => ("database", NamedState::database(url.as_str().unwrap_or_default())),
+        (Some(_), Some(_)) => return Err(format!("`server` and `database`{place} are both set; keep one")),
+    };
+    parsed.map(Some).map_err(|problem| format!("`{key}`{place} {problem}"))
+}
+
+/// `$schema` is for editors, and `//` is the usual way to write a comment in JSON.
+fn unknown_keys<'m>(members: &'m Map<String, Value>, known: &'m [&str]) -> impl Iterator<Item = &'m str> {
+    members.keys().map(String::as_str).filter(|key| !known.contains(key) && !["$schema", "//"].contains(key))
+}
+
+fn is_meant_for_formwork(key: &str) -> bool {
+    let lower = key.to_ascii_lowercase();
+    Suggest::default().nearest(key, KEYS).is_some() || MEANT_FOR_STATE.iter().any(|part| lower.contains(part))
+}
+
+fn unknown_key(key: &str, place: &str, known: &[&str]) -> String {
+    let advice = match Suggest::default().nearest(key, known.iter().copied()) {
+        Some(near) => format!("did you mean `{near}`?"),
+        None => format!("the keys are `{}`", known.join("`, `")),
+    };
+    format!("the key `{key}`{place} is unknown; {advice}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_environment_has_the_projects_state_unless_it_names_its_own() {
+        let text = r#"{"//": "a comment", "project": "a", "server": "https://dev/",
+            "environments": {"dev": {}, "prod": {"varFiles": ["./a.yaml"], "database": "postgres://db/d"}}}"#;
+        let file = ProjectFile::parse(text).expect("valid");
+        let states = file.environments.values().map(|it| it.state.as_ref().expect("a state").to_string());
+        assert_eq!(
+            states.collect::<Vec<_>>(),
+            ["the server `https://dev`", "the database `postgres://db/d`"]
+        );
+    }
+
+    #[test]
+    fn a_file_with_only_an_id_may_have_keys_of_its_own() {
+        assert_eq!(ProjectFile::parse(r#"{"id": "a", "owner": "ada"}"#).expect("valid").ignored, ["owner"]);
+        assert!(ProjectFile::is_other_document(r#"{"resources": {}, "parameters": {}}"#));
+        assert!(
+            !ProjectFile::is_other_document(r#"{"sever": "https://h"}"#)
+                && !ProjectFile::is_other_document("{")
+        );
+    }
+
+    #[test]
+    fn a_mistake_is_named_and_no_credential_is_quoted() {
+        for (members, expected) in [
+            (r#""id": "a", "sever": "https://h""#, "did you mean `server`?"),
+            (r#""id": "a", "backend": "https://h""#, "`backend` is unknown"),
+            (r#""id": "a", "token": "canary""#, "`token` is unknown"),
+            (r#""id": "a", "server": "https://h""#, "Rename the key `id` to `project`"),
+            (r#""id": "a", "environments": {"p": {"server": "https://h"}}"#, "Rename the key"),
+            (r#""id": "a", "project": "a""#, "remove `id`"),
+            (r#""server": "https://h""#, "no string `project`"),
+            (r#""project": "a", "owner": "ada""#, "`owner` is unknown"),
+            (r#""project": "a", "server": null"#, "`server` must be a URL"),
+            (r#""project": "a", "server": "https://h", "server": "https://i""#, "server"),
+            (r#""project": "a", "server": "https://h", "database": "postgres://h/d""#, "keep one"),
+            (r#""project": "a", "server": "https://u:canary@h""#, "without a user"),
+            (r#""project": "a", "server": "https://h/?token=canary""#, "without a user"),
+            (r#""project": "a", "server": "https://h/#canary""#, "without a user"),
+            (r#""project": "a", "server": "https://h/'canary'""#, "must be a URL"),
+            (r#""project": "a", "server": "unix:/canary.sock""#, "must be a URL"),
+            (r#""project": "a", "database": "postgres://u:canary@h/d""#, "must not contain a password"),
+            (r#""project": "a", "database": "canary.db""#, "must be a URL"),
+            (r#""id": "a", "environments": ["dev"]"#, "must be an object"),
+            (r#""id": "a", "environments": {"-x": {}}"#, "start with a letter"),
+            (r#""id": "a", "environments": {"p": "p.yaml"}"#, "must be an object"),
+            (r#""id": "a", "environments": {"p": {"var_files": []}}"#, "did you mean `varFiles`?"),
+            (r#""id": "a", "environments": {"p": {"varFiles": "p.yaml"}}"#, "a list of paths"),
+            (r#""id": "a", "environments": {"p": {"varFiles": ["a/../../b.env"]}}"#, "relative path"),
+            (r#""id": "a", "environments": {"p": {"varFiles": ["/b.env"]}}"#, "relative path"),
+        ] {
+            let problem = ProjectFile::parse(&format!("{{{members}}}")).expect_err(members);
+            assert!(problem.contains(expected) && !problem.contains("canary"), "{members}: {problem}");
+        }
+    }
+}

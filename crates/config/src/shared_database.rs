@@ -1,0 +1,96 @@
+//! PostgreSQL databases that projects name, and the user's list of those that may be connected to.
+
+use crate::{ConfigError, Database, Environment, Profiles, json_file};
+use formwork_files::{Flush, Mode};
+use formwork_libpq::SharingError;
+use formwork_secret::Secret;
+use std::path::{Path, PathBuf};
+use std::{fmt, fs, io};
+
+/// The URL of a database, without a credential or the name of anything on this machine. Only
+/// [`ConfirmedDatabases::open`] turns it into a [`Database`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SharedDatabase {
+    url: String,
+    place: String,
+}
+
+impl SharedDatabase {
+    /// # Errors
+    /// The URL cannot be shared. The reason continues a sentence, and quotes no value.
+    pub fn parse(url: &str) -> Result<Self, SharingError> {
+        Ok(Self { place: formwork_libpq::check_shared(url)?, url: url.to_owned() })
+    }
+
+    /// Its servers and its name, which stay the same if the user or the parameters change.
+    pub fn place(&self) -> &str {
+        &self.place
+    }
+}
+
+impl fmt::Display for SharedDatabase {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.url)
+    }
+}
+
+impl Database {
+    /// The servers and the name of a PostgreSQL database, if its connection string has both.
+    pub fn place(&self) -> Option<String> {
+        match self {
+            Self::Sqlite(_) => None,
+            Self::Postgres(url) => formwork_libpq::place_of(url.expose()),
+        }
+    }
+}
+
+/// The databases that the user has confirmed.
+#[derive(Clone, Debug, Default)]
+pub struct ConfirmedDatabases(Vec<String>);
+
+impl ConfirmedDatabases {
+    /// The file with the list; `None` without a home directory.
+    pub fn file(environment: &Environment) -> Option<PathBuf> {
+        Some(Profiles::files(environment).first()?.with_file_name("databases.json"))
+    }
+
+    /// Reads the list, which is empty if its file does not exist.
+    ///
+    /// # Errors
+    /// The file cannot be read, or is not a list of strings.
+    pub fn read(path: &Path) -> Result<Self, ConfigError> {
+        let text = match formwork_diagnostics::text::read(path) {
+            Ok(text) => text,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Self::default()),
+            Err(source) => return Err(ConfigError::Io { action: "read", path: path.to_owned(), source }),
+        };
+        serde_json::from_value(json_file::parse(path, &text)?).map(Self).map_err(|_| {
+            let place = "the file".to_owned();
+            ConfigError::InvalidProfiles { path: path.to_owned(), place, expected: "a list of URLs" }
+        })
+    }
+
+    /// Adds a database to the list in a file.
+    ///
+    /// # Errors
+    /// The file cannot be read or written.
+    pub fn add(path: &Path, database: &SharedDatabase) -> Result<(), ConfigError> {
+        let Self(mut urls) = Self::read(path)?;
+        if !urls.contains(&database.url) {
+            urls.push(database.url.clone());
+        }
+        let text = format!("{:#}\n", serde_json::json!(urls));
+        let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
+        fs::create_dir_all(path.parent().unwrap_or(&path))
+            .and_then(|()| formwork_files::write(&path, text.as_bytes(), Mode::Private, Flush::Contents))
+            .map_err(|source| ConfigError::Io { action: "write", path, source })
+    }
+
+    /// The database to connect to, if exactly this URL is confirmed. Another user or `sslmode` needs its own entry.
+    pub fn open(&self, database: &SharedDatabase) -> Option<Database> {
+        self.0
+            .iter()
+            .find(|url| **url == database.url)
+            .map(|url| Database::Postgres(Secret::new(url.clone())))
+    }
+}
