@@ -129,7 +129,7 @@ fn with_previews(value: &Expr, mark: &dyn Fn(&str) -> String) -> Expr {
 }
 
 /// The value of a reference, if the state shows it.
-fn shown(rows: &StackRows, reference: &Ref) -> Operand {
+pub(super) fn shown(rows: &StackRows, reference: &Ref) -> Operand {
     let Some(row) = row_of(rows, reference) else { return Operand::Pending };
     match shown_by(row, reference) {
         Some(value) => Operand::Known(value),

@@ -6,6 +6,7 @@
 mod commands;
 mod features;
 mod formae;
+mod lookups;
 mod neighbours;
 mod reads;
 mod state;
@@ -38,6 +39,7 @@ pub(crate) const KINDS: &[Kind] = &[
     kind(4, "a plan file, applied by the developer", formae::plan_file, ""),
     kind(1, "an admin's plan file", formae::admins_plan_file, ""),
     kind(2, "a forma's graph", formae::graph, "graphForma"),
+    kind(4, "a lookup", lookups::random, "lookUp"),
     kind(5, "an estate's own forma, changed", formae::reapply, ""),
     kind(2, "a forma without a stack", formae::without_stack, ""),
     kind(5, "a destroy", formae::destroy, ""),

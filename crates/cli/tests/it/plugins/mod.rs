@@ -23,6 +23,8 @@ mod install;
 mod kubernetes_schema;
 mod library;
 mod locks;
+#[cfg(feature = "terraform")]
+mod lookups;
 mod manual;
 mod masks;
 mod matrix;

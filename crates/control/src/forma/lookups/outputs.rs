@@ -4,9 +4,8 @@ use super::{LookUp, failed, too_early, values};
 use crate::ControlError;
 use crate::deploy::{Clearance, Effect, Effects};
 use crate::forma::FormaStacks;
-use crate::forma::outputs::{StackRows, references, resolved, row_of};
+use crate::forma::outputs::{StackRows, references, resolved, row_of, shown};
 use crate::forma::stacks::StackDoc;
-use formwork_engine_core::shown_by;
 use formwork_forma_model::{Lookup, stack_id, wire};
 use formwork_model::{Expr, ExprLeaf, Json, ProjectId, Ref, RefTarget, Stored, StoredLeaf, digest_of};
 use indexmap::IndexMap;
@@ -91,7 +90,7 @@ impl FormaStacks {
                     elsewhere.push(wire::write_value(&Expr::Leaf(ExprLeaf::Ref(reference))));
                 }
             }
-            let value = resolved(&declared, &|it: &Ref| shown_by(row_of(&rows, it)?, it));
+            let value = resolved(&declared, &|it: &Ref| shown(&rows, it));
             outputs.insert(name.as_str().into(), Stored::Plain(value.ok_or_else(unavailable)?));
         }
         let secret = Stored::Leaf(StoredLeaf::Digest(digest_of(&self.key, &Json::Null)));

@@ -32,6 +32,8 @@ pub(super) struct Cloud {
     pub(super) calls: Vec<String>,
     pub(super) region: String,
     pub(super) scope: String,
+    /// Whether its targets lead to another account than before.
+    pub(super) is_elsewhere: bool,
     /// The tokens that have a receipt.
     pub(super) receipts: Vec<ClientToken>,
     /// Whether an update of `value` needs a replacement once an operation runs.
@@ -116,7 +118,7 @@ impl ResourcePlugin for Provider {
     }
 
     async fn scope(&self, _: &CallContext, _: ScopeRequest) -> Result<Scope, PluginError> {
-        Ok(Scope::new("the only account"))
+        Ok(Scope::new(if self.cloud().is_elsewhere { "another account" } else { "the only account" }))
     }
 
     async fn release_receipts(&self, tokens: &[ClientToken]) {
