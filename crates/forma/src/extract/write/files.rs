@@ -206,7 +206,7 @@ impl Layout<'_, '_> {
         };
         let mut printer = Printer { out: String::new(), name: &name, multiline: true };
         if is_main {
-            printer.out.push_str(&self.amends());
+            printer.out.push_str(&self.header());
         }
         imports(&names[file].modules, &mut printer);
         for declaration in &self.files[file].declarations {
@@ -237,8 +237,9 @@ impl Layout<'_, '_> {
         printer.out
     }
 
-    fn amends(&self) -> String {
-        format!("amends \"{}forma.pkl\"\n\n", self.request.formae)
+    /// The first line of a main file. A module that amends could not be given `outputs` or typed variables.
+    fn header(&self) -> String {
+        format!("extends \"{}forma.pkl\"\n\n", self.request.formae)
     }
 
     /// The text of a main file that spreads the other files' declarations.
@@ -250,7 +251,7 @@ impl Layout<'_, '_> {
         let (modules, _) = module_names(files.collect());
         // Here a symbol is the index of a file.
         let name = |symbol: Symbol| quoted(&modules[&self.files[symbol.0].path]).into_owned();
-        let mut printer = Printer { out: self.amends(), name: &name, multiline: true };
+        let mut printer = Printer { out: self.header(), name: &name, multiline: true };
         imports(&modules, &mut printer);
         let spread = |file| MemberKind::Spread(Code::Name(Symbol(file)).member(DECLARED)).into();
         printer.out.push_str("\nforma ");

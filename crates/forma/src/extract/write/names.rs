@@ -4,7 +4,7 @@ use pkl_data::identifier::is_identifier;
 use std::collections::BTreeSet;
 
 /// The names that every forma defines, or that the generated text uses for something else.
-pub(super) const RESERVED: [&str; 14] = [
+pub(super) const RESERVED: [&str; 15] = [
     "forma",
     "properties",
     "description",
@@ -15,6 +15,7 @@ pub(super) const RESERVED: [&str; 14] = [
     "contents",
     "fill",
     "output",
+    "outputs",
     "declared",
     "module",
     "formae",
