@@ -142,6 +142,9 @@ macro_rules! with_error_codes {
             /// Another stack has looked up the outputs of one that is destroyed.
             OutputsInUse("outputs-in-use", 200, 0, "outputs-in-use.md")
                 refines Diagnostic(DiagnosticCode::DependentNotDeclared);
+            /// A forma declares something that it does not list.
+            UnlistedDeclaration("unlisted-declaration", 200, 0, "unlisted-declaration.md")
+                refines Diagnostic(DiagnosticCode::UnknownKey);
         }
     };
 }

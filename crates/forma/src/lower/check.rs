@@ -53,8 +53,8 @@ impl Walk<'_, '_, '_> {
                 let hint = Suggest::default().hint(label, sorted(candidates));
                 let hint = hint.map(|hint| format!(" ({hint})")).unwrap_or_default();
                 Err(format!(
-                    "There is no resource `{label}` of type `{type_name}` in the forma{hint}: if it is in \
-                     another stack, set `stack` on the reference"
+                    "There is no resource `{label}` of type `{type_name}` in the forma{hint}: add it to \
+                     `forma {{ }}`, or set `stack` if it is in another stack"
                 ))
             }
         }
@@ -86,7 +86,12 @@ impl Walk<'_, '_, '_> {
         self.check_stacks_and_targets(forma, &mut suggest);
         for (diagnostic, first) in forma.repetitions() {
             let first = self.place_of_path(first);
-            self.push_at(diagnostic.related("first here", first));
+            if first.is_some() && first == self.place_of_path(&diagnostic.path) {
+                let hint = r#"give each its own label, as in `label = "name-\(item)"`; or list it once"#;
+                self.push_at(diagnostic.hint(hint));
+            } else {
+                self.push_at(diagnostic.related("first here", first));
+            }
         }
         self.check_names(forma);
         self.check_aliases(forma);
@@ -149,7 +154,7 @@ impl Walk<'_, '_, '_> {
     fn undeclared(&mut self, places: &DeclaredLabels<'_>, used: &str, path: &Path, suggest: &mut Suggest) {
         let DeclaredLabels { what, reference, declared } = places;
         let message = format!(
-            "The {what} `{used}` isn't in the forma: declare it, or name an existing one with a `formae.{reference}`"
+            "The {what} `{used}` isn't in the forma: add it to `forma {{ }}`, or name an existing one with a `formae.{reference}`"
         );
         let mut diagnostic = Diagnostic::error(DiagnosticCode::UnknownReference, path.clone(), message);
         if let Some(hint) = suggest.hint(used, sorted(declared.iter().copied())) {
@@ -222,11 +227,8 @@ impl Walk<'_, '_, '_> {
                 continue;
             };
             let message = format!("There is no resource `{label}` of type `{type_name}` in the forma");
-            let mut diagnostic = Diagnostic::warning(DiagnosticCode::UnknownReference, path, message);
-            if let Some(hint) = hint {
-                diagnostic = diagnostic.hint(hint);
-            }
-            self.push_at(diagnostic);
+            let diagnostic = Diagnostic::warning(DiagnosticCode::UnknownReference, path, message);
+            self.push_at(diagnostic.hint(hint.unwrap_or_else(|| "add it to `forma { }`".to_owned())));
         }
     }
 

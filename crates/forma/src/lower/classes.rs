@@ -57,6 +57,8 @@ pub(super) struct Field {
     pub(super) required: bool,
     /// The transformation that is applied before its value is sent.
     pub(super) shaping: Option<Shaping>,
+    /// Its `formae.FieldHint`.
+    pub(super) hint: Handle,
 }
 
 /// The Pkl functions that convert a property's value to its sent form.
@@ -118,9 +120,8 @@ impl Classes {
         if let Some(meaning) = self.meanings.get(&class) {
             return Ok(meaning.clone());
         }
-        let own = self.known.list.iter().find(|(of, _)| session.is_subclass(class, *of));
-        let meaning = match own {
-            Some((_, meaning)) => meaning(),
+        let meaning = match self.role(session, class) {
+            Some(meaning) => meaning,
             None if session.is_subclass(class, self.known.sub_resource) => {
                 Meaning::SubResource(self.plan(session, class)?)
             }
@@ -128,6 +129,11 @@ impl Classes {
         };
         self.meanings.insert(class, meaning.clone());
         Ok(meaning)
+    }
+
+    /// Like [`Self::meaning`], without evaluating anything: nested objects and data have no role.
+    pub(super) fn role(&self, session: &mut Session<'_, '_>, class: ClassHandle) -> Option<Meaning> {
+        self.known.list.iter().find(|(of, _)| session.is_subclass(class, *of)).map(|(_, meaning)| meaning())
     }
 
     /// Returns the fields that are sent for a class's instances.
@@ -230,6 +236,7 @@ fn field(session: &mut Session<'_, '_>, field: Handle) -> Result<Field, Stop> {
         opaque: flag(session, hint, "opaque")?,
         required: flag(session, hint, "required")?,
         shaping,
+        hint,
     })
 }
 

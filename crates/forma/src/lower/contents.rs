@@ -1,6 +1,7 @@
 //! The order in which a forma is read, and the dispatch on each item that it lists.
 
 use super::classes::{Classes, Meaning, text};
+use super::hints::{Hints, WATCHED};
 use super::sources::Sources;
 use super::values::At;
 use super::{CONTENTS, FormaError, FormaRequest, Nodes, Stop, Walk, node, properties_of};
@@ -21,6 +22,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
         let Some(contents) = session.find_property(root, CONTENTS)? else {
             return Err(Stop::Refused(FormaError::NotAForma));
         };
+        session.watch(&WATCHED);
         let classes = Classes::new(session, contents)?;
         let mut walk = Self {
             session,
@@ -38,8 +40,9 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
             pending: Vec::new(),
             stack_values: Vec::new(),
             nodes: Nodes::default(),
+            hints: Hints::default(),
         };
-        let forma = walk.forma()?;
+        let forma = walk.forma().map_err(|stop| walk.explained_stop(stop))?;
         let source_map = SourceMap { files: walk.sources.into_files(), root: walk.nodes.into_root() };
         Ok((Forma { source_map: Arc::new(source_map), ..forma }, walk.found))
     }
@@ -58,6 +61,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
             let value = self.session.value_of(member);
             let Some(value) = self.evaluated(value, span)? else { continue };
             let span = self.declared_at(value, span);
+            self.hints.listed.push((value, span));
             self.item(value, span, &mut forma, &mut resources)?;
         }
         if !self.found.has_errors() {
@@ -75,6 +79,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
             forma.resources.extend(resource);
         }
         let has_outputs = self.outputs(&mut forma)?;
+        self.silent_mistakes(&forma)?;
         self.unknown_members(has_outputs)?;
         self.check(&forma);
         Ok(forma)

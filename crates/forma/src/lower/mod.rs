@@ -6,6 +6,7 @@
 mod check;
 mod classes;
 mod contents;
+mod hints;
 mod leaks;
 mod options;
 mod references;
@@ -192,6 +193,7 @@ struct Walk<'w, 's, 'ir> {
     /// The declared stacks, whose outputs are read once the resources are known.
     stack_values: Vec<Handle>,
     nodes: Nodes,
+    hints: hints::Hints,
 }
 
 /// The source locations of a forma's declarations, by kind.

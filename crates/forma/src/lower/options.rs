@@ -4,7 +4,7 @@ use super::values::{At, Lowered, object};
 use super::{Stop, Walk, children, node};
 use crate::{Forma, Safeguards};
 use formwork_forma_model::wire;
-use formwork_model::{Diagnostic, DiagnosticCode, NativeId, Path, Segment, SourceNode, Span, Suggest};
+use formwork_model::{Diagnostic, DiagnosticCode, NativeId, Path, Segment, SourceNode, Span};
 use pkl_core::{Handle, Key, View};
 
 /// The top-level members that Formwork reads.
@@ -140,15 +140,13 @@ impl Walk<'_, '_, '_> {
             let is_read = if &**name == "outputs" { has_outputs } else { TOP_LEVEL.contains(&&**name) };
             // A member with a type has no source location. Of those, only `outputs` is likely to be a
             // mistake.
-            if is_read || span.is_none() && &**name != "outputs" {
+            if is_read || self.hints.unlisted.contains(name) || span.is_none() && &**name != "outputs" {
                 continue;
             }
-            let hint = match Suggest::default().nearest(name, TOP_LEVEL) {
-                _ if &**name == "outputs" => {
-                    "for outputs, write `outputs { name = value }` without a type or a modifier; mark a helper value `local` or `hidden`".to_owned()
-                }
-                Some(near) => format!("did you mean `{near}`?"),
-                None => "if it is a helper value, mark it `local` or `hidden`".to_owned(),
+            let hint = if &**name == "outputs" {
+                "for outputs, write `outputs { name = value }` without a type or a modifier; mark a helper value `local` or `hidden`".to_owned()
+            } else {
+                super::hints::unread_hint(name)
             };
             let message = format!("Formwork does not read the top-level member `{name}`");
             let warning = Diagnostic::warning(DiagnosticCode::UnknownKey, Path::root(), message);

@@ -1,5 +1,6 @@
 //! Converts evaluation errors to diagnostics, located where the author can fix them.
 
+use super::hints::{HINT, by_message};
 use super::{Stop, Walk};
 use formwork_model::{Diagnostic, DiagnosticCode, Path, Place, Span};
 use pkl_core::{Error, ErrorCode};
@@ -30,6 +31,7 @@ impl Walk<'_, '_, '_> {
         if error.code == ErrorCode::LimitExceeded {
             return Err(Stop::Evaluate(Box::new(error.clone())));
         }
+        let error = &self.explained(error);
         let (happened, is_own) = match self.sources.place_of(self.session, error) {
             Some((place, is_own)) => (Some(place), is_own),
             None => (None, false),
@@ -41,7 +43,12 @@ impl Walk<'_, '_, '_> {
             ErrorCode::UndefinedValue => Some("declared here"),
             _ => None,
         };
+        let is_hinted = error.hint.as_deref().is_some_and(|hint| hint.starts_with(HINT));
         let (place, related, words) = match (happened, self.place(at), words) {
+            // A hint is shown under the code that it says to change.
+            (Some(happened), Some(reached), _) if is_hinted && is_own && is_within(&happened, &reached) => {
+                (Some(happened), None, "")
+            }
             (happened, Some(reached), Some(words)) => (Some(reached), happened.filter(|_| is_own), words),
             (happened @ Some(_), reached, None) if is_own => (happened, reached, "used here"),
             (happened, reached, _) => (reached.or(happened), None, ""),
@@ -78,8 +85,11 @@ impl Walk<'_, '_, '_> {
 
 /// Converts an evaluation error to a diagnostic without a source location.
 pub(super) fn to_diagnostic(error: &Error) -> Diagnostic {
-    let hint = error.hint.iter().flat_map(|hint| hint.lines());
-    let mut lines = error.message.trim_end().lines().chain(hint);
+    let explained = by_message(error);
+    let error = explained.as_ref().unwrap_or(error);
+    let mut notes = error.hint.iter().flat_map(|hint| hint.lines()).peekable();
+    let hint = notes.next_if(|line| line.starts_with(HINT)).and_then(|line| line.strip_prefix(HINT));
+    let mut lines = error.message.trim_end().lines().chain(notes);
     let message = lines.next().unwrap_or_default();
     if let Some(name) = unread_property(message) {
         let message = format!("The property `{name}` is required, but has no value");
@@ -92,9 +102,7 @@ pub(super) fn to_diagnostic(error: &Error) -> Diagnostic {
         _ => (DiagnosticCode::EvaluationFailed, None),
     };
     let mut diagnostic = Diagnostic::error(code, Path::root(), lacking.unwrap_or_else(|| message.to_owned()));
-    if error.code == ErrorCode::TypeMismatch && wants_reference(message) {
-        diagnostic = diagnostic.hint("to refer to it, add `.res` after its name");
-    }
+    diagnostic.hint = hint.map(str::to_owned);
     for line in lines.map(str::trim).filter(|line| !line.is_empty()).take(MAX_NOTES) {
         diagnostic = diagnostic.note(line);
     }
@@ -113,10 +121,9 @@ fn undefined_message(message: &str) -> Option<String> {
     (rest == " but its value is undefined.").then(|| format!("`{name}` is required, but has no value"))
 }
 
-/// Whether a type mismatch is a stack, a target or the like being used where a reference to it is expected.
-fn wants_reference(message: &str) -> bool {
-    let named = |text: &str| text.rsplit(['#', '.']).next().unwrap_or_default().to_owned();
-    let mut quoted = message.split('`').skip(1).step_by(2);
-    let (Some(wanted), Some(given)) = (quoted.next(), quoted.next()) else { return false };
-    named(wanted) == format!("{}Resolvable", named(given))
+/// Whether a place is part of another.
+fn is_within(inner: &Place, outer: &Place) -> bool {
+    inner.file == outer.file
+        && (outer.line, outer.column) <= (inner.line, inner.column)
+        && (inner.end_line, inner.end_column) <= (outer.end_line, outer.end_column)
 }

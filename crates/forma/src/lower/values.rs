@@ -8,9 +8,6 @@ use indexmap::IndexMap;
 use pkl_core::{CodeSpan, Handle, Key, Member, Members as Kind, ObjectView, View};
 use std::sync::Arc;
 
-/// The maximum nesting depth of a value.
-const MAX_DEPTH: usize = 200;
-
 /// The property of resources and sub-resources that names the properties which keep their stored values.
 pub(crate) const KEEP_STORED: &str = "keepStored";
 
@@ -62,17 +59,19 @@ impl At {
 impl Walk<'_, '_, '_> {
     /// Lowers a value to its sent form. Parts that cannot be evaluated are reported and become null.
     pub(super) fn value(&mut self, value: Handle, at: At) -> Result<Lowered, Stop> {
-        if at.depth > MAX_DEPTH {
-            let message = format!("A value is nested more than {MAX_DEPTH} levels deep");
-            self.report(at.span, DiagnosticCode::InputTooLarge, message);
-            return Ok(Lowered::null(at.span));
+        if self.is_too_deep(at.span, at.depth) {
+            // Null would also be reported as missing.
+            return Ok(Lowered::plain(false, at.span));
         }
         Ok(match self.session.view(value)? {
             View::Null => Lowered::null(at.span),
             View::Bool(value) => Lowered::plain(value, at.span),
             View::Int(value) => Lowered::plain(value, at.span),
             View::Float(number) => self.float(number, at),
-            View::String(text) => self.text(&text, at),
+            View::String(text) => {
+                self.check_interpolated(&text, at.span);
+                self.text(&text, at)
+            }
             View::Items(items) => self.items(&items, at)?,
             View::Map(entries) => self.map(&entries, at)?,
             View::Object(object) => self.object(value, &object, at)?,
@@ -254,6 +253,7 @@ impl Walk<'_, '_, '_> {
                 continue;
             };
             if field.opaque {
+                self.check_secret(value, within.span);
                 lowered.value = secret(lowered.value);
             }
             lowered.node.key = code.and_then(|code| self.sources.own_name(self.session, code));

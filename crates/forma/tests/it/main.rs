@@ -3,6 +3,7 @@
 mod engine;
 mod extract;
 mod formae;
+mod hints;
 mod library;
 mod lowering;
 mod mistakes;

@@ -6,10 +6,10 @@
 
 use formwork_forma::library::Drawn;
 use formwork_forma::package::PackageReader;
-use formwork_forma::{FormaError, FormaRequest, evaluate};
+use formwork_forma::{FormaError, FormaRequest, Invalid, evaluate};
 use formwork_formation::{Color, render_human};
 use formwork_model::ProjectId;
-use pkl_core::reader::FileReader;
+use pkl_core::reader::{FileReader, file_path};
 use pkl_core::{Evaluator, ModuleSource};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -43,6 +43,15 @@ fn told(case: &Path) -> String {
         Err(FormaError::Invalid(invalid)) => {
             let map = &invalid.source_map;
             invalid.found.iter().map(|found| render_human(found, map, Color::Never)).collect()
+        }
+        Err(FormaError::Evaluate(error)) => {
+            let text = |uri: &str| fs::read_to_string(file_path(uri)?).ok();
+            match Invalid::stopped(&error, Some(&directory), text) {
+                Some(Invalid { found, source_map }) => {
+                    found.iter().map(|found| render_human(found, &source_map, Color::Never)).collect()
+                }
+                None => vec![format!("{error}\n")],
+            }
         }
         Err(error) => vec![format!("{error}\n")],
     };

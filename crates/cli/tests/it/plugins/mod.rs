@@ -17,6 +17,7 @@ mod extract;
 mod formae;
 mod formae_scripts;
 mod go;
+mod hints;
 mod host;
 mod init;
 mod install;

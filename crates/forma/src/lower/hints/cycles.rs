@@ -1,0 +1,245 @@
+//! Explains a property that refers to itself, usually because it hides an outer name that its author meant.
+
+use super::scopes::{Binding, Holder, Kind, Module, Reach, Variable};
+use super::{HINT, code_at, is_path};
+use crate::lower::Walk;
+use crate::lower::sources::is_foreign;
+use formwork_model::{Diagnostic, DiagnosticCode, Path, Span};
+use pkl_core::{Error, ErrorCode, SourcePlace, TraceFrame};
+use pkl_parser::ast::Name;
+use std::rc::Rc;
+use std::sync::Arc;
+
+/// A trace with this many frames is of a recursion without end. A cycle is found when it first repeats.
+const DEEP: usize = 100;
+
+/// The most names of one expression that are looked up.
+const MAX_NAMES: usize = 32;
+
+/// The most strings that are searched for an interpolated object.
+const MAX_STRINGS: usize = 32;
+
+/// The maximum nesting depth of a value.
+const MAX_DEPTH: usize = 200;
+
+/// A name in code that means a property.
+struct Use {
+    module: Rc<Module>,
+    name: Name,
+    property: Binding,
+    /// The nearest declaration that the property hides.
+    hidden: Option<Binding>,
+}
+
+impl Use {
+    fn of(module: &Rc<Module>, name: Name) -> Option<Self> {
+        let mut bindings = module.bindings(module.name(name), name.span.start).into_iter();
+        let property = bindings.next().filter(|it| matches!(it.kind, Kind::Property { .. }))?;
+        let hidden = bindings.find(|it| !it.span.contains(name.span.start));
+        Some(Self { module: Rc::clone(module), name, property, hidden })
+    }
+
+    /// A name within a span that is inside the property which it means. One that hides another is preferred.
+    fn of_itself(module: &Rc<Module>, span: pkl_parser::Span) -> Option<Self> {
+        let uses = module.names_in(span).take(MAX_NAMES).filter_map(|name| Self::of(module, name));
+        uses.filter(Self::is_of_itself).min_by_key(|it| it.hidden.is_none())
+    }
+
+    fn is_of_itself(&self) -> bool {
+        self.property.span.contains(self.name.span.start)
+    }
+
+    fn is_in_body(&self) -> bool {
+        matches!(self.property.kind, Kind::Property { holder: Holder::Body, .. })
+    }
+
+    fn text(&self) -> &str {
+        self.module.name(self.name)
+    }
+
+    /// The edit that makes the name mean the hidden declaration, and a note that locates that one.
+    fn way_out(&self, hidden: Binding) -> String {
+        let name = self.text();
+        let edit = match hidden.kind {
+            Kind::Import => format!("import the module `{name}` under another name, with `as`"),
+            Kind::Variable(Variable::Loop) => format!("rename the loop's variable `{name}`"),
+            Kind::Variable(Variable::Let) => format!("rename the `let` variable `{name}`"),
+            Kind::Variable(_) => format!("rename the parameter `{name}`"),
+            Kind::Property { reach, .. } => match reach {
+                Reach::Local => format!("rename the outer `{name}`"),
+                Reach::NotConst => format!("rename the outer `{name}`, and mark it `const`"),
+                Reach::Module => format!("rename the outer `{name}`, or write `module.{name}`"),
+                Reach::Outer => format!("rename the outer `{name}`, or write `outer.{name}`"),
+                Reach::Alias => {
+                    format!("declare `local copy = {name}` beside the outer one, and write `copy`")
+                }
+            },
+        };
+        format!("{edit}\nthe outer `{name}` is on line {}", self.module.line(hidden.at))
+    }
+}
+
+/// A frame of a trace in the author's files.
+struct Step<'e> {
+    frame: &'e TraceFrame,
+    offset: u32,
+    /// The property that the frame's expression begins with.
+    begins_with: Option<Use>,
+}
+
+impl Step<'_> {
+    /// Whether the expression begins with a property that `other` is part of.
+    fn reads(&self, other: &Self) -> bool {
+        self.frame.place.uri == other.frame.place.uri
+            && self.begins_with.as_ref().is_some_and(|it| it.property.span.contains(other.offset))
+    }
+
+    fn hides(&self) -> bool {
+        self.begins_with.as_ref().is_some_and(|it| it.hidden.is_some())
+    }
+}
+
+impl Walk<'_, '_, '_> {
+    /// Explains an error that a property causes by referring to itself.
+    pub(super) fn self_reference(&mut self, error: &Error) -> Option<Error> {
+        use ErrorCode::{
+            InvalidOperands, OutOfRange, TypeMismatch, UnknownKey, UnknownMethod, UnknownProperty,
+        };
+        let mut own = error.trace.iter().filter(|frame| !is_foreign(&frame.place.uri));
+        match error.code {
+            ErrorCode::StackOverflow if error.trace.len() < DEEP => {
+                let steps: Vec<Step<'_>> = own.filter_map(|frame| self.step(frame)).collect();
+                self.cycle(&steps)
+            }
+            ErrorCode::StackOverflow => {
+                let frame = own.next()?;
+                let module = self.module_at(&frame.place)?;
+                let found = Use::of_itself(&module, span_of(&module, &frame.place))?;
+                found.hidden.map(|_| self.refers_to_itself(&found, found.text(), None, frame))
+            }
+            // An object that is read in place of the outer value fails in any of these ways.
+            TypeMismatch | UnknownKey | UnknownProperty | UnknownMethod | InvalidOperands | OutOfRange => {
+                let mut steps = own.take(2).filter_map(|frame| self.step(frame));
+                let step = steps.find(|step| step.hides() && step.reads(step))?;
+                let found = step.begins_with.as_ref()?;
+                let mut explained = self.refers_to_itself(found, found.text(), None, step.frame);
+                explained.message.extend(["\n", error.message.lines().next().unwrap_or_default()]);
+                Some(explained)
+            }
+            _ => None,
+        }
+    }
+
+    fn step<'e>(&mut self, frame: &'e TraceFrame) -> Option<Step<'e>> {
+        let module = self.module_at(&frame.place)?;
+        let offset = module.offset(frame.place.line, frame.place.column);
+        let name = module.names_in(pkl_parser::Span::new(offset, offset.saturating_add(1))).next();
+        Some(Step { frame, offset, begins_with: name.and_then(|name| Use::of(&module, name)) })
+    }
+
+    /// Finds the cycle in a trace: it runs from a read to the frame of the property that is read.
+    fn cycle(&mut self, steps: &[Step<'_>]) -> Option<Error> {
+        let cycle = steps.iter().enumerate().find_map(|(first, step)| {
+            let length = steps[first..].iter().position(|other| step.reads(other))?;
+            steps.get(first..=first + length)
+        })?;
+        let hiding = cycle.iter().position(|step| step.hides() && cycle.iter().any(|it| step.reads(it)));
+        let index = hiding.unwrap_or(0);
+        let (step, next) = (&cycle[index], &cycle[(index + cycle.len() - 1) % cycle.len()]);
+        let found = step.begins_with.as_ref()?;
+        let path = |step: &Step<'_>| Some(code_at(&step.frame.place)).filter(|code| is_path(code));
+        let shown = path(step).filter(|_| hiding.is_none()).unwrap_or_else(|| found.text().to_owned());
+        let through = path(next).filter(|_| cycle.len() > 1);
+        Some(self.refers_to_itself(found, &shown, through.as_deref(), step.frame))
+    }
+
+    fn refers_to_itself(
+        &mut self,
+        found: &Use,
+        shown: &str,
+        through: Option<&str>,
+        at: &TraceFrame,
+    ) -> Error {
+        let (message, hint) = self.wording(found, shown, through);
+        let hint = Some(format!("{HINT}{hint}"));
+        Error { code: ErrorCode::StackOverflow, message, hint, trace: vec![at.clone()] }
+    }
+
+    /// The message, and the hint with its notes.
+    fn wording(&mut self, found: &Use, shown: &str, through: Option<&str>) -> (String, String) {
+        let name = found.text();
+        let is_amendment = matches!(found.property.kind, Kind::Property { holder: Holder::Amendment, .. });
+        let hint = match found.hidden {
+            Some(hidden) => found.way_out(hidden),
+            None if through.is_some() || shown != name => {
+                "give one of them a value that does not depend on the other".to_owned()
+            }
+            None if is_amendment => format!("for the value that it amends, write `super.{name}`"),
+            None if found.is_in_body() && self.has_variable(name) => {
+                format!("for the input variable, write `properties.{name}`")
+            }
+            None => format!(
+                "give it another value\nan inherited one needs `super.`, `outer.` or `module.` before `{name}`"
+            ),
+        };
+        let through = through.map(|other| format!(", through `{other}`")).unwrap_or_default();
+        (format!("`{shown}` refers to itself here{through}"), hint)
+    }
+
+    /// Reports a name within a span that refers to itself. Returns whether there is one.
+    fn report_self_reference(&mut self, span: Span) -> bool {
+        let Some(file) = self.sources.file(span).filter(|_| span != Span::default()) else { return false };
+        let (name, text) = (Arc::clone(&file.name), Arc::clone(&file.text));
+        let module = self.parsed(&name, &text);
+        let Some(found) = Use::of_itself(&module, pkl_parser::Span::new(span.start, span.end)) else {
+            return false;
+        };
+        let (message, hint) = self.wording(&found, found.text(), None);
+        let place = self.place(Span { start: found.name.span.start, end: found.name.span.end, ..span });
+        let mut lines = hint.lines();
+        let error = Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message).at(place);
+        let error = error.hint(lines.next().unwrap_or_default());
+        self.push(lines.fold(error, Diagnostic::note));
+        true
+    }
+
+    /// Whether a value must be skipped, because it or an earlier part of the same property is nested too deeply. A
+    /// value that contains itself twice would otherwise be walked 2^200 times.
+    pub(in crate::lower) fn is_too_deep(&mut self, span: Span, depth: usize) -> bool {
+        if depth <= 1 {
+            self.hints.is_too_deep = false;
+        } else if depth > MAX_DEPTH && !self.hints.is_too_deep {
+            self.hints.is_too_deep = true;
+            if !self.report_self_reference(span) {
+                let message = format!("A value is nested more than {MAX_DEPTH} levels deep");
+                self.report(span, DiagnosticCode::InputTooLarge, message);
+            }
+        }
+        self.hints.is_too_deep
+    }
+
+    /// Reports a string into which Pkl has printed the object that contains it, or a whole resource.
+    pub(in crate::lower) fn check_interpolated(&mut self, text: &str, span: Span) {
+        // Pkl prints `?` for a member that is still being evaluated.
+        let is_unfinished = text.contains('?') && (text.contains(" = ?") || text.contains("{ ?"));
+        let has_resource = text.contains("; managed = true");
+        if !(is_unfinished || has_resource)
+            || !text.contains("new ")
+            || self.hints.searched.len() >= MAX_STRINGS
+            || !self.hints.searched.insert((span.file, span.start))
+        {
+            return;
+        }
+        if !(is_unfinished && self.report_self_reference(span)) && has_resource {
+            let message = "A whole resource is printed into this string";
+            let warning = Diagnostic::warning(DiagnosticCode::MisplacedExpression, Path::root(), message);
+            let hint = r#"name one property, as in `formae.embed("\(NAME.res.PROPERTY)")`"#;
+            self.push(warning.at(self.place(span)).hint(hint));
+        }
+    }
+}
+
+fn span_of(module: &Module, place: &SourcePlace) -> pkl_parser::Span {
+    let (line, column) = place.end;
+    pkl_parser::Span::new(module.offset(place.line, place.column), module.offset(line, column + 1))
+}

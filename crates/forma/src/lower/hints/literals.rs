@@ -1,0 +1,131 @@
+//! Warns of code that is valid Pkl but does not do what it does in HCL: `"${name}"`, and comparing a reference.
+
+use super::is_path;
+use super::scopes::{Holder, Kind, Module, Reach};
+use crate::lower::Walk;
+use crate::lower::sources::is_foreign;
+use formwork_model::{Diagnostic, DiagnosticCode, Path, Span};
+use pkl_parser::ast::{BinaryOp, Expr, ExprId, ExprKind, StringPartKind};
+use std::sync::Arc;
+
+/// The most names of one file that are looked up, each in a pass over its syntax.
+const MAX_LOOKUPS: usize = 50;
+
+/// The words before the first dot of an interpolation in HCL, and that of an input variable here.
+const PREFIXES: [&str; 5] = ["var", "local", "each", "count", "properties"];
+
+impl Walk<'_, '_, '_> {
+    /// Checks the author's files that the forma's values come from. Only a file with suspect text is parsed.
+    pub(super) fn check_literals(&mut self) {
+        for file in 0..u16::MAX {
+            let whole = Span { file, start: 0, end: 0 };
+            let Some(source) = self.sources.file(whole) else { return };
+            let (name, text) = (Arc::clone(&source.name), Arc::clone(&source.text));
+            let compares =
+                |line: &str| (line.contains("==") || line.contains("!=")) && line.contains(".res.");
+            if is_foreign(&name) || placeholders(&text).next().is_none() && !text.lines().any(compares) {
+                continue;
+            }
+            let module = self.parsed(&name, &text);
+            let mut lookups = MAX_LOOKUPS;
+            for expr in module.ast.exprs() {
+                let found = interpolation(&module, expr, &mut lookups).or_else(|| comparison(&module, expr));
+                if let Some((span, warning)) = found {
+                    self.push(warning.at(self.place(Span { file, start: span.start, end: span.end })));
+                }
+            }
+        }
+    }
+}
+
+/// Each `${path}` in a text, with its offset.
+fn placeholders(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    text.match_indices("${").filter_map(|(at, _)| {
+        let rest = &text[at + 2..];
+        let end = rest.find(|letter: char| !letter.is_alphanumeric() && !matches!(letter, '_' | '.'))?;
+        let path = &rest[..end];
+        // Names in capitals are a shell's.
+        let is_code = rest[end..].starts_with('}') && is_path(path) && path.contains(char::is_lowercase);
+        is_code.then_some((at, path))
+    })
+}
+
+/// Finds a `${path}` in a string literal whose first name the forma declares. A literal between `#"` and `"#` is
+/// meant as it is written.
+fn interpolation(
+    module: &Module,
+    expr: &Expr,
+    lookups: &mut usize,
+) -> Option<(pkl_parser::Span, Diagnostic)> {
+    let ExprKind::String(literal) = expr.kind else { return None };
+    let literal = &module.ast[literal];
+    if literal.delimiter.pounds > 0 {
+        return None;
+    }
+    let texts = module.ast[literal.parts].iter().filter(|it| matches!(it.kind, StringPartKind::Text(_)));
+    for part in texts {
+        for (at, path) in placeholders(part.span.text(&module.text)) {
+            let start = part.span.start + u32::try_from(at).ok()?;
+            let (first, rest) = path.split_once('.').unwrap_or((path, ""));
+            let is_prefixed = PREFIXES.contains(&first) && !rest.is_empty();
+            if !is_prefixed {
+                *lookups = lookups.checked_sub(1)?;
+                let is_meant = |kind| match kind {
+                    Kind::Property { holder, reach } => {
+                        reach == Reach::Local || matches!(holder, Holder::Module | Holder::Class)
+                    }
+                    Kind::Variable(_) => true,
+                    Kind::Import => !rest.is_empty(),
+                };
+                if !module.bindings(first, start).into_iter().any(|it| is_meant(it.kind)) {
+                    continue;
+                }
+            }
+            let code = match first {
+                "var" if is_prefixed => format!("properties.{rest}"),
+                "local" if is_prefixed => rest.to_owned(),
+                "each" | "count" if is_prefixed => "VARIABLE".to_owned(),
+                _ => path.to_owned(),
+            };
+            let message = "`${…}` is not an interpolation in Pkl, so it is sent as it is written";
+            let warning = Diagnostic::warning(DiagnosticCode::InvalidExpression, Path::root(), message)
+                .hint(format!("write `\\({code})`"))
+                .note("to keep it, write the string between `#\"` and `\"#`");
+            return Some((
+                pkl_parser::Span::new(start, start + u32::try_from(path.len() + 3).ok()?),
+                warning,
+            ));
+        }
+    }
+    None
+}
+
+/// Finds `NAME.res.PROPERTY == literal`, which compares the reference and not its value.
+fn comparison(module: &Module, expr: &Expr) -> Option<(pkl_parser::Span, Diagnostic)> {
+    let ExprKind::Binary { op: op @ (BinaryOp::Equal | BinaryOp::NotEqual), left, right, .. } = expr.kind
+    else {
+        return None;
+    };
+    let is_literal = |id: ExprId| {
+        matches!(
+            module.ast[id].kind,
+            ExprKind::String(_) | ExprKind::Int(_) | ExprKind::Float(_) | ExprKind::Bool(_)
+        )
+    };
+    let is_reference = |id: ExprId| {
+        let code = module.ast[id].span.text(&module.text);
+        let parts = code.rsplit_once('.').filter(|_| is_path(code));
+        parts.is_some_and(|(before, last)| {
+            before.rsplit_once('.').is_some_and(|(_, it)| it == "res") && !super::WATCHED.contains(&last)
+        })
+    };
+    if !(is_reference(left) && is_literal(right) || is_literal(left) && is_reference(right)) {
+        return None;
+    }
+    let message = format!(
+        "This is always {}: a reference has its value only during the apply",
+        op == BinaryOp::NotEqual
+    );
+    let warning = Diagnostic::warning(DiagnosticCode::InvalidExpression, Path::root(), message);
+    Some((expr.span, warning.hint("compare the value that the forma declares, without `.res`")))
+}

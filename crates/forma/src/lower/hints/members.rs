@@ -1,0 +1,234 @@
+//! Suggests the right member when a name is not found.
+//!
+//! Pkl suggests any member with a similar name. Some members only say what a reference points to, and a forma that
+//! reads one of those gets a constant in place of the resource's value, so they are never suggested.
+
+use super::scopes::{Holder, Kind, Reach};
+use super::{code_at, hinted, quoted};
+use crate::lower::Walk;
+use crate::lower::classes::Meaning;
+use formwork_model::Suggest;
+use pkl_core::{Error, ErrorCode, Handle, Key, SourcePlace, View};
+use std::sync::Arc;
+
+/// The members of a reference that are not properties of its resource.
+const BOOKKEEPING: [&str; 8] =
+    ["label", "type", "stack", "property", "visibility", "opaque", "jsonPath", "valueProperty"];
+
+/// The names by which other tools read a secret.
+const SECRET_NAMES: [&str; 8] =
+    ["value", "result", "password", "secret", "secretValue", "token", "text", "data"];
+
+/// The first line of Pkl's list of similar names.
+const SIMILAR: &str = "Did you mean any of the following?";
+
+impl Walk<'_, '_, '_> {
+    /// Explains an unknown property or method.
+    pub(super) fn unknown_member(&mut self, error: &Error, place: &SourcePlace) -> Option<Error> {
+        if !matches!(error.code, ErrorCode::UnknownProperty | ErrorCode::UnknownMethod) {
+            return None;
+        }
+        let code = code_at(place);
+        let (name, class) = match quoted(&error.message)[..] {
+            [name] => return self.unknown_name(error, name, place),
+            [name, class] => (name, class),
+            _ => return None,
+        };
+        let is_assigned = code.trim_matches('`') == name;
+        if code.strip_prefix("module.") == Some(name) && self.is_local_of_module(name, place) {
+            return Some(hinted(
+                error,
+                &format!("`module.` cannot read a `local`: rename `{name}`, and use that name"),
+            ));
+        }
+        if class == "formae#SecretMapAccessor" && !is_assigned {
+            return Some(hinted(error, &format!("for the secret with this key, write `.at(\"{name}\")`")));
+        }
+        let class = self.session.class_named(class)?;
+        let role = self.classes.role(self.session, class)?;
+        let blank = self.session.blank(class);
+        match role {
+            Meaning::Resource if is_assigned => Some(self.unknown_assigned(error, name, blank)),
+            Meaning::Resource => Some(self.unknown_of_resource(error, name, blank)),
+            Meaning::Reference | Meaning::Embedded if !is_assigned => {
+                Some(self.unknown_of_reference(error, name, blank))
+            }
+            _ => None,
+        }
+    }
+
+    fn is_local_of_module(&mut self, name: &str, place: &SourcePlace) -> bool {
+        let Some(module) = self.module_at(place) else { return false };
+        let bindings = module.bindings(name, module.offset(place.line, place.column));
+        bindings.iter().any(|it| it.kind == Kind::Property { holder: Holder::Module, reach: Reach::Local })
+    }
+
+    /// Explains a name without a receiver.
+    fn unknown_name(&mut self, error: &Error, name: &str, place: &SourcePlace) -> Option<Error> {
+        if error.code == ErrorCode::UnknownProperty {
+            if self.has_variable(name) {
+                return Some(hinted(error, &format!("for the input variable, write `properties.{name}`")));
+            }
+            if self.session.source_at(&place.uri)?.contains(&format!("label = \"{name}\"")) {
+                let hint = format!(
+                    "a label is not a name: declare it as `local {name} = new …`, and list `{name}` in `forma {{ }}`"
+                );
+                return Some(hinted(error, &hint));
+            }
+        }
+        super::by_message(error).or_else(|| {
+            let names = similar(error, |it| it != "valueProperty" && it != "managed");
+            Some(Error { hint: listed_similar(&names), ..error.clone() })
+        })
+    }
+
+    /// Explains a property that a resource's body sets, but its class lacks.
+    fn unknown_assigned(&mut self, error: &Error, name: &str, resource: Handle) -> Error {
+        let settable = self.settable(resource);
+        let hint = match name {
+            "count" | "for_each" | "forEach" => {
+                "to declare several, put the resource in `for (item in items) { … }`; for none or one, use `when`"
+            }
+            "depends_on" => "write `dependsOn { other }`",
+            "provider" => "write `target = other.res`, where `other` is a `formae.Target`",
+            "lifecycle" => "use `formwork { protect = true }`, `replaceOrder` or `ignoreChanges { … }`",
+            _ => {
+                let is_offered =
+                    |it: &str| !it.ends_with(')') && !matches!(it, "valueProperty" | "managed" | "res");
+                let names = similar(error, |it| is_offered(it) && (it != "type" || contains(&settable, it)));
+                let hint = listed_similar(&names).unwrap_or_else(|| list("its properties", &settable));
+                return Error { hint: Some(hint), ..error.clone() };
+            }
+        };
+        hinted(error, hint)
+    }
+
+    /// Explains a property that is read from a resource, but may belong to the reference to it.
+    fn unknown_of_resource(&mut self, error: &Error, name: &str, resource: Handle) -> Error {
+        let settable = self.settable(resource);
+        let reference = self.session.probe_property(resource, "res").ok();
+        let offered = reference.map(|it| self.referable(it)).unwrap_or_default();
+        let meant = reference.and_then(|it| self.meant_reference(name, it, &offered));
+        let declared = Suggest::default().nearest(name, settable.iter().map(|it| &**it).chain(["res"]));
+        let hint = match (meant, declared) {
+            (Some(meant), declared) if declared.is_none() || contains(&offered, name) => {
+                format!("write `.res.{meant}`")
+            }
+            (_, Some(declared)) => format!("did you mean `{declared}`?"),
+            _ if offered.is_empty() => format!("use one of its properties\n{}", list("it has", &settable)),
+            _ => format!("refer to one of its values through `.res`\n{}", list("`.res` has", &offered)),
+        };
+        hinted(error, &hint)
+    }
+
+    /// Explains a member that is read from a reference.
+    fn unknown_of_reference(&mut self, error: &Error, name: &str, reference: Handle) -> Error {
+        let offered = self.referable(reference);
+        let near =
+            similar(error, |it| contains(&offered, it) || it.ends_with(')') && !is_internal_method(it));
+        let hint = match self.meant_reference(name, reference, &offered) {
+            Some(meant) => format!("did you mean `{meant}`?"),
+            None if !near.is_empty() => format!("did you mean `{}`?", near[0]),
+            None if error.code == ErrorCode::UnknownMethod => {
+                "a reference has its value only during the apply, so Pkl's methods cannot be used on it"
+                    .to_owned()
+            }
+            None if offered.is_empty() => {
+                format!(
+                    "remove `.{name}`, since this is the reference; for a key in it, write `.at(\"{name}\")`"
+                )
+            }
+            None => "refer to one of the resource's values".to_owned(),
+        };
+        if offered.is_empty() {
+            return hinted(error, &hint);
+        }
+        hinted(error, &format!("{hint}\n{}", list("`.res` has", &offered)))
+    }
+
+    /// The code, after `.res.`, of the value that a wrong name most likely means.
+    fn meant_reference(&mut self, name: &str, reference: Handle, offered: &[Arc<str>]) -> Option<String> {
+        let near = Suggest::default().nearest(name, offered.iter().map(|it| &**it));
+        let holder =
+            self.session.probe_property(reference, "valueProperty").and_then(|it| self.session.view(it));
+        let sounds_secret = SECRET_NAMES.contains(&name)
+            || name.starts_with("value")
+            || matches!(holder, Ok(View::String(holder)) if holder.eq_ignore_ascii_case(name));
+        let is_secret =
+            contains(offered, "secretValue") && near.map_or(sounds_secret, |it| it == "secretValue");
+        if is_secret {
+            return Some(self.secret_of(reference).to_owned());
+        }
+        near.map(str::to_owned)
+    }
+
+    /// The code that reads the secret from a reference to the resource which holds it.
+    pub(super) fn secret_of(&mut self, reference: Handle) -> &'static str {
+        let secret = self.session.probe_property(reference, "secretValue").ok();
+        if secret.is_some_and(|it| self.role_of(it).is_none()) {
+            "secretValue.at(\"KEY\")"
+        } else {
+            "secretValue"
+        }
+    }
+
+    /// The properties of a reference that refer to a value of its resource.
+    pub(super) fn referable(&mut self, reference: Handle) -> Vec<Arc<str>> {
+        let Ok(class) = self.session.class(reference) else { return Vec::new() };
+        let base = self.session.class_named("formae#Resolvable");
+        let inherited = base.map(|base| self.session.property_names(base)).unwrap_or_default();
+        let mut names = self.session.property_names(class);
+        if matches!(self.classes.role(self.session, class), Some(Meaning::Embedded)) {
+            names.clear();
+        }
+        names.retain(|it| !it.starts_with('$') && !BOOKKEEPING.contains(&&**it) && !inherited.contains(it));
+        names
+    }
+
+    /// The visible properties of a resource that a forma can set, its type's own first.
+    pub(super) fn settable(&mut self, resource: Handle) -> Vec<Arc<str>> {
+        let Ok(View::Object(object)) = self.session.view(resource) else { return Vec::new() };
+        let base = self.session.class_named("formae#Resource");
+        let inherited = base.map(|base| self.session.property_names(base)).unwrap_or_default();
+        let names = object.members.into_iter().filter_map(|member| match member.key {
+            Key::Property(name) if &*name != "managed" => Some(name),
+            _ => None,
+        });
+        let mut names: Vec<Arc<str>> = names.collect();
+        names.sort_by_key(|name| inherited.contains(name));
+        names
+    }
+}
+
+pub(super) fn contains(names: &[Arc<str>], name: &str) -> bool {
+    names.iter().any(|it| &**it == name)
+}
+
+pub(super) fn list(title: &str, names: &[Arc<str>]) -> String {
+    format!("{title}: {}", names.join(", "))
+}
+
+fn is_internal_method(shown: &str) -> bool {
+    [
+        "envelope(",
+        "toString(",
+        "getProperty",
+        "hasProperty(",
+        "getClass(",
+        "toMap(",
+        "toDynamic(",
+        "ifNonNull(",
+    ]
+    .iter()
+    .any(|it| shown.starts_with(it))
+}
+
+/// The similar names that Pkl suggests, as far as they are wanted.
+fn similar(error: &Error, is_wanted: impl Fn(&str) -> bool) -> Vec<&str> {
+    let names = error.hint.as_deref().and_then(|hint| hint.strip_prefix(SIMILAR)).unwrap_or_default();
+    names.lines().filter(|it| !it.is_empty() && is_wanted(it)).collect()
+}
+
+fn listed_similar(names: &[&str]) -> Option<String> {
+    (!names.is_empty()).then(|| format!("{SIMILAR}\n{}", names.join("\n")))
+}

@@ -1,0 +1,122 @@
+//! The hints that need only an error's message and its line, and so also serve a module that cannot be loaded.
+
+use super::{HINT, code_at, hinted, own_place, quoted, syntax, top_level};
+use pkl_core::{Error, ErrorCode};
+
+/// Terraform's functions, and the code that does the same.
+const FUNCTIONS: [(&str, &str); 24] = [
+    ("base64encode", "formae.base64(text)"),
+    ("cidrhost", "network.host(prefix, number)"),
+    ("cidrsubnet", "network.subnet(prefix, newBits, number)"),
+    ("coalesce", "first ?? second"),
+    ("concat", "first + second"),
+    ("contains", "list.contains(value)"),
+    ("element", "list[index]"),
+    ("file", "read(\"path\").text"),
+    ("format", "\"text \\(value)\""),
+    ("join", "list.join(separator)"),
+    ("jsonencode", "formae.json(value)"),
+    ("keys", "mapping.keys"),
+    ("length", "value.length"),
+    ("lookup", "mapping.getOrNull(key) ?? default"),
+    ("lower", "text.toLowerCase()"),
+    ("merge", "(first) { ...second }"),
+    ("range", "IntSeq(first, last)"),
+    ("replace", "text.replaceAll(old, new)"),
+    ("split", "text.split(separator)"),
+    ("templatefile", "\"text \\(value)\""),
+    ("toset", "list.toSet()"),
+    ("tostring", "value.toString()"),
+    ("upper", "text.toUpperCase()"),
+    ("yamlencode", "formae.yaml(value)"),
+];
+
+/// Returns the error with a hint, if its message shows a known mistake.
+pub(in crate::lower) fn by_message(error: &Error) -> Option<Error> {
+    if error.hint.as_deref().is_some_and(|hint| hint.starts_with(HINT)) {
+        return None;
+    }
+    let place = own_place(error)?;
+    let code = code_at(place);
+    let names = quoted(&error.message);
+    let hint = match (error.code, &names[..]) {
+        (ErrorCode::Syntax, _) => syntax::hint(&error.message, place)?,
+        (ErrorCode::InvalidDeclaration, _) => top_level::needs_extends(&error.message, place)?,
+        (ErrorCode::UnknownProperty, [name, _]) if error.message.contains("` in module `") => {
+            top_level::unknown_when_amending(name, place, error)?
+        }
+        (ErrorCode::UnknownProperty, [name]) => unknown_name(name)?,
+        (ErrorCode::UnknownMethod, [name]) => {
+            format!("write `{}`", FUNCTIONS.iter().find(|(known, _)| known == name)?.1)
+        }
+        (ErrorCode::TypeMismatch, [wanted, given]) => mismatch(wanted, given)?.to_owned(),
+        (ErrorCode::InvalidMember, ["Listing", "default"]) => {
+            format!("a list has no names: write `local {code} = …`, and then `{code}` on a line of its own")
+        }
+        (ErrorCode::InvalidMember, ["Mapping", "default"]) => format!("write the key as `[\"{code}\"]`"),
+        (ErrorCode::InvalidMember, [_])
+            if error.message.contains("an element") && code.starts_with("new ") =>
+        {
+            "assign it to a property; or, if it is a resource, list it directly in `forma { }`".to_owned()
+        }
+        (ErrorCode::UndefinedValue, ["default"]) if code == "new" => {
+            "name its class, as in `new formae.Stack { … }`".to_owned()
+        }
+        (_, [name]) if error.message.starts_with("Cannot find module import") => {
+            import(name).unwrap_or_else(|| {
+                format!("import it at the top of the file, as in `import \"@PLUGIN/{name}.pkl\"`")
+            })
+        }
+        (_, [name]) if error.message.starts_with("Cannot find a dependency named") => format!(
+            "add the plugin with `formwork init --include {name}`, or a provider with `formwork provider add NAME`"
+        ),
+        _ => return None,
+    };
+    Some(hinted(error, &hint))
+}
+
+fn unknown_name(name: &str) -> Option<String> {
+    match name {
+        "var" => Some("an input variable is read as `properties.NAME`".to_owned()),
+        "each" => Some("use the variables of a loop: `for (key, value in items) { … }`".to_owned()),
+        _ => import(name),
+    }
+}
+
+/// The hint for a module of `@formae` that is used without its import.
+fn import(name: &str) -> Option<String> {
+    let directory = match name {
+        "formae" | "platform" | "lookup" => "",
+        "paths" | "bcrypt" | "crypto" | "network" => "ext/",
+        _ => return None,
+    };
+    Some(format!("add `import \"@formae/{directory}{name}.pkl\"` at the top of the file"))
+}
+
+fn mismatch(wanted: &str, given: &str) -> Option<&'static str> {
+    let simple = |class: &str| class.rsplit(['#', '.']).next().unwrap_or_default().to_owned();
+    let is_text = wanted == "String" || wanted.starts_with("String |");
+    let is_listed = wanted.starts_with("formae.Resource | formae.Resolvable | formae.Stack");
+    Some(match (wanted, given) {
+        _ if simple(wanted) == format!("{}Resolvable", simple(given)) => {
+            "to refer to it, add `.res` after its name"
+        }
+        (_, "Listing" | "List" | "Set") if is_listed => "to list each of its items, write `...` before it",
+        (_, "Mapping") if is_listed => "to list each of its values, write `...NAME.toMap().values`",
+        (_, "Map") if is_listed => "to list each of its values, write `...NAME.values`",
+        (_, "null") if is_listed => "to list something only sometimes, write `when (condition) { … }`",
+        ("formae#TargetResolvable", "String") => {
+            "write `NAME.res` for a `local` target, or `new formae.TargetResolvable { label = \"…\" }`"
+        }
+        ("formae#StackResolvable", "String") => {
+            "write `NAME.res` for a `local` stack, or `new formae.StackResolvable { label = \"…\" }`"
+        }
+        ("Listing", "List" | "Set") => "add `.toListing()`",
+        ("Mapping", "Map") => "add `.toMapping()`",
+        (_, "Resource") if is_text => "for the file's text, add `.text`",
+        (_, "Dynamic") if is_text => {
+            "a string is set with `=`, without braces; for JSON, use `formae.json(…)`"
+        }
+        _ => return None,
+    })
+}

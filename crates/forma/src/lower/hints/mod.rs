@@ -1,0 +1,164 @@
+//! Explains the mistakes of a forma's author, and finds those that evaluate without an error.
+//!
+//! Following a hint must lead to the intended result or to another error, never to a wrong value or to silence.
+
+mod cycles;
+mod literals;
+mod members;
+mod messages;
+mod reads;
+mod scopes;
+mod syntax;
+mod top_level;
+mod unlisted;
+mod values;
+
+pub(super) use messages::by_message;
+pub(super) use reads::WATCHED;
+pub(super) use top_level::unread_hint;
+
+use super::classes::Meaning;
+use super::sources::is_foreign;
+use super::{Stop, Walk};
+use crate::Forma;
+use formwork_model::Span;
+use pkl_core::{Error, ErrorCode, Handle, SourcePlace};
+use scopes::Module;
+use std::collections::{HashMap, HashSet};
+use std::rc::Rc;
+use std::sync::Arc;
+
+/// Starts the line of an [`Error`]'s hint that is shown under the source. The other lines are notes.
+pub(super) const HINT: &str = "hint: ";
+
+/// The most errors that are explained. Each may cost a pass over its module's syntax.
+const MAX_EXPLAINED: usize = 200;
+
+/// The state of the explanations during one walk.
+#[derive(Default)]
+pub(super) struct Hints {
+    /// The items of `forma { }`.
+    pub(super) listed: Vec<(Handle, Span)>,
+    /// The top-level members that were reported as unlisted.
+    pub(super) unlisted: HashSet<Arc<str>>,
+    modules: HashMap<Arc<str>, Rc<Module>>,
+    /// The explained errors by message and place, since a loop repeats them.
+    explained: HashMap<(String, Arc<str>, u32, u32), Error>,
+    /// The places of the strings that were searched for an interpolated object.
+    searched: HashSet<(u16, u32)>,
+    /// Whether the rest of the current value is skipped, because it is nested too deeply.
+    is_too_deep: bool,
+}
+
+impl Walk<'_, '_, '_> {
+    /// Returns the error, with a better message or hint if its cause is a known mistake.
+    pub(super) fn explained(&mut self, error: &Error) -> Error {
+        let Some(place) = own_place(error).filter(|_| error.code != ErrorCode::LimitExceeded) else {
+            return error.clone();
+        };
+        let key = (error.message.clone(), Arc::clone(&place.uri), place.line, place.column);
+        if let Some(known) = self.hints.explained.get(&key) {
+            return known.clone();
+        }
+        if self.hints.explained.len() >= MAX_EXPLAINED {
+            return error.clone();
+        }
+        let explained = self
+            .self_reference(error)
+            .or_else(|| self.unknown_member(error, place))
+            .or_else(|| self.misused_value(error))
+            .or_else(|| by_message(error))
+            .unwrap_or_else(|| error.clone());
+        self.hints.explained.insert(key, explained.clone());
+        explained
+    }
+
+    /// Explains the error that ends a walk.
+    pub(super) fn explained_stop(&mut self, stop: Stop) -> Stop {
+        match stop {
+            Stop::Evaluate(error) => self.explained(&error).into(),
+            stop => stop,
+        }
+    }
+
+    /// Reports the mistakes that evaluate without an error. It probes unread members, so it must run after the forma's
+    /// own values are read.
+    pub(super) fn silent_mistakes(&mut self, forma: &Forma) -> Result<(), Stop> {
+        self.check_reads();
+        self.check_literals();
+        self.check_listed_references(forma);
+        self.check_unlisted()?;
+        self.check_output()
+    }
+
+    /// The module with its variables filled in, which is the one that the listing belongs to.
+    fn filled_module(&mut self) -> Result<Handle, Stop> {
+        let scope = self.session.find_property(self.contents, "scope")?;
+        Ok(scope.unwrap_or_else(|| self.session.module()))
+    }
+
+    /// The role of a value, if its class is one of `@formae`'s or extends one.
+    fn role_of(&mut self, value: Handle) -> Option<Meaning> {
+        let class = self.session.class(value).ok()?;
+        self.classes.role(self.session, class)
+    }
+
+    /// The role of the class that an error message names.
+    fn role_named(&mut self, name: &str) -> Option<Meaning> {
+        let class = self.session.class_named(name)?;
+        self.classes.role(self.session, class)
+    }
+
+    /// The syntax of a text, which is parsed once for each `name`.
+    fn parsed(&mut self, name: &Arc<str>, text: &Arc<str>) -> Rc<Module> {
+        let parse = || Rc::new(Module::parse(Arc::clone(text)));
+        Rc::clone(self.hints.modules.entry(Arc::clone(name)).or_insert_with(parse))
+    }
+
+    /// The syntax of the module that a place is in.
+    fn module_at(&mut self, place: &SourcePlace) -> Option<Rc<Module>> {
+        let text = self.session.source_at(&place.uri)?;
+        Some(self.parsed(&place.uri, &text))
+    }
+
+    /// Whether the forma has an input variable of this name.
+    fn has_variable(&mut self, name: &str) -> bool {
+        let properties = self.session.probe_property(self.contents, "properties");
+        properties.is_ok_and(|properties| self.session.has_property(properties, name))
+    }
+}
+
+/// The innermost place of an error in the author's files.
+fn own_place(error: &Error) -> Option<&SourcePlace> {
+    error.trace.iter().map(|frame| &frame.place).find(|place| !is_foreign(&place.uri))
+}
+
+/// Splits the line of a place where the place begins.
+fn split_line(place: &SourcePlace) -> (&str, &str) {
+    let start = place.text.char_indices().nth((place.column as usize).saturating_sub(1));
+    place.text.split_at(start.map_or(place.text.len(), |(at, _)| at))
+}
+
+/// The code at a place, as far as it is on the first line.
+fn code_at(place: &SourcePlace) -> String {
+    split_line(place).1.chars().take(place.width as usize).collect()
+}
+
+/// The parts of a message's first line that are in backticks.
+fn quoted(message: &str) -> Vec<&str> {
+    message.lines().next().unwrap_or_default().split('`').skip(1).step_by(2).collect()
+}
+
+/// Whether code is only names and dots. Such code holds no secret, so a message may repeat it.
+fn is_path(code: &str) -> bool {
+    let is_name = |name: &str| {
+        name.starts_with(|letter: char| letter.is_alphabetic() || letter == '_')
+            && name.chars().all(|letter| letter.is_alphanumeric() || letter == '_')
+    };
+    code.split('.').all(is_name)
+}
+
+/// The error with this hint in place of Pkl's. Further lines of `hint` are notes.
+fn hinted(error: &Error, hint: &str) -> Error {
+    Error { hint: Some(format!("{HINT}{hint}")), ..error.clone() }
+}

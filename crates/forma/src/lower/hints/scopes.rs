@@ -1,0 +1,235 @@
+//! Finds the declarations that a name can mean at a place in a module, by Pkl's rules of scope.
+
+use pkl_parser::ast::{
+    self, Ast, Body, ClassMember, ExprKind, ModifierKind, ModuleMember, Name, ObjectMemberKind, Parameter,
+    Property,
+};
+use pkl_parser::{Interner, Parsed, Span, import_name, parse_module};
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+/// A parsed module.
+pub(super) struct Module {
+    pub(super) text: Arc<str>,
+    pub(super) ast: Ast,
+    root: ast::Module,
+}
+
+/// A declaration of a name, as seen from one place.
+#[derive(Clone, Copy)]
+pub(super) struct Binding {
+    /// The whole declaration.
+    pub(super) span: Span,
+    /// The offset of its name.
+    pub(super) at: u32,
+    pub(super) kind: Kind,
+}
+
+/// The kinds of declarations.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    Import,
+    Variable(Variable),
+    Property { holder: Holder, reach: Reach },
+}
+
+/// The kinds of variables.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Variable {
+    Loop,
+    Let,
+    MethodParameter,
+    FunctionParameter,
+}
+
+/// The construct that declares a property.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Holder {
+    Module,
+    Class,
+    Body,
+    /// The body in `(parent) { … }`.
+    Amendment,
+}
+
+/// How a place can read a property when a nearer declaration hides its name.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reach {
+    /// As `module.name`.
+    Module,
+    /// As `outer.name`.
+    Outer,
+    /// Only through a `local` that is declared beside it.
+    Alias,
+    /// Not at all: it is `local`.
+    Local,
+    /// Not even by another name: a class reads only the `const` properties of its module.
+    NotConst,
+}
+
+enum Scope<'m> {
+    Object(Vec<&'m Property>, Holder),
+    Variables(&'m [Parameter], Variable),
+}
+
+impl Module {
+    pub(super) fn parse(text: Arc<str>) -> Self {
+        let Parsed { ast, root, .. } = parse_module(&text, &Interner::new());
+        Self { text, ast, root }
+    }
+
+    pub(super) fn name(&self, name: Name) -> &str {
+        name.span.text(&self.text).trim_matches('`')
+    }
+
+    /// The offset of a line and a column, both counted from 1.
+    pub(super) fn offset(&self, line: u32, column: u32) -> u32 {
+        let before = self.text.split_inclusive('\n').take((line as usize).saturating_sub(1));
+        let start: usize = before.map(str::len).sum();
+        let letters = self.text[start..].chars().take((column as usize).saturating_sub(1));
+        u32::try_from(start + letters.map(char::len_utf8).sum::<usize>()).unwrap_or(u32::MAX)
+    }
+
+    /// The line of an offset, counted from 1.
+    pub(super) fn line(&self, offset: u32) -> usize {
+        Span::new(0, offset).text(&self.text).matches('\n').count() + 1
+    }
+
+    /// The names that are read without a receiver within a span.
+    pub(super) fn names_in(&self, span: Span) -> impl Iterator<Item = Name> {
+        self.ast.exprs().iter().filter_map(move |expr| match expr.kind {
+            ExprKind::Name(name) if span.contains(name.span.start) => Some(name),
+            _ => None,
+        })
+    }
+
+    /// The declarations of a name that are in scope at an offset. The first is the one that the name means there.
+    pub(super) fn bindings(&self, name: &str, at: u32) -> Vec<Binding> {
+        let mut found = Vec::new();
+        let (mut level, mut is_in_function, mut is_in_class) = (0, false, false);
+        for scope in self.scopes(at) {
+            match scope {
+                Scope::Variables(variables, kind) => {
+                    // In these, `outer` is the innermost object itself.
+                    is_in_function |=
+                        level == 0 && matches!(kind, Variable::Let | Variable::FunctionParameter);
+                    let named = variables.iter().filter_map(|it| it.name).find(|it| self.name(*it) == name);
+                    let kind = Kind::Variable(kind);
+                    found.extend(named.map(|it| Binding { span: it.span, at: it.span.start, kind }));
+                }
+                Scope::Object(properties, holder) => {
+                    for property in properties.into_iter().filter(|it| self.name(it.name) == name) {
+                        let modifiers = self.ast.modifier_set(property.modifiers);
+                        let reach = match holder {
+                            _ if is_in_class && !modifiers.contains(ModifierKind::Const) => Reach::NotConst,
+                            _ if modifiers.contains(ModifierKind::Local) => Reach::Local,
+                            Holder::Module => Reach::Module,
+                            _ if level == 1 && !is_in_function => Reach::Outer,
+                            _ => Reach::Alias,
+                        };
+                        let kind = Kind::Property { holder, reach };
+                        found.push(Binding { span: property.span, at: property.name.span.start, kind });
+                    }
+                    level += 1;
+                    is_in_class |= holder == Holder::Class;
+                }
+            }
+        }
+        let import = self.ast[self.root.imports].iter().find(|import| match import.alias {
+            Some(alias) => self.name(alias) == name,
+            None => self.ast.constant(import.uri).is_some_and(|uri| import_name(uri) == name),
+        });
+        found.extend(import.map(|it| Binding { span: it.span, at: it.span.start, kind: Kind::Import }));
+        found
+    }
+
+    /// The scopes around an offset, the innermost first.
+    fn scopes(&self, at: u32) -> Vec<Scope<'_>> {
+        let ast = &self.ast;
+        let mut scopes = self.body_scopes(at);
+        for expr in ast.exprs().iter().filter(|expr| expr.span.contains(at)) {
+            let (variables, body, kind) = match expr.kind {
+                ExprKind::Let { variable, body, .. } => (variable, body, Variable::Let),
+                ExprKind::Function { params, body } => (params, body, Variable::FunctionParameter),
+                _ => continue,
+            };
+            scopes.push((ast[body].span, Scope::Variables(&ast[variables], kind)));
+        }
+        for method in ast.methods().iter().filter(|method| method.span.contains(at)) {
+            scopes.push((method.span, Scope::Variables(&ast[method.params], Variable::MethodParameter)));
+        }
+        for body in ast.classes().iter().filter_map(|class| class.body).filter(|it| it.span.contains(at)) {
+            let properties = ast[body.members].iter().filter_map(|member| match member {
+                ClassMember::Property(id) => Some(&ast[*id]),
+                ClassMember::Method(_) => None,
+            });
+            scopes.push((body.span, Scope::Object(properties.collect(), Holder::Class)));
+        }
+        scopes.retain(|(span, _)| span.contains(at));
+        scopes.sort_by_key(|(span, _)| (span.start, Reverse(span.end)));
+        let properties = ast[self.root.members].iter().filter_map(|member| match member {
+            ModuleMember::Property(id) => Some(&ast[*id]),
+            _ => None,
+        });
+        let module = Scope::Object(properties.collect(), Holder::Module);
+        scopes.into_iter().rev().map(|(_, scope)| scope).chain([module]).collect()
+    }
+
+    /// The scopes that object bodies and their loops open around an offset.
+    fn body_scopes(&self, at: u32) -> Vec<(Span, Scope<'_>)> {
+        let ast = &self.ast;
+        let mut bodies: Vec<&Body> = ast.bodies().iter().filter(|body| body.span.contains(at)).collect();
+        bodies.sort_by_key(|body| body.span.start);
+        let (mut scopes, mut objects) = (Vec::new(), Vec::new());
+        // The body of a `for` or `when` adds to the object around it.
+        let mut is_generator = false;
+        for body in bodies {
+            if !std::mem::take(&mut is_generator) {
+                scopes.push((body.span, Scope::Variables(&ast[body.params], Variable::MethodParameter)));
+                objects.push(body);
+            }
+            let Some(member) = ast[body.members].iter().find(|it| it.span.contains(at)) else { continue };
+            let header = match member.kind {
+                ObjectMemberKind::For { variables, iterable, body } => {
+                    scopes.push((ast[body].span, Scope::Variables(&ast[variables], Variable::Loop)));
+                    is_generator = ast[body].span.contains(at);
+                    iterable
+                }
+                ObjectMemberKind::When { condition, .. } => {
+                    is_generator = !ast[condition].span.contains(at);
+                    condition
+                }
+                ObjectMemberKind::Entry { key: header, .. }
+                | ObjectMemberKind::Predicate { condition: header, .. }
+                | ObjectMemberKind::Spread { value: header, .. } => header,
+                _ => continue,
+            };
+            // Keys, conditions and iterated values do not see the properties of their own object.
+            if ast[header].span.contains(at) {
+                objects.pop();
+            }
+        }
+        for body in objects {
+            let before = Span::new(0, body.span.start).text(&self.text).trim_end();
+            let holder = if before.ends_with(')') { Holder::Amendment } else { Holder::Body };
+            let mut properties = Vec::new();
+            self.collect_properties(body, &mut properties);
+            scopes.push((body.span, Scope::Object(properties, holder)));
+        }
+        scopes
+    }
+
+    fn collect_properties<'m>(&'m self, body: &Body, found: &mut Vec<&'m Property>) {
+        for member in &self.ast[body.members] {
+            match member.kind {
+                ObjectMemberKind::Property(id) => found.push(&self.ast[id]),
+                ObjectMemberKind::When { then, otherwise, .. } => {
+                    for branch in std::iter::once(then).chain(otherwise) {
+                        self.collect_properties(&self.ast[branch], found);
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! Says how Pkl writes the things that HCL, YAML and JSON write differently.
+
+use super::split_line;
+use pkl_core::SourcePlace;
+
+/// The hint for a syntax error, from its message and its line.
+pub(super) fn hint(message: &str, place: &SourcePlace) -> Option<String> {
+    let (before, rest) = split_line(place);
+    let (before, line) = (before.trim_end(), place.text.trim_start());
+    let is_local = line.starts_with("local ");
+    let is_value = before.ends_with('=');
+    let last_name = before.rsplit(|letter: char| !letter.is_alphanumeric()).next().unwrap_or_default();
+    let hint = match rest.chars().next() {
+        _ if line.starts_with('#') && !line.trim_start_matches('#').starts_with('"') => {
+            "a comment starts with `//`"
+        }
+        _ if message.starts_with("Invalid property definition") => block(rest.split_once(" \"")?.0)?,
+        _ if message.starts_with("Duplicate definition of member `forma`") => "merge the two blocks into one",
+        _ if rest.starts_with("local.") => "write the name alone, without `local.`",
+        _ if rest.starts_with("<<") => "a string of several lines is written between two lines with `\"\"\"`",
+        _ if message.ends_with("Expected `else`.") && rest.starts_with('{') => {
+            "to add members only sometimes, write `when (condition) { … }`"
+        }
+        _ if message.ends_with("Expected `(`.") && last_name == "for" => "write `for (item in items) { … }`",
+        _ if message.ends_with("Expected `=`.") => "a property is set with `=`, not with `:`",
+        Some('\'') => "a string is written in double quotes",
+        _ if !message.starts_with("Unexpected token") => return None,
+        Some('[') if is_value && !is_local => "write a list without `=` and commas: `name { first; second }`",
+        Some('[') => "write a list as `List(first, second)`",
+        Some('{') if is_value && is_local => {
+            "write `new Dynamic { … }`, or `new Mapping { [\"key\"] = value }`"
+        }
+        Some('{') if is_value => "remove the `=`: a block is written `name { … }`",
+        Some('{') if before.ends_with('(') => "write `new Dynamic { … }`",
+        Some('{') if last_name.starts_with(char::is_uppercase) => "write `new` before the name of the class",
+        Some('=' | ':') if before.ends_with('"') => "write an entry as `[\"key\"] = value`",
+        Some(',') if message.ends_with("Expected `}`.") => "separate members with a new line or `;`",
+        Some('?') => "write `if (condition) first else second`",
+        _ => return None,
+    };
+    Some(hint.to_owned())
+}
+
+/// The hint for one of Terraform's top-level blocks.
+fn block(keyword: &str) -> Option<&'static str> {
+    Some(match keyword {
+        "resource" | "data" => "write `new MODULE.Class { label = \"NAME\" … }` inside `forma { }`",
+        "variable" => {
+            "declare it in a class, `class Settings { name: String }`, and add `properties: Settings`"
+        }
+        "output" => "write `outputs { name = value }`",
+        "provider" => "write `new formae.Target { label = \"NAME\"; config = … }` inside `forma { }`",
+        "module" => "`import` the file, and list its resources in `forma { }`",
+        _ => return None,
+    })
+}

@@ -1,0 +1,80 @@
+//! Explains the top-level members that a forma cannot have, or that Formwork does not read.
+
+use super::{code_at, split_line};
+use crate::lower::classes::Meaning;
+use crate::lower::{Stop, Walk};
+use formwork_model::{Diagnostic, DiagnosticCode, Path, Suggest};
+use pkl_core::{Error, ErrorCode, SourcePlace};
+
+/// The top-level members that declare something. Pkl's own `output` is not one of them.
+pub(super) const DECLARING: [&str; 4] = ["forma", "description", "properties", "outputs"];
+
+const EXTENDS: &str = "write `extends` in place of `amends` at the top of the file";
+
+/// The hint for a property that a module sets, although the module which it amends has none of that name.
+pub(super) fn unknown_when_amending(name: &str, place: &SourcePlace, error: &Error) -> Option<String> {
+    if code_at(place).trim_matches('`') != name || !is_top_level(place) {
+        return None;
+    }
+    let is_direct = error.message.ends_with("`formae.Forma`.");
+    let has_similar = error.hint.as_deref().is_some_and(|hint| hint.starts_with("Did you mean"));
+    let hint = match Suggest::default().nearest(name, DECLARING) {
+        Some("outputs") if name == "outputs" => EXTENDS.to_owned(),
+        Some("outputs") => format!("did you mean `outputs`? For that, also {EXTENDS}"),
+        Some(near) if is_direct => return Some(format!("did you mean `{near}`?")),
+        _ if is_direct || !has_similar => format!("to add a property, {EXTENDS}"),
+        _ => return None,
+    };
+    Some(if is_direct { hint } else { format!("{hint}\nonly an `open module` can be extended") })
+}
+
+/// Whether a place is outside every object, as far as its line tells.
+fn is_top_level(place: &SourcePlace) -> bool {
+    let before = split_line(place).0;
+    !before.starts_with(char::is_whitespace) && !before.contains('{')
+}
+
+/// The hint for a class, a function or a typed property in a module that amends another.
+pub(super) fn needs_extends(message: &str, place: &SourcePlace) -> Option<String> {
+    let is_typed = message.starts_with("A non-local object property cannot have a type annotation");
+    (message.ends_with("needs a `local` modifier.") || is_typed && is_top_level(place))
+        .then(|| EXTENDS.to_owned())
+}
+
+/// The hint for a top-level member that Formwork does not read.
+pub(in crate::lower) fn unread_hint(name: &str) -> String {
+    match (name, Suggest::default().nearest(name, DECLARING)) {
+        (_, Some(near)) => format!("did you mean `{near}`?"),
+        ("variable" | "variables" | "vars" | "inputs" | "parameters", _) => {
+            "for input variables, declare `class Settings { … }` and `properties: Settings`".to_owned()
+        }
+        _ => "if it is a helper value, mark it `local` or `hidden`; a resource must be in `forma { }`"
+            .to_owned(),
+    }
+}
+
+impl Walk<'_, '_, '_> {
+    /// Warns of an `output` that is meant as `outputs`. Formwork never evaluates Pkl's `output`, so its errors would
+    /// go unnoticed.
+    pub(super) fn check_output(&mut self) -> Result<(), Stop> {
+        let module = self.filled_module()?;
+        let code = self.session.code_of_property(module, "output");
+        let Some(span) = code.and_then(|code| self.sources.own_name(self.session, code)) else {
+            return Ok(());
+        };
+        let is_misspelt = match self.session.probe_property(module, "output") {
+            Ok(output) => {
+                let value = self.session.probe_property(output, "value").ok();
+                let role = value.and_then(|value| self.role_of(value));
+                matches!(role, Some(Meaning::Reference | Meaning::Embedded))
+            }
+            Err(error) => error.code != ErrorCode::LimitExceeded && error.message.contains("ModuleOutput`"),
+        };
+        if is_misspelt {
+            let message = "`output` is ignored: it only sets how `pkl eval` prints the module";
+            let warning = Diagnostic::warning(DiagnosticCode::UnknownKey, Path::root(), message);
+            self.push(warning.at(self.place(span)).hint("did you mean `outputs`?"));
+        }
+        Ok(())
+    }
+}
