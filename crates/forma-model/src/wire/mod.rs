@@ -317,14 +317,14 @@ impl Reader<'_> {
             ),
             Json::Object(members) => {
                 let json = Json::Object(members);
+                if let Some(envelope) = Envelope::read(&json) {
+                    return Ok(Expr::Leaf(ExprLeaf::Ref(self.reference(&envelope).map_err(wrong)?)));
+                }
                 if json.get("$embed") == Some(&Json::Bool(true)) {
                     let template = json.get("$template").and_then(Json::as_str).unwrap_or_default();
                     let value = references::parts(template, &mut |it| self.reference(&it)).map_err(wrong)?;
                     let is_opaque = json.get("$opaque") == Some(&Json::Bool(true));
                     return Ok(if is_opaque { secret(value) } else { value });
-                }
-                if let Some(envelope) = Envelope::read(&json) {
-                    return Ok(Expr::Leaf(ExprLeaf::Ref(self.reference(&envelope).map_err(wrong)?)));
                 }
                 let Json::Object(members) = json else { return Ok(json.into()) };
                 if let Some(held) = held(&members) {

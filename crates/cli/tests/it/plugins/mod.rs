@@ -10,6 +10,7 @@ mod built_in;
 mod commands;
 mod containment;
 mod deployed;
+mod documents;
 mod drift;
 mod effects;
 mod environments;
