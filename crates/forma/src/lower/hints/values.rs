@@ -8,7 +8,7 @@ use formwork_model::{Diagnostic, DiagnosticCode, Path, Span};
 use pkl_core::{Error, ErrorCode, Handle, View};
 
 const NOT_YET: &str = "a reference has its value only during the apply: use the value that the forma declares, \
-     without `.res`";
+     without `.res`\na data source or another stack's outputs can be read earlier, with `@formae/lookup.pkl`";
 
 impl Walk<'_, '_, '_> {
     /// Explains an error about the type of a value.
