@@ -241,6 +241,7 @@ impl StringGuard for Leaks {
 impl Walk<'_, '_, '_> {
     /// Reports a plain string that holds an encoded reference, and returns whether it does.
     pub(super) fn report_leak(&mut self, text: &str, span: Span) -> bool {
+        self.report_doubts(span);
         let is_leak = self.leaks.is_in(text);
         if is_leak {
             self.report(span, DiagnosticCode::MisplacedExpression, RENDERED);
@@ -248,7 +249,7 @@ impl Walk<'_, '_, '_> {
         is_leak
     }
 
-    /// Checks the literal text of an embedded string, and blames it for the doubtful calls that its evaluation made.
+    /// Checks the literal text of an embedded string.
     pub(super) fn check_embedded(&mut self, value: &Expr, span: Span) {
         let mut check = |value: &Json| {
             formwork_secret::for_each_text(value, &mut |text| _ = self.report_leak(text, span));
@@ -268,6 +269,11 @@ impl Walk<'_, '_, '_> {
             }
             _ => {}
         }
+        self.report_doubts(span);
+    }
+
+    /// Warns of the doubtful calls that were made to evaluate the value at `span`.
+    fn report_doubts(&mut self, span: Span) {
         for message in self.leaks.0.warnings.take() {
             let place = self.place(span);
             self.push(

@@ -79,7 +79,7 @@ new fs.File { label = "named"; path = formae.embed("\(a.res.path.split(".").at(0
     run(&home, "apply --yes").ok();
     assert_eq!(parsed(&read(&home, "d.json"))["parts"], json!(["3", "4"]));
     assert_eq!(
-        parsed(&run(&home, "output --json").ok().stdout),
+        home.json(&["output", "--output-consumer", "machine"]),
         json!({ "parts": ["3", "4"], "fallback": 7 })
     );
 
