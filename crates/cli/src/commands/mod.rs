@@ -135,7 +135,7 @@ fn need(command: &Command) -> Need {
         // A forma may refer to stored resources; a template is self-contained.
         Command::Static(Static::Graph(arguments)) => {
             if arguments.forma().is_some() {
-                Need::Check
+                Need::Read
             } else {
                 Need::Nothing
             }

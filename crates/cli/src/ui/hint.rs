@@ -12,8 +12,8 @@ const OMITTED: char = '…';
 /// The commands that never use a profile.
 const LOCAL: [&str; 8] = ["admin", "agent", "explain", "fmt", "help", "init", "pkl", "provider"];
 
-/// The commands that never use an environment, or are suggested with all that they need.
-const OUTSIDE_PROJECTS: [&str; 7] = ["configure", "explain", "fmt", "help", "login", "pkl", "provider"];
+/// The commands that never use an environment.
+const OUTSIDE_PROJECTS: [&str; 6] = ["configure", "explain", "fmt", "help", "pkl", "provider"];
 
 /// The flag that names this process's environment, after a space; empty if none is selected.
 static ENVIRONMENT_FLAG: OnceLock<String> = OnceLock::new();
@@ -57,7 +57,8 @@ fn with_flags(hint: &str, profile: &str, environment: &str) -> String {
         let (program, rest) = code.split_once(' ')?;
         let command = rest.split(' ').next()?;
         let profile = if LOCAL.contains(&command) { "" } else { profile };
-        let environment = if OUTSIDE_PROJECTS.contains(&command) { "" } else { environment };
+        let is_outside = OUTSIDE_PROJECTS.contains(&command) || rest.contains("--base-url");
+        let environment = if is_outside { "" } else { environment };
         let needs_them = ["formwork", "soat"].contains(&program) && !command.starts_with('-');
         needs_them.then(|| format!("{program}{profile}{environment} {rest}"))
     };

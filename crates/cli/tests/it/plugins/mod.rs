@@ -32,6 +32,7 @@ mod masks;
 mod matrix;
 mod mixed;
 mod moves;
+pub(crate) mod named_environments;
 #[cfg(feature = "terraform")]
 mod opinions;
 mod overlaps;
