@@ -1,6 +1,7 @@
 //! Parses `.env` files: `KEY=value` lines, with optional `export`, quotes and `#` comments. Variables in values are not
 //! expanded, so a `$` in a secret is safe. The rules are in `docs/reference/input-files.md`.
 
+use formwork_diagnostics::FENCE_HINT;
 use std::collections::BTreeMap;
 
 /// A parsed env file.
@@ -43,7 +44,8 @@ impl EnvFile {
             let first = first_line(rest).trim_start_matches('\u{feff}').trim();
             let mut end = first_line(rest).len();
             if !first.is_empty() && !first.starts_with('#') {
-                let (name, _) = first_line(rest).split_once('=').ok_or(invalid("expected `KEY=value`"))?;
+                let expected = if first.starts_with("```") { FENCE_HINT } else { "expected `KEY=value`" };
+                let (name, _) = first_line(rest).split_once('=').ok_or(invalid(expected))?;
                 let start = name.len() + 1;
                 let name = variable_name(name).map_err(invalid)?;
                 // A quoted value may span lines, so it is read from the rest of the text.

@@ -1,5 +1,7 @@
 //! Names the mistakes that people make in JSON files, for parsers that report only a position.
 
+use formwork_rules::{FENCE_HINT, is_pasted_space};
+
 /// Returns the cause of a syntax error at a line and byte column (both from 1), if it is a common one. The result
 /// quotes nothing of the text, which may hold secrets.
 pub fn json_mistake(text: &str, line: usize, column: usize) -> Option<&'static str> {
@@ -16,14 +18,12 @@ pub fn json_mistake(text: &str, line: usize, column: usize) -> Option<&'static s
         '/' | '#' => Some("JSON has no comments"),
         '}' | ']' if before.trim_end().ends_with(',') => Some("remove the comma before the closing bracket"),
         '\'' | '‘' | '’' | '“' | '”' | '„' => Some("JSON strings need straight double quotes"),
-        '`' if rest.starts_with("```") => Some("remove the Markdown code fence"),
-        '\u{a0}' | '\u{200b}' | '\u{202f}' | '\u{3000}' | '\u{feff}' => {
-            Some("remove the no-break space or invisible character")
-        }
+        '`' if rest.starts_with("```") => Some(FENCE_HINT),
+        space if is_pasted_space(space) => Some("remove the no-break space or invisible character"),
         _ if rest.starts_with("NaN") || rest.starts_with("Infinity") => {
             Some("JSON has no `NaN` or `Infinity`")
         }
-        _ => None,
+        _ => text.lines().any(|line| line.starts_with("```")).then_some(FENCE_HINT),
     }
 }
 

@@ -8,6 +8,7 @@ mod duration;
 mod invisible;
 mod law;
 mod object_id;
+mod pasted;
 mod shell;
 mod wildcard;
 
@@ -16,5 +17,6 @@ pub use duration::parse_duration;
 pub use invisible::{is_invisible, is_joiner};
 pub use law::Law;
 pub use object_id::{ID_SUFFIX_DIGITS, ends_id, is_in_id, is_place_key, without_id_suffix};
+pub use pasted::{FENCE_HINT, is_pasted_space, pasted_text_hint};
 pub use shell::shell_word;
 pub use wildcard::{Wildcards, matches_parts};

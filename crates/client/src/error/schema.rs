@@ -26,7 +26,7 @@ pub enum SchemaError {
     NotInstalled { name: String, locked: Option<String> },
     /// `formwork.lock` cannot be parsed.
     #[error("`{}` is not a valid lock file", path.display())]
-    InvalidLock { path: PathBuf, source: serde_json::Error },
+    InvalidLock { path: PathBuf, mistake: Option<&'static str>, source: serde_json::Error },
     /// `.formwork-schemas` is a file or a link. Following a link could delete files that are not copies.
     #[error("cannot restore the schemas: `{}` is a link or a file, not a directory", path.display())]
     NotADirectory { path: PathBuf },
@@ -75,8 +75,8 @@ impl SchemaError {
             Self::NotInstalled { .. } => {
                 Some("install it with `formwork plugin install`, or remove its line from `PklProject`")
             }
-            Self::InvalidLock { .. } => {
-                Some("correct it, or run `formwork init --upgrade` to write a new one")
+            Self::InvalidLock { mistake, .. } => {
+                mistake.or(Some("correct it, or run `formwork init --upgrade` to write a new one"))
             }
             Self::NotADirectory { .. } => Some("remove it, and run `formwork init`"),
             Self::Server { .. } => Some("check the connection with `formwork plugin list --server`"),

@@ -126,7 +126,10 @@ impl Lock {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             read => read.map_err(SchemaError::reading(&path))?,
         };
-        serde_json::from_str(&text).map(Some).map_err(|source| SchemaError::InvalidLock { path, source })
+        serde_json::from_str(&text).map(Some).map_err(|source| {
+            let mistake = formwork_diagnostics::json_mistake(&text, source.line(), source.column());
+            SchemaError::InvalidLock { path, mistake: mistake.filter(|_| source.is_syntax()), source }
+        })
     }
 
     /// Writes the lock of the project in `root`.

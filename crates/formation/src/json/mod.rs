@@ -247,7 +247,9 @@ impl Reader<'_, '_, '_> {
 
     fn fatal(&mut self, message: &str) -> Stop {
         let message = format!("This is not JSON: {message}");
-        self.syntax(self.here(), &message);
+        let here = self.here();
+        let hint = self.text.get(..here.end as usize).and_then(formwork_rules::pasted_text_hint);
+        self.push_syntax(here, &message, hint);
         Stop
     }
 

@@ -11,6 +11,7 @@ use crate::Limits;
 use crate::builder::{Builder, Built, Closed, NUL, Problem, TooLarge};
 use crate::report::Report;
 use formwork_model::{Diagnostic, DiagnosticCode, Json, Path, Span};
+use formwork_rules::pasted_text_hint;
 use place::Positions;
 use saphyr_parser::{Event, Parser, ScalarStyle, ScanError, Tag};
 use scalar::Scalar;
@@ -295,15 +296,4 @@ impl Reader<'_, '_, '_> {
         self.report.push(span, Diagnostic { hint, ..Diagnostic::error(code, Path::root(), message) });
         Stop
     }
-}
-
-/// Names what copying from a web page or a chat left in the text up to a syntax error.
-fn pasted_text_hint(text: &str) -> Option<String> {
-    if text.trim_start().starts_with('`') {
-        return Some("remove the Markdown code fence".to_owned());
-    }
-    let has_no_break_space =
-        |line: &str| line.contains(":\u{a0}") || line.trim_start_matches(' ').starts_with('\u{a0}');
-    let line = text.lines().position(has_no_break_space)? + 1;
-    Some(format!("line {line} has a no-break space (U+00A0); replace it with a normal space"))
 }

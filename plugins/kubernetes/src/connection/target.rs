@@ -131,10 +131,13 @@ fn merged(files: &[PathBuf], host: &HostPaths) -> Result<Kubeconfig, Failure> {
             let reason = match error {
                 KubeconfigError::ReadConfig(source, _) => source.to_string(),
                 // The parser's message quotes the file, which has credentials.
-                KubeconfigError::Parse(source) => source.location().map_or_else(
-                    || "it is malformed".to_owned(),
-                    |at| format!("line {} is malformed", at.line()),
-                ),
+                KubeconfigError::Parse(source) => {
+                    let part =
+                        source.location().map_or_else(|| "it".to_owned(), |at| format!("line {}", at.line()));
+                    let text = std::fs::read_to_string(file).unwrap_or_default();
+                    let hint = formwork_rules::pasted_text_hint(&text).map(|hint| format!("; {hint}"));
+                    format!("{part} is malformed{}", hint.unwrap_or_default())
+                }
                 other => other.to_string(),
             };
             unusable(format!("cannot read the kubeconfig `{}`: {reason}", file.display()))

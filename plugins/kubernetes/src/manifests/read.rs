@@ -40,6 +40,7 @@ pub fn read(file: &str, text: &str) -> Result<Vec<Manifest>, Problem> {
         }
         return Ok(manifests);
     }
+    let pasted = || formwork_rules::pasted_text_hint(text).map(|hint| format!("; {hint}"));
     let options =
         yaml::Options { use_mapping: true, max_collection_aliases: MOST_ALIASES, ..Default::default() };
     for (lines_before, document) in documents(text) {
@@ -48,11 +49,17 @@ pub fn read(file: &str, text: &str) -> Result<Vec<Manifest>, Problem> {
         let has_template = || document.contains("{{");
         let trees = yaml::parse_all(document, &options).map_err(|error| {
             let at = error.place.map_or_else(|| start.clone(), |(line, _)| place(lines_before + line));
-            let hint = if has_template() { TEMPLATE_HINT } else { "" };
-            at.problem(format!("invalid YAML: {}{hint}", error.description))
+            let hint = pasted().unwrap_or_else(|| if has_template() { TEMPLATE_HINT } else { "" }.to_owned());
+            let format = if document.trim_start().starts_with('{') { "JSON or YAML" } else { "YAML" };
+            at.problem(format!("invalid {format}: {}{hint}", error.description))
         })?;
         for tree in trees {
-            add_objects(&mut manifests, &start, json(tree, 0).map_err(|reason| start.problem(reason))?)?;
+            let value = json(tree, 0).map_err(|reason| start.problem(reason))?;
+            // With a no-break space after each colon, the whole document is one valid string.
+            if let Some(hint) = value.is_string().then(pasted).flatten() {
+                return Err(start.problem(format!("this is not a Kubernetes object{hint}")));
+            }
+            add_objects(&mut manifests, &start, value)?;
         }
     }
     Ok(manifests)

@@ -31,8 +31,12 @@ impl Input {
             if is_piped { text::read_from(std::io::stdin(), text::MAX_BYTES) } else { text::read(&path) };
         let rejected =
             |problem: String| CommandError::Nothing(format!("cannot import `{}`: {problem}", path.display()));
-        let mut state =
-            StateFile::parse(&read.map_err(unreadable)?).map_err(|error| rejected(error.to_string()))?;
+        let text = read.map_err(unreadable)?;
+        let mut state = StateFile::parse(&text).map_err(|error| {
+            let is_json = || serde_json::from_str::<serde::de::IgnoredAny>(&text).is_ok();
+            let hint = formwork_diagnostics::pasted_text_hint(&text).filter(|_| !is_json());
+            rejected(hint.map_or_else(|| error.to_string(), |hint| format!("it is not valid JSON: {hint}")))
+        })?;
         let total = state.instances.iter().filter(|it| !it.is_deposed).count();
         for pattern in &arguments.exclude {
             if !state.instances.iter().any(|it| selects(pattern, &it.address)) {
