@@ -84,6 +84,9 @@ pub struct StackOutputs {
     /// The outputs that have no value, because their source does not exist, is secret, or may not be read by the caller.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unavailable: Vec<String>,
+    /// The outputs that are secret. `GET /outputs/secret` returns their values.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub secret: Vec<String>,
     /// The id of the project directory that owns the stack, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source_project: Option<String>,

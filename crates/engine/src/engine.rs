@@ -228,6 +228,20 @@ impl Engine {
         })
     }
 
+    /// The value of a reference to a row's secret, from the ledger or else from its provider.
+    ///
+    /// # Errors
+    /// The secret is unavailable.
+    pub fn secret<'a>(
+        &'a self,
+        project: &'a ProjectId,
+        actor: &'a ActorId,
+        row: &'a RowId,
+        reference: &'a formwork_model::Ref,
+    ) -> BoxFuture<'a, Result<formwork_model::Secret<formwork_model::Json>, Failure>> {
+        Box::pin(async move { self.observer().providers(project, actor).secret_of(row, reference).await })
+    }
+
     /// The scope of a target; empty if its plugin reports none or is not installed.
     ///
     /// # Errors

@@ -99,6 +99,9 @@ pub(crate) struct ShowOutput {
     /// The stack or formation; needed only if several have outputs
     #[arg(long, visible_alias = "name", value_name = "STACK")]
     pub(crate) stack: Option<String>,
+    /// Print the values of secret outputs too. Each one that is read is recorded in the audit log
+    #[arg(long)]
+    pub(crate) reveal: bool,
     #[command(flatten)]
     pub(crate) scope: StateScope,
 }

@@ -40,6 +40,7 @@ mod places;
 mod prepared;
 mod provider_checks;
 pub(crate) mod relocation;
+mod reveal;
 mod reverted;
 mod review;
 mod safety;

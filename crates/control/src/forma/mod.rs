@@ -28,6 +28,7 @@ mod plan_file;
 pub(crate) mod policies;
 pub(crate) mod reaped;
 mod safeguards;
+mod secret_outputs;
 mod secret_settings;
 mod selection;
 pub(crate) mod settings;

@@ -1,7 +1,9 @@
 //! The outputs of a stack. Its record keeps them as they are declared, and they are resolved against the state when
-//! they are read, so they are never out of date and hold nothing that the state does not hold in the clear.
+//! they are read, so they are never out of date and hold nothing that the state does not hold in the clear. Those
+//! with secrets are kept encrypted: see `secret_outputs.rs`.
 
 use super::address::Address;
+use super::secret_outputs::{is_sealed, is_storable};
 use super::{FormaStacks, State};
 use crate::access::stacks::{LIST, stack_request};
 use crate::deploy::each_ref;
@@ -32,6 +34,8 @@ pub struct StackOutputs {
     pub values: IndexMap<String, Json>,
     /// The outputs that have no value, because they refer to something missing, secret or hidden from the caller.
     pub unavailable: Vec<String>,
+    /// The names of the secret outputs.
+    pub secret: Vec<String>,
     /// The id of the project directory that owns the stack.
     pub source_project: Option<String>,
     /// The environment of that project which the stack belongs to.
@@ -40,7 +44,7 @@ pub struct StackOutputs {
     pub source_file: Option<String>,
 }
 
-/// The outputs that a forma declares for a stack and that may be stored.
+/// The outputs that a forma declares for a stack and that are not secret.
 pub(crate) fn declared(forma: &Forma, stack: &str) -> OutputDeclarations {
     let public = forma.all_outputs().filter(|it| it.stack == Some(stack) && !is_secret(it.value));
     public.map(|it| (it.name.to_owned(), wire::write_value(it.value))).collect()
@@ -66,7 +70,7 @@ pub(super) fn demand_none_lost(
     Err(ControlError::invalid_template(&found))
 }
 
-fn is_secret(value: &Expr) -> bool {
+pub(super) fn is_secret(value: &Expr) -> bool {
     let mut found = false;
     value.for_each_leaf(&mut |_, leaf| {
         each_ref(leaf, &mut |reference| found |= reference.visibility == Visibility::Opaque);
@@ -99,6 +103,9 @@ pub(super) fn resolved(value: &Expr, resolve: &dyn Fn(&Ref) -> Operand) -> Optio
 
 /// A stored output as a plan shows it, with references written `${stack/label.property}`.
 pub(crate) fn readable(stored: &Json) -> Json {
+    if is_sealed(stored) {
+        return formwork_model::mask();
+    }
     let value = wire::read_value(stored.clone(), &ProjectId::from("")).ok();
     let marked = |name: &str| format!("${{{name}}}");
     let value = value.map(|it| with_previews(&it, &marked));
@@ -219,7 +226,7 @@ impl FormaStacks {
         Ok(())
     }
 
-    /// Checks the outputs of a forma. Returns a warning for each one that is left out because it is secret.
+    /// Checks the outputs of a forma. Returns a warning for each secret one that is left out.
     ///
     /// # Errors
     /// `VALIDATION_FAILED` for a reference to a resource that is neither declared nor in the state. In a top-level
@@ -242,9 +249,13 @@ impl FormaStacks {
         let mut rows = StackRows::new();
         for Output { name, value, path, .. } in forma.all_outputs() {
             let place = forma.source_map.place(&path);
-            if is_secret(value) {
-                let message = format!("The output `{name}` is left out, because it holds a secret");
-                found.push(Diagnostic::warning(DiagnosticCode::ExposedCredential, path, message).at(place));
+            if is_secret(value) && !is_storable(value) {
+                let message = format!(
+                    "The output `{name}` is left out, because it holds a secret that is set only once"
+                );
+                let warning = Diagnostic::warning(DiagnosticCode::ExposedCredential, path, message);
+                found
+                    .push(warning.at(place).hint("refer to the resource's property instead, with `.opaque`"));
                 continue;
             }
             let elsewhere: Vec<Ref> = references(value).into_iter().filter(|it| !is_declared(it)).collect();
@@ -281,7 +292,8 @@ impl FormaStacks {
         let mut others = Vec::new();
         let mut rows = StackRows::new();
         for (name, value) in stored {
-            let value = wire::read_value(value, project).ok();
+            let value =
+                Some(value).filter(|it| !is_sealed(it)).and_then(|it| wire::read_value(it, project).ok());
             if let Some(value) = &value {
                 self.load_referred(p, project, value, &mut rows).await?;
             }
@@ -313,11 +325,16 @@ impl State {
                     stack: record.doc.label,
                     values: IndexMap::new(),
                     unavailable: Vec::new(),
+                    secret: Vec::new(),
                     source_project: record.doc.source_project,
                     source_environment: record.doc.source_environment.map(|name| name.to_string()),
                     source_file: record.doc.source_file,
                 };
                 for (name, stored) in record.doc.outputs {
+                    if is_sealed(&stored) {
+                        outputs.secret.push(name);
+                        continue;
+                    }
                     let mut value = None;
                     if let Ok(declared) = wire::read_value(stored, &project) {
                         self.stacks.load_referred(p, &project, &declared, &mut rows).await?;

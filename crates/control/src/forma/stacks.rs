@@ -308,6 +308,7 @@ impl FormaStacks {
             let before = record.as_ref().map(StackDoc::read).transpose()?.or_else(|| inherited.clone());
             let mut after = StackDoc::declared(label, declared, mode, before.as_ref());
             after.outputs.extend(super::outputs::declared(forma, label));
+            after.outputs.extend(self.sealed_outputs(forma, (label, id), before.as_ref()));
             let before = before.unwrap_or_default();
             super::outputs::demand_none_lost(forma, label, [&before.outputs, &after.outputs])?;
             let place = |member: &str| forma.source_map.place(&declared?.path.key(member));

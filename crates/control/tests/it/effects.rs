@@ -180,6 +180,34 @@ async fn an_action_grants_the_rest_and_a_read_of_a_secret_is_audited() {
     assert_eq!(effects, ["destroys each stack that uses it 1 day after its creation; used by prod"]);
 }
 
+/// INV-9.
+#[tokio::test(start_paused = true)]
+async fn a_secret_output_is_revealed_only_to_those_who_may_read_its_secrets() {
+    let world = World::with_prod().await;
+    let literal = json!({ "$value": "hush", "$visibility": "Opaque", "$strategy": "Update" });
+    let borrowed = referring("a-dev", "prod", "Opaque")["Resources"][0]["Properties"]["uses"].take();
+    let lister = world.developer(&[allow("stacks:ListStacks", "stack:prod")]);
+    let outputs = json!({ "literal": literal, "borrowed": borrowed });
+    world.apply_for(&lister, with(site("a-dev"), "/Outputs", outputs)).await.unwrap();
+    let state = world.control.state();
+
+    let listed = state.outputs(&lister, None).await.unwrap();
+    let own = listed.iter().find(|it| it.stack == "a-dev").unwrap();
+    assert!(own.values.is_empty() && own.secret == ["literal", "borrowed"], "{own:?}");
+    assert_eq!(state.secret_output(&lister, None, "a-dev", "literal").await.unwrap().expose(), "hush");
+    let read = ("stack-secrets:ReadStackSecrets".to_owned(), "a-dev".to_owned(), true);
+    assert_eq!(world.audited("dev").await.iter().filter(|it| **it == read).count(), 1);
+    let refused = state.secret_output(&lister, None, "a-dev", "borrowed").await;
+    assert_eq!(missing(refused), ["stack-secrets:ReadStackSecrets stack:prod"]);
+
+    let planner =
+        world.caller("ci", &[allow("stacks:ListStacks", "stack:*"), allow("stacks:PlanStack", "stack:*")]);
+    for name in ["literal", "absent"] {
+        let refused = state.secret_output(&planner, None, "a-dev", name).await;
+        assert_eq!(missing(refused), ["stack-secrets:ReadStackSecrets stack:a-dev"]);
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn an_unused_target_belongs_to_whoever_last_configured_it() {
     let world = World::with_prod().await;

@@ -32,6 +32,10 @@ const FORMATION: Parameter = Parameter {
     doc: "List the resources of this formation instead. This needs `formations:GetFormation`.",
 };
 
+const STACK: Parameter = Parameter { name: "stack", kind: "string", doc: "The stack's label. Required." };
+
+const OUTPUT: Parameter = Parameter { name: "name", kind: "string", doc: "The output's name. Required." };
+
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         Endpoint::new(Method::GET, "/state", "listState", "List the resources in the state", get(list))
@@ -82,6 +86,19 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .query([PROJECT])
         .answers(200, list_of("StackOutputs"))
         .refuses(&[400, 401, 403]),
+        Endpoint::new(
+            Method::GET,
+            "/outputs/secret",
+            "getSecretOutput",
+            "Reveal a secret output of a stack",
+            get(secret_output),
+        )
+        .tag("formae")
+        .permission("stack-secrets:ReadStackSecrets")
+        .query([PROJECT, STACK, OUTPUT])
+        .answers(200, reference("StackOutputs"))
+        .refuses(&[400, 401, 403, 404, 409])
+        .patient(),
     ]
 }
 
@@ -153,8 +170,21 @@ async fn outputs(State(app): State<App>, Caller(principal): Caller, query: Query
         (view.stack, view.unavailable) = (found.stack, found.unavailable);
         (view.source_project, view.source_file) = (found.source_project, found.source_file);
         view.source_environment = found.source_environment;
+        view.secret = found.secret;
         view.outputs = found.values.into_iter().collect();
         view
     };
     json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
+}
+
+async fn secret_output(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+    let project = query.text(PROJECT.name).map(ProjectId::from);
+    let (Some(stack), Some(name)) = (query.text(STACK.name), query.text(OUTPUT.name)) else {
+        return Err(ApiFailure::validation("`stack` and `name` are required"));
+    };
+    let value = app.control.state().secret_output(&principal, project.as_ref(), stack, name).await?;
+    let mut view = wire::StackOutputs::default();
+    stack.clone_into(&mut view.stack);
+    view.outputs.insert(name.to_owned(), value.into_exposed());
+    json(StatusCode::OK, &view)
 }

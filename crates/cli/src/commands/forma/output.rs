@@ -29,13 +29,22 @@ pub(crate) async fn output(session: &Session, arguments: &ShowOutput) -> Result<
         Some(chosen) => Some(chosen),
         None => choose(formations(session, &project).await?, arguments)?,
     };
-    let chosen = match (chosen, &arguments.stack) {
+    let mut chosen = match (chosen, &arguments.stack) {
         (None, Some(stack)) => {
             return Err(CommandError::Nothing(format!("there is no stack or formation `{}`", clean(stack))));
         }
         (chosen, _) => chosen.unwrap_or_default(),
     };
+    if arguments.reveal {
+        reveal(session, &project, &mut chosen, arguments.name.as_ref()).await?;
+    }
     let Some(name) = &arguments.name else { return all(&chosen, arguments) };
+    if chosen.secret.contains(name) {
+        return Err(CommandError::Nothing(format!(
+            "the output `{}` is secret: pass `--reveal` to print it",
+            clean(name)
+        )));
+    }
     let Some(value) = chosen.outputs.get(name) else {
         let why = if chosen.unavailable.contains(name) { unavailable(name) } else { unknown(name, &chosen) };
         return Err(CommandError::Nothing(why));
@@ -51,23 +60,49 @@ pub(crate) async fn output(session: &Session, arguments: &ShowOutput) -> Result<
     Ok(Exit::Done)
 }
 
+/// Fetches the value of one secret output, or of all.
+async fn reveal(
+    session: &Session,
+    project: &[(&str, &str)],
+    stack: &mut StackOutputs,
+    only: Option<&String>,
+) -> Result<(), CommandError> {
+    for name in std::mem::take(&mut stack.secret).iter().filter(|name| only.is_none_or(|only| only == *name))
+    {
+        let query = [project, &[("stack", stack.stack.as_str()), ("name", name)]].concat();
+        let answer =
+            send_request(session, HttpMethod::Get, "/outputs/secret", &query, None, &Arc::default()).await?;
+        stack.outputs.extend(decode::<StackOutputs>(&answer)?.outputs);
+    }
+    Ok(())
+}
+
 fn all(stack: &StackOutputs, arguments: &ShowOutput) -> Result<Exit, CommandError> {
     for name in &stack.unavailable {
         say(format_args!("warning: {}", unavailable(name)));
     }
     print_output(&arguments.scope.output, &Value::Object(stack.outputs.clone()), || {
-        if stack.outputs.is_empty() && stack.unavailable.is_empty() {
+        if names(stack).next().is_none() {
             say(format_args!("no outputs; declare them in `outputs {{ }}` and apply"));
         }
-        let names: Vec<String> = stack.outputs.keys().map(|name| literal::name(name)).collect();
+        let names: Vec<String> =
+            stack.outputs.keys().chain(&stack.secret).map(|name| literal::name(name)).collect();
         let width = value_diff::name_width(names.iter().map(String::as_str));
         let lines = names.iter().zip(stack.outputs.values()).flat_map(|(name, value)| {
             let value = PropertyChange::plain(name, None, Some(value)).after.unwrap_or_default();
             value_diff::created(name, &value, 0, width)
         });
-        json::print_text(&lines.map(|line| line.text + "\n").collect::<String>())
+        let masks = names[stack.outputs.len()..].iter().map(|name| format!("{name:width$}  (secret)"));
+        json::print_text(
+            &lines.map(|line| line.text).chain(masks).map(|line| line + "\n").collect::<String>(),
+        )
     })?;
     Ok(Exit::Done)
+}
+
+/// The names of all outputs, with a value or without.
+fn names(stack: &StackOutputs) -> impl Iterator<Item = &String> {
+    stack.outputs.keys().chain(&stack.secret).chain(&stack.unavailable)
 }
 
 fn unavailable(name: &str) -> String {
@@ -78,7 +113,7 @@ fn unavailable(name: &str) -> String {
 }
 
 fn unknown(name: &str, stack: &StackOutputs) -> String {
-    let known: Vec<&str> = stack.outputs.keys().map(String::as_str).collect();
+    let known: Vec<&str> = stack.outputs.keys().chain(&stack.secret).map(String::as_str).collect();
     let known =
         if known.is_empty() { String::new() } else { format!("; the outputs are `{}`", known.join("`, `")) };
     clean(&format!("there is no output `{name}`{known}"))
@@ -92,9 +127,9 @@ fn choose(
     if let Some(name) = &arguments.stack {
         return Ok(stacks.into_iter().find(|it| it.stack == *name));
     }
-    stacks.retain(|it| !it.outputs.is_empty() || !it.unavailable.is_empty());
+    stacks.retain(|it| names(it).next().is_some());
     if let Some(name) = &arguments.name {
-        let has_it = |it: &StackOutputs| it.outputs.contains_key(name) || it.unavailable.contains(name);
+        let has_it = |it: &StackOutputs| names(it).any(|known| known == name);
         if stacks.iter().any(has_it) {
             stacks.retain(has_it);
         }

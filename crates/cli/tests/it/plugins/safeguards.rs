@@ -132,15 +132,18 @@ fn outputs_are_planned_and_read_back_without_secrets() {
     home.write("main.pkl", forma(&bucket("one", "")) + &outputs);
     let first = apply(&home, &[]).ok();
     says(&first, "+ output url");
-    says(&first, "The output `password` is left out");
+    says(&first, "+ output password");
     assert!(!first.stderr.contains("canary"), "{}", first.stderr);
     apply(&home, &["--simulate", "--detailed-exitcode"]).ok();
 
     assert_eq!(home.run(&["output", "url"]).ok().stdout, "s3://one\n");
-    assert_eq!(home.run(&["output"]).ok().stdout, "name   \"one\"\nurl    \"s3://one\"\nsizes  [1, 2]\n");
+    assert_eq!(
+        home.run(&["output"]).ok().stdout,
+        "name      \"one\"\nurl       \"s3://one\"\nsizes     [1, 2]\npassword  (secret)\n"
+    );
     let machine = home.json(&["output", "--stack", "site", "--output-consumer", "machine"]);
     assert_eq!(machine, json!({ "name": "one", "url": "s3://one", "sizes": [1, 2] }));
-    says(&home.run(&["output", "password"]).exits(1), "there is no output `password`");
+    says(&home.run(&["output", "password"]).exits(1), "the output `password` is secret");
 
     says(&applied(&home, &bucket("one", ""), &[]).ok(), "- output url");
     assert_eq!(home.json(&["output", "--output-consumer", "machine"]), json!({}));

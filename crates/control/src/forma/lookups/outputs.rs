@@ -1,5 +1,6 @@
 //! Looks up the outputs of a stack.
 
+use super::super::secret_outputs::is_sealed;
 use super::{LookUp, failed, too_early, values};
 use crate::ControlError;
 use crate::deploy::{Clearance, Effect, Effects};
@@ -63,7 +64,7 @@ impl FormaStacks {
         };
         let doc = StackDoc::read(&record)?;
         let (mut outputs, mut rows, mut elsewhere) = (IndexMap::new(), StackRows::new(), Vec::new());
-        for (name, stored) in doc.outputs.iter().filter(|(name, _)| wanted.has(name)) {
+        for (name, stored) in doc.outputs.iter().filter(|(name, it)| wanted.has(name) && !is_sealed(it)) {
             let unavailable = || {
                 let why =
                     format!("`{name}` refers to something that does not exist yet, is changing or is secret");
@@ -94,7 +95,7 @@ impl FormaStacks {
             outputs.insert(name.as_str().into(), Stored::Plain(value.ok_or_else(unavailable)?));
         }
         let secret = Stored::Leaf(StoredLeaf::Digest(digest_of(&self.key, &Json::Null)));
-        for name in doc.secret_outputs.keys().filter(|name| wanted.has(name)) {
+        for (name, _) in doc.outputs.iter().filter(|(name, it)| wanted.has(name) && is_sealed(it)) {
             outputs.insert(name.as_str().into(), secret.clone());
         }
         wanted.answered(&Stored::object(outputs), elsewhere)

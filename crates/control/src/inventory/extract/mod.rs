@@ -373,7 +373,8 @@ fn output_left_out(stack: &str, name: &str) -> Report {
         stack: None,
         path: format!("Outputs.{name}"),
         loss: Loss::PropertyLeftOut,
-        message: "it refers to a resource that does not exist or that you may not list".to_owned(),
+        message: "it is secret, or refers to a resource that does not exist or that you may not list"
+            .to_owned(),
     }
 }
 

@@ -1,0 +1,164 @@
+//! Outputs that hold a secret. A stack's record keeps the whole declaration encrypted, and only
+//! [`State::secret_output`] opens it for a caller.
+
+use super::outputs::{OutputDeclarations, StackRows, is_secret, references, resolved, row_of, shown};
+use super::stacks::StackDoc;
+use super::{FormaStacks, State};
+use crate::deploy::{Effect, Effects, Purpose};
+use crate::{ControlError, Principal, access};
+use formwork_forma_model::{Forma, stack_id, wire};
+use formwork_model::{
+    Expr, ExprLeaf, Formula, Json, Operand, Part, ProjectId, Ref, RefTarget, Sealed, Secret, StackId,
+    Visibility, WireCode, as_text, same,
+};
+use futures_util::future::BoxFuture;
+use std::convert::Infallible;
+
+/// Whether a stored output is secret.
+pub(crate) fn is_sealed(stored: &Json) -> bool {
+    stored["$visibility"] == "Opaque" && stored["$value"].is_string()
+}
+
+/// Whether a secret output's value is the declared one. That of `setOnce` or `keepStored` is known only to its resource.
+pub(super) fn is_storable(value: &Expr) -> bool {
+    let mut is_known = true;
+    value.for_each_leaf(&mut |_, leaf| {
+        is_known &= !matches!(leaf, ExprLeaf::Once(_) | ExprLeaf::KeepPrevious)
+    });
+    is_known
+}
+
+fn associated_data(stack: &StackId, name: &str) -> Vec<u8> {
+    format!("stack-output:{stack}:{name}").into_bytes()
+}
+
+impl FormaStacks {
+    /// The secret outputs that a forma declares for a stack, encrypted. An unchanged one keeps its ciphertext.
+    pub(super) fn sealed_outputs(
+        &self,
+        forma: &Forma,
+        (label, stack): (&str, &StackId),
+        before: Option<&StackDoc>,
+    ) -> OutputDeclarations {
+        let own = forma.all_outputs().filter(|it| it.stack == Some(label));
+        let sealed = own.filter(|it| is_secret(it.value) && is_storable(it.value)).map(|output| {
+            let declared = Secret::new(wire::write_value(output.value));
+            let stored = before.and_then(|doc| doc.outputs.get(output.name)).filter(|stored| {
+                self.opened(stack, output.name, stored).is_some_and(|it| same(it.expose(), declared.expose()))
+            });
+            let stored = stored.cloned().unwrap_or_else(|| {
+                let text = Secret::new(declared.expose().to_string());
+                let sealed = self.key.seal(&associated_data(stack, output.name), text.expose().as_bytes());
+                wire::write_value(&Expr::Leaf(ExprLeaf::Secret(Secret::new(sealed.as_str().into()))))
+            });
+            (output.name.to_owned(), stored)
+        });
+        sealed.collect()
+    }
+
+    /// The declaration in a stored secret output.
+    fn opened(&self, stack: &StackId, name: &str, stored: &Json) -> Option<Secret<Json>> {
+        let sealed = Sealed::parse(stored["$value"].as_str()?).ok()?;
+        let text = self.key.open(&associated_data(stack, name), &sealed).ok()?;
+        serde_json::from_slice(text.expose()).ok().map(Secret::new)
+    }
+}
+
+impl State {
+    /// The value of a secret output. This needs the right to apply its stack or to read that stack's secrets, and the same
+    /// for each stack whose secrets it refers to. Every such read is audited.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `NOT_FOUND`, `SECRET_UNAVAILABLE`.
+    pub fn secret_output<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+        stack: &'a str,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Secret<Json>, ControlError>> {
+        Box::pin(async move {
+            let project = &access::project_of(p, project)?;
+            let reading =
+                Effect::Secret { stack: stack.to_owned(), reference: format!("{stack}/outputs.{name}") };
+            // The right to plan is not enough: a plan shows no secret.
+            let p = &self.deployer.clear(p, project, Purpose::Apply, reading.into()).await?;
+            let named = self.stacks.known_stack(project, stack).await?;
+            let doc = named.record.as_ref().map(StackDoc::read).transpose()?.unwrap_or_default();
+            let Some(stored) = doc.outputs.get(name).filter(|stored| is_sealed(stored)) else {
+                let message = format!("The stack '{stack}' has no secret output '{name}'.");
+                return Err(ControlError::new(WireCode::ResourceNotFound, message));
+            };
+            let unavailable = |why: &str| {
+                let message = format!("The output '{name}' has no value: {why}. Apply its stack again.");
+                ControlError::new(WireCode::SecretUnavailable, message)
+            };
+            let declared = self.stacks.opened(&named.id, name, stored);
+            let declared = declared.and_then(|it| wire::read_value(it.into_exposed(), project).ok());
+            let declared = declared.ok_or_else(|| unavailable("it cannot be decrypted"))?;
+
+            let mut effects = Effects::default();
+            effects.add_shown(stack, &declared);
+            p.cover(effects).await?;
+            let (mut rows, mut hidden, mut effects) = (StackRows::new(), Vec::new(), Effects::default());
+            for reference in references(&declared) {
+                let RefTarget::Resource { stack: Some(source), .. } = &reference.to else { continue };
+                if !rows.contains_key(&*source.name) {
+                    rows.insert(
+                        source.name.to_string(),
+                        self.reader.rows(&stack_id(project, &source.name)).await?,
+                    );
+                }
+                let is_hidden = shown(&rows, &reference) == Operand::Pending;
+                if is_hidden || reference.visibility == Visibility::Opaque {
+                    effects.add(Effect::Secret {
+                        stack: source.name.to_string(),
+                        reference: reference.to_string(),
+                    });
+                }
+                hidden.extend(is_hidden.then_some(reference));
+            }
+            p.cover(effects).await?;
+            p.audit_secrets().await?;
+
+            let mut fetched = Vec::new();
+            for reference in hidden {
+                let row = row_of(&rows, &reference)
+                    .ok_or_else(|| unavailable(&format!("`{reference}` does not exist")))?;
+                fetched.push((self.deployer.reveal(p, project, row, &reference).await?, reference));
+            }
+            let operand = |reference: &Ref| match fetched.iter().find(|(_, it)| it == reference) {
+                Some((value, _)) => Operand::Known(value.expose().clone()),
+                None => shown(&rows, reference),
+            };
+            let value = resolved(&exposed(&declared, &operand), &operand);
+            value.map(Secret::new).ok_or_else(|| unavailable("it refers to something that does not exist"))
+        })
+    }
+}
+
+/// A value with its own secrets in the clear. A template is evaluated, and stays as it is if that fails.
+fn exposed(value: &Expr, resolve: &dyn Fn(&Ref) -> Operand) -> Expr {
+    let operand = |part: &Part| match part {
+        Part::Text(text) => Operand::Known(Json::from(&**text)),
+        Part::Ref(reference) => resolve(reference),
+        Part::Secret(secret) => Operand::Known(secret.expose().clone()),
+    };
+    let text =
+        |part: &Part| if let Operand::Known(value) = operand(part) { Some(as_text(&value)) } else { None };
+    let evaluated = |parts: &[Part]| match Formula::of_parts(parts) {
+        Some((formula, operands)) => {
+            formula.evaluate(&operands.iter().map(operand).collect::<Vec<_>>()).ok()?
+        }
+        None => parts.iter().map(text).collect::<Option<String>>().map(Json::from),
+    };
+    let Ok(clear) = value.try_map(&mut |_, leaf| {
+        let plain = match leaf {
+            ExprLeaf::Secret(secret) => Some(secret.expose().clone()),
+            ExprLeaf::Template(parts) => evaluated(parts),
+            _ => None,
+        };
+        Ok::<_, Infallible>(Some(plain.map_or_else(|| Expr::Leaf(leaf.clone()), Expr::Plain)))
+    });
+    clear.unwrap_or_default()
+}
