@@ -159,6 +159,8 @@ pub enum Notice<'a> {
         /// A similar name that is declared.
         near: Option<&'a str>,
     },
+    /// This variable file is empty, or has only comments.
+    EmptyVariables(&'a Path),
     /// A value in a `.env` variable file may not be what its author meant. The sentence names its line.
     SuspectVariable(&'a str),
 }

@@ -82,6 +82,8 @@ variables! {
         "The profile to use. Overrides `SOAT_PROFILE`.";
     ENVIRONMENT = "FORMWORK_ENVIRONMENT", default "none", Public,
         "The [environment](../how-to/environments.md) of the project to use. `--environment` overrides it.";
+    VARIABLE = "FORMWORK_VAR_NAME", default "none", Secret,
+        "The value of the [input variable](../how-to/input-variables.md) `NAME`. Variable files and `-p` override it.";
     SOAT_BASE_URL = "SOAT_BASE_URL", default "", Public,
         "An alias of `FORMWORK_URL`, for compatibility with the `soat` CLI.";
     SOAT_TOKEN = "SOAT_TOKEN", default "", Secret,

@@ -5,16 +5,19 @@ use std::ops::Range;
 
 /// What says that the text before or after it is a secret.
 const SECRETS: [&str; 5] = [".opaque", "SecretValue", "platform.Secret", "headers", "Authorization"];
+/// The annotation of a secret variable.
+const SENSITIVE: &str = ".Sensitive";
 const FENCE: &str = "\"\"\"";
 
 /// Masks likely secrets in files that could not be evaluated. It masks the quoted text on each line that mentions a
 /// secret, and each multi-line string that starts or ends on such a line.
 pub fn concealed(sources: SourceMap) -> SourceMap {
     let conceal = |file: SourceFile| {
-        if !SECRETS.iter().any(|word| file.text.contains(word)) {
+        if !SECRETS.iter().chain([&SENSITIVE]).any(|word| file.text.contains(word)) {
             return file;
         }
         let mut text = file.text.to_string();
+        blank_secret_defaults(&mut text);
         for range in passages(&file.text) {
             if SECRETS.iter().any(|word| file.text[range.clone()].contains(word)) {
                 blank(&mut text, range);
@@ -23,6 +26,25 @@ pub fn concealed(sources: SourceMap) -> SourceMap {
         SourceFile::new(file.name, text)
     };
     SourceMap { files: sources.files.into_iter().map(conceal).collect(), root: sources.root }
+}
+
+/// Masks the quoted text in the default of each secret variable.
+pub(crate) fn blank_secret_defaults(text: &mut String) {
+    if !text.contains(SENSITIVE) {
+        return;
+    }
+    let mut is_pending = false;
+    for range in passages(text) {
+        let passage = text[range.clone()].trim();
+        is_pending |= passage.contains(SENSITIVE);
+        let is_open = passage.ends_with('=')
+            || passage.starts_with("//")
+            || passage.starts_with('@') && !passage.contains(':');
+        if is_pending && !is_open {
+            blank(text, range);
+            is_pending = false;
+        }
+    }
 }
 
 /// The lines of a text; those that a text of several lines takes are one.
@@ -83,6 +105,13 @@ mod tests {
         let text = "x = new SecretValue { text = \"ä\\\"b\" }";
         assert_eq!(drawn(text), "x = new SecretValue { text = \"*****\" }");
         assert_eq!(drawn("a = \"b\"\n"), "a = \"b\"\n");
+    }
+
+    #[test]
+    fn the_default_of_a_secret_variable_is_blank() {
+        let text = "@formae.Sensitive\n@formae.Flag { name = \"p\" }\na: String =\n  \"one\"\nb: String = \"two\"\n\
+                    @formae.Sensitive c: String = \"three\"\n";
+        assert_eq!(drawn(text), text.replace("one", "***").replace("three", "*****"));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 //! This form lies between Pkl and [`Desired`](formwork_model::Desired). References use the labels that the author
 //! wrote, and nothing has been compared with the state yet.
 
-use crate::conceal::blank;
+use crate::conceal::{blank, blank_secret_defaults};
 use crate::extract::{ConfigSchema, FieldHint, Schema, TerraformInstance};
 use crate::{Safeguards, SourceInputs};
 use formwork_model::{
@@ -181,6 +181,7 @@ impl Forma {
         }
         let files = self.source_map.files.iter().zip(0u16..).map(|(file, number)| {
             let mut text = file.text.to_string();
+            blank_secret_defaults(&mut text);
             for span in spans.iter().filter(|span| span.file == number) {
                 blank(&mut text, span.start as usize..span.end as usize);
             }

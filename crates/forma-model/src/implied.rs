@@ -74,7 +74,7 @@ fn hidden_strings(value: Expr) -> Expr {
 
 impl TypeSchema {
     /// Whether a key is the identifier, or names the object's parent.
-    fn identifies(&self, key: &str) -> bool {
+    pub(crate) fn identifies(&self, key: &str) -> bool {
         let parents = self.schema.parent_mappings.iter().map(|it| it.child_property.as_str());
         std::iter::once(self.schema.identifier.as_str()).chain(parents).any(|query| {
             let query = query.strip_prefix("$.").unwrap_or(query);

@@ -22,9 +22,15 @@ pub struct SourceInputs {
 impl SourceInputs {
     /// `given` holds the properties and environment variables that the evaluation has read.
     pub fn of(forma: &Forma, given: &BTreeMap<String, String>) -> Self {
-        let declared = forma.property_values();
+        // A new password does not make another environment, and no label depends on it.
+        let mut given = given.clone();
+        for property in forma.properties.values().filter(|it| is_sensitive(it)) {
+            given.remove(&format!("prop:{}", as_text(&property["Flag"])));
+        }
+        let mut declared = Vec::new();
+        forma.properties.values().for_each(|property| add_scalars(&property["Value"], &mut declared));
         let in_label = |stack: &Stack| {
-            let values = given.values().chain(declared.values());
+            let values = given.values().chain(&declared);
             let found: Vec<String> = values.filter(|it| has_word(&stack.label, it)).cloned().collect();
             let is_fixed =
                 (given.is_empty() && forma.properties.is_empty()) || has_literal_label(forma, stack);
@@ -52,6 +58,21 @@ impl Forma {
             Some((property["Flag"].as_str().unwrap_or(name).to_owned(), as_text(value)))
         };
         self.properties.iter().filter_map(|(name, property)| value(name, property)).collect()
+    }
+}
+
+/// Whether a property is secret or has a secret part. Its value and default are then left out.
+pub(crate) fn is_sensitive(property: &Json) -> bool {
+    property["Sensitive"] == true
+}
+
+/// Adds the strings, numbers and Booleans of a value, at any depth.
+fn add_scalars(value: &Json, found: &mut Vec<String>) {
+    match value {
+        Json::Null => {}
+        Json::Array(items) => items.iter().for_each(|item| add_scalars(item, found)),
+        Json::Object(members) => members.values().for_each(|member| add_scalars(member, found)),
+        scalar => found.push(as_text(scalar)),
     }
 }
 

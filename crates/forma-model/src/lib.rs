@@ -11,6 +11,7 @@
 
 mod annotations;
 pub mod conceal;
+mod dependent;
 mod desire;
 pub mod extract;
 mod forma;

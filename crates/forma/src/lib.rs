@@ -6,6 +6,7 @@
 //! - [`extract`]: describes a plugin's schema package, and writes existing resources as a forma.
 //! - [`versions`]: packages with a tree of modules for each version of an API.
 //! - [`evaluate`]: evaluates a module into a [`Forma`]; [`wire`]: reads one from JSON.
+//! - [`variables`]: explains invalid input variables, and protects secret ones.
 //! - [`absorb()`]: writes drift into the modules of a forma.
 //!
 //! The data types that need no Pkl are defined in `formwork-forma-model` and re-exported here.
@@ -17,6 +18,7 @@ mod lower;
 pub mod mirror;
 pub mod package;
 pub mod tfvars;
+pub mod variables;
 pub mod wire;
 
 pub use absorb::{Drafts, Editable, absorb};

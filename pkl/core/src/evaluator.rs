@@ -95,6 +95,16 @@ impl EvaluatorBuilder {
         self.resource_reader(reader)
     }
 
+    /// Replaces each reader of resources that was added so far, as with one that observes it.
+    #[must_use]
+    pub fn map_resource_readers(
+        mut self,
+        change: impl FnMut(Box<dyn ResourceReader>) -> Box<dyn ResourceReader>,
+    ) -> Self {
+        self.resources = self.resources.into_iter().map(change).collect();
+        self
+    }
+
     /// Lets programs name packages in dependency notation (`@name/path`).
     #[must_use]
     pub fn dependencies(mut self, dependencies: impl Dependencies + 'static) -> Self {

@@ -20,7 +20,7 @@ pub(super) fn template_parameters(
 ) -> Result<Option<Map<String, Value>>, CommandError> {
     let from_flags = parameter_bag(flags, Some(template))?;
     let paths = context().var_files(&files.paths);
-    if paths.is_empty() && property.is_empty() {
+    if paths.is_empty() && property.is_empty() && !Variables::are_in_environment() {
         return Ok(from_flags);
     }
     let document = template_value(template);

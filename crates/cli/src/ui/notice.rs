@@ -57,6 +57,9 @@ pub(crate) fn print(notice: Notice<'_>) {
             let hint = near.map(|near| format!("; did you mean `{near}`?")).unwrap_or_default();
             return warn(&format!("`{name}` in `{}` is ignored: {reason}{hint}", file.display()));
         }
+        Notice::EmptyVariables(file) => {
+            return warn(&format!("`{}` sets no variables", file.display()));
+        }
         Notice::SuspectVariable(warning) => return warn(&format!("`--var-file`, {warning}")),
     };
     say(format_args!("{line}"));

@@ -55,6 +55,8 @@ pub enum UsageError {
     UnknownProperty { name: String, known: Vec<String> },
     #[error("the property `{name}` needs a value: `-p {name}=VALUE`")]
     MissingValue { name: String },
+    #[error("`{}` and `{}` both set `{name}`; unset one", keys[0], keys[1])]
+    VariableTwice { name: String, keys: [String; 2] },
     #[error("cannot set the property `{name}`: `{}` is already evaluated. Use the Pkl module instead", path.display())]
     PropertyForJson { name: String, path: PathBuf },
     #[error("cannot use `--var-file`: `{}` is already evaluated. Use the Pkl module instead", path.display())]

@@ -6,7 +6,8 @@ use crate::pkl::{Host, limits, working_directory};
 use crate::project::definition::nearest_project;
 use crate::settings::{Assignment, EvalOptions, ProjectOptions};
 use formwork_absorb::{Absorbed, Drifted, Guard};
-use formwork_forma::{Editable, Forma, FormaError, FormaRequest, Invalid, SourceInputs, evaluate};
+use formwork_forma::variables::{Findings, findings};
+use formwork_forma::{Editable, Forma, FormaError, FormaRequest, Invalid, SourceInputs};
 use formwork_model::{Diagnostics, Json, ProjectId};
 use indexmap::IndexMap;
 use pkl_core::ModuleSource;
@@ -47,6 +48,7 @@ impl FormaHost {
         let options =
             EvalOptions { property, forma_limits: Some(limits::chosen(context)?), ..EvalOptions::default() };
         let host = Host::resolving(context, &options, &project)?;
+        host.secrecy.activate();
         Ok(Self { host, module })
     }
 
@@ -63,7 +65,9 @@ impl FormaHost {
             drawn: Some(&self.host.drawn),
         };
         self.host.lookups.begin();
-        let mut evaluated = self.watched(|| evaluate(&self.host.evaluator, &request));
+        let Host { evaluator, secrecy, lookups, .. } = &self.host;
+        let mut evaluated =
+            self.watched(|| secrecy.evaluate(evaluator, &request, |again| lookups.repeating(lookups, again)));
         if let Err(FormaError::Evaluate(error)) = &mut evaluated {
             limits::add_hint(error);
         }
@@ -141,6 +145,11 @@ impl FormaHost {
     /// They can't be evaluated.
     pub(super) fn properties(&self) -> Result<IndexMap<Arc<str>, Json>, FormaError> {
         self.watched(|| formwork_forma::properties(&self.host.evaluator, &self.module))
+    }
+
+    /// Checks each of the forma's variables by itself.
+    pub(super) fn findings(&self) -> Findings {
+        self.watched(|| findings(&self.host.evaluator, &self.module))
     }
 
     /// The top-level properties of a module that holds plain values.

@@ -3,6 +3,7 @@
 use super::host::FormaHost;
 use super::json_file;
 use super::properties::{parameters, require_known, require_values};
+use super::var_errors::Sources;
 use super::var_files::Variables;
 use crate::context::{Context, Notice};
 use crate::error::{LoadError, UsageError};
@@ -10,7 +11,7 @@ use crate::session::plugins;
 use crate::settings::Assignment;
 use formwork_config::{DataDir, Environment};
 use formwork_forma::{Forma, Invalid, SourceInputs, versions};
-use formwork_model::{Diagnostic, Diagnostics, ProjectId, SourceMap};
+use formwork_model::{ProjectId, SourceMap};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -63,18 +64,20 @@ pub fn load(context: &Context, input: &FormaInput<'_>) -> Result<Evaluated, Load
 pub fn evaluate(context: &Context, input: &FormaInput<'_>) -> Result<(FormaHost, Evaluated), LoadError> {
     let FormaInput { file, var_files, properties, command, mode } = *input;
     let var_files = &context.var_files(var_files);
-    let declared = if var_files.is_empty() { Vec::new() } else { parameters(context, file) };
-    let variables = Variables::read(context, var_files, declared.into_iter().map(|it| it.flag).collect())?;
-    let from_files = variables.values().filter(|(name, _)| properties.iter().all(|it| it.name != *name));
-    let assignment =
-        |(name, value): (&str, &str)| Assignment { name: name.to_owned(), value: Some(value.to_owned()) };
-    let all: Vec<Assignment> = from_files.map(assignment).chain(properties.iter().cloned()).collect();
+    let has_collection =
+        properties.iter().filter_map(|it| it.value.as_ref()).any(|it| it.contains(['[', '{']));
+    let needs_types = !var_files.is_empty() || has_collection || Variables::are_in_environment();
+    let declared = if needs_types { parameters(context, file) } else { Vec::new() };
+    let names = declared.iter().map(|it| it.flag.clone()).collect();
+    let variables = Variables::from_environment(names)?.with_files(context, var_files)?;
+    let all = variables.assignments(&declared, properties)?;
     let host = FormaHost::new(context, file, &all, command, mode)?;
     require_values(context, file, properties)?;
     let result = evaluate_with(&host, properties);
     // A misspelt name may be why the evaluation failed.
     variables.warn_of_unused(context, "the forma has no such property", |name| host.asked_for(name));
-    let evaluated = result.map_err(|error| with_source_of_value(context, input, error, &variables))?;
+    let sources = Sources { host: &host, variables: &variables, flags: properties };
+    let evaluated = result.map_err(|error| sources.explain(error))?;
     Ok((host, evaluated))
 }
 
@@ -97,41 +100,6 @@ fn evaluate_with(host: &FormaHost, properties: &[Assignment]) -> Result<Evaluate
         host.context().notify(Notice::Warnings { diagnostics: &warnings, map: &drawn });
     }
     Ok(Evaluated { forma, drawn })
-}
-
-/// Adds to an error about a property the file that its value is from, or how to pass one.
-fn with_source_of_value(
-    context: &Context,
-    &FormaInput { file, properties, .. }: &FormaInput<'_>,
-    mut error: LoadError,
-    variables: &Variables<'_>,
-) -> LoadError {
-    let LoadError::Invalid { diagnostics, .. } = &mut error else { return error };
-    let is_unhelpful = |it: &Diagnostic| {
-        it.hint.is_none() && (it.place.is_none() || it.message.ends_with("is required, but has no value"))
-    };
-    if !diagnostics.errors().any(is_unhelpful) || diagnostics.left_out() > 0 {
-        return error;
-    }
-    let declared = parameters(context, file);
-    let hint = |diagnostic: &Diagnostic| {
-        // These messages quote the property's name first.
-        let name = diagnostic.message.split('`').nth(1).filter(|_| is_unhelpful(diagnostic))?;
-        let known = declared.iter().find(|it| it.flag == name)?;
-        if properties.iter().any(|it| it.name == name) {
-            return None;
-        }
-        match variables.file_of(name) {
-            Some(path) => Some(format!("the value is set in `{}`", path.display())),
-            None => {
-                known.default.is_none().then(|| format!("pass it with `-p {name}=VALUE` or `--var-file`"))
-            }
-        }
-    };
-    let mut hinted = Diagnostics::default();
-    hinted.extend(diagnostics.iter().map(|it| hint(it).into_iter().fold(it.clone(), Diagnostic::hint)));
-    *diagnostics = hinted;
-    error
 }
 
 /// Checks a forma against the schema versions of its own targets, as far as this machine's plugins know them.

@@ -7,7 +7,9 @@ mod lookups;
 mod neighbours;
 mod plan;
 mod properties;
+mod var_errors;
 mod var_files;
+mod var_formats;
 
 pub use host::FormaHost;
 pub use json_file::{DECLARING, is_json};

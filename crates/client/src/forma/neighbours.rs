@@ -6,6 +6,7 @@
 
 use super::host::FormaHost;
 use super::load::FormaInput;
+use super::properties::described;
 use super::var_files::Variables;
 use crate::error::FileError;
 use crate::project::definition::nearest_project;
@@ -190,6 +191,7 @@ impl Search<'_> {
         let mut current = self.forma.property_values();
         current.extend(given.clone());
         let names: Vec<String> = current.keys().cloned().collect();
+        let declared = described(self.forma.properties.clone());
         let var_files = self.host.context().var_files(self.input.var_files);
         let mut guesses = Vec::new();
         for (name, old) in &current {
@@ -198,9 +200,10 @@ impl Search<'_> {
                 let files: Vec<PathBuf> = files.map(PathBuf::from).collect();
                 let mut values = given.clone();
                 if files != var_files
-                    && let Ok(read) = Variables::read(self.host.context(), &files, names.clone())
+                    && let Ok(read) = Variables::new(names.clone()).with_files(self.host.context(), &files)
+                    && let Ok(read) = read.assignments(&declared, &[])
                 {
-                    values.extend(read.values().map(|(name, value)| (name.to_owned(), value.to_owned())));
+                    values.extend(read.into_iter().filter_map(|it| Some((it.name, it.value?))));
                 }
                 values.insert(name.clone(), new.to_owned());
                 guesses.push(values);

@@ -5,6 +5,7 @@ use crate::context::Context;
 use crate::error::UsageError;
 use crate::settings::Assignment;
 use formwork_forma::Forma;
+use indexmap::IndexMap;
 use serde_json::Value;
 use std::path::Path;
 use std::sync::Arc;
@@ -22,10 +23,21 @@ pub struct Parameter {
     pub default: Option<String>,
 }
 
+impl Parameter {
+    /// Whether its values are all strings, all numbers or all Booleans.
+    pub(super) fn is_scalar(&self) -> bool {
+        ["String", "Int", "Float", "Boolean", "VALUE"].contains(&self.type_name.as_str())
+    }
+}
+
 /// Lists the properties of a forma. The list is empty if they cannot be evaluated; loading the forma reports why.
 pub fn parameters(context: &Context, file: &Path) -> Vec<Parameter> {
     let Ok(host) = FormaHost::new(context, file, &[], "eval", "properties") else { return Vec::new() };
-    let properties = host.properties().unwrap_or_default();
+    described(host.properties().unwrap_or_default())
+}
+
+/// The properties that an evaluation has rendered.
+pub(super) fn described(properties: IndexMap<Arc<str>, Value>) -> Vec<Parameter> {
     let text = |value: &Value| match value {
         Value::Null => None,
         Value::String(text) => Some(text.clone()),

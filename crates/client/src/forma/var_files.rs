@@ -1,73 +1,181 @@
-//! `--var-file`: values for a forma's properties or a template's parameters, from a file in any of five formats.
+//! The values of a forma's properties or a template's parameters, from the environment and from `--var-file`.
 //!
-//! The values may be secrets, so errors and warnings name only variables and lines.
+//! A later source replaces a variable's whole value. The values may be secrets, so errors and warnings name only
+//! variables and lines.
 
-use super::host::FormaHost;
+use super::properties::Parameter;
+use super::var_formats::{self, Lines, NUMBER, SPELLING};
 use crate::context::{Context, Notice};
-use crate::env_file::EnvFile;
 use crate::error::{FileError, LoadError, UsageError};
-use crate::files;
-use formwork_formation::Limits;
-use formwork_model::{Segment, Suggest};
+use crate::settings::{Assignment, environment};
+use formwork_model::{Path as ValuePath, Place, Suggest};
 use indexmap::IndexMap;
-use serde_json::{Map, Value};
+use serde_json::Value;
 use std::path::{Path, PathBuf};
 
-/// The variables of several files.
+/// The start of the name of an environment variable that sets an input variable.
+pub(super) const PREFIX: &str = "FORMWORK_VAR_";
+
+/// The variables of several sources.
 pub struct Variables<'a> {
-    /// The names that the source declares.
+    /// The names that the forma or the template declares.
     declared: Vec<String>,
-    /// Each variable's file and its value as text. A list or an object has no text.
-    found: IndexMap<String, (&'a Path, Option<String>)>,
+    found: IndexMap<String, Given<'a>>,
+}
+
+/// A variable's value, and where it is from.
+pub(super) struct Given<'a> {
+    /// `None` for the environment.
+    pub(super) file: Option<&'a Path>,
+    /// The variable's name as its source spells it.
+    pub(super) key: String,
+    lines: Lines,
+    value: Value,
+    /// Whether the source has only strings, so that a list or an object is written inside one.
+    pub(super) is_text: bool,
+}
+
+impl Given<'_> {
+    /// The position of a part of the value in its file.
+    pub(super) fn place(&self, within: &ValuePath) -> Option<Place> {
+        self.lines.place(self.file?, &self.key, within)
+    }
+
+    /// The value as text; `None` for a list or an object. A decimal number keeps its spelling, and so does any other
+    /// that `is_string`.
+    fn scalar(&self, is_string: bool) -> Option<String> {
+        match &self.value {
+            Value::String(text) => Some(text.clone()),
+            Value::Bool(_) | Value::Number(_) => Some(self.value.to_string()),
+            value => {
+                let (number, written) = (value.get(NUMBER)?, value[SPELLING].as_str()?);
+                Some(if is_string || written.parse::<f64>().is_ok() {
+                    written.to_owned()
+                } else {
+                    number.to_string()
+                })
+            }
+        }
+    }
+
+    /// The text that `@formae` reads for a property; `None` if the property is a scalar and the value is not.
+    fn text_for(&self, parameter: Option<&Parameter>) -> Option<String> {
+        match (parameter.filter(|it| !it.is_scalar()), &self.value) {
+            (None, _) => self.scalar(parameter.is_some_and(|it| it.type_name == "String")),
+            (Some(_), Value::String(text)) if self.is_text => Some(as_data(text)),
+            (Some(_), value) => Some(value.to_string()),
+        }
+    }
+}
+
+/// The text of a property that is not a scalar, with a list or an object in any syntax converted to JSON.
+fn as_data(text: &str) -> String {
+    var_formats::collection(text).map_or_else(|| text.to_owned(), |value| value.to_string())
 }
 
 impl<'a> Variables<'a> {
-    /// Reads the files; later ones override earlier ones. A key may be spelt in another style than its declared name.
+    /// Reads a template's parameters from the environment and then from the files. A key may be spelt in another style
+    /// than its declared name.
     ///
     /// # Errors
     /// A file cannot be read, sets a name twice, or sets a declared name to a list or an object.
     pub fn read(context: &Context, paths: &'a [PathBuf], declared: Vec<String>) -> Result<Self, LoadError> {
-        let mut found = IndexMap::new();
-        for path in paths {
-            let mut keys = IndexMap::new();
-            for (key, value) in read_file(context, path)? {
-                let name = declared_name(&key, &declared).unwrap_or(&key).to_owned();
-                if let Some(other) = keys.insert(name.clone(), key.clone()) {
-                    return Err(invalid(
-                        path,
-                        format!("`{other}` and `{key}` both set `{name}`; remove one"),
-                    ));
-                }
-                let text = match value {
-                    Value::Null => {
-                        // `null` unsets a value from an earlier file.
-                        found.shift_remove(&name);
-                        continue;
-                    }
-                    Value::String(text) => Some(text),
-                    Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
-                    _ if declared.contains(&name) => {
-                        return Err(invalid(
-                            path,
-                            format!("`{key}` must be a string, a number or a Boolean"),
-                        ));
-                    }
-                    _ => None,
-                };
-                found.insert(name, (path.as_path(), text));
-            }
-        }
-        Ok(Self { declared, found })
+        let variables = Self::from_environment(declared)?.with_files(context, paths)?;
+        variables.demand_scalars(|name| variables.is_declared(name))?;
+        Ok(variables)
     }
 
-    /// The file that sets a variable.
-    pub(super) fn file_of(&self, name: &str) -> Option<&Path> {
-        self.found.get(name).map(|(path, _)| *path)
+    /// Whether the environment sets any variable.
+    pub fn are_in_environment() -> bool {
+        environment::all().any(|(name, _)| name.as_encoded_bytes().starts_with(PREFIX.as_bytes()))
+    }
+
+    /// No variables.
+    pub(super) fn new(declared: Vec<String>) -> Self {
+        Self { declared, found: IndexMap::new() }
+    }
+
+    /// The variables that the environment sets.
+    pub(super) fn from_environment(declared: Vec<String>) -> Result<Self, UsageError> {
+        let mut variables = Self::new(declared);
+        for (key, text) in environment::texts() {
+            let Some(own) = key.strip_prefix(PREFIX) else { continue };
+            let name = declared_name(own, &variables.declared).unwrap_or(own).to_owned();
+            let given = Given {
+                file: None,
+                key: key.clone(),
+                lines: Lines::Unknown,
+                value: text.into(),
+                is_text: true,
+            };
+            if let Some(other) = variables.found.insert(name.clone(), given) {
+                return Err(UsageError::VariableTwice { name, keys: [other.key, key] });
+            }
+        }
+        Ok(variables)
+    }
+
+    /// Adds the variables of files; later ones override earlier ones.
+    pub(super) fn with_files(mut self, context: &Context, paths: &'a [PathBuf]) -> Result<Self, LoadError> {
+        for path in paths {
+            let var_formats::VarFile { members, is_text, lines } = var_formats::read(context, path)?;
+            let mut keys = IndexMap::new();
+            for (key, value) in members {
+                let name = declared_name(&key, &self.declared).unwrap_or(&key).to_owned();
+                if let Some(other) = keys.insert(name.clone(), key.clone()) {
+                    let problem = format!("`{other}` and `{key}` both set `{name}`; remove one");
+                    return Err(FileError::invalid(path, problem).into());
+                }
+                if value.is_null() {
+                    // `null` unsets a value from an earlier source.
+                    self.found.shift_remove(&name);
+                } else {
+                    self.found
+                        .insert(name, Given { file: Some(path), key, lines: lines.clone(), value, is_text });
+                }
+            }
+        }
+        Ok(self)
+    }
+
+    fn demand_scalars(&self, is_scalar: impl Fn(&str) -> bool) -> Result<(), FileError> {
+        let wrong = self.found.iter().find(|(name, given)| is_scalar(name) && given.scalar(false).is_none());
+        let Some((_, given)) = wrong else { return Ok(()) };
+        let line =
+            given.place(&ValuePath::root()).map(|it| format!("line {}: ", it.line)).unwrap_or_default();
+        let problem = format!("{line}`{}` must be a string, a number or a Boolean", given.key);
+        Err(FileError::invalid(given.file.unwrap_or(Path::new("")), problem))
+    }
+
+    /// The external properties of a forma: these variables, and then `flags`, which override them.
+    pub(super) fn assignments(
+        &self,
+        declared: &[Parameter],
+        flags: &[Assignment],
+    ) -> Result<Vec<Assignment>, FileError> {
+        let parameter = |name: &str| declared.iter().find(|it| it.flag == name);
+        let is_overridden = |name: &str| flags.iter().any(|it| it.name == name);
+        self.demand_scalars(|name| {
+            !is_overridden(name) && parameter(name).is_some_and(Parameter::is_scalar)
+        })?;
+        let own = self.found.iter().filter(|(name, _)| !is_overridden(name)).filter_map(|(name, given)| {
+            Some(Assignment { name: name.clone(), value: Some(given.text_for(parameter(name))?) })
+        });
+        let flags = flags.iter().map(|flag| match parameter(&flag.name).filter(|it| !it.is_scalar()) {
+            Some(_) => Assignment { name: flag.name.clone(), value: flag.value.as_deref().map(as_data) },
+            None => flag.clone(),
+        });
+        Ok(own.chain(flags).collect())
+    }
+
+    /// Each variable with its name.
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&str, &Given<'a>)> {
+        self.found.iter().map(|(name, given)| (name.as_str(), given))
     }
 
     /// The names and values of the variables that are strings, numbers or Booleans.
-    pub fn values(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.found.iter().filter_map(|(name, (_, text))| Some((name.as_str(), text.as_deref()?)))
+    pub fn values(&self) -> impl Iterator<Item = (&str, String)> {
+        self.iter().filter_map(|(name, given)| Some((name, given.scalar(false)?)))
     }
 
     /// Whether the source declares this name.
@@ -75,15 +183,17 @@ impl<'a> Variables<'a> {
         self.declared.iter().any(|declared| declared == name)
     }
 
-    /// Reports the variables that are neither declared nor read. They are not errors, since sources may share a file.
+    /// Reports the variables of files that are neither declared nor read. They are not errors, since sources may share a
+    /// file. The environment is shared by all, so nothing is said of it.
     pub fn warn_of_unused(&self, context: &Context, reason: &str, was_read: impl Fn(&str) -> bool) {
-        for (name, (path, text)) in &self.found {
-            if self.is_declared(name) || text.is_some() && was_read(name) {
+        for (name, given) in self.iter() {
+            let Some(file) = given.file else { continue };
+            if self.is_declared(name) || given.scalar(false).is_some() && was_read(name) {
                 continue;
             }
             let reason = if was_read(name) { "it is not a string, a number or a Boolean" } else { reason };
             let near = Suggest::default().nearest(name, self.declared.iter().map(String::as_str));
-            context.notify(Notice::IgnoredVariable { name, file: path, reason, near });
+            context.notify(Notice::IgnoredVariable { name, file, reason, near });
         }
     }
 }
@@ -98,82 +208,9 @@ fn declared_name<'d>(key: &str, declared: &'d [String]) -> Option<&'d str> {
     }
 }
 
-fn read_file(context: &Context, path: &Path) -> Result<Map<String, Value>, LoadError> {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let parsed = match files::extension(path).as_deref() {
-        Some("pkl") => return Ok(FormaHost::new(context, path, &[], "eval", "none")?.values(path)?),
-        Some("json" | "yaml" | "yml") => from_yaml(&files::text(path)?),
-        Some("tfvars") => from_tfvars(&files::text(path)?),
-        Some("env") => from_env(context, &files::text(path)?),
-        _ if name == ".env" || name.starts_with(".env.") => from_env(context, &files::text(path)?),
-        _ => return Err(UsageError::VarFileFormat { path: path.to_owned() }.into()),
-    };
-    parsed.map_err(|problem| invalid(path, problem))
-}
-
-fn invalid(path: &Path, problem: String) -> LoadError {
-    FileError::invalid(path, problem).into()
-}
-
-/// Reads YAML or JSON. A decimal number keeps its spelling, so `1.10` and `0644` reach a string property unchanged.
-fn from_yaml(text: &str) -> Result<Map<String, Value>, String> {
-    if text.lines().map(str::trim).all(|line| line.is_empty() || line == "---" || line.starts_with('#')) {
-        return Ok(Map::new());
-    }
-    let document = formwork_formation::parse("", text.as_bytes(), &Limits::default()).map_err(|found| {
-        let first = found.errors().next().map(|error| match &error.place {
-            Some(place) => format!("line {}, column {}: {}", place.line, place.column, error.message),
-            None => error.message.clone(),
-        });
-        first.unwrap_or_default()
-    })?;
-    let Value::Object(mut members) = document.value else {
-        return Err("it must be a mapping from names to values".to_owned());
-    };
-    members.retain(|name, _| name != "$schema");
-    for (name, value) in members.iter_mut().filter(|(_, value)| value.is_number()) {
-        let span = document.source.root.child(&Segment::Key(name.as_str().into())).map(|node| node.span);
-        let written = span.and_then(|span| text.get(span.start as usize..span.end as usize));
-        if let Some(written) = written.filter(|written| written.parse::<f64>().is_ok()) {
-            *value = written.into();
-        }
-    }
-    Ok(members)
-}
-
-fn from_tfvars(text: &str) -> Result<Map<String, Value>, String> {
-    formwork_forma::tfvars::variables(text).map_err(|problem| {
-        // The parser quotes the source line, which may hold a secret.
-        let is_excerpt = |line: &str| {
-            line.trim_start_matches(|it: char| it.is_ascii_digit() || it == ' ').starts_with('|')
-        };
-        let lines = problem.lines().filter(|line| !is_excerpt(line));
-        let lines =
-            lines.map(|line| line.trim_start_matches([' ', '-', '>', '='])).filter(|line| !line.is_empty());
-        lines.collect::<Vec<_>>().join(": ")
-    })
-}
-
-fn from_env(context: &Context, text: &str) -> Result<Map<String, Value>, String> {
-    let file = EnvFile::parse(text).map_err(|error| error.to_string())?;
-    for warning in file.warnings(|_| true) {
-        context.notify(Notice::SuspectVariable(&warning));
-    }
-    Ok(file.variables().map(|(name, value)| (name.to_owned(), value.into())).collect())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::context::Observer;
-    use serde_json::json;
-    use std::sync::Arc;
-
-    struct Silent;
-
-    impl Observer for Silent {
-        fn notice(&self, _: Notice<'_>) {}
-    }
 
     #[test]
     fn a_key_may_be_spelt_in_the_style_of_its_file() {
@@ -183,25 +220,5 @@ mod tests {
         }
         assert_eq!(declared_name("dbHost", &declared), Some("dbHost"));
         assert_eq!(declared_name("DB_HOST", &declared), None, "it could mean either");
-    }
-
-    #[test]
-    fn numbers_keep_their_spelling() {
-        let read = from_yaml("version: 1.10\nmode: 0644\ncount: 3\nenabled: true\n").map(Value::Object);
-        assert_eq!(read, Ok(json!({ "version": "1.10", "mode": "0644", "count": "3", "enabled": true })));
-        assert_eq!(from_yaml("# nothing yet\n"), Ok(Map::new()));
-    }
-
-    #[test]
-    fn a_syntax_error_names_its_line_but_no_value() {
-        for problem in [
-            from_yaml("a: 1\nb: \"canary\" x\n"),
-            from_yaml("{\"a\": 1,\n\"b\": \"canary\" \"c\"}"),
-            from_tfvars("a = 1\nb = \"canary\" x\n"),
-            from_env(&Context::new(Arc::new(Silent)), "A=1\ncanary\n"),
-        ] {
-            let problem = problem.expect_err("it is malformed");
-            assert!(problem.contains("line 2") && !problem.contains("canary"), "{problem}");
-        }
     }
 }

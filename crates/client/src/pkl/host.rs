@@ -17,6 +17,7 @@ use formwork_forma::Drafts;
 use formwork_forma::library::{self, Drawn};
 use formwork_forma::package::PackageReader;
 use formwork_forma::tfvars::TfvarsReader;
+use formwork_forma::variables::Secrecy;
 use formwork_plugin_host::InstalledSchema;
 use pkl_core::host::Dependencies as _;
 use pkl_core::reader::{EnvReader, FileReader, PropertyReader};
@@ -42,6 +43,8 @@ pub struct Host {
     pub(crate) drawn: Drawn,
     /// The lookups that modules made.
     pub(crate) lookups: LookupReader,
+    /// The protection of a forma's secret variables.
+    pub(crate) secrecy: Secrecy,
     /// The external properties that modules requested.
     requested: RequestedProperties,
     /// The edited modules that are read in place of their files.
@@ -206,8 +209,8 @@ impl Host {
             .allowed_modules(allowed::modules(settings.allowed_modules.as_deref())?)
             .allowed_resources(allowed::resources(resources, settings.resource_readers.keys())?)
             .limits(limits.clone())
-            .trace_mode(settings.trace_mode)
-            .trace(Arc::new(move |line: &str| observer.notice(Notice::Trace(line))));
+            .trace_mode(settings.trace_mode);
+        let secrecy = Secrecy::new(move |line| observer.notice(Notice::Trace(line)));
         let drawn = Drawn::default();
         let mut builder = builder.module_reader(PackageReader);
         if let Some(trees) = &trees {
@@ -220,7 +223,8 @@ impl Host {
         let root = project.as_ref().and_then(Project::directory).unwrap_or_else(|| directory.clone());
         let lookups = LookupReader::new(&context.lookups);
         builder = builder.resource_reader(TfvarsReader::new(root)).resource_reader(lookups.clone());
-        let evaluator = pkl_project::attach(builder, Arc::clone(&dependencies), &packages, files).build();
+        let builder = pkl_project::attach(builder, Arc::clone(&dependencies), &packages, files);
+        let evaluator = secrecy.attach(builder).build();
         Ok(Self {
             evaluator,
             context: context.clone(),
@@ -229,6 +233,7 @@ impl Host {
             packages,
             project,
             drawn,
+            secrecy,
             lookups,
             requested,
             drafts,

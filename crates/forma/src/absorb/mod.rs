@@ -50,10 +50,13 @@ pub fn absorb<'d>(
     // A second evaluation reveals the values that differ every time, such as random ones, so that
     // verification can ignore them.
     let (again, _) = evaluate(evaluator, &request)?;
+    // The edited forma is compared before its secrets are marked, so the original must be too.
+    let unmarked = forma.has_secret_variables().then(|| evaluate(evaluator, &request)).transpose()?;
+    let first = unmarked.as_ref().map_or(forma, |(forma, _)| forma);
     let names = forma.resources.iter().map(|it| [&*it.stack, it.type_name.as_str(), it.label.as_str()]);
     let modules = Modules {
         editable,
-        before: [declared(forma), declared(&again)],
+        before: [declared(first), declared(&again)],
         resources: names.zip(0..).collect(),
         parsed: forma.source_map.files.iter().map(|_| OnceCell::new()).collect(),
         imported: forma.source_map.files.iter().map(|_| OnceCell::new()).collect(),

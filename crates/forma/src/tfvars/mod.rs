@@ -1,12 +1,17 @@
 //! Terraform's variables as a resource: `tfvars:<path>` is the JSON of a file's variables.
 
+mod screen;
+
 use std::fs;
 use std::io;
 use std::path::{Component, Path, PathBuf};
 
+use formwork_model::{Children, SourceFile, SourceMap, SourceNode, Span};
+use hcl::edit::Span as _;
+use hcl::edit::expr::{Expression as Written, ObjectKey};
 use hcl::expr::{Operation, TemplateExpr, UnaryOperator};
 use hcl::template::Element;
-use hcl::{Expression, Number, Structure, Template};
+use hcl::{Expression, Number, Template};
 use pkl_core::ErrorCode;
 use pkl_core::host::{ReadError, Resource, ResourceReader};
 use pkl_core::reader::percent_decode;
@@ -17,8 +22,6 @@ pub const SCHEME: &str = "tfvars";
 
 /// The maximum size of a file, in bytes.
 const MAX_BYTES: u64 = 4 << 20;
-/// The maximum nesting depth of a value.
-const MAX_DEPTH: usize = 100;
 
 /// Reads variables from the files below a directory.
 #[derive(Clone, Debug)]
@@ -77,7 +80,10 @@ impl ResourceReader for TfvarsReader {
             Err(ReadError::NotFound) => return Ok(None),
             Err(error) => return Err(error),
         };
-        let variables = variables(&text).map_err(|reason| refused(&path, &reason))?;
+        let (variables, _) = located(&text).map_err(|reason| {
+            let hint = formwork_rules::pasted_text_hint(&text).map(|hint| format!("; {hint}"));
+            refused(&path, &(reason + &hint.unwrap_or_default()))
+        })?;
         Ok(Some(Resource::Bytes(Value::Object(variables).to_string().into_bytes().into())))
     }
 }
@@ -87,56 +93,73 @@ fn refused(path: &Path, reason: &str) -> ReadError {
     ReadError::Told { code: ErrorCode::Parse, message, hint: None }
 }
 
-/// The variables that the text of a `.tfvars` file sets.
+/// The variables that the text of a `.tfvars` file sets, with their positions.
 ///
 /// # Errors
-/// The text is not well formed, or a value is not a literal. A syntax error quotes its line.
-pub fn variables(text: &str) -> Result<Map<String, Value>, String> {
+/// The text is not well formed, or a value is not a literal. The message names the line, and quotes no value.
+pub fn located(text: &str) -> Result<(Map<String, Value>, SourceMap), String> {
     // A heredoc must not depend on the line ends of the checkout.
     let text = &text.replace("\r\n", "\n").replace('\r', "\n");
-    if is_too_deep(text) {
-        return Err(format!("values are nested more than {MAX_DEPTH} levels deep"));
-    }
-    let body = hcl::parse(text).map_err(|error| error.to_string().trim_end().to_owned())?;
-    let mut variables = Map::new();
+    let at_line = |at: usize, problem: String| {
+        format!("line {}: {problem}", text.get(..at).unwrap_or(text).matches('\n').count() + 1)
+    };
+    let not_literal = |name: &str, what: &str| format!("`{name}` has {what}, not a literal");
+    screen::screen(text).map_err(|found| match found.what {
+        Some(what) => at_line(found.at, not_literal(found.variable, what)),
+        None => at_line(found.at, format!("values are nested more than {} levels deep", screen::MAX_DEPTH)),
+    })?;
+    let body = hcl::edit::parser::parse_body(text).map_err(|error| {
+        let at = error.location();
+        format!(
+            "line {}, column {}: it is not in Terraform's syntax: {}",
+            at.line(),
+            at.column(),
+            error.message()
+        )
+    })?;
+    let (mut variables, mut nodes) = (Map::new(), Vec::new());
     for structure in body {
-        let attribute = match structure {
-            Structure::Attribute(attribute) => attribute,
-            Structure::Block(block) => {
-                return Err(format!("`{}` is a block, not a variable", block.identifier()));
-            }
-        };
-        let name = attribute.key().to_owned();
-        let value =
-            literal(attribute.expr()).map_err(|what| format!("`{name}` has {what}, not a literal"))?;
-        if variables.insert(name.clone(), value).is_some() {
-            return Err(format!("`{name}` is set twice"));
-        }
+        let at = structure.span().unwrap_or_default().start;
+        let attribute = structure.into_attribute().map_err(|other| {
+            let name = other.as_block().map_or("", |block| block.ident.as_str());
+            at_line(at, format!("`{name}` is a block, not a variable"))
+        })?;
+        let name = attribute.key.as_str().to_owned();
+        let node = SourceNode { key: attribute.key.span().map(span), ..node(&attribute.value) };
+        nodes.push((name.as_str().into(), node));
+        let value = literal(&attribute.value.into()).map_err(|what| at_line(at, not_literal(&name, what)))?;
+        // The parser rejects a name that is set twice.
+        variables.insert(name, value);
     }
-    Ok(variables)
+    let root = SourceNode { children: Children::Object(nodes.into()), ..SourceNode::default() };
+    Ok((variables, SourceMap { files: vec![SourceFile::new("", text.as_str())], root }))
 }
 
-/// Whether brackets nest too deeply for the recursive parser. Brackets inside strings are counted too.
-fn is_too_deep(text: &str) -> bool {
-    let mut depth = 0_usize;
-    let mut is_quoted = false;
-    let mut is_escaped = false;
-    for byte in text.bytes() {
-        match byte {
-            _ if std::mem::take(&mut is_escaped) => {}
-            b'\\' if is_quoted => is_escaped = true,
-            b'"' => is_quoted = !is_quoted,
-            // A quoted string cannot continue on the next line.
-            b'\n' => is_quoted = false,
-            b'[' | b'{' | b'(' => depth += 1,
-            b']' | b'}' | b')' => depth = depth.saturating_sub(1),
-            _ => {}
-        }
-        if depth > MAX_DEPTH {
-            return true;
-        }
-    }
-    false
+/// Reads one literal in Terraform's syntax.
+pub fn value(text: &str) -> Option<Value> {
+    let (variables, _) = located(&format!("value = {}\n", text.trim())).ok()?;
+    Some(variables).filter(|all| all.len() == 1)?.remove("value")
+}
+
+fn span(range: std::ops::Range<usize>) -> Span {
+    let [start, end] = [range.start, range.end].map(|at| u32::try_from(at).unwrap_or(u32::MAX));
+    Span { file: 0, start, end }
+}
+
+fn node(expression: &Written) -> SourceNode {
+    let member = |(key, value): (&ObjectKey, &hcl::edit::expr::ObjectValue)| {
+        let name = match key {
+            ObjectKey::Ident(name) => name.as_str(),
+            ObjectKey::Expression(name) => name.as_str()?,
+        };
+        Some((name.into(), SourceNode { key: key.span().map(span), ..node(value.expr()) }))
+    };
+    let children = match expression {
+        Written::Array(items) => Children::Array(items.iter().map(node).collect()),
+        Written::Object(members) => Children::Object(members.iter().filter_map(member).collect()),
+        _ => Children::None,
+    };
+    SourceNode { span: span(expression.span().unwrap_or_default()), key: None, children }
 }
 
 /// Converts a literal to JSON. The error describes the kind of expression that was found instead.
@@ -203,6 +226,10 @@ mod tests {
     use super::*;
     use serde_json::json;
 
+    fn variables(text: &str) -> Result<Map<String, Value>, String> {
+        located(text).map(|(variables, _)| variables)
+    }
+
     fn read(text: &str) -> Value {
         Value::Object(variables(text).unwrap())
     }
@@ -240,12 +267,35 @@ mod tests {
             ("a = true ? 1 : 2", "`a` has a condition, not a literal"),
             ("b \"c\" {}", "`b` is a block, not a variable"),
         ] {
-            assert_eq!(variables(text).unwrap_err(), told, "{text}");
+            assert_eq!(variables(text).unwrap_err(), format!("line 1: {told}"), "{text}");
         }
         assert!(variables("a = ").is_err() && variables("= 1").is_err());
         assert!(variables("a = 1\na = 2").is_err());
         let deep = format!("a = {}{}", "[".repeat(100_000), "]".repeat(100_000));
-        assert_eq!(variables(&deep).unwrap_err(), "values are nested more than 100 levels deep");
+        assert_eq!(variables(&deep).unwrap_err(), "line 1: values are nested more than 100 levels deep");
+    }
+
+    #[test]
+    fn brackets_count_only_outside_strings_and_comments() {
+        let many = "([{".repeat(200);
+        let text =
+            format!("a = \"{many}\" # {many}\n/* {many} */\nb = <<EOT\n{many} \" ? !\nEOT\nc = [-1, 1e-3]\n");
+        assert_eq!(read(&text), json!({ "a": many, "b": format!("{many} \" ? !\n"), "c": [-1, 0.001] }));
+    }
+
+    #[test]
+    fn no_expression_overflows_the_parser() {
+        for part in ["[\"]\",", "[ # ]\n", "-", "!", "\"${", "true ? 1 : ", "1 + ", "1 == ", "<<E\n${"] {
+            assert!(variables(&format!("a = {}", part.repeat(100_000))).is_err(), "{part}");
+        }
+    }
+
+    #[test]
+    fn each_part_of_a_value_has_its_line() {
+        let (_, source) = located("a = 1\r\nb = [\r\n  1,\r\n  {\r\n    \"c\" : 2\r\n  },\r\n]\r\n").unwrap();
+        let line = |path| source.key_place(&path).unwrap().line;
+        let list = formwork_model::Path::of(["b"]);
+        assert_eq!([list.clone(), list.index(0), list.index(1).key("c")].map(line), [2, 3, 5]);
     }
 
     #[test]

@@ -11,3 +11,4 @@ mod mistakes;
 mod packages;
 mod schemas;
 mod shapes;
+mod variables;

@@ -191,12 +191,18 @@ fn to_dynamic(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     vm.make_dynamic(&properties, &entries, &[])
 }
 
+/// The key that makes the defaults of `toTyped`'s result follow its other properties, as after `new`. Pkl has no way to
+/// get such an instance of a class that is known only at run time. The official evaluator ignores the key.
+const LATE_BOUND: &str = "$lateBound";
+
 fn to_typed(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let class = args::class(args[0]);
     typed::check_typed(vm, class)?;
     let mut properties = Vec::new();
+    let mut is_late_bound = false;
     for (key, value) in pairs(vm, this) {
         if let Value::String(id) = key {
+            is_late_bound |= vm.heap.text(id) == LATE_BOUND;
             let name = vm.store.symbol(vm.heap.text(id));
             if typed::is_converted(vm, class, name) {
                 properties.push((name, value));
@@ -204,8 +210,10 @@ fn to_typed(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
         }
     }
     let typed = vm.make_typed(class, &properties);
-    let given: Vec<_> = properties.iter().map(|(name, _)| *name).collect();
-    vm.settle_defaults(args::object(typed), &given);
+    if !is_late_bound {
+        let given: Vec<_> = properties.iter().map(|(name, _)| *name).collect();
+        vm.settle_defaults(args::object(typed), &given);
+    }
     Ok(typed)
 }
 

@@ -78,7 +78,7 @@ fn the_official_evaluator_reads_variables_of_terraform() {
     home.write("env/prod.tfvars", "region = var.other\n");
     home.write("a.pkl", "import \"ext/terraform.pkl\"\nall = terraform.readTFVars(\"env/prod.tfvars\")\n");
     let told = eval(&home, &[]).exits(1).stderr;
-    assert!(told.contains("`env/prod.tfvars`: `region` has a reference, not a literal."), "{told}");
+    assert!(told.contains("`env/prod.tfvars`: line 1: `region` has a reference, not a literal."), "{told}");
 }
 
 #[test]

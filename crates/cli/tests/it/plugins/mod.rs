@@ -62,6 +62,7 @@ mod unattended;
 mod unread;
 mod unruly;
 mod upkeep;
+mod variables;
 mod verbs;
 mod versioned;
 mod write_only;

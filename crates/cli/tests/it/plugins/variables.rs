@@ -1,0 +1,137 @@
+//! Structured and secret input variables, and secret outputs, through the binary.
+
+use crate::common::{Home, Ran, canary};
+use serde_json::json;
+use std::fmt::Write as _;
+use std::fs;
+
+/// A project with the LOCAL plugin, whose forma has these declarations and resources.
+fn project(declarations: &str, resources: &str) -> Home {
+    let home = Home::new();
+    home.run(&["project", "init", ".", "--include", "local"]).ok();
+    let root = home.path().join("out");
+    fs::create_dir(&root).expect("a directory");
+    let forma = format!(
+        "extends \"@formae/forma.pkl\"\nimport \"@formae/formae.pkl\"\nimport \"@local/fs.pkl\"\n\
+         import \"@local/random.pkl\"\nimport \"@local/target.pkl\"\n{declarations}\nproperties: Settings\nforma {{\n\
+         new formae.Stack {{ label = \"site\" }}\n\
+         new formae.Target {{ label = \"here\"; config = new target.Config {{ root = \"{}\" }} }}\n{resources}\n}}\n",
+        root.display()
+    );
+    home.write("main.pkl", forma);
+    home
+}
+
+fn run(home: &Home, line: &str, environment: &[(&str, &str)]) -> Ran {
+    home.run_with(&line.split(' ').collect::<Vec<_>>(), environment)
+}
+
+const SUBNETS: &str = "class Subnet { cidr: String(contains(\"/\")); isPublic: Boolean = false; version: String = \"1\" }\n\
+                       class Settings { env: String; subnets: Mapping<String, Subnet>; unread: Int }";
+
+const FILES: &str =
+    "for (name in List(\"a\", \"b\")) { new fs.File { label = name; path = properties.env + name } }";
+
+#[test]
+fn every_source_gives_the_same_value_and_the_later_one_replaces_it_whole() {
+    let home = project(SUBNETS, FILES);
+    let subnets = |flags: &str, environment: &[(&str, &str)]| {
+        let line = format!("eval main.pkl -p env=x --output-consumer machine {flags}");
+        run(&home, line.trim(), environment).ok().json()["Properties"]["subnets"]["Value"].take()
+    };
+    let expected = json!({ "a_1": { "cidr": "10/8", "isPublic": true, "version": "1.10" } });
+    let inline = r#"{"a_1":{"cidr":"10/8","isPublic":true,"version":1.10}}"#;
+    let other = [("FORMWORK_VAR_SUBNETS", "{ b = { cidr = \"1/2\" } }")];
+    for (file, text) in [
+        ("v.json", format!("{{\"subnets\": {inline}}}")),
+        ("v.yaml", "subnets:\n  a_1:\n    cidr: 10/8\n    is-public: true\n    version: 1.10\n".to_owned()),
+        (
+            "v.tfvars",
+            "subnets = {\n  a_1 : { cidr = \"10/8\", is_public = true, version = \"1.10\" }, # one\n}\n"
+                .to_owned(),
+        ),
+        ("v.env", format!("SUBNETS='{inline}'\n")),
+        (
+            "v.pkl",
+            "subnets { [\"a_1\"] { cidr = \"10/8\"; isPublic = true; version = \"1.10\" } }".to_owned(),
+        ),
+    ] {
+        home.write(file, text);
+        assert_eq!(subnets(&format!("--var-file {file}"), &other), expected, "{file}");
+    }
+    assert_eq!(subnets(&format!("--subnets {inline}"), &other), expected);
+    assert_eq!(subnets("", &other)["b"]["cidr"], "1/2");
+    assert_eq!(subnets("--var-file v.json -p subnets={}", &[]), json!({}));
+}
+
+#[test]
+fn each_mistake_gives_one_error_that_says_where() {
+    let home = project(SUBNETS, FILES);
+    let mut shown = String::new();
+    let mut record = |flags: &str, environment: &[(&str, &str)]| {
+        let ran = run(&home, &format!("eval main.pkl {flags}"), environment);
+        assert!(!ran.stderr.contains("canary"), "{}", ran.stderr);
+        let _ = writeln!(shown, "$ formwork eval main.pkl {flags}\n{}", ran.stderr);
+    };
+    record("-p enviroment=dev", &[]);
+    record("-p env=x -p subnets=a,b", &[]);
+    record("-p env=x", &[("FORMWORK_VAR_subnets", "{a: {cidr: canary}}")]);
+    for (file, text) in [
+        ("key.yaml", "subnets:\n  a:\n    cidr: 1/2\n    is_pubic: true\n"),
+        ("type.tfvars", "subnets = {\n  a = {\n    cidr = \"1/2\"\n    is_public = \"canary\"\n  }\n}\n"),
+        ("lacking.json", "{\"subnets\": {\n\"a\": {}}}"),
+        ("scalar.yaml", "unread: [1]"),
+        ("fence.json", "```json\n{}\n```\n"),
+        ("fence.env", "```\nENV=canary\n```\n"),
+        ("space.tfvars", "env =\u{a0}\"canary\"\n"),
+        ("space.yaml", "env:\u{a0}canary\n"),
+        ("quote.pkl", "env = \"canary\nunread = 1\n"),
+        ("empty.yaml", "# later\n"),
+    ] {
+        home.write(file, text);
+        record(&format!("-p env=x --var-file {file}"), &[]);
+    }
+    crate::golden!("variable_mistakes", shown);
+}
+
+/// INV-9.
+#[test]
+fn a_secret_variable_reaches_its_provider_and_is_shown_only_on_request() {
+    let declarations = "class Settings { @formae.Sensitive password: String = \"canary-default\" }\n\
+        local drawn = new random.Password { label = \"drawn\"; length = 20 }\n\
+        local plain = new fs.File { label = \"plain\"; path = \"plain\"; content = \"key=\\(trace(properties.password))\" }\n\
+        outputs { url = formae.embed(\"\\(properties.password)@\\(plain.res.path)\"); generated = drawn.res.secretValue; open = 1 }";
+    let resources = "drawn; plain\n\
+        new fs.File { label = \"text\"; path = \"text\"; content = formae.embed(\"\\(properties.password)@\\(plain.res.path)\") }\n\
+        new fs.File { label = \"json\"; path = \"json\"; content = formae.json(Map(\"a\", properties.password, \"b\", plain.res.path)) }\n\
+        new fs.File { label = \"copy\"; path = \"copy\"; secretContent = drawn.res.secretValue }";
+    let home = project(declarations, resources);
+    let read = |name: &str| fs::read_to_string(home.path().join("out").join(name)).expect("it exists");
+    let quiet = |line: &str, password: &str| {
+        let ran = run(&home, line, &[("FORMWORK_VAR_password", password)]).ok();
+        assert!(!ran.shown().contains("canary"), "{line}: {}", ran.shown());
+        ran
+    };
+    for line in
+        ["apply main.pkl --help", "eval main.pkl", "plan --out saved.plan", "apply --plan saved.plan --yes"]
+    {
+        quiet(line, "canary-one");
+    }
+    assert_eq!([read("plain"), read("text")], ["key=canary-one", "canary-one@plain"]);
+    assert_eq!(read("json"), r#"{"a":"canary-one","b":"plain"}"#);
+    quiet("plan --detailed-exitcode", "canary-one");
+    assert!(quiet("apply --yes", "canary-two").stderr.contains("~ output url"));
+    assert_eq!(read("text"), "canary-two@plain");
+    assert_eq!(quiet("output", "").stdout, "open       1\nurl        (secret)\ngenerated  (secret)\n");
+    for line in ["state show site/plain", "state show site/text", "drift", "output --output-consumer machine"]
+    {
+        quiet(line, "canary-two");
+    }
+    let canaries = ["canary-one", "canary-two"];
+    assert_eq!(canary::in_files(&canaries, &home.data()), [""; 0]);
+    assert_eq!(canary::found(&canaries, &fs::read(home.path().join("saved.plan")).expect("a plan")), [""; 0]);
+
+    assert_eq!(run(&home, "output url --reveal", &[]).ok().stdout, "canary-two@plain\n");
+    assert_eq!(run(&home, "output generated --reveal", &[]).ok().stdout, read("copy") + "\n");
+    quiet("destroy main.pkl --yes", "canary-two");
+}

@@ -1,0 +1,147 @@
+//! Replaces the errors that a missing or invalid variable causes with one error for that variable.
+
+use super::host::FormaHost;
+use super::var_files::{Given, PREFIX, Variables};
+use crate::error::LoadError;
+use crate::settings::Assignment;
+use formwork_forma::variables::Finding;
+use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Path, Segment, Suggest};
+
+/// The sources of a failed evaluation's variables.
+#[derive(Clone, Copy)]
+pub(super) struct Sources<'a> {
+    pub(super) host: &'a FormaHost,
+    pub(super) variables: &'a Variables<'a>,
+    pub(super) flags: &'a [Assignment],
+}
+
+impl Sources<'_> {
+    /// The error to report for a failed evaluation.
+    pub(super) fn explain(self, error: LoadError) -> LoadError {
+        let messages: Vec<&str> = match &error {
+            LoadError::Invalid { diagnostics, .. } => {
+                diagnostics.errors().map(|it| it.message.as_str()).collect()
+            }
+            LoadError::Eval(crate::error::EvalError::Evaluation(error)) => vec![&error.message],
+            _ => return error,
+        };
+        let findings = causes(self.host.findings().mistakes, &messages);
+        if findings.is_empty() {
+            return self.with_origins(error);
+        }
+        let mut diagnostics = Diagnostics::default();
+        diagnostics
+            .extend(findings.iter().map(|it| if it.is_given { self.invalid(it) } else { self.lacking(it) }));
+        LoadError::Invalid { diagnostics, map: Box::default() }
+    }
+
+    /// The variable that sets a property, unless a flag does.
+    fn given(&self, flag: &str) -> Option<&Given<'_>> {
+        let found = self.variables.iter().find(|(name, _)| *name == flag);
+        found.filter(|_| self.flags.iter().all(|it| it.name != flag)).map(|(_, given)| given)
+    }
+
+    fn invalid(self, finding: &Finding) -> Diagnostic {
+        let Finding { flag, mistake, .. } = finding;
+        let (within, given) = (mistake.path(), self.given(flag));
+        // A value from a file or the environment may be a secret that is not marked as one.
+        let found = mistake.found.as_ref().filter(|_| given.is_none());
+        let found = found.map(|it| format!(", but its value is `{it}`")).unwrap_or_default();
+        let mut error = error(finding, &found).at(given.and_then(|given| given.place(&within)));
+        if let (Some(known), Some(Segment::Key(key))) = (&mistake.known, within.segments().last()) {
+            let near = Suggest::default().hint(key, known.iter().map(String::as_str));
+            error =
+                error.hint(near.unwrap_or_else(|| format!("its properties are `{}`", known.join("`, `"))));
+        } else if within.is_root()
+            && mistake.problem.ends_with("not a string")
+            && given.is_none_or(|it| it.is_text)
+        {
+            let is_list = ["List", "Set"].iter().any(|kind| finding.type_name.starts_with(kind));
+            let example = if is_list { r#"["a", "b"]"# } else { r#"{"key": "value"}"# };
+            error = error.hint(format!(
+                "write it as JSON, as in `{example}`; in a shell, put single quotes around it"
+            ));
+        }
+        match given {
+            Some(given) if error.hint.is_none() => error.hint(origin(given)),
+            Some(given) if error.place.is_none() => error.note(origin(given)),
+            _ => error,
+        }
+    }
+
+    fn lacking(self, finding: &Finding) -> Diagnostic {
+        let flag = &finding.flag;
+        let hint =
+            format!("pass it with `-p {flag}=VALUE`, `--var-file` or `{PREFIX}{}`", flag.replace('-', "_"));
+        let flags = self
+            .flags
+            .iter()
+            .filter(|it| it.value.is_some())
+            .map(|it| (it.name.as_str(), "with `-p`".to_owned()));
+        let others = self.variables.iter().filter(|(name, _)| is_like(name, flag));
+        let others = others.map(|(name, given)| (name, format!("in `{}`", source(given))));
+        let unknown = flags.chain(others).filter(|(name, _)| !self.host.asked_for(name));
+        unknown.fold(error(finding, "").hint(hint), |error, (name, how)| {
+            let near = if is_like(name, flag) { format!("; did you mean `{flag}`?") } else { String::new() };
+            error.note(format!("`{name}` is set {how}, but is not a property{near}"))
+        })
+    }
+
+    /// Says where the value of a `formae.Prop` is from. Its errors quote its name first, and have no place.
+    fn with_origins(self, mut error: LoadError) -> LoadError {
+        if let LoadError::Invalid { diagnostics, .. } = &mut error
+            && diagnostics.left_out() == 0
+        {
+            let hint = |it: &Diagnostic| {
+                let name =
+                    it.message.split('`').nth(1).filter(|_| it.hint.is_none() && it.place.is_none())?;
+                self.given(name).map(origin)
+            };
+            let mut hinted = Diagnostics::default();
+            hinted
+                .extend(diagnostics.iter().map(|it| hint(it).into_iter().fold(it.clone(), Diagnostic::hint)));
+            *diagnostics = hinted;
+        }
+        error
+    }
+}
+
+/// The findings that explain an evaluation's errors. A variable without a value is no error unless something reads it.
+fn causes(mut findings: Vec<Finding>, messages: &[&str]) -> Vec<Finding> {
+    let is_read = |name: &String| {
+        let words = [
+            format!("`{name}` is required, but has no value"),
+            format!("`{name}` but its value is undefined"),
+        ];
+        messages.iter().any(|message| words.iter().any(|words| message.contains(words)))
+    };
+    if findings.iter().any(|it| it.is_given) {
+        // The defaults that are computed from an invalid value fail too.
+        findings.retain(|it| it.is_given);
+    } else if findings.iter().all(|it| it.undefined.as_ref().is_some_and(|name| !is_read(name))) {
+        findings.clear();
+    }
+    findings
+}
+
+fn error(Finding { flag, mistake, .. }: &Finding, end: &str) -> Diagnostic {
+    let message =
+        format!("The property `{}` {}{end}", Path::of([flag]).join(&mistake.path()), mistake.problem);
+    Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message)
+}
+
+fn source(given: &Given<'_>) -> String {
+    given.file.map_or_else(|| given.key.clone(), |file| file.display().to_string())
+}
+
+fn origin(given: &Given<'_>) -> String {
+    format!("the value is set in `{}`", source(given))
+}
+
+/// Whether a name may be meant as a property's: it is near it, or one abbreviates the other.
+fn is_like(name: &str, flag: &str) -> bool {
+    let [name, flag] = [name, flag].map(str::to_lowercase);
+    name.contains(&flag)
+        || flag.contains(&name)
+        || Suggest::default().nearest(&name, [flag.as_str()]).is_some()
+}

@@ -1,0 +1,295 @@
+//! Reads a variable file in any of its five formats.
+//!
+//! The values may be secrets, so errors name only variables and lines. A number whose spelling JSON would lose is
+//! `{"$number": 1.1, "$text": "1.10"}`, so that a string property gets it as it was written.
+
+use super::host::FormaHost;
+use crate::context::{Context, Notice};
+use crate::env_file::EnvFile;
+use crate::error::{EvalError, FileError, LoadError, UsageError};
+use crate::files;
+use formwork_api::json::REQUEST_DEPTH;
+use formwork_diagnostics::pasted_text_hint;
+use formwork_formation::Limits;
+use formwork_model::{Diagnostic, DiagnosticCode, Path as ValuePath, Place, Segment, SourceMap, SourceNode};
+use pkl_core::ErrorCode;
+use serde_json::{Map, Value, json};
+use std::path::Path;
+use std::sync::Arc;
+
+pub(super) const NUMBER: &str = "$number";
+pub(super) const SPELLING: &str = "$text";
+
+/// The contents of a variable file.
+#[derive(Default)]
+pub(super) struct VarFile {
+    pub(super) members: Map<String, Value>,
+    /// Whether every value is text, which a property's type gives its meaning.
+    pub(super) is_text: bool,
+    pub(super) lines: Lines,
+}
+
+/// The positions of a file's values.
+#[derive(Clone, Default)]
+pub(super) enum Lines {
+    #[default]
+    Unknown,
+    /// Those of every part of every value.
+    Parsed(Arc<SourceMap>),
+    /// The text of a file in which each variable begins a line.
+    Text(Arc<str>),
+}
+
+impl Lines {
+    /// The position of a part of the value of `key`, or else of the nearest part around it.
+    pub(super) fn place(&self, file: &Path, key: &str, within: &ValuePath) -> Option<Place> {
+        let (line, column) = match self {
+            Self::Unknown => return None,
+            Self::Parsed(source) => {
+                source.key_place(&ValuePath::of([key]).join(within)).map(|it| (it.line, it.column))?
+            }
+            Self::Text(text) => {
+                let sets = |line: &str| {
+                    let rest = line.trim_start().trim_start_matches("export ").trim_start().strip_prefix(key);
+                    rest.is_some_and(|rest| rest.trim_start().starts_with(['=', '{', ':']))
+                };
+                ((1..).zip(text.lines()).filter(|(_, line)| sets(line)).last()?.0, 1)
+            }
+        };
+        Some(Place {
+            file: file.display().to_string().into(),
+            line,
+            column,
+            end_line: line,
+            end_column: column,
+        })
+    }
+}
+
+/// Reads a file in the format that its name gives.
+pub(super) fn read(context: &Context, path: &Path) -> Result<VarFile, LoadError> {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let is_env = name == ".env" || name.starts_with(".env.");
+    let extension = files::extension(path).unwrap_or_default();
+    if !is_env && !["pkl", "json", "yaml", "yml", "tfvars", "env"].contains(&extension.as_str()) {
+        return Err(UsageError::VarFileFormat { path: path.to_owned() }.into());
+    }
+    let text = files::text(path)?;
+    let parsed = match extension.as_str() {
+        "pkl" => from_pkl(context, path, &text)?,
+        "json" => from_json(&text),
+        "yaml" | "yml" => from_yaml(&text),
+        "tfvars" => from_tfvars(&text),
+        _ => from_env(context, &text),
+    };
+    let file = parsed.map_err(|problem| FileError::invalid(path, with_hint(problem, &text)))?;
+    // `{}` says that no variables are meant.
+    if file.members.is_empty() && !text.lines().any(|line| line.trim_start().starts_with('{')) {
+        context.notify(Notice::EmptyVariables(path));
+    }
+    Ok(file)
+}
+
+fn with_hint(problem: String, text: &str) -> String {
+    let is_named = ["fence", "no-break", "straight"].iter().any(|cause| problem.contains(cause));
+    pasted_text_hint(text)
+        .filter(|_| !is_named)
+        .into_iter()
+        .fold(problem, |problem, hint| format!("{problem}; {hint}"))
+}
+
+/// Reads a list or an object that is given as text: in JSON, in Terraform's syntax or as a YAML flow collection.
+pub(super) fn collection(text: &str) -> Option<Value> {
+    if !text.trim_start().starts_with(['[', '{']) {
+        return None;
+    }
+    let from_yaml = || parsed(text).ok().map(|(value, _)| value);
+    if files::json_text(text, REQUEST_DEPTH).is_ok() {
+        return from_yaml();
+    }
+    // YAML would read Terraform's `{a = b}` as one key without a value.
+    formwork_forma::tfvars::value(text).or_else(|| from_yaml().filter(|_| !text.contains('=')))
+}
+
+/// Earlier releases read YAML from a `.json` file too, so JSON is demanded only of a file that is neither.
+fn from_json(text: &str) -> Result<VarFile, String> {
+    from_yaml(text).map_err(|problem| match files::json_text(text, REQUEST_DEPTH) {
+        Ok(_) => problem,
+        Err(problem) => format!("it is not JSON: {problem}"),
+    })
+}
+
+fn from_yaml(text: &str) -> Result<VarFile, String> {
+    if text.lines().map(str::trim).all(|line| line.is_empty() || line == "---" || line.starts_with('#')) {
+        return Ok(VarFile::default());
+    }
+    let (Value::Object(mut members), source) = parsed(text)? else {
+        return Err("it must be a mapping from names to values".to_owned());
+    };
+    members.retain(|name, _| name != "$schema");
+    Ok(VarFile { members, is_text: false, lines: Lines::Parsed(source) })
+}
+
+fn parsed(text: &str) -> Result<(Value, Arc<SourceMap>), String> {
+    let limits = Limits { max_resources: usize::MAX, ..Limits::default() };
+    let mut document = formwork_formation::parse("", text.as_bytes(), &limits)
+        .map_err(|found| found.errors().next().map(yaml_problem).unwrap_or_default())?;
+    keep_spellings(&mut document.value, &document.source.root, text);
+    Ok((document.value, document.source))
+}
+
+/// Rewords an error of the template reader, which may quote a value.
+fn yaml_problem(error: &Diagnostic) -> String {
+    let message = error.message.as_str();
+    let problem = match error.code {
+        DiagnosticCode::DuplicateKey => message.to_owned(),
+        DiagnosticCode::WrongType => {
+            "this value cannot be read as it is written; put it in quotes".to_owned()
+        }
+        DiagnosticCode::UnsupportedYaml if message.contains(" tag ") => {
+            "YAML tags are not supported; put a value that begins with `!` in quotes".to_owned()
+        }
+        _ => {
+            let unquoted = message.split(", found `").next().unwrap_or_default();
+            let unquoted = if unquoted.contains('`') { unquoted.split(": `").next() } else { Some(unquoted) };
+            let unquoted =
+                unquoted.filter(|it| it.split('`').skip(1).step_by(2).all(|quoted| quoted.len() <= 2));
+            unquoted
+                .unwrap_or("syntax error")
+                .replace("This is not", "it is not")
+                .replace("template", "variable file")
+        }
+    };
+    match &error.place {
+        Some(place) => format!("line {}, column {}: {problem}", place.line, place.column),
+        None => problem,
+    }
+}
+
+fn keep_spellings(value: &mut Value, node: &SourceNode, text: &str) {
+    let within = |segment: Segment, part: &mut Value| {
+        if let Some(node) = node.child(&segment) {
+            keep_spellings(part, node, text);
+        }
+    };
+    match value {
+        Value::Array(items) => {
+            items.iter_mut().enumerate().for_each(|(at, it)| within(Segment::Index(at), it))
+        }
+        Value::Object(members) => {
+            members.iter_mut().for_each(|(key, it)| within(Segment::Key(key.as_str().into()), it));
+        }
+        Value::Number(number) => {
+            let written = text.get(node.span.start as usize..node.span.end as usize);
+            // An alias has the position of its own name.
+            let written = written
+                .filter(|it| it.starts_with(|first: char| first.is_ascii_digit() || "+-.".contains(first)));
+            let canonical = number.to_string();
+            if !number.is_i64() || written.is_some_and(|written| written != canonical) {
+                *value = json!({ NUMBER: number, SPELLING: written.unwrap_or(&canonical) });
+            }
+        }
+        _ => {}
+    }
+}
+
+fn from_tfvars(text: &str) -> Result<VarFile, String> {
+    let (members, source) = formwork_forma::tfvars::located(text)?;
+    Ok(VarFile { members, is_text: false, lines: Lines::Parsed(Arc::new(source)) })
+}
+
+fn from_env(context: &Context, text: &str) -> Result<VarFile, String> {
+    let file = EnvFile::parse(text).map_err(|error| error.to_string())?;
+    for warning in file.warnings(|_| true) {
+        context.notify(Notice::SuspectVariable(&warning));
+    }
+    let members = file.variables().map(|(name, value)| (name.to_owned(), value.into())).collect();
+    Ok(VarFile { members, is_text: true, lines: Lines::Text(text.into()) })
+}
+
+/// The outer error is about the file's project, and the inner one about the file.
+fn from_pkl(context: &Context, path: &Path, text: &str) -> Result<Result<VarFile, String>, LoadError> {
+    match FormaHost::new(context, path, &[], "eval", "none")?.values(path) {
+        Ok(members) => Ok(Ok(VarFile { members, is_text: false, lines: Lines::Text(text.into()) })),
+        Err(EvalError::Evaluation(error)) => Ok(Err(pkl_problem(path, &error))),
+        Err(other) => Err(other.into()),
+    }
+}
+
+/// Describes a Pkl error without its excerpts, and without the parts of its message that may be values.
+fn pkl_problem(path: &Path, error: &pkl_core::Error) -> String {
+    let first = error.message.lines().next().unwrap_or_default().trim_end_matches('.');
+    let problem = match error.code {
+        ErrorCode::NotFound
+        | ErrorCode::ConstraintViolated
+        | ErrorCode::UndefinedValue
+        | ErrorCode::LimitExceeded => first,
+        ErrorCode::TypeMismatch => first.split(", but got").next().unwrap_or_default(),
+        ErrorCode::Syntax => "it is not valid Pkl",
+        ErrorCode::UnknownProperty => "a name is not defined; a string needs quotes",
+        _ => "it cannot be evaluated",
+    };
+    let is_own = |place: &&pkl_core::SourcePlace| {
+        pkl_core::reader::file_path(&place.uri).is_some_and(|it| it.file_name() == path.file_name())
+    };
+    let place = error.trace.iter().map(|frame| &frame.place).find(is_own);
+    let place = place.map(|it| format!("line {}, column {}: ", it.line, it.column)).unwrap_or_default();
+    format!("{place}{problem} (`formwork pkl eval {}` shows the whole error)", path.display())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::context::Observer;
+
+    struct Silent;
+
+    impl Observer for Silent {
+        fn notice(&self, _: Notice<'_>) {}
+    }
+
+    fn members(file: Result<VarFile, String>) -> Result<Value, String> {
+        file.map(|file| Value::Object(file.members))
+    }
+
+    #[test]
+    fn numbers_keep_their_spelling_at_any_depth() {
+        let read = members(from_yaml("version: 1.10\nfiles: [{ mode: 0644 }]\ncount: 3\ncountry: no\n"));
+        let expected = json!({
+            "version": { "$number": 1.1, "$text": "1.10" },
+            "files": [{ "mode": { "$number": 644, "$text": "0644" } }],
+            "count": 3,
+            "country": "no",
+        });
+        assert_eq!(read, Ok(expected));
+        assert_eq!(members(from_yaml("# nothing yet\n")), Ok(json!({})));
+    }
+
+    #[test]
+    fn a_collection_is_json_terraform_or_yaml() {
+        for text in [r#"{"a": ["b", 1]}"#, r#"{ a = ["b", 1,] }"#, "{a: [b, 1]}"] {
+            assert_eq!(collection(text), Some(json!({ "a": ["b", 1] })), "{text}");
+        }
+        for text in ["a,b", "{a=b}", "[\"a\"", "[1]\nw = 2"] {
+            assert_eq!(collection(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_syntax_error_names_its_line_but_no_value() {
+        for problem in [
+            from_yaml("a: 1\nb: \"canary\" x\n"),
+            from_yaml("a: 1\nb: !canary\n"),
+            from_yaml("a: 1\nb: *canary\n"),
+            from_yaml("a: 1\nb: !!int canary\n"),
+            from_yaml("{\"a\": 1,\n\"b\": canary}"),
+            from_json("{\"a\": 1,\n\"b\": \"canary\" \"c\"}"),
+            from_tfvars("a = 1\nb = \"canary\" x\n"),
+            from_tfvars("a = 1\nb = canary!\n"),
+            from_env(&Context::new(Arc::new(Silent)), "A=1\ncanary\n"),
+        ] {
+            let problem = members(problem).expect_err("it is malformed");
+            assert!(problem.contains("line 2") && !problem.contains("canary"), "{problem}");
+        }
+    }
+}

@@ -1,0 +1,220 @@
+//! Marks the values that depend on secret variables: those that differ in an evaluation with other values for them.
+
+use crate::desire::properties_path;
+use crate::{Forma, secret, wire};
+use formwork_model::{
+    Diagnostic, DiagnosticCode, Expr, ExprLeaf, Formula, Json, Part, Path, Secret, Segment,
+};
+use indexmap::IndexMap;
+use std::sync::Arc;
+
+/// The members of a forma's JSON form that are not declarations, or are compared value by value. A difference in any
+/// other member is an error, since it would be stored and shown.
+const COMPARED_APART: [&str; 8] = [
+    "Properties",
+    "Config",
+    "Outputs",
+    "Schemas",
+    "ConfigSchema",
+    "SecretKeys",
+    "SourceInputs",
+    "HasIgnoredOutputs",
+];
+
+/// A part of a forma that depends on a secret variable and cannot be secret, with its name in a sentence.
+type Refusal = (Path, String);
+
+impl Forma {
+    /// Whether one of its input variables is secret, or has a secret part.
+    pub fn has_secret_variables(&self) -> bool {
+        self.properties.values().any(crate::inputs::is_sensitive)
+    }
+
+    /// This forma with a secret in place of each value that `other` has differently, or lacks.
+    ///
+    /// # Errors
+    /// Something that cannot be secret differs, such as a label.
+    pub fn with_secrets_unlike(&self, other: &Self) -> Result<Self, Vec<Diagnostic>> {
+        let mut refused = Vec::new();
+        differences(&wire::write(self), &wire::write(other), &Path::root(), &mut refused);
+        let mut forma = self.clone();
+        if refused.is_empty() {
+            forma.mark(other, &mut refused);
+        }
+        let error = |(path, what): Refusal| {
+            let message =
+                format!("{what} depends on a secret variable, but is stored and shown in the clear");
+            let place = self.source_map.node(&path).and_then(|node| self.source_map.resolve(node.span));
+            Diagnostic::error(DiagnosticCode::InvalidValue, path, message)
+                .at(place)
+                .hint("compute it from a variable that is not `@Sensitive`")
+        };
+        if refused.is_empty() { Ok(forma) } else { Err(refused.into_iter().map(error).collect()) }
+    }
+
+    /// `other` declares the same things in the same order.
+    fn mark(&mut self, other: &Self, refused: &mut Vec<Refusal>) {
+        for (target, other) in self.targets.iter_mut().zip(&other.targets) {
+            target.config = marked(&target.config, Some(&other.config), &target.path.key("Config"), refused);
+        }
+        for (resource, other) in self.resources.iter_mut().zip(&other.resources) {
+            let path = properties_path(&resource.path);
+            let mut members = IndexMap::new();
+            for (key, value) in resource.properties.members().unwrap_or_default() {
+                let other = other.properties.child(&Segment::Key(Arc::clone(&key)));
+                let path = path.key(Arc::clone(&key));
+                if resource.schema.identifies(&key) && !is_same(&value, other.as_ref()) {
+                    refused.push((path.clone(), format!("The identifier `{key}`")));
+                }
+                members.insert(key, marked(&value, other.as_ref(), &path, refused));
+            }
+            resource.properties = Expr::object(members);
+        }
+        for (stack, other) in self.stacks.iter_mut().zip(&other.stacks) {
+            mark_outputs(&mut stack.outputs, &other.outputs, &stack.path.key("Outputs"), refused);
+        }
+        mark_outputs(&mut self.outputs, &other.outputs, &Path::of(["Outputs"]), refused);
+    }
+}
+
+type Outputs = IndexMap<Arc<str>, Expr>;
+
+fn mark_outputs(outputs: &mut Outputs, others: &Outputs, path: &Path, refused: &mut Vec<Refusal>) {
+    if has_other_keys(outputs, others) {
+        refused.push((path.clone(), "The name of an output".to_owned()));
+    }
+    for (name, value) in outputs {
+        *value = marked(value, others.get(name), &path.key(Arc::clone(name)), refused);
+    }
+}
+
+/// Finds the differences between the JSON forms of two formae. In a list that has gained or lost an element, only the
+/// first is reported.
+fn differences(own: &Json, other: &Json, path: &Path, refused: &mut Vec<Refusal>) {
+    let depth = path.segments().len();
+    match (own, other) {
+        (Json::Object(members), Json::Object(others)) if depth == 0 || depth == 2 => {
+            let added = others.keys().filter(|key| !members.contains_key(*key));
+            for key in members.keys().chain(added).filter(|key| !COMPARED_APART.contains(&key.as_str())) {
+                differences(&own[key], &other[key], &path.key(key.as_str()), refused);
+            }
+        }
+        (Json::Array(items), Json::Array(others)) if depth == 1 && items.len() != others.len() => {
+            let at =
+                items.iter().zip(others).take_while(|(own, other)| own["Label"] == other["Label"]).count();
+            refused.push((path.index(at), "The existence of a declaration".to_owned()));
+        }
+        (Json::Array(items), Json::Array(others)) if depth == 1 => {
+            for (at, (own, other)) in items.iter().zip(others).enumerate() {
+                // Every resource of a stack with a secret label would repeat that error.
+                if refused.is_empty() {
+                    differences(own, other, &path.index(at), refused);
+                }
+            }
+        }
+        _ if own == other => {}
+        _ => {
+            let name = match path.segments().last() {
+                Some(Segment::Key(key)) => format!("The `{}{}`", key[..1].to_lowercase(), &key[1..]),
+                _ => "A label".to_owned(),
+            };
+            refused.push((path.clone(), name));
+        }
+    }
+}
+
+fn is_same(value: &Expr, other: Option<&Expr>) -> bool {
+    match (value, other) {
+        (Expr::Plain(value), Some(Expr::Plain(other))) => value == other,
+        _ => other.is_some_and(|other| wire::write_value(value) == wire::write_value(other)),
+    }
+}
+
+/// Whether each object has a key that the other lacks. One that only lacks keys has values that failed.
+fn has_other_keys(own: &Outputs, other: &Outputs) -> bool {
+    own.keys().any(|key| !other.contains_key(key)) && other.keys().any(|key| !own.contains_key(key))
+}
+
+fn elements(value: &Expr) -> Option<Vec<Expr>> {
+    match value {
+        Expr::Array(items) => Some(items.clone()),
+        Expr::Plain(Json::Array(items)) => Some(items.iter().cloned().map(Expr::Plain).collect()),
+        _ => None,
+    }
+}
+
+/// A value in which the smallest parts that differ from `other` are secret.
+fn marked(value: &Expr, other: Option<&Expr>, path: &Path, refused: &mut Vec<Refusal>) -> Expr {
+    if is_same(value, other) {
+        return value.clone();
+    }
+    if let Some(members) = value.members() {
+        let members: Outputs = members.into_iter().collect();
+        let others: Option<Outputs> = other.and_then(Expr::members).map(|it| it.into_iter().collect());
+        let has_secret_keys = others.as_ref().is_some_and(|others| has_other_keys(&members, others));
+        if value.as_plain().is_some() && (has_secret_keys || others.is_none()) {
+            return secret(value.clone());
+        }
+        if has_secret_keys {
+            refused.push((path.clone(), "A key of this object".to_owned()));
+            return value.clone();
+        }
+        let member = |(key, value): (Arc<str>, Expr)| {
+            let other = others.as_ref().and_then(|others| others.get(&key));
+            let value = marked(&value, other, &path.key(Arc::clone(&key)), refused);
+            (key, value)
+        };
+        return Expr::object(members.into_iter().map(member).collect());
+    }
+    if let Some(items) = elements(value) {
+        let others = other.and_then(elements).filter(|others| others.len() == items.len());
+        let item = |(at, item): (usize, &Expr)| {
+            marked(item, others.as_ref().and_then(|others| others.get(at)), &path.index(at), refused)
+        };
+        return Expr::array(items.iter().enumerate().map(item).collect());
+    }
+    match (value, other) {
+        (Expr::Leaf(ExprLeaf::Once(inner)), other) => {
+            let other =
+                if let Some(Expr::Leaf(ExprLeaf::Once(other))) = other { Some(&**other) } else { None };
+            Expr::Leaf(ExprLeaf::Once(Box::new(marked(inner, other, path, refused))))
+        }
+        (Expr::Leaf(ExprLeaf::Template(parts)), other) => {
+            let others =
+                if let Some(Expr::Leaf(ExprLeaf::Template(it))) = other { Some(&it[..]) } else { None };
+            marked_template(parts, others).map_or_else(
+                || {
+                    refused.push((path.clone(), "A reference".to_owned()));
+                    value.clone()
+                },
+                |parts| Expr::Leaf(ExprLeaf::Template(parts)),
+            )
+        }
+        (Expr::Leaf(ExprLeaf::Ref(_)), Some(Expr::Leaf(ExprLeaf::Ref(_)))) => {
+            refused.push((path.clone(), "A reference".to_owned()));
+            value.clone()
+        }
+        (Expr::Leaf(ExprLeaf::Ref(_)), _) => value.clone(),
+        _ => secret(value.clone()),
+    }
+}
+
+/// A template whose differing texts are secret; `None` if its references differ.
+fn marked_template(parts: &[Part], others: Option<&[Part]>) -> Option<Vec<Part>> {
+    let references = |parts: &[Part]| -> Vec<_> {
+        parts.iter().filter_map(|it| if let Part::Ref(it) = it { Some(it.clone()) } else { None }).collect()
+    };
+    if others.is_some_and(|others| references(others) != references(parts)) {
+        return None;
+    }
+    let others = others.unwrap_or_default();
+    let part = |(at, part): (usize, &Part)| match (part, others.get(at)) {
+        (Part::Text(text), Some(Part::Text(other))) if text == other => part.clone(),
+        (Part::Text(text), _) => Part::Secret(Secret::new(Json::from(&**text))),
+        _ => part.clone(),
+    };
+    Some(
+        Formula::with_secret_literals(parts, others)
+            .unwrap_or_else(|| parts.iter().enumerate().map(part).collect()),
+    )
+}

@@ -1,0 +1,9 @@
+//! A forma's input variables: the reasons that they are invalid, and the protection of secret ones.
+
+mod findings;
+mod masks;
+mod replay;
+mod secrecy;
+
+pub use findings::{Finding, Findings, Mistake, findings};
+pub use secrecy::Secrecy;

@@ -1,0 +1,100 @@
+//! Gives the evaluation with stand-ins the answers that the real one got, so that only the secrets differ.
+
+use pkl_core::host::{Listed, ReadError, Resource, ResourceReader};
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// The property that `@formae` reads when it meets a secret variable. Its value is the first stand-in to try.
+const STAND_INS: &str = "prop:$standIns";
+
+/// The schemes whose reads have no effect outside this machine. Only these are read with a stand-in in the URI.
+const LOCAL: [&str; 8] =
+    ["prop", "env", "file", "libext", "tfvars", "modulepath", "package", "projectpackage"];
+
+type Answer = Result<Option<Resource>, ReadError>;
+
+/// The record of the real evaluation. It has no `Debug`, since the answers may be secret.
+#[derive(Default)]
+pub(super) struct Record {
+    /// Whether the evaluator is that of a forma. Otherwise nothing is recorded or held back.
+    pub(super) is_active: bool,
+    /// Whether a secret variable has been met.
+    pub(super) has_secrets: bool,
+    /// The first stand-in to try, during an evaluation with stand-ins.
+    pub(super) stand_in: Option<u8>,
+    /// The lines of `trace` since a secret variable was met.
+    pub(super) traces: Vec<String>,
+    /// For each URI, its answers, and how many of them have been repeated.
+    answers: HashMap<String, (Vec<Answer>, usize)>,
+}
+
+impl Record {
+    /// Begins an evaluation with stand-ins.
+    pub(super) fn rewind(&mut self, stand_in: u8) {
+        self.stand_in = Some(stand_in);
+        self.traces.clear();
+        self.answers.values_mut().for_each(|(_, repeated)| *repeated = 0);
+    }
+
+    fn repeat(&mut self, uri: &str) -> Option<Answer> {
+        let (answers, repeated) = self.answers.get_mut(uri)?;
+        *repeated += 1;
+        answers.get(*repeated - 1).or(answers.last()).cloned()
+    }
+}
+
+/// A record that an evaluator's readers and its host share.
+#[derive(Clone, Default)]
+pub(super) struct Shared(Arc<Mutex<Record>>);
+
+impl Shared {
+    pub(super) fn lock(&self) -> MutexGuard<'_, Record> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// A reader that records or repeats the answers of another.
+pub(super) struct Replaying {
+    pub(super) reader: Box<dyn ResourceReader>,
+    pub(super) record: Shared,
+}
+
+impl ResourceReader for Replaying {
+    fn scheme(&self) -> &str {
+        self.reader.scheme()
+    }
+
+    fn is_hierarchical(&self) -> bool {
+        self.reader.is_hierarchical()
+    }
+
+    fn read(&self, uri: &str) -> Answer {
+        let mut record = self.record.lock();
+        let (is_active, stand_in) = (record.is_active, record.stand_in);
+        // A lookup's URI has its target's credentials, so its reader repeats the answers itself.
+        let is_active = is_active && self.scheme() != "lookup";
+        if is_active && uri == STAND_INS {
+            // No value from the command line counts, so stand-ins are never applied.
+            record.has_secrets = true;
+            return Ok(stand_in.map(|first| Resource::Text(first.to_string().into())));
+        }
+        if is_active && stand_in.is_some() {
+            if let Some(answer) = record.repeat(uri) {
+                return answer;
+            }
+            if !LOCAL.contains(&self.scheme()) {
+                return Err(ReadError::Failed("its address depends on a secret variable".to_owned()));
+            }
+        }
+        drop(record);
+        let answer = self.reader.read(uri);
+        if is_active && stand_in.is_none() {
+            self.record.lock().answers.entry(uri.to_owned()).or_default().0.push(answer.clone());
+        }
+        answer
+    }
+
+    fn list(&self, uri: &str) -> Result<Vec<Listed>, ReadError> {
+        self.reader.list(uri)
+    }
+}

@@ -1,0 +1,167 @@
+//! Evaluates a forma so that nothing that depends on a secret variable is shown or stored.
+//!
+//! In Pkl a secret is an ordinary value, so that constraints and functions work. To find what depends on it, the forma
+//! is evaluated again with a stand-in for each secret and the same answers to all reads. A value that differs becomes a
+//! secret, a label that differs is an error, and a message that differs is masked.
+
+use super::findings::findings;
+use super::masks::Masks;
+use super::replay::{Record, Replaying, Shared};
+use crate::lower::{evaluate, evaluate_partly};
+use crate::{Forma, FormaError, FormaRequest, Invalid};
+use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Path};
+use pkl_core::{ErrorCode, Evaluator, EvaluatorBuilder};
+use std::sync::Arc;
+
+/// The number of stand-ins that `@formae` has for a value. Each is more like the secret than the one before.
+const STAND_INS: u8 = 5;
+
+type Outcome = Result<(Forma, Diagnostics), FormaError>;
+
+/// The link between an evaluator and the protection of its forma's secret variables.
+#[derive(Clone)]
+pub struct Secrecy {
+    record: Shared,
+    trace: Arc<dyn Fn(&str) + Send + Sync>,
+}
+
+impl Secrecy {
+    /// `trace` receives the lines of Pkl's `trace`.
+    pub fn new(trace: impl Fn(&str) + Send + Sync + 'static) -> Self {
+        Self { record: Shared::default(), trace: Arc::new(trace) }
+    }
+
+    /// Connects an evaluator. Call it after all resource readers have been added.
+    pub fn attach(&self, builder: EvaluatorBuilder) -> EvaluatorBuilder {
+        let Self { record, trace } = self.clone();
+        let traced = move |line: &str| {
+            let mut record = record.lock();
+            if record.has_secrets {
+                record.traces.push(line.to_owned());
+            } else {
+                drop(record);
+                trace(line);
+            }
+        };
+        builder
+            .map_resource_readers(|reader| Box::new(Replaying { reader, record: self.record.clone() }))
+            .trace(Arc::new(traced))
+    }
+
+    /// From now on the evaluator is that of a forma: once it meets a secret, only [`Self::evaluate`] shows its traces.
+    pub fn activate(&self) {
+        let mut record = self.record.lock();
+        *record = Record::default();
+        record.is_active = true;
+    }
+
+    /// Like [`evaluate`], with everything that depends on a secret variable marked as secret or masked. `repeating`
+    /// runs the function that it is given, during which lookups must get their earlier answers.
+    ///
+    /// # Errors
+    /// As [`evaluate`]; also if something that cannot be secret, such as a label, depends on a secret variable.
+    pub fn evaluate(
+        &self,
+        evaluator: &Evaluator,
+        request: &FormaRequest<'_>,
+        repeating: impl FnOnce(&mut dyn FnMut()),
+    ) -> Outcome {
+        self.activate();
+        let real = evaluate(evaluator, request);
+        if !self.record.lock().has_secrets || is_over_limit(&real) {
+            return real;
+        }
+        let traces = std::mem::take(&mut self.record.lock().traces);
+        let forma = real.as_ref().ok().map(|(forma, _)| forma);
+        let mut compared = (Err(FormaError::NotAForma), None);
+        repeating(&mut || compared = self.compare(evaluator, request, forma));
+        let (other, concealed) = compared;
+        let other_traces = std::mem::take(&mut self.record.lock().traces);
+        self.record.lock().stand_in = None;
+
+        let is_silent = traces.is_empty() && real.as_ref().is_ok_and(|(_, found)| found.iter().len() == 0);
+        let secrets = if is_silent { Vec::new() } else { findings(evaluator, request.module).secrets };
+        let masks = Masks::new(&secrets);
+        for (at, line) in traces.iter().enumerate() {
+            (self.trace)(&masks.text(line, other_traces.get(at).map_or("", String::as_str)));
+        }
+        let none = Diagnostics::default();
+        let others = other.as_ref().map_or(&none, |(_, found)| found);
+        match (real, concealed) {
+            (Ok((_, warnings)), Some(Ok(forma))) => Ok((forma, masks.diagnostics(&warnings, others))),
+            (Ok((forma, _)), refused) => {
+                let mut found = Diagnostics::default();
+                found.extend(
+                    refused.and_then(Result::err).unwrap_or_else(|| vec![untraceable(other.as_ref().err())]),
+                );
+                Err(FormaError::Invalid(Box::new(Invalid { found, source_map: shown_sources(&forma) })))
+            }
+            (Err(FormaError::Invalid(mut invalid)), _) => {
+                invalid.found = masks.diagnostics(&invalid.found, others);
+                Err(FormaError::Invalid(invalid))
+            }
+            (Err(FormaError::Evaluate(mut error)), _) => {
+                let other = match &other {
+                    Err(FormaError::Evaluate(other)) if other.place() == error.place() => Some(other),
+                    _ => None,
+                };
+                error.message = masks.message(&error.message, other.map(|it| it.message.as_str()));
+                let hints = error.hint.as_ref().zip(other.and_then(|it| it.hint.as_ref()));
+                error.hint = hints.map(|(hint, other)| masks.text(hint, other));
+                Err(FormaError::Evaluate(error))
+            }
+            (Err(error), _) => Err(error),
+        }
+    }
+
+    /// Evaluates with stand-ins. Returns that outcome, and `real` with its secrets marked, if both have a forma. A stand-in
+    /// that breaks the forma, as by a constraint of a schema, is followed by one that is more like the secret.
+    fn compare(
+        &self,
+        evaluator: &Evaluator,
+        request: &FormaRequest<'_>,
+        real: Option<&Forma>,
+    ) -> (Outcome, Option<Result<Forma, Vec<Diagnostic>>>) {
+        let mut stand_in = 0;
+        loop {
+            self.record.lock().rewind(stand_in);
+            let other = evaluate_partly(evaluator, request);
+            let both = real.zip(other.as_ref().ok());
+            let concealed = both.map(|(real, (other, _))| real.with_secrets_unlike(other));
+            let is_broken = other.as_ref().map_or(!is_over_limit(&other), |(_, found)| found.has_errors());
+            stand_in += 1;
+            if real.is_none() || matches!(concealed, Some(Ok(_))) || !is_broken || stand_in == STAND_INS {
+                return (other, concealed);
+            }
+        }
+    }
+}
+
+fn is_over_limit(outcome: &Outcome) -> bool {
+    matches!(outcome, Err(FormaError::Evaluate(error)) if error.code == ErrorCode::LimitExceeded)
+}
+
+/// The sources of a forma whose secrets could not be marked.
+fn shown_sources(forma: &Forma) -> formwork_model::SourceMap {
+    formwork_forma_model::conceal::concealed(forma.drawable())
+}
+
+/// The error for a forma that cannot be evaluated with any stand-in. The message of `cause` may quote one.
+fn untraceable(cause: Option<&FormaError>) -> Diagnostic {
+    let message = "The forma can be evaluated only with the real values of its secret variables, so they cannot be protected";
+    let error = Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message)
+        .hint("use a secret only in the values of properties, not in a `for`, a `when` or a lookup");
+    match cause {
+        Some(FormaError::Evaluate(cause)) if cause.message.contains("` cannot be kept secret, ") => {
+            Diagnostic { message: cause.message.clone(), ..error }
+                .hint("loosen its constraint, or remove `@Sensitive`")
+        }
+        Some(FormaError::Evaluate(cause)) => {
+            let own = cause.trace.iter().map(|frame| &frame.place).find(|it| it.uri.starts_with("file:"));
+            own.into_iter().fold(error, |error, at| {
+                error.note(format!("another value fails at {}, line {}", at.uri, at.line))
+            })
+        }
+        _ => error,
+    }
+}
