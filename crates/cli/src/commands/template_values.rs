@@ -8,7 +8,7 @@ use formwork_client::forma::Variables;
 use formwork_formation::Limits;
 use serde_json::{Map, Value};
 
-/// Merges a template's parameters from variable files, `-p` and `--parameter`; later ones take precedence. Returns
+/// Merges a template's parameters from the environment, variable files, `-p` and `--parameter`; later ones take precedence. Returns
 /// `None` if none of them is given.
 ///
 /// # Errors
@@ -20,7 +20,8 @@ pub(super) fn template_parameters(
 ) -> Result<Option<Map<String, Value>>, CommandError> {
     let from_flags = parameter_bag(flags, Some(template))?;
     let paths = context().var_files(&files.paths);
-    if paths.is_empty() && property.is_empty() && !Variables::are_in_environment() {
+    let is_given = !paths.is_empty() || !property.is_empty();
+    if !is_given && !Variables::are_in_environment() {
         return Ok(from_flags);
     }
     let document = template_value(template);
@@ -35,6 +36,9 @@ pub(super) fn template_parameters(
         let missing =
             || CommandError::Argument(format!("the parameter `{name}` needs a value: `-p {name}=VALUE`"));
         all.insert(name.clone(), value.as_deref().ok_or_else(missing)?.into());
+    }
+    if all.is_empty() && !is_given {
+        return Ok(from_flags);
     }
     all.extend(from_flags.unwrap_or_default());
     Ok(Some(all))
