@@ -90,6 +90,12 @@ impl Operation {
         let row = self.row_for(&step.row).ok_or_else(|| missing_object(step))?;
         let kind = self.kind(key);
         let earlier = self.intent(key);
+        let pending_call = match pending_call {
+            PendingCall::Send(prepared) | PendingCall::Repeat(prepared) if kind == IntentKind::Update => {
+                PendingCall::Send(self.with_live_values(step, row, prepared))
+            }
+            other => other,
+        };
         let object = acted_on(row, kind, &pending_call);
         if object.is_none() && kind != IntentKind::Create {
             return Err(missing_object(step));

@@ -130,13 +130,14 @@ impl Operation {
         seen: &Stored,
     ) -> Option<Verdict> {
         let pinned = self.pinned(&step.type_name)?;
+        let quiet = self.quietly(step, seen);
         Some(diff(&Comparison {
             schema: &pinned.schema,
             capabilities: &pinned.capabilities,
             ownership: self.ownership(step),
             desired: &as_planned(prepared),
             object: Some(&Object { certainty: Certainty::Uncertain, ..object }),
-            observed: Some(seen),
+            observed: quiet.as_ref().or(Some(seen)),
         }))
     }
 

@@ -19,6 +19,7 @@ mod durable_state;
 mod events;
 mod finish;
 mod fold;
+mod ignoring;
 mod input;
 mod interrupted;
 mod limits;

@@ -173,14 +173,18 @@ impl Operation {
         object: Option<(NativeId, Stored)>,
     ) {
         let timeout = self.capabilities(step).map_or(0, |capabilities| capabilities.timeout_millis);
+        let sending = match self.row_for(&step.row) {
+            Some(row) => self.with_live_values(step, row, prepared.clone()),
+            None => prepared.clone(),
+        };
         let call = AskCall {
             step: step.id,
             row: self.row_id(&step.row),
             type_name: step.type_name.clone(),
             target: step.target.clone(),
             object,
-            properties: prepared.sent.clone(),
-            secrets: prepared.fills.clone(),
+            properties: sending.sent,
+            secrets: sending.fills,
             deadline: now.plus(timeout),
         };
         self.set_live(now, Key::forward(step.id), State::Asking(Box::new(prepared)));

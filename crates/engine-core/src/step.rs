@@ -1,6 +1,7 @@
 //! Starts a step: checks its condition, resolves its inputs and checks its guard.
 
 use crate::durable_state::{End, Key};
+use crate::ignoring::ignored_by;
 use crate::live::{PendingCall, State};
 use crate::operation::Operation;
 use crate::step_properties::{Prepared, Resolver, as_planned, references_changed};
@@ -10,7 +11,7 @@ use formwork_model::{
     OperationKind, Outcome, Ownership, Patch, Plan, Row, Step, StepId, Stored, Timestamp, TypeCapabilities,
     WireCode, same,
 };
-use formwork_planner::{Comparison, Verdict, diff, until_ready};
+use formwork_planner::{Comparison, IgnoredChanges, Verdict, diff, until_ready};
 use std::sync::Arc;
 
 impl Operation {
@@ -187,6 +188,8 @@ impl Operation {
             // is.
             _ => step.action == Action::Create && !self.was_resolved(row),
         };
+        // The ignored values of an update are the live ones.
+        let reads = reads || step.action == Action::Update && ignored_by(step).is_some();
         let reads = reads || object.as_ref().is_some_and(|object| self.confirms_before_delete(step, object));
         // In a restored operation, an object that has changed since the plan may show the step's own effect.
         let reads = reads && capabilities.read && !(self.restored && step.action.has_effect());
@@ -266,13 +269,18 @@ impl Operation {
         };
         resolver
             .resolve(self.with_null_outputs(&inputs).as_ref().unwrap_or(&inputs))
+            .map(|prepared| self.ignoring(step, prepared))
             .map_err(|unresolved| unresolved.failure())
     }
 
     fn references_differ(&self, step: &Step, row: &Row, prepared: &Prepared) -> bool {
         let Condition::RefChanged(listed) = &step.when else { return true };
         let (Some(inputs), Some(object)) = (&step.inputs, &row.current) else { return true };
-        references_changed(inputs, &prepared.sent, &object.sent, |bound| {
+        // A replacement has the declared values at ignored paths, but they are no reason for it.
+        let ignored = IgnoredChanges::of(step.metadata.as_ref()).zip(self.pinned(&step.type_name));
+        let compared =
+            ignored.map(|(it, pinned)| it.stored_as_sent(&pinned.schema, &prepared.sent, &object.sent));
+        references_changed(inputs, compared.as_ref().unwrap_or(&prepared.sent), &object.sent, |bound| {
             listed.iter().any(|(on, path)| {
                 let named = self.plan.step(*on).is_some_and(|other| other.row == bound.row);
                 named && bound.reference.path == *path
@@ -391,13 +399,14 @@ impl Operation {
         let pinned = self.pinned(&step.type_name).ok_or_else(|| failed(not_pinned(step)))?;
         let stack = plan.stacks.iter().find(|stack| stack.id == step.stack);
         let unready = row.is_unready().then(|| Object { certainty: Certainty::Uncertain, ..object.clone() });
+        let quiet = prepared.observed.as_ref().and_then(|seen| self.quietly(step, seen));
         let verdict = diff(&Comparison {
             schema: &pinned.schema,
             capabilities: &pinned.capabilities,
             ownership: stack.map_or(Ownership::default(), |stack| stack.ownership),
             desired: &as_planned(&prepared),
             object: unready.as_ref().or(Some(object)),
-            observed: prepared.observed.as_ref(),
+            observed: quiet.as_ref().or(prepared.observed.as_ref()),
         });
         let waits = unready.is_some() && step.action == Action::Update && step.when == Condition::Always;
         let verdict = if waits { until_ready(verdict, object) } else { verdict };
@@ -456,7 +465,9 @@ pub(crate) fn recorded(step: &Step, row: &Row, prepared: &Prepared) -> Option<Bo
     }
     let seen = prepared.observed.clone().or_else(|| object.observed.as_ref().map(|(seen, _)| seen.clone()));
     if let Some(seen) = seen {
-        object.echo = seen;
+        // An ignored change stays a difference, which shows once its path is no longer ignored.
+        let ignored = IgnoredChanges::of(step.metadata.as_ref());
+        object.echo = ignored.map(|it| it.as_answered(None, &seen, &object.echo)).unwrap_or(seen);
         object.drifted_since = None;
         if object.certainty == Certainty::Uncertain {
             object.certainty = Certainty::Certain;

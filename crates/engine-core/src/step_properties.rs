@@ -22,7 +22,7 @@ pub(crate) struct Prepared {
     pub(crate) sent: Stored,
     /// The secrets that the driver fills in.
     pub(crate) fills: Vec<SecretFill>,
-    /// The paths of secrets that are not sent, because the provider keeps its own copy.
+    /// The paths of secrets whose value at the provider must stay.
     pub(crate) kept: Vec<Path>,
     /// The result of the guard's read.
     pub(crate) observed: Option<Stored>,
@@ -451,7 +451,11 @@ pub(crate) fn as_planned(prepared: &Prepared) -> Planned {
     let planned: Result<_, Infallible> = prepared.sent.try_map(&mut |path, leaf| {
         Ok(Some(match leaf {
             StoredLeaf::Resolved { sent, .. } => Planned::Plain(sent.clone()),
-            StoredLeaf::Digest(digest) if prepared.kept.contains(path) => {
+            StoredLeaf::Sealed { digest, .. }
+            | StoredLeaf::Digest(digest)
+            | StoredLeaf::Held { digest, .. }
+                if prepared.kept.contains(path) =>
+            {
                 Planned::Leaf(PlannedLeaf::Kept(*digest))
             }
             StoredLeaf::Sealed { digest, .. }

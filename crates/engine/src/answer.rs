@@ -4,6 +4,7 @@ use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, conceal};
 use formwork_engine_core::{Answer, ReadAnswer};
 use formwork_model::{Digest, Failure, INPUT_DEPTH, Json, Path, Stored, WireCode, depth, fingerprint};
+use formwork_planner::IgnoredChanges;
 use formwork_plugin::{
     Imported, ListResult, OperationErrorCode, OperationStatus, PluginError, ProgressResult, ReadResult,
 };
@@ -86,21 +87,23 @@ pub(crate) fn progress(raw: RawResponse<ProgressResult>, creates: bool, secrecy:
 /// Interprets the response to a read during an operation.
 ///
 /// The mark is computed with `observing`, the redactor that a plan's observation would use, so that the two
-/// fingerprints are comparable. If `sent` is given, the mark covers only the properties that were sent.
+/// fingerprints are comparable. If `sent` is given, the mark covers only the properties that were sent, without
+/// the `ignored` ones.
 pub(crate) fn read(
     raw: RawResponse<ReadResult>,
     secrecy: &Secrecy<'_>,
     observing: &OperationRedactor,
-    sent: Option<&Stored>,
+    (sent, ignored): (Option<&Stored>, Option<&IgnoredChanges>),
 ) -> ReadAnswer {
     match read_result(raw) {
         Ok(None) => ReadAnswer::Gone,
         Ok(Some(shown)) => {
             let observed = shown.clone().concealed(Secrecy { redactor: observing, ..*secrecy });
-            let mark = sent.map_or_else(
-                || fingerprint(&observed),
-                |sent| formwork_planner::declared_fingerprint(&observed, sent),
-            );
+            let mark = match (sent, ignored) {
+                (Some(sent), Some(ignored)) => ignored.baseline(&observed, sent),
+                (Some(sent), None) => formwork_planner::declared_fingerprint(&observed, sent),
+                (None, _) => fingerprint(&observed),
+            };
             ReadAnswer::Present { properties: shown.concealed(*secrecy), mark }
         }
         Err(error) => ReadAnswer::Failed { code: error.code(), failure: error.failure(secrecy.redactor) },

@@ -23,8 +23,9 @@ use formwork_engine_core::{
 };
 use formwork_model::{
     ActorId, Failure, Fence, InstanceKey, Json, Label, NativeId, OperationId, Path, ProjectId, Row, RowId,
-    Secret, SecretSlots, SlotId, StepId, Stored, Timestamp, TypeName, WireCode,
+    Secret, SecretSlots, SlotId, Step, StepId, Stored, Timestamp, TypeName, WireCode,
 };
+use formwork_planner::IgnoredChanges;
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteReplacedRequest, DeleteRequest, OperationErrorCode, PluginError,
     Private, ProgressResult, ReadRequest, ReadResult, ResourcePlugin, StatusRequest, UpdateRequest,
@@ -77,12 +78,16 @@ pub(crate) struct OwningRow {
     label: Label,
     /// The properties last sent for the object.
     sent: Option<Stored>,
+    /// The paths that the step's guard leaves out.
+    ignored: Option<IgnoredChanges>,
 }
 
 impl OwningRow {
-    pub(crate) fn of(row: &Row, native_id: &NativeId) -> Self {
+    pub(crate) fn of(row: &Row, native_id: &NativeId, step: Option<&Step>) -> Self {
         let object = row.current.iter().chain(&row.deposed).find(|object| object.native_id == *native_id);
-        Self { row: row.id.clone(), label: row.label.clone(), sent: object.map(|object| object.sent.clone()) }
+        let (sent, ignored) =
+            (object.map(|it| it.sent.clone()), step.and_then(|it| IgnoredChanges::of_guard(&it.guard)));
+        Self { row: row.id.clone(), label: row.label.clone(), sent, ignored }
     }
 }
 
@@ -397,12 +402,12 @@ impl Calls {
         if let Some((row, refreshed)) = context.row.as_ref().zip(refreshed).filter(|_| exists) {
             self.private.put(row, object, refreshed);
         }
-        let marks_only_sent = plugin.abilities(&read.type_name).plans;
-        let sent =
-            marks_only_sent.then(|| owner.and_then(|owner| owner.sent).unwrap_or_else(Stored::empty_object));
+        let (sent, ignored) = owner.map(|owner| (owner.sent, owner.ignored)).unwrap_or_default();
+        let marks_only_sent = plugin.abilities(&read.type_name).plans || ignored.is_some();
+        let sent = marks_only_sent.then(|| sent.unwrap_or_else(Stored::empty_object));
         let redactor = self.secrets.of_step(Some(read.step));
         let secrecy = Secrecy { places: &places, redactor: &redactor, key: &self.key };
-        answer::read(raw, &secrecy, &config.redactor, sent.as_ref())
+        answer::read(raw, &secrecy, &config.redactor, (sent.as_ref(), ignored.as_ref()))
     }
 
     pub(crate) async fn read_raw(

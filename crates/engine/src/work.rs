@@ -255,7 +255,7 @@ impl Work {
     /// Queues a read.
     pub(crate) fn read(&mut self, call: ReadCall, row: Option<&Row>, location: TargetLocation) {
         let asked_at = self.calls.clock.now();
-        let owner = row.map(|row| Box::new(OwningRow::of(row, &call.native_id)));
+        let owner = row.map(|row| Box::new(OwningRow::of(row, &call.native_id, self.plan.step(call.step))));
         let places = self.places_when_adopted(&call, row).unwrap_or_else(|| places_of(row));
         self.enqueue(QueuedCall::Read { call: Box::new(call), location, places, owner, asked_at });
     }

@@ -18,11 +18,13 @@ mod formula;
 mod ids;
 mod journal;
 mod json;
+mod lifecycle;
 mod members;
 mod moves;
 mod name;
 mod operation;
 mod path;
+mod path_pattern;
 mod plan;
 mod readiness;
 mod reference;
@@ -57,11 +59,13 @@ pub use ids::{
 };
 pub use journal::{Attempt, Entry, IntentKind, JOURNAL_VERSION, JournalEntry, Outcome};
 pub use json::{Json, canonical, canonical_bytes, same, sha256_hex, string_bytes};
+pub use lifecycle::Lifecycle;
 pub use members::Members;
 pub use moves::MoveSource;
 pub use name::{NameProblem, name_problem};
 pub use operation::{Failure, OperationKind, OperationRecord, OperationStatus};
 pub use path::{Path, Segment};
+pub use path_pattern::{NotAPath, PathPattern, Selector};
 pub use plan::{
     Action, BaseRow, Cause, CauseLink, Condition, Guard, PLAN_FORMAT, Patch, PatchOp, PinnedType, Plan,
     PlannedStack, RowRef, RowState, Step, Undo, fingerprint,

@@ -48,8 +48,8 @@ pub struct UpdateRequest {
     pub target_config: Secret<Json>,
     /// The paths of the secrets in the desired properties.
     pub secret_paths: Vec<Path>,
-    /// The paths whose values are omitted from the desired properties because the plugin has its own copy. Sent only to
-    /// types that store secrets.
+    /// The paths of secrets whose current values must stay. The patch does not mention them. A type that stores secrets is
+    /// not sent their values. Any other type gets such paths only for ignored changes, with the last value that is known.
     pub kept_paths: Vec<Path>,
 }
 

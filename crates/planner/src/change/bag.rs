@@ -70,6 +70,16 @@ impl<'a> Bag<'a> {
         }
     }
 
+    /// [`of`](Self::of), without borrowing.
+    pub(crate) fn owning(properties: &Planned) -> Self {
+        let members = properties.members().unwrap_or_default().into_iter();
+        Self(
+            members
+                .map(|(name, value)| (name.to_string().into(), Member::Planned(Cow::Owned(value))))
+                .collect(),
+        )
+    }
+
     /// The properties as one owned value.
     pub(crate) fn to_planned(&self) -> Planned {
         let members: IndexMap<_, _> =

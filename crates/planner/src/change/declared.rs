@@ -3,11 +3,11 @@
 //! null equals empty.
 
 use super::grow::property_of;
+use super::ignored::IgnoredChanges;
 use super::view::View;
-use formwork_model::{Json, Object, Segment, Stored, StoredLeaf, canonical_bytes, same, sha256_hex};
-
-/// The property that lists the paths whose changes are ignored (`ignoreChanges`).
-const IGNORE_CHANGES: &str = "lifecycle";
+use formwork_model::{
+    Json, Lifecycle, Object, Segment, Stored, StoredLeaf, canonical_bytes, same, sha256_hex,
+};
 
 /// The fingerprint for such an object's guard. It covers the observed values of the properties that were
 /// sent.
@@ -68,40 +68,10 @@ pub fn observed_as_declared(object: &Object, observed: &Stored) -> Stored {
 }
 
 /// Properties without those whose changes the declaration ignores.
-pub(super) fn without_ignored(mut properties: Json, sent: &Json) -> Json {
-    for path in sent[IGNORE_CHANGES].as_array().into_iter().flatten().filter_map(Json::as_str) {
-        if path == "all" {
-            return Json::Null;
-        }
-        let names: Vec<&str> = path.split(['.', '[', ']']).filter(|name| !name.is_empty()).collect();
-        remove(&mut properties, &names);
-    }
-    properties
-}
-
-/// Removes the member at a path. A name may be spelled in camel case, and a path may leave out indices or have one for a
-/// block that is a single object.
-fn remove(value: &mut Json, names: &[&str]) {
-    let Some((first, rest)) = names.split_first() else { return };
-    match (value, first.parse::<usize>()) {
-        (Json::Array(items), Ok(index)) => match items.get_mut(index) {
-            Some(item) if rest.is_empty() => *item = Json::Null,
-            Some(item) => remove(item, rest),
-            None => {}
-        },
-        (Json::Array(items), Err(_)) => items.iter_mut().for_each(|item| remove(item, names)),
-        (block @ Json::Object(_), Ok(0)) if block.get(first).is_none() => remove(block, rest),
-        (Json::Object(members), _) => {
-            let is_it = |name: &&String| name.replace('_', "").eq_ignore_ascii_case(first);
-            let name =
-                members.keys().find(|name| name == first).or_else(|| members.keys().find(is_it)).cloned();
-            match name {
-                Some(name) if rest.is_empty() => _ = members.shift_remove(&name),
-                Some(name) => remove(&mut members[&name], rest),
-                None => {}
-            }
-        }
-        _ => {}
+pub(super) fn without_ignored(properties: Json, sent: &Json) -> Json {
+    match IgnoredChanges::of_provider(&sent[Lifecycle::PROPERTY]) {
+        Some(ignored) => ignored.removed_from(&Stored::Plain(properties)).into_plain().unwrap_or_default(),
+        None => properties,
     }
 }
 

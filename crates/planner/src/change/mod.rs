@@ -9,6 +9,7 @@ mod create_only;
 mod declared;
 mod drift;
 mod grow;
+mod ignored;
 mod kept;
 pub(crate) mod provider;
 mod reverted;
@@ -20,6 +21,7 @@ pub use absorb::unabsorbed;
 pub use compare_hinted::{is_same, is_seen_as};
 pub use declared::{declared_fingerprint, moved_only_as_declared, observed_as_declared};
 pub use drift::drift;
+pub use ignored::IgnoredChanges;
 pub use reverted::UndeclaredChanges;
 pub use unready::until_ready;
 

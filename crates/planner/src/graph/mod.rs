@@ -95,12 +95,11 @@ pub(crate) fn unknown_reference<'a>(
     path: &Path,
     source: &SourceMap,
 ) -> Diagnostic {
-    let explicit = path
-        .segments()
-        .iter()
-        .any(|segment| matches!(segment, formwork_model::Segment::Key(key) if &**key == "depends_on"));
-    let message = if explicit {
+    let is_in = |name: &str| path.segments().contains(&formwork_model::Segment::Key(name.into()));
+    let message = if is_in("depends_on") {
         format!("depends_on references unknown resource '{to}'")
+    } else if is_in("DependsOn") && !is_in("Properties") {
+        format!("`dependsOn` names `{to}`, which does not exist")
     } else {
         format!("Referenced resource '{to}' does not exist in template")
     };

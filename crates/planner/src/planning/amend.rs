@@ -3,7 +3,7 @@
 use super::case::Case;
 use super::cause::about;
 use super::draft::{Draft, Identity};
-use formwork_model::{Action, Json, Object, Row, RowId, RowRef, same};
+use formwork_model::{Action, Json, Lifecycle, Object, Row, RowId, RowRef, same};
 use std::collections::BTreeSet;
 
 impl Draft<'_, '_> {
@@ -43,18 +43,28 @@ impl Draft<'_, '_> {
             changed.push(format!("the deletion policy of `{label}` changed"));
         }
         let declared = resource.metadata.as_ref();
-        if !same_metadata(row.metadata.as_ref(), declared)
-            && !same_metadata(row.declared_metadata().as_ref(), declared)
-        {
-            changed.push(format!("the metadata of `{label}` changed"));
+        if !same_metadata(row.metadata.as_ref(), declared) {
+            // The names of dependencies are not compared: the references below are, and they follow a rename.
+            let [before, now] = [row.declared_metadata(), declared.cloned()].map(Lifecycle::taken_from);
+            if !same_metadata(before.as_ref(), now.as_ref()) {
+                changed.push(format!("the metadata of `{label}` changed"));
+            }
+            if Lifecycle::ignored_in(row.metadata.as_ref()) != Lifecycle::ignored_in(declared) {
+                changed.push(format!("the paths that `{label}` ignores changed"));
+            }
         }
-        if self.source_row(case.index).is_none() && !self.same_references(case.index, row) {
+        if !self.keeps_references(case, row) {
             changed.push(format!("what `{label}` depends on changed"));
         }
         if row.position != case.node.position {
             changed.push(format!("the position of `{label}` in the declaration changed"));
         }
         changed
+    }
+
+    /// Whether a resource depends on the same rows as before.
+    pub(super) fn keeps_references(&self, case: &Case<'_, '_>, row: &Row) -> bool {
+        self.source_row(case.index).is_some() || self.same_references(case.index, row)
     }
 
     /// Whether the row's references equal the declared ones, in any order.

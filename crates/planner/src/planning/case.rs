@@ -2,7 +2,7 @@
 
 use super::request_index::{Node, Seen};
 use super::resolve::SecretSource;
-use crate::change::{Verdict, declared_fingerprint, until_ready};
+use crate::change::{IgnoredChanges, Verdict, declared_fingerprint, until_ready};
 use formwork_model::{
     Certainty, Guard, Object, ResourceDesired, Row, Schema, SecretKeeping, Stored, TypeCapabilities,
     fingerprint,
@@ -83,7 +83,9 @@ impl<'a> Case<'_, 'a> {
         Guard::Unchanged {
             native_id: object.native_id.clone(),
             generation: row.generation,
-            baseline: self.observed().map(|seen| baseline(self.node.abilities.plans, seen, object)),
+            baseline: self
+                .live()
+                .map(|seen| baseline(self.node.abilities.plans, self.node.ignored.as_ref(), seen, object)),
         }
     }
 
@@ -97,6 +99,15 @@ impl<'a> Case<'_, 'a> {
 }
 
 /// The fingerprint of an observation for a guard. Where the provider plans, it covers declared properties only.
-pub(crate) fn baseline(provider_plans: bool, observed: &Stored, object: &Object) -> String {
-    if provider_plans { declared_fingerprint(observed, &object.sent) } else { fingerprint(observed) }
+pub(crate) fn baseline(
+    provider_plans: bool,
+    ignored: Option<&IgnoredChanges>,
+    observed: &Stored,
+    object: &Object,
+) -> String {
+    match ignored {
+        Some(ignored) => ignored.baseline(observed, &object.sent),
+        None if provider_plans => declared_fingerprint(observed, &object.sent),
+        None => fingerprint(observed),
+    }
 }

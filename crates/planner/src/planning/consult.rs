@@ -92,8 +92,8 @@ impl<'w, 'a> Draft<'w, 'a> {
         if subject.certainty == Certainty::Tainted || !(abilities.plans || is_dry_run) {
             return own;
         }
-        let prior = Some((&object.native_id, subject.observed.unwrap_or(&object.echo)));
-        let planned = bag.to_planned();
+        let prior = Some((&object.native_id, case.live().unwrap_or(&object.echo)));
+        let planned = case.as_updated(bag.to_planned(), object);
         let previous = case.object().map(|object| &object.sent);
         let is_known = planned.is_known();
         let asked = self.ask(case, planned, prior, (previous, Values::Planned));
@@ -115,7 +115,7 @@ impl<'w, 'a> Draft<'w, 'a> {
             let (present, _) = self.resolve_quietly(case.index, previous, Values::Present);
             let present =
                 if subject.ownership == Ownership::Additive { grown(subject, present) } else { present };
-            let present = present.to_planned();
+            let present = case.as_updated(present.to_planned(), object);
             if present.is_known()
                 && let QuestionState::Answered(last) =
                     self.ask(case, present, prior, (previous, Values::Present))

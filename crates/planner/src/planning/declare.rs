@@ -8,7 +8,7 @@ use super::in_place::{can_rename, renames};
 use super::inputs::Binder;
 use super::request_index::{Seen, is_tombstone};
 use super::resolve::{Resolver, SecretSource};
-use crate::change::{Bag, Growth, Subject, Verdict, grow, grown, growth_base, judge};
+use crate::change::{Bag, Growth, Subject, Verdict, grow, grown, growth_base};
 use formwork_model::{
     Action, Cause, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard, ImmutableRule, Inputs, Json,
     Object, OnFailure, Ownership, Patch, PatchOp, Path, Ref, Replacement, Row, RowId, RowRef, Step, StepId,
@@ -34,6 +34,7 @@ impl<'a> Draft<'_, 'a> {
             self.rename(&case);
         }
         if node.abilities.data_source {
+            self.refuse_ignoring(&case);
             return self.read_data(&case);
         }
         if self.plan_import(&case) {
@@ -131,13 +132,14 @@ impl<'a> Draft<'_, 'a> {
         };
         let errors = self.found.error_count();
         let (mut bag, mut plain) = owned(self.bag(case, Some(&object.sent), case.keeping()));
-        let mut verdict = judge(&subject, &bag);
+        let mut verdict = case.judge(&subject, &bag);
         // A write-once secret whose plaintext is lost cannot be sent again, so use the newly declared value.
         let lacks = || case.keeping() == SecretSource::Lost && !kept_paths(&bag).is_empty();
         if verdict != Verdict::NoOp && lacks() && self.found.error_count() == errors {
             (bag, plain) = owned(self.bag(case, Some(&object.sent), SecretSource::MustSend));
-            verdict = judge(&subject, &bag);
+            verdict = case.judge(&subject, &bag);
         }
+        let declared = case.as_sent(&bag, object).map(|compared| std::mem::replace(&mut bag, compared));
         let verdict = case.until_ready(self.consult(case, &subject, &bag, verdict), object);
         let amendments = if case.adopts { Vec::new() } else { self.amendments(case, row, object) };
         if verdict == Verdict::NoOp && amendments.is_empty() && !case.adopts {
@@ -149,14 +151,18 @@ impl<'a> Draft<'_, 'a> {
             self.push_with_outcome(case, step, Identity::Stays, true);
             return;
         }
-        if verdict == Verdict::NoOp && !case.adopts {
+        // An ignored value may be from a reference that is no longer declared, and only a record with inputs drops that.
+        if verdict == Verdict::NoOp
+            && !case.adopts
+            && (declared.is_none() || self.keeps_references(case, row))
+        {
             return self.amend(case, amendments, &[]);
         }
         let mut inputs = self.bind(case, Some(&object.sent), case.keeping());
         if let Some(plain) = plain {
             inputs = grown_inputs(&subject, &plain, inputs);
         }
-        let change = Change { row, object, bag, inputs };
+        let change = Change { row, object, bag, declared, inputs };
         if !case.resource().handling.fixed.is_empty() {
             return self.replace_for_fixed_paths(case, change, verdict);
         }
@@ -477,6 +483,8 @@ pub(crate) struct Change<'a> {
     pub(crate) row: &'a Row,
     pub(crate) object: &'a Object,
     pub(crate) bag: Bag<'a>,
+    /// The declared properties, if `bag` has other values at ignored paths.
+    pub(crate) declared: Option<Bag<'a>>,
     pub(crate) inputs: Inputs,
 }
 

@@ -92,7 +92,8 @@ fn dependency_path(world: &RequestIndex<'_>, from: u32, to: u32) -> Option<Path>
     if node.resource.target.as_ref().is_some_and(|target| target.as_str() == label.as_str()) {
         return Some(node.resource.path.key("target"));
     }
-    node.resource.depends_on.iter().find(|on| on.on == *label).map(|on| on.path.clone())
+    let mut dependencies = node.resource.dependencies();
+    dependencies.find(|(on, _)| world.find(node.stack, on) == Referent::Node(to)).map(|(_, path)| path)
 }
 
 struct Linker<'w, 'a> {
@@ -121,18 +122,19 @@ impl Linker<'_, '_> {
                 self.report(from, target.as_str(), &node.resource.path.key("target"), found);
             }
         }
-        // A resource that is derived from its row also keeps the row's references.
+        // A resource that is derived from its row also keeps the row's references, which include its dependencies.
         if let Some(row) = node.row.filter(|_| node.resource.handling.follows.is_some()) {
             for reference in &world.request.rows[row].references {
                 if let Some(row) = world.row_index.get(reference).copied() {
                     self.link(from, world.row_nodes[row].map_or(Referent::Row(row), Referent::Node));
                 }
             }
+            return;
         }
-        for dependency in &node.resource.depends_on {
-            let found = world.find_label(node.stack, &dependency.on, None);
+        for (on, path) in node.resource.dependencies() {
+            let found = world.find(node.stack, &on);
             if !self.link(from, found) {
-                self.report(from, dependency.on.as_str(), &dependency.path, found);
+                self.report(from, &target_text(&on), &path, found);
             }
         }
     }

@@ -2,6 +2,7 @@
 
 use super::draft::{Draft, Slots};
 use super::early_deletes::referrers_first;
+use super::ignoring::quiet_observations;
 use super::inputs::Binder;
 use super::links::{Links, for_each_ref, several, target_text};
 use super::move_step::source_stacks;
@@ -19,7 +20,9 @@ pub(crate) fn make(
     questions: &mut Vec<Question>,
 ) -> Result<PlanOutput, Diagnostics> {
     let mut found = Diagnostics::default();
-    let world = RequestIndex::new(request, &mut found);
+    let mut world = RequestIndex::new(request, &mut found);
+    let quiet = quiet_observations(&world);
+    world.observe_quietly(&quiet);
     let links = Links::new(&world, &mut found);
     report_outputs(&world, &mut found);
     let Some(links) = links.filter(|_| !found.has_errors()) else { return Err(found) };

@@ -16,6 +16,7 @@ mod draft;
 mod early_deletes;
 mod edges;
 mod identity;
+mod ignoring;
 mod in_place;
 mod inputs;
 mod links;

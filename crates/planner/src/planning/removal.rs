@@ -165,11 +165,12 @@ impl Draft<'_, '_> {
         if row.intent.is_some() {
             step.patch = Patch::AtRuntime;
         } else {
+            let plans = self.world.abilities(&object.type_name).plans;
+            let ignored = crate::IgnoredChanges::of(row.metadata.as_ref());
             step.guard = Guard::Unchanged {
                 native_id: object.native_id.clone(),
                 generation: row.generation,
-                baseline: observed
-                    .map(|seen| baseline(self.world.abilities(&object.type_name).plans, seen, object)),
+                baseline: observed.map(|seen| baseline(plans, ignored.as_ref(), seen, object)),
             };
         }
         step.cause = self.removal_cause(row);

@@ -35,7 +35,7 @@ impl<'a> Draft<'_, 'a> {
         let previous = (!retyped).then_some(&object.sent);
         self.refuse_missing_previous(case, previous);
         let (bag, inputs) = self.resolved(case, previous, SecretSource::MustSend);
-        let change = Change { row, object, bag, inputs };
+        let change = Change { row, object, bag, declared: None, inputs };
         self.replace(case, change, Vec::new(), Condition::Always, Some(text));
     }
 
@@ -71,12 +71,13 @@ impl<'a> Draft<'_, 'a> {
     pub(crate) fn replace(
         &mut self,
         case: &Case<'_, 'a>,
-        change: Change<'a>,
+        mut change: Change<'a>,
         mut patch: Vec<PatchOp>,
         when: Condition,
         why: Option<String>,
     ) {
         let resource = case.resource();
+        let no_longer_ignored = case.stop_ignoring(&mut change, &patch);
         if resource.import.is_some() {
             self.refuse_replacing(case, &patch);
         }
@@ -107,6 +108,7 @@ impl<'a> Draft<'_, 'a> {
         let has_fallback = deleted.is_none()
             && resource.handling.order == Some(ReplaceOrder::CreateFirst)
             && !takes_another_id(case, &patch);
+        patch.extend(no_longer_ignored);
         step.patch = settled_patch(case, patch);
         change.fill(case, &mut step);
         let fallback = has_fallback.then(|| step.clone());
@@ -135,6 +137,10 @@ impl<'a> Draft<'_, 'a> {
         });
         referents
             .extend(resource.target.as_ref().map(|target| self.world.find_target(case.node.stack, target)));
+        for (on, _) in resource.dependencies() {
+            let row = self.world.find_row(case.node.stack, &on);
+            referents.extend(row.and_then(|row| self.world.row_nodes[row]).map(Referent::Node));
+        }
         let embedded = self.links.nodes.of(case.index as usize).iter().filter(|on| {
             let changes = self.planned_outcomes[**on as usize]
                 .is_some_and(|planned_outcome| planned_outcome.identity != Identity::Stays);

@@ -1,7 +1,7 @@
 //! Indexes a plan request: numbers the declared resources and the rows, and matches them with each other.
 
 use super::matching::Unchecked;
-use crate::change::is_private;
+use crate::change::{IgnoredChanges, is_private};
 use crate::graph::narrow;
 use crate::{Import, ImportKey, PlanRequest};
 use formwork_model::{
@@ -28,6 +28,10 @@ pub(crate) struct Node<'a> {
     pub(crate) row: Option<usize>,
     /// The plan's reference to its row.
     pub(crate) name: RowRef,
+    /// The paths whose changes it ignores.
+    pub(crate) ignored: Option<IgnoredChanges>,
+    /// The observation of its object, if that has ignored changes.
+    pub(crate) live: Option<&'a Stored>,
 }
 
 /// The result of reading a row's object.
@@ -203,7 +207,18 @@ impl<'a> RequestIndex<'a> {
                 };
                 let name = RowRef::New(node);
                 let abilities = self.types[kind].abilities();
-                self.nodes.push(Node { stack, resource, position, kind, abilities, row, name });
+                let ignored = IgnoredChanges::of(resource.metadata.as_ref());
+                self.nodes.push(Node {
+                    stack,
+                    resource,
+                    position,
+                    kind,
+                    abilities,
+                    row,
+                    name,
+                    ignored,
+                    live: None,
+                });
             }
         }
         self.match_aliases();

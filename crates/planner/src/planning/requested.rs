@@ -44,6 +44,12 @@ impl<'a> Draft<'_, 'a> {
             | Verdict::Undetermined { patch, .. } => patch,
         };
         let why = format!("`{}` {why}", case.resource().label);
-        self.replace(case, Change { row, object, bag, inputs }, patch, Condition::Always, Some(why));
+        self.replace(
+            case,
+            Change { row, object, bag, declared: None, inputs },
+            patch,
+            Condition::Always,
+            Some(why),
+        );
     }
 }

@@ -1,0 +1,77 @@
+//! Puts values into a tree, and takes them out.
+
+use crate::change::view::{Facet, LeafView};
+use formwork_model::{Json, Path, Segment, Tree};
+use indexmap::IndexMap;
+use std::sync::Arc;
+
+/// The value for a path; `None` removes it.
+pub(super) type Edit<L> = (Path, Option<Tree<L>>);
+
+/// A tree with edits, whose paths are in order and are those before any edit.
+pub(super) fn edited<L: Facet>(tree: &Tree<L>, edits: Vec<Edit<L>>) -> Tree<L> {
+    let (puts, removals): (Vec<_>, Vec<_>) = edits.into_iter().partition(|(_, value)| value.is_some());
+    let mut tree = tree.clone();
+    // A removal shifts the later elements of its list.
+    for (path, value) in puts.into_iter().chain(removals.into_iter().rev()) {
+        tree = put(Some(tree), path.segments(), value).unwrap_or_else(Tree::empty_object);
+    }
+    tree
+}
+
+fn put<L: Facet>(tree: Option<Tree<L>>, segments: &[Segment], value: Option<Tree<L>>) -> Option<Tree<L>> {
+    let Some((first, rest)) = segments.split_first() else { return value };
+    Some(match first {
+        Segment::Key(name) => {
+            let mut members = tree.map(members).unwrap_or_default();
+            match put(members.get_mut(name).map(std::mem::take), rest, value) {
+                Some(member) => drop(members.insert(Arc::clone(name), member)),
+                None => drop(members.shift_remove(name)),
+            }
+            Tree::object(members)
+        }
+        Segment::Index(index) => {
+            let mut items = tree.map(items).unwrap_or_default();
+            let item = (*index < items.len()).then(|| items.remove(*index));
+            if let Some(item) = put(item, rest, value) {
+                items.insert((*index).min(items.len()), item);
+            }
+            Tree::array(items)
+        }
+    })
+}
+
+/// A reference as its value; anything else as it is.
+fn opened<L: Facet>(tree: Tree<L>) -> Tree<L> {
+    if let Tree::Leaf(leaf) = &tree
+        && let LeafView::Json(value) = leaf.facet()
+    {
+        return Tree::Plain(value.clone());
+    }
+    tree
+}
+
+/// The members of an object; none for any other value.
+pub(super) fn members<L: Facet>(tree: Tree<L>) -> IndexMap<Arc<str>, Tree<L>> {
+    match opened(tree) {
+        Tree::Object(members) => members,
+        Tree::Plain(Json::Object(members)) => {
+            members.into_iter().map(|(name, member)| (name.into(), Tree::Plain(member))).collect()
+        }
+        _ => IndexMap::new(),
+    }
+}
+
+/// The elements of an array; none for any other value.
+pub(super) fn items<L: Facet>(tree: Tree<L>) -> Vec<Tree<L>> {
+    match opened(tree) {
+        Tree::Array(items) => items,
+        Tree::Plain(Json::Array(items)) => items.into_iter().map(Tree::Plain).collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// The value at a path, also within the value of a reference.
+pub(super) fn at<L: Facet>(tree: &Tree<L>, path: &Path) -> Option<Tree<L>> {
+    tree.at(path).or_else(|| path.segments().iter().try_fold(tree.clone(), |tree, it| opened(tree).child(it)))
+}

@@ -1,0 +1,89 @@
+//! Replaces an ignored value with the live one, as far as a read shows it.
+
+use super::edit::{items, members};
+use super::pairs::Place;
+use crate::change::view::{Facet, View};
+use formwork_model::{Digest, Path, Segment, Stored, Tree, same};
+use indexmap::IndexMap;
+
+/// Merges live values into those that would be sent.
+#[derive(Default)]
+pub(super) struct Merge {
+    /// The values that the read shows only as a digest, by their paths in the result.
+    pub(super) concealed: Vec<(Path, Digest)>,
+}
+
+impl Merge {
+    /// The live value, with `own`'s secrets and write-only values, which no read returns.
+    pub(super) fn value<L: Facet>(
+        &mut self,
+        (path, place): (&mut Path, Place<'_>),
+        own: Option<Tree<L>>,
+        live: Option<Stored>,
+    ) -> Option<Tree<L>> {
+        let (own_view, live_view) = (own.as_ref().map(View::of), live.as_ref().map(View::of));
+        if place.is_private {
+            return own;
+        }
+        if let Some(View::Digest(digest)) = live_view {
+            self.concealed.extend(own.is_some().then(|| (path.clone(), digest)));
+            return own;
+        }
+        let is_same = own_view.and_then(View::comparable).zip(live_view.and_then(View::comparable));
+        if matches!(own_view, Some(View::Digest(_))) || is_same.is_some_and(|(own, live)| same(&own, &live)) {
+            return own;
+        }
+        let is_list = live_view.is_some_and(|it| it.item_count().is_some());
+        let is_object = live_view.is_none_or(|it| it.member_count().is_some());
+        if is_list {
+            return Some(self.list((path, place), own.map(items).unwrap_or_default(), items(live?)));
+        }
+        if !is_object {
+            return live?.into_plain().map(Tree::Plain);
+        }
+        let is_there = live.is_some();
+        let merged = self.object((path, place), own, live);
+        // A provider leaves out an object that has only write-only keys.
+        (is_there || !merged.is_empty()).then(|| Tree::object(merged))
+    }
+
+    fn object<L: Facet>(
+        &mut self,
+        (path, place): (&mut Path, Place<'_>),
+        own: Option<Tree<L>>,
+        live: Option<Stored>,
+    ) -> IndexMap<std::sync::Arc<str>, Tree<L>> {
+        let mut own = own.map(members).unwrap_or_default();
+        let mut live = live.map(members).unwrap_or_default();
+        let names: indexmap::IndexSet<_> = own.keys().chain(live.keys()).cloned().collect();
+        let mut merged = IndexMap::new();
+        for name in names {
+            path.push(Segment::Key(name.clone()));
+            let member =
+                self.value((path, place.key(&name)), own.swap_remove(&name), live.swap_remove(&name));
+            path.pop();
+            merged.extend(member.map(|member| (name, member)));
+        }
+        merged
+    }
+
+    fn list<L: Facet>(
+        &mut self,
+        (path, place): (&mut Path, Place<'_>),
+        own: Vec<Tree<L>>,
+        live: Vec<Stored>,
+    ) -> Tree<L> {
+        let partners = {
+            let own: Vec<_> = own.iter().map(View::of).collect();
+            place.partners(&live.iter().map(View::of).collect::<Vec<_>>(), &own, &|_| false)
+        };
+        let mut own: Vec<Option<Tree<L>>> = own.into_iter().map(Some).collect();
+        let mut merged = Vec::with_capacity(live.len());
+        for (item, partner) in live.into_iter().zip(partners) {
+            path.push(Segment::Index(merged.len()));
+            merged.extend(self.value((path, place), partner.and_then(|at| own[at].take()), Some(item)));
+            path.pop();
+        }
+        Tree::array(merged)
+    }
+}

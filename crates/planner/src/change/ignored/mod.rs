@@ -1,0 +1,172 @@
+//! `ignoreChanges`. The change rule knows nothing of it, because at the ignored paths its inputs are made to agree:
+//!
+//! - the declaration gets the values that were last sent ([`IgnoredChanges::planned_as_sent`]), and
+//! - the observation gets those of the provider's last response ([`IgnoredChanges::as_answered`]).
+//!
+//! A plan therefore does not depend on the ignored values. The engine puts the live ones in just before an update
+//! ([`IgnoredChanges::with_live`]).
+
+mod edit;
+mod live;
+mod pairs;
+#[cfg(test)]
+mod tests;
+
+use super::declared::declared_fingerprint;
+use super::view::{Facet, View};
+use edit::{at, edited};
+use formwork_model::{
+    Digest, Guard, Json, Lifecycle, Path, PathPattern, Planned, PlannedLeaf, Schema, Stored, StoredLeaf,
+    Tree, same,
+};
+use pairs::Pair;
+use std::convert::Infallible;
+
+/// The paths of one resource whose changes are ignored. There is at least one.
+#[derive(Clone, Debug)]
+pub struct IgnoredChanges {
+    patterns: Vec<PathPattern>,
+    /// Whether they are spelled as a Terraform provider accepts them.
+    is_loose: bool,
+}
+
+impl IgnoredChanges {
+    fn new(patterns: Vec<PathPattern>, is_loose: bool) -> Option<Self> {
+        (!patterns.is_empty()).then_some(Self { patterns, is_loose })
+    }
+
+    /// Those in the metadata of a declaration, a step or a row.
+    pub fn of(metadata: Option<&Json>) -> Option<Self> {
+        Self::new(Lifecycle::ignored_in(metadata), false)
+    }
+
+    /// Those that a provider is sent in [`Lifecycle::PROPERTY`].
+    pub fn of_provider(paths: &Json) -> Option<Self> {
+        let texts = paths.as_array()?.iter().filter_map(Json::as_str);
+        let texts = texts.map(|text| if text == PathPattern::ALL { "*" } else { text });
+        Self::new(texts.filter_map(|text| text.parse().ok()).collect(), true)
+    }
+
+    /// Those that a guard's [`baseline`](Self::baseline) leaves out.
+    pub fn of_guard(guard: &Guard) -> Option<Self> {
+        let Guard::Unchanged { baseline: Some(baseline), .. } = guard else { return None };
+        let texts: Vec<String> = serde_json::from_str(baseline.split_once(' ')?.1).ok()?;
+        Self::new(texts.iter().filter_map(|text| text.parse().ok()).collect(), false)
+    }
+
+    /// The fingerprint of an observation for a guard, followed by the paths that it leaves out. It covers only the
+    /// properties that were sent, because outputs change with the ignored values.
+    pub fn baseline(&self, observed: &Stored, sent: &Stored) -> String {
+        let texts: Json = self.patterns.iter().map(ToString::to_string).collect();
+        format!("{} {texts}", declared_fingerprint(&self.removed_from(observed), sent))
+    }
+
+    /// Properties without the ignored values.
+    pub(super) fn removed_from(&self, properties: &Stored) -> Stored {
+        let selected = self.pairs(None, properties, properties);
+        edited(properties, selected.into_iter().map(|pair| (pair.own, None)).collect())
+    }
+
+    /// An observation with the ignored values of the provider's last response. If any differs, the outputs are those of
+    /// the response too: they may derive from it, as a file's digest does.
+    pub fn as_answered(&self, schema: Option<&Schema>, observed: &Stored, echo: &Stored) -> Stored {
+        let mut edits = self.differences(schema, observed, echo);
+        if let Some(schema) = schema.filter(|_| !edits.is_empty()) {
+            let outputs =
+                echo.members().into_iter().flatten().filter(|(name, _)| schema.property(name).is_none());
+            edits.extend(outputs.map(|(name, value)| (Path::root().key(name), Some(value))));
+        }
+        edited(observed, edits)
+    }
+
+    /// Declared properties with the ignored values that were last sent. Their secrets count as kept.
+    pub fn planned_as_sent(&self, schema: &Schema, declared: &Planned, sent: &Stored) -> Planned {
+        let Ok(sent) = sent.try_map::<_, Infallible>(&mut |_, leaf| {
+            Ok(match leaf {
+                StoredLeaf::Resolved { sent, .. } => Some(Planned::Plain(sent.clone())),
+                secret => secret.digest().map(|digest| Planned::Leaf(PlannedLeaf::Kept(digest))),
+            })
+        });
+        let sent = sent.unwrap_or_default();
+        let selected = self.pairs(Some(schema), declared, &sent).into_iter();
+        edited(declared, selected.map(|it| (it.own, it.other.and_then(|other| at(&sent, &other)))).collect())
+    }
+
+    /// The same for the resolved properties of a step. An earlier value is no longer a reference, since the declaration
+    /// may now refer to something else.
+    pub fn stored_as_sent(&self, schema: &Schema, resolved: &Stored, sent: &Stored) -> Stored {
+        let Ok(sent) = sent.try_map::<_, Infallible>(&mut |_, leaf| {
+            Ok(Some(match leaf {
+                StoredLeaf::Resolved { sent, .. } => Stored::Plain(sent.clone()),
+                StoredLeaf::Held { digest, .. } => Stored::Leaf(StoredLeaf::Digest(*digest)),
+                StoredLeaf::Sealed { .. } | StoredLeaf::Digest(_) => Stored::Leaf(leaf.clone()),
+            }))
+        });
+        edited(resolved, self.differences(Some(schema), resolved, &sent.unwrap_or_default()))
+    }
+
+    /// Properties with the live values at the ignored paths. Values that the read does not show stay as they are. Those
+    /// that it shows only as a digest are also returned.
+    pub fn with_live(
+        &self,
+        schema: &Schema,
+        properties: &Stored,
+        live: &Stored,
+    ) -> (Stored, Vec<(Path, Digest)>) {
+        self.merged(schema, properties, live)
+    }
+
+    pub(crate) fn merged<L: Facet>(
+        &self,
+        schema: &Schema,
+        properties: &Tree<L>,
+        live: &Stored,
+    ) -> (Tree<L>, Vec<(Path, Digest)>) {
+        let mut merge = live::Merge::default();
+        let mut edits = Vec::new();
+        for Pair { mut own, other, place } in self.pairs(Some(schema), properties, live) {
+            let (before, there) = (at(properties, &own), other.and_then(|other| at(live, &other)));
+            let was_there = before.is_some();
+            let value = merge.value((&mut own, place), before, there);
+            edits.extend((was_there || value.is_some()).then_some((own, value)));
+        }
+        (edited(properties, edits), merge.concealed)
+    }
+
+    /// The paths of the secrets among the ignored values.
+    pub fn secrets_in(&self, schema: &Schema, properties: &Stored) -> Vec<Path> {
+        let selected = self.pairs(Some(schema), properties, properties);
+        let mut secrets = Vec::new();
+        properties.for_each_leaf(&mut |path, leaf| {
+            if leaf.digest().is_some() && selected.iter().any(|pair| pair.own.contains(path)) {
+                secrets.push(path.clone());
+            }
+        });
+        secrets
+    }
+
+    /// The edits that give `own` the ignored values of `other`, where they differ.
+    fn differences(
+        &self,
+        schema: Option<&Schema>,
+        own: &Stored,
+        other: &Stored,
+    ) -> Vec<edit::Edit<StoredLeaf>> {
+        let differing = self.pairs(schema, own, other).into_iter().filter_map(|pair| {
+            let value = pair.other.and_then(|path| at(other, &path));
+            let both = at(own, &pair.own).zip(value.as_ref());
+            let is_same = both.is_some_and(|(own, other)| same(&own.comparable(), &other.comparable()));
+            (!is_same).then_some((pair.own, value))
+        });
+        differing.collect()
+    }
+
+    fn pairs<'s, A: Facet, B: Facet>(
+        &self,
+        schema: Option<&'s Schema>,
+        own: &Tree<A>,
+        other: &Tree<B>,
+    ) -> Vec<Pair<'s>> {
+        pairs::pairs((&self.patterns, self.is_loose), schema, View::of(own), View::of(other))
+    }
+}

@@ -1,0 +1,318 @@
+//! Finds the values that patterns select in one version of an object, and their counterparts in another.
+
+use crate::change::compare_hinted::MAX_PAIRED;
+use crate::change::rule::is_private;
+use crate::change::view::{Facet, View};
+use formwork_model::{
+    FieldHint, Json, NestedHints, Path, PathPattern, Schema, Segment, Selector, UpdateMethod, as_text, same,
+};
+use rustc_hash::{FxHashMap, FxHashSet};
+
+/// The selectors that each pattern has left.
+type Rests<'p> = Vec<&'p [Selector]>;
+
+/// A selected value.
+pub(super) struct Pair<'s> {
+    /// Where it is in the one version, or where it would be.
+    pub(super) own: Path,
+    /// Where it is in the other version, if that has it.
+    pub(super) other: Option<Path>,
+    pub(super) place: Place<'s>,
+}
+
+/// The hints at one place of a type. An array's elements share its place.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Place<'s> {
+    /// Set at the root only.
+    schema: Option<&'s Schema>,
+    hint: Option<&'s FieldHint>,
+    within: Option<&'s NestedHints>,
+    /// Whether it is at or below a key that is never read back.
+    pub(super) is_private: bool,
+}
+
+impl Place<'_> {
+    pub(super) fn key(self, name: &str) -> Self {
+        let (hint, within) = match (self.schema.and_then(|it| it.property(name)), self.within) {
+            (Some(property), _) => (Some(&property.hint), property.within.as_deref()),
+            (None, Some(hints)) => (Some(&hints.key(name).hint), Some(&hints.key(name).within)),
+            (None, None) => (None, None),
+        };
+        Self { schema: None, hint, within, is_private: self.is_private || hint.is_some_and(is_private) }
+    }
+
+    /// The value that tells an element from the others of its list: its index field, or else its `name`.
+    fn identity<L: Facet>(self, element: View<'_, L>) -> Option<String> {
+        let found = match self.hint.map(|it| &it.update_method) {
+            Some(UpdateMethod::EntitySet(index)) => {
+                index.0.segments().iter().try_fold(element, |value, segment| match segment {
+                    Segment::Key(name) => value.member(name),
+                    Segment::Index(index) => value.items().nth(*index),
+                })
+            }
+            _ => element.member("name"),
+        };
+        scalar(found?).map(as_text)
+    }
+
+    /// For each element of one list, the position of the same element in the other. A provider may reorder a list, and
+    /// a declaration may gain or lose elements. The members for which `is_ignored` is true are no evidence.
+    pub(super) fn partners<A: Facet, B: Facet>(
+        self,
+        own: &[View<'_, A>],
+        other: &[View<'_, B>],
+        is_ignored: &dyn Fn(&str) -> bool,
+    ) -> Vec<Option<usize>> {
+        let index_field = match self.hint.map(|it| &it.update_method) {
+            Some(UpdateMethod::EntitySet(index)) => index.0.to_string(),
+            _ => "name".to_owned(),
+        };
+        if !is_ignored(&index_field)
+            && let (Some(own_positions), Some(positions)) = (self.by_identity(own), self.by_identity(other))
+        {
+            let mut partners = vec![None; own.len()];
+            for (identity, at) in own_positions {
+                partners[at] = positions.get(&identity).copied();
+            }
+            return partners;
+        }
+        let resembles = |at: usize, partner: usize| {
+            own[at].members().filter(|(name, _)| !is_ignored(name)).all(|(name, member)| {
+                let there = other[partner].member(name).and_then(scalar);
+                scalar(member).is_none_or(|value| there.is_some_and(|there| same(value, there)))
+            })
+        };
+        let mut partners = vec![None; own.len()];
+        let mut taken = vec![false; other.len()];
+        // First like elements at the same position, then like ones elsewhere, then whatever is at the same position.
+        for (anywhere, must_resemble) in [(false, true), (true, true), (false, false)] {
+            for (at, partner) in partners.iter_mut().enumerate().filter(|(_, it)| it.is_none()) {
+                let mut candidates = if anywhere { 0..MAX_PAIRED } else { at..at + 1 };
+                *partner = candidates
+                    .find(|it| taken.get(*it) == Some(&false) && (!must_resemble || resembles(at, *it)));
+                if let Some(found) = *partner {
+                    taken[found] = true;
+                }
+            }
+        }
+        partners
+    }
+
+    /// The positions of elements by their identities; `None` unless each has its own.
+    fn by_identity<L: Facet>(self, items: &[View<'_, L>]) -> Option<FxHashMap<String, usize>> {
+        let positions = items.iter().enumerate().map(|(at, item)| Some((self.identity(*item)?, at)));
+        positions.collect::<Option<FxHashMap<_, _>>>().filter(|it| it.len() == items.len())
+    }
+}
+
+fn scalar<L: Facet>(value: View<'_, L>) -> Option<&Json> {
+    match value {
+        View::Json(value) if !value.is_object() && !value.is_array() => Some(value),
+        _ => None,
+    }
+}
+
+/// The values that `patterns` select in either version. With `is_loose`, a name may be spelled in camel case, and a
+/// single object may have an index, as in the paths of Terraform providers.
+pub(super) fn pairs<'s, A: Facet, B: Facet>(
+    (patterns, is_loose): (&[PathPattern], bool),
+    schema: Option<&'s Schema>,
+    own: View<'_, A>,
+    other: View<'_, B>,
+) -> Vec<Pair<'s>> {
+    const EACH: &[Selector] = &[Selector::Each];
+    let rests: Rests<'_> =
+        patterns.iter().map(|it| if it.selectors().is_empty() { EACH } else { it.selectors() }).collect();
+    let mut walk = Walk { is_loose, own: Path::root(), other: Path::root(), found: Vec::new() };
+    walk.objects(&rests, Place { schema, ..Place::default() }, Some(own), Some(other));
+    walk.found
+}
+
+struct Walk<'s> {
+    is_loose: bool,
+    own: Path,
+    other: Path,
+    found: Vec<Pair<'s>>,
+}
+
+impl<'s> Walk<'s> {
+    fn enter(&mut self, own: Segment, other: Segment, work: impl FnOnce(&mut Self)) {
+        self.own.push(own);
+        self.other.push(other);
+        work(self);
+        self.own.pop();
+        self.other.pop();
+    }
+
+    fn select(&mut self, place: Place<'s>, is_in_other: bool) {
+        self.found.push(Pair {
+            own: self.own.clone(),
+            other: is_in_other.then(|| self.other.clone()),
+            place,
+        });
+    }
+
+    /// Walks a value that both versions have.
+    fn both<A: Facet, B: Facet>(
+        &mut self,
+        rests: &[&[Selector]],
+        place: Place<'s>,
+        own: View<'_, A>,
+        other: View<'_, B>,
+    ) {
+        if ends(rests) {
+            self.select(place, true);
+        } else if own.member_count().is_some() && other.member_count().is_some() {
+            self.objects(rests, place, Some(own), Some(other));
+        } else if own.item_count().is_some() && other.item_count().is_some() {
+            self.lists(rests, place, &own.items().collect::<Vec<_>>(), &other.items().collect::<Vec<_>>());
+        }
+    }
+
+    fn objects<A: Facet, B: Facet>(
+        &mut self,
+        rests: &[&[Selector]],
+        place: Place<'s>,
+        own: Option<View<'_, A>>,
+        other: Option<View<'_, B>>,
+    ) {
+        let mut names: Vec<&str> = own.into_iter().flat_map(View::members).map(|(name, _)| name).collect();
+        let others = other.into_iter().flat_map(View::members).map(|(name, _)| name);
+        names.extend(others.filter(|name| own.and_then(|it| it.member(name)).is_none()));
+        for name in names {
+            let within = self.within(rests, name);
+            // An output is not a property, so `*` does not select it.
+            if within.is_empty() || place.schema.is_some_and(|it| it.property(name).is_none()) {
+                continue;
+            }
+            let is_property = rests.iter().any(|it| matches!(it.first(), Some(Selector::Name(_))));
+            let members = (own.and_then(|it| it.member(name)), other.and_then(|it| it.member(name)));
+            let key = Segment::Key(name.into());
+            self.enter(key.clone(), key, |walk| walk.member(&within, place.key(name), members, is_property));
+        }
+    }
+
+    fn member<A: Facet, B: Facet>(
+        &mut self,
+        rests: &[&[Selector]],
+        place: Place<'s>,
+        (own, other): (Option<View<'_, A>>, Option<View<'_, B>>),
+        is_property: bool,
+    ) {
+        if ends(rests) {
+            return self.select(place, other.is_some());
+        }
+        let own = own.filter(|it| !matches!(it, View::Json(Json::Null)));
+        let other = other.filter(|it| !matches!(it, View::Json(Json::Null)));
+        let is_covered = match (own, other) {
+            (Some(own), Some(other)) => return self.both(rests, place, own, other),
+            // An entry that comes or goes is a change, whatever is ignored in it.
+            _ if !is_property => return,
+            (Some(own), None) => self.covers(rests, own),
+            (None, Some(other)) => self.covers(rests, other),
+            (None, None) => return,
+        };
+        if is_covered {
+            return self.select(place, other.is_some());
+        }
+        // An object that comes or goes does so whole. Only the entries of a mapping are independent of each other.
+        let entries: Rests<'_> =
+            rests.iter().copied().filter(|it| matches!(it, [Selector::Key(_)])).collect();
+        self.objects(&entries, place, own, other);
+    }
+
+    /// Whether an object has nothing but selected values.
+    fn covers<L: Facet>(&self, rests: &[&[Selector]], value: View<'_, L>) -> bool {
+        ends(rests)
+            || value.member_count().is_some_and(|count| count > 0)
+                && value.members().all(|(name, member)| {
+                    let within = self.within(rests, name);
+                    !within.is_empty() && self.covers(&within, member)
+                })
+    }
+
+    /// The patterns that lead into an object's member.
+    fn within<'p>(&self, rests: &[&'p [Selector]], name: &str) -> Rests<'p> {
+        let step = |rest: &&'p [Selector]| {
+            let rest: &'p [Selector] = match *rest {
+                [Selector::Index(0)] if self.is_loose => return Some(&[][..]),
+                [Selector::Index(0), after @ ..] if self.is_loose => after,
+                whole => whole,
+            };
+            let (first, after) = rest.split_first()?;
+            let fits = match first {
+                Selector::Name(own) if self.is_loose => {
+                    **own == *name || name.replace('_', "").eq_ignore_ascii_case(own)
+                }
+                Selector::Name(own) | Selector::Key(own) => **own == *name,
+                Selector::Index(_) => false,
+                Selector::Each => true,
+            };
+            fits.then_some(after)
+        };
+        rests.iter().filter_map(step).collect()
+    }
+
+    fn lists<A: Facet, B: Facet>(
+        &mut self,
+        rests: &[&[Selector]],
+        place: Place<'s>,
+        own: &[View<'_, A>],
+        other: &[View<'_, B>],
+    ) {
+        let by_position: Vec<Rests<'_>> = (own.iter().enumerate())
+            .map(|(at, item)| element(rests, Some(at), place.identity(*item).as_deref()))
+            .collect();
+        // A pattern that names an element relies on its name, so only the others can ignore that.
+        let unnamed: Rests<'_> = (rests.iter().copied())
+            .filter_map(|rest| match rest {
+                [Selector::Each | Selector::Index(_), after @ ..] => Some(after),
+                [Selector::Name(_), ..] => Some(rest),
+                _ => None,
+            })
+            .collect();
+        let is_ignored = |name: &str| ends(&self.within(&unnamed, name));
+        let partners = place.partners(own, other, &is_ignored);
+        for (at, (within, partner)) in by_position.iter().zip(&partners).enumerate() {
+            let is_named = || ends(&element(rests, None, place.identity(own[at]).as_deref()));
+            match partner {
+                _ if within.is_empty() => {}
+                Some(partner) => self.enter(Segment::Index(at), Segment::Index(*partner), |walk| {
+                    walk.both(within, place, own[at], other[*partner]);
+                }),
+                None if is_named() => {
+                    self.enter(Segment::Index(at), Segment::Index(at), |walk| walk.select(place, false))
+                }
+                None => {}
+            }
+        }
+        let taken: FxHashSet<usize> = partners.into_iter().flatten().collect();
+        let missing = (0..other.len()).filter(|at| !taken.contains(at));
+        let named = missing.filter(|at| ends(&element(rests, None, place.identity(other[*at]).as_deref())));
+        for (end, at) in (own.len()..).zip(named) {
+            self.enter(Segment::Index(end), Segment::Index(at), |walk| walk.select(place, true));
+        }
+    }
+}
+
+/// The patterns that lead into the element of a list that has this position and identity.
+fn element<'p>(rests: &[&'p [Selector]], position: Option<usize>, identity: Option<&str>) -> Rests<'p> {
+    let step = |rest: &&'p [Selector]| {
+        let rest: &'p [Selector] = rest;
+        match rest.split_first()? {
+            (Selector::Each, after) => Some(after),
+            (Selector::Index(index), after) => (position == Some(*index)).then_some(after),
+            (Selector::Key(key), after) => (identity == Some(&**key)).then_some(after),
+            (Selector::Name(name), after) => match name.parse::<usize>() {
+                Ok(index) => (position == Some(index)).then_some(after),
+                Err(_) => Some(rest),
+            },
+        }
+    };
+    rests.iter().filter_map(step).collect()
+}
+
+/// Whether a pattern ends here, and so selects the whole value.
+fn ends(rests: &[&[Selector]]) -> bool {
+    rests.iter().any(|it| it.is_empty())
+}

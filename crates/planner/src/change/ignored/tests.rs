@@ -1,0 +1,105 @@
+use super::*;
+use formwork_model::{IndexBy, InstanceKey, Kind, NestedHints, PropertySchema, UpdateMethod, digest_of};
+use serde_json::json;
+
+fn schema() -> Schema {
+    let plain = || PropertySchema { within: Some(Box::default()), ..PropertySchema::new(Kind::Any, "") };
+    let mut ports = plain();
+    ports.hint.update_method = UpdateMethod::EntitySet(IndexBy(Path::of(["port"])));
+    let mut within = NestedHints::default();
+    within.insert(["token"], formwork_model::FieldHint { write_only: true, ..Default::default() });
+    let login = PropertySchema { within: Some(Box::new(within)), ..plain() };
+    let named = [("a", plain()), ("b", plain()), ("ports", ports), ("login", login)];
+    let properties = named.into_iter().map(|(name, it)| (name.into(), it)).collect();
+    Schema { type_name: "A::B::C".into(), doc: "".into(), properties }
+}
+
+fn ignoring(paths: &[&str]) -> IgnoredChanges {
+    IgnoredChanges::new(paths.iter().map(|it| it.parse().expect("a path")).collect(), false).expect("paths")
+}
+
+/// Checks rows of a path, a declaration, the sent properties and the declaration as it is compared.
+fn compares(rows: &Json) {
+    for row in rows.as_array().expect("rows") {
+        let ignored = ignoring(&[row[0].as_str().expect("a path")]);
+        let compared = ignored.planned_as_sent(&schema(), &row[1].clone().into(), &row[2].clone().into());
+        assert_eq!(compared.into_plain().as_ref(), Some(&row[3]), "{row}");
+    }
+}
+
+#[test]
+fn a_property_or_an_entry_keeps_its_value_or_its_absence() {
+    compares(&json!([
+        ["a", { "a": 2, "b": 2 }, { "a": 1, "b": 1 }, { "a": 1, "b": 2 }],
+        ["a", { "b": 2 }, { "a": 1 }, { "a": 1, "b": 2 }],
+        ["a", { "a": 2 }, {}, {}],
+        ["*", { "a": 2 }, { "b": 1, "output": 1 }, { "b": 1 }],
+        ["a[\"x.y\"]", { "a": { "x.y": 2, "z": 2 } }, { "a": { "x.y": 1 } }, { "a": { "x.y": 1, "z": 2 } }],
+        ["a[\"x\"]", {}, { "a": { "x": 1, "z": 1 } }, { "a": { "x": 1 } }],
+        ["a[\"x\"]", { "a": { "x": 2 } }, {}, {}],
+    ]));
+}
+
+#[test]
+fn an_object_or_an_element_that_comes_or_goes_does_so_whole() {
+    compares(&json!([
+        ["a.x", { "a": { "x": 2, "z": 2 } }, {}, { "a": { "x": 2, "z": 2 } }],
+        ["a.x", {}, { "a": { "x": 1, "z": 1 } }, {}],
+        ["a[*].x", { "a": { "new": { "x": 2 } } }, { "a": { "old": { "x": 1 } } }, { "a": { "new": { "x": 2 } } }],
+        ["a[*].x", { "a": [{ "x": 2 }, { "x": 3 }] }, { "a": [{ "x": 1 }] }, { "a": [{ "x": 1 }, { "x": 3 }] }],
+    ]));
+}
+
+#[test]
+fn elements_are_paired_by_their_name_their_index_field_or_their_other_members() {
+    for (list, key) in [("a", "name"), ("ports", "port"), ("b", "other")] {
+        let of = |items: &[(&str, u8)]| json!({ list: items.iter().map(|(id, x)| json!({ key: id, "x": x })).collect::<Json>() });
+        let (declared, sent) = (of(&[("new", 9), ("q", 9), ("p", 9)]), of(&[("p", 1), ("q", 2)]));
+        compares(&json!([[format!("{list}[*].x"), declared, sent, of(&[("new", 9), ("q", 2), ("p", 1)])]]));
+    }
+    let [p, q, edited] = [("p", 1), ("q", 1), ("p", 2)].map(|(name, x)| json!({ "name": name, "x": x }));
+    compares(&json!([
+        ["a[\"p\"].x", { "a": [q, edited] }, { "a": [p] }, { "a": [q, p] }],
+        ["a[\"p\"]", { "a": [q] }, { "a": [p, q] }, { "a": [q, p] }],
+        ["a[\"p\"]", { "a": [p, q] }, { "a": [q] }, { "a": [q] }],
+        ["a[1]", { "a": [7, 8] }, { "a": [1, 2] }, { "a": [7, 2] }],
+    ]));
+}
+
+#[test]
+fn an_observation_hides_ignored_changes_with_their_outputs_and_shows_the_others() {
+    let echo = Stored::Plain(json!({ "a": 1, "b": 1, "size": 1 }));
+    let seen = |live: Json| ignoring(&["a"]).as_answered(Some(&schema()), &live.into(), &echo).comparable();
+    assert_eq!(seen(json!({ "a": 2, "b": 2, "size": 2 })), json!({ "a": 1, "b": 2, "size": 1 }));
+    assert_eq!(seen(json!({ "a": 1, "b": 1, "size": 2 })), json!({ "a": 1, "b": 1, "size": 2 }));
+}
+
+#[test]
+fn a_guard_accepts_changes_to_ignored_values_only() {
+    let (ignored, sent) = (ignoring(&["a[\"x y\"]"]), Stored::Plain(json!({ "a": { "x y": 1 }, "b": 1 })));
+    let baseline = Some(ignored.baseline(&sent, &sent));
+    let guard = Guard::Unchanged {
+        native_id: "id".into(),
+        generation: Default::default(),
+        baseline: baseline.clone(),
+    };
+    let holds =
+        |live: Json| IgnoredChanges::of_guard(&guard).map(|it| it.baseline(&live.into(), &sent)) == baseline;
+    assert!(holds(json!({ "a": { "x y": 2 }, "b": 1, "size": 2 })));
+    assert!(!holds(json!({ "a": { "x y": 1 }, "b": 2 })));
+}
+
+#[test]
+fn an_update_gets_the_live_values_and_keeps_those_that_no_read_shows() {
+    let mut sent = Stored::Plain(json!({ "a": 1, "b": 1, "login": { "user": "a", "token": 1, "key": "k" } }));
+    let key = Path::of(["login", "key"]);
+    sent.replace_plain(&key, |it| StoredLeaf::Digest(digest_of(&InstanceKey::from_bytes([7; 32]), &it)));
+    let ignored = ignoring(&["a", "login"]);
+    let (merged, _) =
+        ignored.with_live(&schema(), &sent, &json!({ "b": 2, "login": { "user": "b" } }).into());
+    assert_eq!(
+        merged.masked(),
+        json!({ "b": 1, "login": { "user": "b", "token": 1, "key": { "no_echo": true } } })
+    );
+    assert_eq!(ignored.secrets_in(&schema(), &merged), [key]);
+}

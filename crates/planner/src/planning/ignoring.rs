@@ -1,0 +1,98 @@
+//! Plans a resource with `ignoreChanges`. The rule itself is [`IgnoredChanges`](crate::IgnoredChanges).
+
+use super::case::Case;
+use super::cause::declaration_place;
+use super::declare::Change;
+use super::draft::Draft;
+use super::request_index::{RequestIndex, Seen};
+use crate::change::{Bag, Subject, Verdict, judge};
+use formwork_model::{Certainty, Diagnostic, DiagnosticCode, Object, Ownership, PatchOp, Planned, Stored};
+
+/// The observations that have ignored changes, without those, each with the index of its node.
+pub(super) fn quiet_observations(world: &RequestIndex<'_>) -> Vec<(usize, Stored)> {
+    let quiet = world.nodes.iter().enumerate().filter_map(|(at, node)| {
+        let ignored = node.ignored.as_ref()?;
+        let (object, seen) = world.row_object(node.row?)?;
+        let quiet = (*seen != object.echo)
+            .then(|| ignored.as_answered(world.kind(node.kind).schema(), seen, &object.echo))?;
+        (quiet != *seen).then_some((at, quiet))
+    });
+    quiet.collect()
+}
+
+impl<'a> RequestIndex<'a> {
+    /// Plans with [`quiet_observations`] from here on, so references do not see the ignored changes either.
+    pub(super) fn observe_quietly(&mut self, quiet: &'a [(usize, Stored)]) {
+        for (at, properties) in quiet {
+            let Some(row) = self.nodes[*at].row else { continue };
+            if let Seen::Present(live) = std::mem::replace(&mut self.seen[row], Seen::Present(properties)) {
+                self.nodes[*at].live = Some(live);
+            }
+        }
+    }
+}
+
+impl<'a> Case<'_, 'a> {
+    /// The observed properties, with the ignored changes.
+    pub(super) fn live(&self) -> Option<&'a Stored> {
+        self.observed().map(|observed| self.node.live.unwrap_or(observed))
+    }
+
+    /// The declared properties with the ignored values as they were last sent; `None` if nothing is ignored.
+    pub(super) fn as_sent(&self, declared: &Bag<'_>, object: &Object) -> Option<Bag<'a>> {
+        let ignored = self.node.ignored.as_ref()?;
+        Some(Bag::owning(&ignored.planned_as_sent(self.schema, &declared.to_planned(), &object.sent)))
+    }
+
+    /// The change rule, apart from the ignored paths.
+    pub(super) fn judge(&self, subject: &Subject<'_>, declared: &Bag<'_>) -> Verdict {
+        match self.as_sent(declared, subject.object) {
+            Some(compared) => judge(subject, &compared),
+            None => judge(subject, declared),
+        }
+    }
+
+    /// The properties of an update as its provider would be sent them now.
+    pub(super) fn as_updated(&self, declared: Planned, object: &Object) -> Planned {
+        let Some(ignored) = &self.node.ignored else { return declared };
+        let as_sent = ignored.planned_as_sent(self.schema, &declared, &object.sent);
+        ignored.merged(self.schema, &as_sent, self.live().unwrap_or(&object.echo)).0
+    }
+
+    /// Gives a replacement the declared values, and returns the changes that this adds to its patch.
+    pub(super) fn stop_ignoring(&self, change: &mut Change<'a>, patch: &[PatchOp]) -> Vec<PatchOp> {
+        let Some(declared) = change.declared.take() else { return Vec::new() };
+        change.bag = declared;
+        let subject = Subject {
+            schema: self.schema,
+            capabilities: self.capabilities,
+            ownership: Ownership::DeclaredOnly,
+            object: change.object,
+            observed: self.live(),
+            certainty: Certainty::Certain,
+        };
+        let (Verdict::Update { patch: all }
+        | Verdict::Replace { patch: all, .. }
+        | Verdict::Undetermined { patch: all, .. }) = judge(&subject, &change.bag)
+        else {
+            return Vec::new();
+        };
+        let is_new = |it: &PatchOp| {
+            patch.iter().all(|known| known.path.segments().first() != it.path.segments().first())
+        };
+        all.into_iter().filter(is_new).map(|it| PatchOp { drift: false, immutable: false, ..it }).collect()
+    }
+}
+
+impl Draft<'_, '_> {
+    /// Rejects `ignoreChanges` on a data source, which has no changes of its own.
+    pub(super) fn refuse_ignoring(&mut self, case: &Case<'_, '_>) {
+        if case.node.ignored.is_some() {
+            let resource = case.resource();
+            let text = format!("`{}` is a data source, so it has no changes to ignore", resource.label);
+            let error = Diagnostic::error(DiagnosticCode::InvalidValue, resource.path.clone(), text);
+            self.found
+                .push(error.at(declaration_place(self.world, resource)).hint("remove the ignored paths"));
+        }
+    }
+}
