@@ -22,6 +22,7 @@ mod input_files;
 mod instance_key;
 mod interrupt;
 mod language;
+mod network;
 mod outbound;
 mod parameters;
 mod pkl;
