@@ -222,6 +222,7 @@ impl ResourcePlugin for KubernetesPlugin {
             let (of, sent) = (Type::named(&request.resource_type)?, request.desired_properties.expose());
             let identity = Identity::parse(of, &request.native_id)?;
             let mut declared = Declared::new(of, sent, &request.secret_paths)?;
+            declared.keep(sent, &request.kept_paths);
             let session = self.open(context, &request.target_config).await?;
             let live =
                 calls::update(&session, context, &identity, &request.prior_properties, &mut declared).await;

@@ -63,6 +63,21 @@ pub(crate) trait LocalType: Send + Sync {
     /// `NOT_FOUND` if it is gone.
     fn update(&self, site: &Site, id: &str, desired: &Json) -> Result<Object, Fault>;
 
+    /// Like [`update`](Self::update), but leaves the secrets at some paths as they are. Only a file can have a secret that
+    /// was changed outside.
+    ///
+    /// # Errors
+    /// `NOT_FOUND` if it is gone.
+    fn update_keeping(
+        &self,
+        site: &Site,
+        id: &str,
+        desired: &Json,
+        _kept: &[formwork_model::Path],
+    ) -> Result<Object, Fault> {
+        self.update(site, id, desired)
+    }
+
     /// Deletes an object, if it is there.
     fn delete(&self, site: &Site, id: &str) -> Result<(), Fault>;
 

@@ -231,12 +231,13 @@ impl ResourcePlugin for LocalPlugin {
     }
 
     async fn update(&self, _: &CallContext, request: UpdateRequest) -> Result<ProgressResult, PluginError> {
-        let UpdateRequest { resource_type, native_id, desired_properties, target_config, .. } = request;
+        let UpdateRequest { resource_type, native_id, desired_properties, target_config, kept_paths, .. } =
+            request;
         let changing = self.changing.clone();
         let act = move |found: &dyn LocalType, site: &Site| {
             let _alone = alone(&changing, &native_id);
             site.root.remove_leftovers(native_id.as_str());
-            found.update(site, native_id.as_str(), desired_properties.expose())
+            found.update_keeping(site, native_id.as_str(), desired_properties.expose(), &kept_paths)
         };
         let outcome = self.at(&resource_type, target_config, act).await?;
         Ok(progress(Operation::Update, outcome))

@@ -7,7 +7,7 @@ use crate::id::Id;
 use crate::kinds::{KINDS, Kind, kind};
 use crate::listing::{self, Page};
 use crate::pool::Pools;
-use crate::properties::Change;
+use crate::properties::{Change, without_kept};
 use crate::review::review;
 use crate::session::Doubt;
 use crate::target::Target;
@@ -267,7 +267,8 @@ impl ResourcePlugin for PostgresPlugin {
         let made = self.within(context, &request.target_config, |call| async move {
             let kind = kind(request.resource_type.as_str())?;
             let id = Id::parse(&request.native_id, kind.parts())?;
-            let change = Change::new(request.desired_properties.expose(), request.patch_document.expose());
+            let desired = without_kept(&request.desired_properties, &request.kept_paths);
+            let change = Change::new(desired.expose(), request.patch_document.expose());
             let (after, properties) = call.update(kind, &id, &request.prior_properties, &change).await?;
             // An id may have been imported in another spelling, which stays unless the object was renamed.
             let native_id = if after == id.native() { request.native_id.clone() } else { after };

@@ -1,7 +1,7 @@
 //! Declared properties, read strictly.
 
 use crate::failure::Failure;
-use formwork_model::Json;
+use formwork_model::{Json, Path, Secret};
 use serde::de::DeserializeOwned;
 use std::collections::BTreeSet;
 
@@ -33,6 +33,15 @@ impl<'a> Change<'a> {
     pub(crate) fn wanted<T>(&self, name: &str, declared: Option<T>, default: T) -> Option<T> {
         declared.or_else(|| self.removed.contains(name).then_some(default))
     }
+}
+
+/// The desired properties without the password if that is kept. One that is not declared stays as it is.
+pub(crate) fn without_kept(desired: &Secret<Json>, kept: &[Path]) -> Secret<Json> {
+    let mut desired = desired.expose().clone();
+    if let Some(members) = desired.as_object_mut().filter(|_| kept.contains(&Path::of(["password"]))) {
+        members.shift_remove("password");
+    }
+    Secret::new(desired)
 }
 
 /// Reads declared properties; what no property is called is refused.

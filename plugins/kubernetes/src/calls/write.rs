@@ -106,6 +106,7 @@ pub(crate) async fn update(
     loop {
         let outcome = async {
             let found = updatable(session, identity, declared).await?;
+            declared.take_kept_from(&found.live);
             let prior = manifest_of(identity.of, prior);
             if let Some(entries) = released(&found.live, &prior, &declared.manifest) {
                 set_managers(session, identity, &found, &entries).await?;

@@ -28,6 +28,8 @@ pub(crate) struct Declared {
     pub(crate) manifest: Json,
     /// Knows the secrets in the manifest, which the server's messages can quote.
     pub(crate) secrets: Redactor,
+    /// The paths in the manifest whose live values an update keeps.
+    pub(super) kept: Vec<Path>,
 }
 
 impl Declared {
@@ -59,7 +61,7 @@ impl Declared {
         if is_secret(&manifest) {
             encode_secret(&mut manifest, &mut secrets)?;
         }
-        let mut declared = Self { identity, manifest, secrets };
+        let mut declared = Self { identity, manifest, secrets, kept: Vec::new() };
         if properties[WAIT_FOR_READY] == false {
             declared.annotate(WAIT_ANNOTATION, "false");
         }

@@ -6,6 +6,7 @@ mod defaults;
 mod field_path;
 mod fields;
 mod identity;
+mod kept;
 mod projection;
 mod quantity;
 mod readiness;

@@ -66,6 +66,21 @@ pub(crate) struct Entry {
     pub(crate) kind: Kind,
 }
 
+impl Found {
+    /// Gives the file attributes, and leaves its content alone.
+    pub(crate) fn set(self, attributes: Attributes, path: &FilePath) -> Result<(), Fault> {
+        let failed = |errno| Fault::system(errno, format_args!("set the mode and owner of `{path}`"));
+        let descriptor = OwnedFd::from(self.file);
+        // Another link may be outside the root.
+        if rustix::fs::fstat(&descriptor).map_err(failed)?.st_nlink > 1 {
+            return Err(Fault::invalid(format!(
+                "`{path}` has other hard links, whose mode and owner would change too"
+            )));
+        }
+        attributes.apply(&descriptor).map_err(failed)
+    }
+}
+
 impl Status {
     fn of(stat: &Stat) -> Self {
         let kind = match FileType::from_raw_mode(stat.st_mode) {

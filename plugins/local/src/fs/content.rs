@@ -36,9 +36,9 @@ pub(super) struct Content {
 }
 
 impl Spelling {
-    const ALL: [Self; 3] = [Self::Text, Self::Base64, Self::Secret];
+    pub(super) const ALL: [Self; 3] = [Self::Text, Self::Base64, Self::Secret];
 
-    fn property(self) -> &'static str {
+    pub(super) fn property(self) -> &'static str {
         match self {
             Self::Text => "content",
             Self::Base64 => "contentBase64",

@@ -11,7 +11,7 @@ use crate::confined::{Attributes, FilePath, Found, Kind, Status};
 use crate::fault::Fault;
 use crate::fields::{self, Extent, Fields};
 use crate::local_type::{LocalType, Object, Page, Site, View};
-use formwork_model::{ClientToken, Json, TypeAbilities, TypeCapabilities};
+use formwork_model::{ClientToken, Json, Path, TypeAbilities, TypeCapabilities};
 use formwork_plugin::{ListResult, PropertyProblem};
 use serde_json::Map;
 
@@ -118,6 +118,30 @@ impl LocalType for FileType {
         Spellings::new(&site.root).around(&path, &content, || {
             parent.replace_file(path.name(), content.bytes.expose(), attributes)
         })?;
+        Self::object(site, &path, properties)
+    }
+
+    fn update_keeping(
+        &self,
+        site: &Site,
+        id: &str,
+        properties: &Json,
+        kept: &[Path],
+    ) -> Result<Object, Fault> {
+        // An update lacks the content only if that is ignored and no longer has the declared form.
+        let mut names = Spelling::ALL.map(Spelling::property).into_iter();
+        if names.any(|name| properties.get(name).is_some() && !kept.contains(&Path::of([name]))) {
+            return self.update(site, id, properties);
+        }
+        let (_, found) = Self::find(site, id)?.ok_or_else(|| gone("file", id))?;
+        let mut others = properties.as_object().cloned().unwrap_or_default();
+        others.retain(|name, _| Spelling::ALL.iter().all(|spelling| spelling.property() != name));
+        let (path, attributes) = fields::read("a file", &others.into(), |fields: &mut Fields<'_>| {
+            let (path, attributes) = (location(fields), attributes(fields, Needed::Read));
+            Some((path?, attributes))
+        })?;
+        unmoved(&path, id)?;
+        found.set(attributes, &path)?;
         Self::object(site, &path, properties)
     }
 

@@ -1,0 +1,71 @@
+//! Secrets whose changes are ignored. An apply sets every field that it has, so it gets their live values.
+
+use super::{Declared, Type, is_secret, items};
+use crate::kinds::EXTRA_FIELDS;
+use formwork_model::{Json, Path, Segment};
+
+impl Declared {
+    /// Notes the paths of the declared `properties` whose live values stay.
+    pub(crate) fn keep(&mut self, properties: &Json, kept: &[Path]) {
+        for path in kept {
+            match path.segments() {
+                // The manifest has the entries of both fields in `data`.
+                [Segment::Key(field), rest @ ..]
+                    if is_secret(&self.manifest) && ["data", "stringData"].contains(&&**field) =>
+                {
+                    let data = Path::of(["data"]);
+                    match properties[&**field].as_object().filter(|_| rest.is_empty()) {
+                        Some(entries) => self.kept.extend(entries.keys().map(|key| data.key(key.as_str()))),
+                        None => self.kept.push(data.join(&rest.iter().cloned().collect())),
+                    }
+                }
+                [Segment::Key(field), rest @ ..]
+                    if matches!(self.identity.of, Type::Custom)
+                        && **field == *EXTRA_FIELDS
+                        && !rest.is_empty() =>
+                {
+                    self.kept.push(rest.iter().cloned().collect());
+                }
+                _ => self.kept.push(path.clone()),
+            }
+        }
+    }
+
+    /// Puts the live values of the kept paths into the manifest.
+    pub(crate) fn take_kept_from(&mut self, live: &Json) {
+        for path in &self.kept {
+            copy(path.segments(), live, &mut self.manifest, &mut |value| self.secrets.add_json(value));
+        }
+    }
+}
+
+fn copy(segments: &[Segment], live: &Json, manifest: &mut Json, conceal: &mut dyn FnMut(&Json)) {
+    match (segments, manifest) {
+        ([], manifest) => {
+            conceal(live);
+            manifest.clone_from(live);
+        }
+        ([Segment::Key(name)], Json::Object(members)) if live[&**name].is_null() => {
+            members.shift_remove(&**name);
+        }
+        ([Segment::Key(name), rest @ ..], Json::Object(members)) => {
+            let (live, is_new) = (&live[&**name], !members.contains_key(&**name));
+            if !(is_new && live.is_null()) {
+                let member = members.entry(&**name).or_insert_with(|| Json::Object(serde_json::Map::new()));
+                copy(rest, live, member, conceal);
+            }
+        }
+        ([Segment::Index(index), rest @ ..], Json::Array(declared)) => {
+            let Some(item) = declared.get_mut(*index) else { return };
+            // Others may have added items before it.
+            let partner = match item.get("name") {
+                Some(name) => items(live).iter().find(|it| it["name"] == *name),
+                None => live.get(*index),
+            };
+            if let Some(partner) = partner {
+                copy(rest, partner, item, conceal);
+            }
+        }
+        _ => {}
+    }
+}
