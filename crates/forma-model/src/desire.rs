@@ -3,9 +3,9 @@
 use crate::Annotations;
 use crate::forma::{Forma, Resource, Target};
 use formwork_model::{
-    Catalog, DeletionPolicy, Desired, Expr, ExprLeaf, Json, Matching, Mode, OnFailure, Ownership, Path,
-    PlanOverrides, ProjectId, ResourceDesired, Secret, StackDesired, StackId, StackKey, TARGET_STACK,
-    TARGET_TYPE, TypeRules, sha256_hex, target_stack,
+    Catalog, DeletionPolicy, Desired, Expr, ExprLeaf, Json, Lifecycle, Matching, Mode, OnFailure, Ownership,
+    Part, Path, PlanOverrides, ProjectId, ResourceDesired, Secret, StackDesired, StackId, StackKey,
+    TARGET_STACK, TARGET_TYPE, TypeRules, sha256_hex, target_stack,
 };
 use indexmap::IndexMap;
 use std::collections::BTreeMap;
@@ -127,7 +127,7 @@ fn resource_desired(resource: &Resource, catalog: &dyn Catalog) -> ResourceDesir
     let (properties, annotations) = guarded(resource.properties.clone(), &resource.type_name, catalog);
     let annotations =
         Annotations { group: resource.group.clone(), replace_order: resource.replace_order, ..annotations };
-    ResourceDesired {
+    let mut desired = ResourceDesired {
         label: resource.label.clone(),
         alias: resource.alias.clone(),
         type_name: resource.type_name.clone(),
@@ -144,7 +144,27 @@ fn resource_desired(resource: &Resource, catalog: &dyn Catalog) -> ResourceDesir
             unordered: true,
             ..PlanOverrides::default()
         },
+    };
+    if !resource.lifecycle.is_empty() {
+        let lifecycle = without_implied(resource.lifecycle.clone(), &desired.properties);
+        desired.set_lifecycle(lifecycle, catalog.get(&resource.type_name).as_deref());
     }
+    desired
+}
+
+/// The options without the dependencies that the properties refer to anyway. A row's other dependencies are then known to
+/// supply no value, so that their replacement changes nothing.
+fn without_implied(mut lifecycle: Lifecycle, properties: &Expr) -> Lifecycle {
+    properties.for_each_leaf(&mut |_, leaf| match leaf {
+        ExprLeaf::Ref(reference) => lifecycle.depends_on.retain(|on| *on != reference.to),
+        ExprLeaf::Template(parts) => {
+            lifecycle
+                .depends_on
+                .retain(|on| !parts.iter().any(|it| matches!(it, Part::Ref(it) if it.to == *on)));
+        }
+        ExprLeaf::Once(_) | ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => {}
+    });
+    lifecycle
 }
 
 /// Returns the path of a resource's properties in the source map.

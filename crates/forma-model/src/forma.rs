@@ -307,6 +307,8 @@ pub struct Resource {
     pub safeguards: Safeguards,
     /// The existing object that it imports.
     pub import_id: Option<NativeId>,
+    /// Its `dependsOn` and `ignoreChanges`.
+    pub lifecycle: formwork_model::Lifecycle,
     /// Its properties by the keys that the provider knows.
     pub properties: Expr,
     /// The schema of its type, shared by all resources of a class.

@@ -52,6 +52,18 @@ impl Envelope {
         !matches!(self.type_name.as_deref(), Some(STACK | TARGET | POLICY))
     }
 
+    /// The reference to the whole resource; `None` unless it names a resource and its type.
+    pub fn of_whole_resource(self) -> Option<Self> {
+        let is_platforms = platform::has(platform::type_name(self.type_name.as_deref()?));
+        let property = is_platforms.then(|| platform::ID.into());
+        (self.is_of_resource() && self.label.is_some()).then_some(Self {
+            property,
+            json: None,
+            is_opaque: false,
+            ..self
+        })
+    }
+
     /// Converts it to a [`Ref`]. Set the stack of its resource first.
     ///
     /// # Errors

@@ -91,6 +91,7 @@ fn resource(number: usize) -> FoundResource {
         group: None,
         alias: None,
         replace_order: None,
+        lifecycle: formwork_model::Lifecycle::default(),
         deletion_policy: formwork_model::DeletionPolicy::Delete,
         properties: Observed::object(properties),
     }

@@ -35,6 +35,7 @@ static FILES: &[(&str, &str)] = files! {
     "internal/instants.pkl"
     "internal/library.pkl"
     "internal/lookups.pkl"
+    "internal/options.pkl"
     "internal/properties.pkl"
     "internal/render.pkl"
     "internal/shapes.pkl"

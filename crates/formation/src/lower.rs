@@ -9,7 +9,7 @@ use crate::template::{Declaration, Template, resources_path};
 use crate::walk::{Meaning, Names, Spot, Value, Walk, output_ref};
 use formwork_model::{
     Catalog, CheckContext, Dependency, Desired, Diagnostic, DiagnosticCode, Diagnostics, EdgeKind, Expr,
-    ExprLeaf, Label, Matching, Mode, NativeId, OnFailure, Ownership, Path, PlanOverrides, Ref,
+    ExprLeaf, Label, Lifecycle, Matching, Mode, NativeId, OnFailure, Ownership, Path, PlanOverrides, Ref,
     ResourceDesired, Secret, Segment, StackDesired, StackId, StackKey, Suggest, Visibility,
 };
 use indexmap::IndexMap;
@@ -152,7 +152,7 @@ impl<'a> Lowering<'a> {
             kind: EdgeKind::Dependency,
             path: path.clone(),
         });
-        ResourceDesired {
+        let mut resource = ResourceDesired {
             label: label.clone(),
             alias: item.value["alias"].as_str().map(Label::from),
             type_name: declaration.type_name.clone(),
@@ -165,7 +165,13 @@ impl<'a> Lowering<'a> {
             path,
             properties_path,
             handling: PlanOverrides::default(),
+        };
+        if !declaration.ignore_changes.is_empty() {
+            let info = self.types.get(&declaration.type_name);
+            let lifecycle = Lifecycle::new(Vec::new(), declaration.ignore_changes.clone());
+            resource.set_lifecycle(lifecycle, info.as_ref().map(|info| &*info.rules));
         }
+        resource
     }
 
     /// The properties, with what is a credential by its place made a secret (INV-9).

@@ -108,6 +108,11 @@ fn resource(types: &[&str], rules: &[Json]) -> Json {
                 "type": "array",
                 "items": { "type": "string" },
             },
+            "ignore_changes": {
+                "description": "Paths of properties whose changes are ignored once the object exists, or `all`.",
+                "type": "array",
+                "items": { "type": "string" },
+            },
             "deletion_policy": {
                 "description": "What becomes of the object when it is no longer declared: it is deleted, it outlives its declaration, or deleting and replacing it are refused.",
                 "enum": DELETION_POLICIES,

@@ -46,6 +46,8 @@ pub(crate) struct Declaration {
     pub(crate) target: Option<(Label, Path)>,
     /// Explicit dependencies on resources that exist, and where each is declared.
     pub(crate) depends_on: Vec<(Label, Path)>,
+    /// The paths whose changes it ignores.
+    pub(crate) ignore_changes: Vec<formwork_model::PathPattern>,
     /// Resources that its properties refer to, and where.
     pub(crate) refers_to: Vec<(Label, Path)>,
     /// Whether a parameter stands in its properties: what it comes to is known only when values

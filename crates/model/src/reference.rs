@@ -67,6 +67,11 @@ pub enum Visibility {
 }
 
 impl Ref {
+    /// A reference to the whole of something, which is its native id.
+    pub fn to(to: RefTarget) -> Self {
+        Self { to, path: RefPath::NativeId, json: None, visibility: Visibility::Clear }
+    }
+
     /// A reference to the native id of a resource in the same stack, as a template's `ref` writes it.
     pub fn native_id(label: impl Into<Label>) -> Self {
         Self {

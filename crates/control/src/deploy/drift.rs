@@ -2,10 +2,11 @@
 
 use super::Deployer;
 use formwork_model::{
-    Action, Catalog as _, Json, NativeId, Object, Observation, Patch, Path, Place, Row, Step, Stored,
+    Action, Catalog as _, Json, Lifecycle, NativeId, Observation, Patch, Path, Place, Row, Step, Stored,
     Timestamp, TypeName, Unabsorbed,
 };
-use formwork_planner::{drift, observed_as_declared, unabsorbed};
+use formwork_planner::{IgnoredChanges, drift, observed_as_declared, unabsorbed};
+use std::borrow::Cow;
 use std::sync::Arc;
 
 /// An object that drifted, or could not be read.
@@ -50,17 +51,56 @@ pub struct DriftChange {
 }
 
 impl Deployer {
+    /// An observation of a row's object without some ignored changes.
+    pub(crate) fn quietly<'o>(
+        &self,
+        ignored: Option<&IgnoredChanges>,
+        row: &Row,
+        seen: &'o Observation,
+    ) -> Cow<'o, Observation> {
+        let (Some(ignored), Some(object)) = (ignored, &row.current) else { return Cow::Borrowed(seen) };
+        let mut seen = seen.clone();
+        if let Observation::Present { properties, .. } = &mut seen {
+            let rules = self.catalog.get(&object.type_name);
+            *properties =
+                ignored.as_answered(rules.as_ref().map(|it| &**it.schema()), properties, &object.echo);
+        }
+        Cow::Owned(seen)
+    }
+
+    /// An observation without the changes that a step ignores. A path counts from the plan that adds it.
+    pub(super) fn quietly_for<'o>(
+        &self,
+        step: &Step,
+        row: &Row,
+        seen: &'o Observation,
+    ) -> Cow<'o, Observation> {
+        let of_provider = || {
+            let paths = step.after.as_ref()?.at(&Path::of([Lifecycle::PROPERTY]))?;
+            let rules = self.catalog.get(&step.type_name)?;
+            IgnoredChanges::of_provider(&paths.masked()).filter(|_| Lifecycle::is_left_to_provider(&*rules))
+        };
+        self.quietly(IgnoredChanges::of(step.metadata.as_ref()).or_else(of_provider).as_ref(), row, seen)
+    }
+
     /// The drift of a step's object that its declaration does not already contain, if any.
     pub(crate) fn unabsorbed(&self, step: &Step, row: &Row, observation: &Observation) -> Option<Unabsorbed> {
         let (object, declared) = (row.current.as_ref()?, step.after.as_ref()?);
+        if !step.action.has_effect() || object.type_name != step.type_name {
+            return None;
+        }
+        let observation = &*self.quietly_for(step, row, observation);
         match observation {
-            _ if !step.action.has_effect() || object.type_name != step.type_name => None,
             Observation::Failed { .. } => None,
             Observation::Gone { .. } => Some(Unabsorbed::Gone),
             Observation::Present { properties, .. } => {
                 let rules = self.catalog.get(&object.type_name)?;
                 let as_declared = rules.abilities().plans.then(|| observed_as_declared(object, properties));
                 let seen = as_declared.as_ref().unwrap_or(properties);
+                // A replacement has the declared values at ignored paths, which need no edit.
+                let ignored = IgnoredChanges::of(step.metadata.as_ref());
+                let compared = ignored.map(|it| it.planned_as_sent(rules.schema(), declared, &object.sent));
+                let declared = compared.as_ref().unwrap_or(declared);
                 let mut open = unabsorbed(rules.schema(), rules.capabilities(), object, seen, declared);
                 if let (Some(_), Action::Update, Patch::Final(patch)) =
                     (&as_declared, &step.action, &step.patch)
@@ -84,9 +124,7 @@ impl Deployer {
         reverted: &[Arc<str>],
     ) -> Option<ResourceDrift> {
         let found = match observation {
-            Observation::Present { properties, .. } => {
-                self.changed(row.current.as_ref()?, properties, reverted)?
-            }
+            Observation::Present { properties, .. } => self.changed(row, properties, reverted)?,
             Observation::Gone { .. } => DriftFound::Gone,
             Observation::Failed { message, .. } => DriftFound::Unreadable(message.clone()),
         };
@@ -102,7 +140,7 @@ impl Deployer {
     ) -> Option<ResourceDrift> {
         let object = row.current.as_ref()?;
         let as_applied =
-            object.observed.as_ref().filter(|(seen, _)| self.changed(object, seen, reverted).is_none());
+            object.observed.as_ref().filter(|(seen, _)| self.changed(row, seen, reverted).is_none());
         Some(ResourceDrift {
             logical_id: row.label.to_string(),
             resource_type: object.type_name.clone(),
@@ -114,10 +152,14 @@ impl Deployer {
         })
     }
 
-    fn changed(&self, object: &Object, live: &Stored, reverted: &[Arc<str>]) -> Option<DriftFound> {
+    fn changed(&self, row: &Row, live: &Stored, reverted: &[Arc<str>]) -> Option<DriftFound> {
+        let object = row.current.as_ref()?;
         let Some(rules) = self.catalog.get(&object.type_name) else {
             return Some(DriftFound::Unreadable(format!("The type '{}' is not known.", object.type_name)));
         };
+        let ignored = IgnoredChanges::of(row.metadata.as_ref());
+        let quiet = ignored.map(|it| it.as_answered(Some(&**rules.schema()), live, &object.echo));
+        let live = quiet.as_ref().unwrap_or(live);
         let as_declared = rules.abilities().plans.then(|| observed_as_declared(object, live));
         let seen = as_declared.as_ref().unwrap_or(live);
         let declared = drift(rules.schema(), rules.capabilities(), object, seen, Some(&object.sent));

@@ -7,7 +7,7 @@ use formwork_engine::{AskRequest, FreshPrivate, Share};
 use formwork_model::{
     Catalog as _, DriftedProperty, Observation, Patch, ProjectId, Row, RowId, Step, TARGET_TYPE,
 };
-use formwork_planner::UndeclaredChanges;
+use formwork_planner::{IgnoredChanges, UndeclaredChanges};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
@@ -96,6 +96,9 @@ impl Deployer {
             return None;
         };
         let rules = self.catalog.get(&object.type_name).filter(|rules| rules.abilities().plans)?;
+        let ignored = IgnoredChanges::of(row.metadata.as_ref());
+        let quiet = ignored.map(|it| it.as_answered(Some(&**rules.schema()), properties, &object.echo));
+        let properties = quiet.as_ref().unwrap_or(properties);
         let changes = UndeclaredChanges::of(rules.schema(), rules.capabilities(), object, properties)?;
         Some(inspect(&changes))
     }

@@ -6,7 +6,7 @@
 use super::FormaPlanner;
 use super::address::{Address, find};
 use super::plan::FormaPlanInput;
-use super::selection::{partial_plan, referred_by};
+use super::selection::{as_references, partial_plan, referred_by};
 use crate::ControlError;
 use crate::deploy::ResourceKey;
 use formwork_forma_model::{Selection, stack_id};
@@ -171,9 +171,11 @@ fn with_dependents(desired: &Desired, mut keys: BTreeSet<ResourceKey>) -> BTreeS
     let mut dependents: BTreeMap<ResourceKey, Vec<ResourceKey>> = BTreeMap::new();
     for (key, resource) in declared(desired) {
         let mut add = |on| dependents.entry(on).or_default().push(key.clone());
-        referred_by(&resource.properties, &mut |stack, type_name, label| {
-            add((stack_id(project, stack), type_name.clone(), label.clone()));
-        });
+        for value in [&resource.properties, &as_references(resource.dependencies().map(|(on, _)| on))] {
+            referred_by(value, &mut |stack, type_name, label| {
+                add((stack_id(project, stack), type_name.clone(), label.clone()));
+            });
+        }
         if let Some(target) = &resource.target {
             add((target_stack(project), TARGET_TYPE.into(), target.as_str().into()));
         }

@@ -8,8 +8,8 @@ use crate::ControlError;
 use formwork_forma_model::extract::{Observed, ObservedLeaf, ObservedPart};
 use formwork_forma_model::{Annotations, stack_id};
 use formwork_model::{
-    Expr, ExprLeaf, Json, Part, Path, PlanOverrides, ProjectId, Ref, RefPath, RefTarget, ResourceDesired,
-    Row, RowId, StackKey, TargetRev, Visibility,
+    Expr, ExprLeaf, Json, Lifecycle, Part, Path, PlanOverrides, ProjectId, Ref, RefPath, RefTarget,
+    ResourceDesired, Row, RowId, StackKey, TargetRev, Visibility,
 };
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -47,6 +47,7 @@ impl FormaStacks {
         let Some(object) = &row.current else { return Ok(None) };
         let has_target = object.target != TargetRev::default();
         let path = Path::of(["rows", row.id.as_str()]);
+        let metadata = self.lifecycle_of(project, row, known).await?.put_into(row.declared_metadata());
         Ok(Some(ResourceDesired {
             label: row.label.clone(),
             alias: None,
@@ -56,11 +57,45 @@ impl FormaStacks {
             import: None,
             depends_on: Vec::new(),
             deletion_policy: object.deletion_policy,
-            metadata: row.declared_metadata(),
+            metadata,
             properties_path: path.key("properties"),
             path,
             handling: PlanOverrides { follows: Some(row.id.clone()), ..PlanOverrides::default() },
         }))
+    }
+
+    /// A row's options, with the current labels and stacks of its dependencies.
+    pub(crate) async fn lifecycle_of<'r>(
+        &self,
+        project: &ProjectId,
+        row: &'r Row,
+        known: &mut Rows<'r>,
+    ) -> Result<Lifecycle, ControlError> {
+        let mut lifecycle = Lifecycle::of(row.metadata.as_ref());
+        if lifecycle.depends_on.is_empty() {
+            return Ok(lifecycle);
+        }
+        let mut references = Vec::new();
+        self.properties_of(project, row, known).await?.for_each_leaf(&mut |_, leaf| {
+            each_reference(&mut leaf.clone(), |reference, _| references.push(reference.clone()));
+        });
+        let referred: Vec<&Row> = row.references.iter().filter_map(|id| Some(&**known.get(id)?)).collect();
+        let dependencies = std::mem::take(&mut lifecycle.depends_on).into_iter().map(Ref::to);
+        let (current, outdated): (Vec<Ref>, Vec<Ref>) =
+            dependencies.partition(|it| is_current(it, &referred));
+        // An outdated name means a row of its type that nothing else accounts for.
+        for row in referred {
+            let is_alike = |it: &Ref| matches!(&it.to, RefTarget::Resource { type_name: Some(name), .. } if *name == row.type_name);
+            if outdated.iter().any(is_alike) && !references.iter().chain(&current).any(|it| names(it, row)) {
+                lifecycle.depends_on.push(RefTarget::Resource {
+                    stack: Some(StackKey::new(project.clone(), self.name_of_stack(&row.stack).await?)),
+                    type_name: Some(row.type_name.clone()),
+                    label: row.label.clone(),
+                });
+            }
+        }
+        lifecycle.depends_on.extend(current.into_iter().map(|it| it.to));
+        Ok(lifecycle)
     }
 
     /// A row's properties as they were declared, with references updated to the current labels and stacks.

@@ -7,10 +7,10 @@ use super::plan::FormaPlanInput;
 use crate::ControlError;
 use formwork_forma_model::{Annotations, stack_id};
 use formwork_model::{
-    Catalog as _, Diagnostic, DiagnosticCode, Expr, Json, Observation, Ownership, ResourceDesired, Row,
-    Segment, Stored,
+    Catalog as _, Diagnostic, DiagnosticCode, Expr, Json, Lifecycle, Observation, Ownership, ResourceDesired,
+    Row, Segment, Stored,
 };
-use formwork_planner::{Import, ImportKey};
+use formwork_planner::{IgnoredChanges, Import, ImportKey};
 use indexmap::IndexMap;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -46,11 +46,20 @@ impl FormaPlanner {
                 };
                 let Some(row) = row else { continue };
                 let before = expression(&self.stacks.properties_of(&desired.project, row, &mut known).await?);
-                for name in self.fill_in(resource, row, &before, observed.get(&row.id)) {
+                // A patch adds to the options, as it does to every list.
+                let mut lifecycle = self.stacks.lifecycle_of(&desired.project, row, &mut known).await?;
+                let own = Lifecycle::of(resource.metadata.as_ref());
+                lifecycle.depends_on.extend(own.depends_on);
+                lifecycle.ignore_changes.extend(own.ignore_changes);
+                let ignored = IgnoredChanges::of(lifecycle.put_into(None).as_ref());
+                let seen =
+                    observed.get(&row.id).map(|seen| self.deployer.quietly(ignored.as_ref(), row, seen));
+                for name in self.fill_in(resource, row, &before, seen.as_deref()) {
                     warnings.push(
                         kept_drift_warning(resource, &name).at(desired.source_map.place(&resource.path)),
                     );
                 }
+                resource.set_lifecycle(lifecycle, None);
             }
         }
         Ok(warnings)

@@ -473,16 +473,16 @@ pub(crate) fn referred(desired: &Desired) -> KnownStacks {
     if !declared.contains(&targets) {
         known.insert(targets, target_stack(&desired.project));
     }
+    let mut add = |to: &RefTarget| {
+        if let RefTarget::Resource { stack: Some(key), .. } = to
+            && !declared.contains(key)
+        {
+            known.insert(key.clone(), stack_id(&desired.project, &key.name));
+        }
+    };
     for resource in desired.stacks.iter().flat_map(|stack| &stack.resources) {
-        resource.properties.for_each_leaf(&mut |_, leaf| {
-            each_ref(leaf, &mut |reference| {
-                if let RefTarget::Resource { stack: Some(key), .. } = &reference.to
-                    && !declared.contains(key)
-                {
-                    known.insert(key.clone(), stack_id(&desired.project, &key.name));
-                }
-            });
-        });
+        resource.properties.for_each_leaf(&mut |_, leaf| each_ref(leaf, &mut |reference| add(&reference.to)));
+        resource.dependencies().for_each(|(on, _)| add(&on));
     }
     known
 }

@@ -5,7 +5,8 @@ use crate::ControlError;
 use crate::deploy::each_ref;
 use formwork_forma_model::{Forma, Resource};
 use formwork_model::{
-    Desired, Diagnostic, DiagnosticCode, ErrorCode, Expr, Label, Mode, Path, RefTarget, TypeName,
+    Desired, Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Label, Mode, Path, Ref, RefTarget,
+    TypeName,
 };
 use std::collections::{BTreeSet, HashMap};
 
@@ -30,6 +31,11 @@ pub(super) fn referred_by(value: &Expr, visit: &mut dyn FnMut(&str, &TypeName, &
             }
         });
     });
+}
+
+/// Dependencies as a list of references.
+pub(super) fn as_references(dependencies: impl Iterator<Item = RefTarget>) -> Expr {
+    Expr::array(dependencies.map(|on| Expr::Leaf(ExprLeaf::Ref(Ref::to(on)))).collect())
 }
 
 /// The part of a forma that `--only` selects: the named resources, those of `--replace`, and the resources and targets
@@ -60,6 +66,7 @@ pub(super) fn narrowed(forma: &Forma) -> Result<Option<Forma>, ControlError> {
         let resource = &forma.resources[at];
         let mut found = Vec::new();
         referred(&resource.properties, &mut found);
+        referred(&as_references(resource.lifecycle.depends_on.iter().cloned()), &mut found);
         if targets.insert(&resource.target) {
             let target = forma.targets.iter().filter(|it| it.label == resource.target);
             target.for_each(|it| referred(&it.config, &mut found));

@@ -6,10 +6,10 @@ use crate::forma::FormaPlanner;
 use crate::forma::plan::{FormaPlanInput, referred};
 use crate::services::Services;
 use crate::{ControlError, Principal, TypeCatalog, access};
-use formwork_forma_model::{DesireRequest, Forma, desired};
+use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_model::{
-    Action, BoundRef, Desired, EdgeKind, InputLeaf, InputPart, Mode, OnFailure, Plan, ProjectId, Row, RowRef,
-    Step, StepId, TARGET_TYPE, is_target_stack, target_stack,
+    Action, BoundRef, Desired, EdgeKind, InputLeaf, InputPart, Lifecycle, Mode, OnFailure, Plan, ProjectId,
+    RefTarget, Row, RowRef, Step, StepId, TARGET_TYPE, is_target_stack, target_stack,
 };
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
@@ -162,11 +162,23 @@ fn graph(plan: &Plan) -> FormaGraph {
     let place: BTreeMap<StepId, usize> = made.iter().enumerate().map(|(at, step)| (step.id, at)).collect();
     let of_row: BTreeMap<&RowRef, usize> =
         made.iter().enumerate().map(|(at, step)| (&step.row, at)).collect();
+    let named: BTreeMap<_, usize> = made
+        .iter()
+        .enumerate()
+        .map(|(at, it)| ((it.stack.clone(), it.type_name.clone(), it.label.clone()), at))
+        .collect();
     let mut edges: BTreeMap<(usize, usize), FormaEdgeKind> = BTreeMap::new();
     for (from, step) in made.iter().enumerate() {
         for (to, kind) in references(plan, step, &of_row) {
             let known = edges.entry((from, to)).or_insert(kind);
             *known = kind.max(*known);
+        }
+        for on in Lifecycle::dependencies_in(step.metadata.as_ref()) {
+            if let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } = on
+                && let Some(to) = named.get(&(stack_id(&plan.project, &stack.name), type_name, label))
+            {
+                edges.entry((from, *to)).or_insert(FormaEdgeKind::Dependency);
+            }
         }
         for to in step.after_steps.iter().filter_map(|id| place.get(id)) {
             // An ordering without a reference: the step's target, or a child of a runtime dependency.
@@ -238,7 +250,7 @@ mod tests {
     }
 
     fn to(row: u32) -> BoundRef {
-        let to = formwork_model::RefTarget::Resource { stack: None, type_name: None, label: "x".into() };
+        let to = RefTarget::Resource { stack: None, type_name: None, label: "x".into() };
         let path = RefPath::NativeId;
         let visibility = Visibility::default();
         BoundRef { row: RowRef::New(row), reference: Ref { to, path, json: None, visibility }.into() }

@@ -6,6 +6,7 @@
 mod architecture;
 mod contents;
 mod effects;
+mod lifecycle;
 mod locks;
 mod neighbours;
 mod one_owner;

@@ -166,6 +166,8 @@ pub struct FoundResource {
     pub replace_order: Option<ReplaceOrder>,
     /// Whether it is protected or retained.
     pub deletion_policy: DeletionPolicy,
+    /// Its `dependsOn` and `ignoreChanges`.
+    pub lifecycle: formwork_model::Lifecycle,
     /// Its properties by the keys that the provider knows.
     pub properties: Observed,
 }

@@ -12,7 +12,9 @@ use crate::forma::{Description, Forma, Named, Policy, Resource, Stack, Target, T
 use crate::implied::changed_at;
 use crate::references::{self, Envelope};
 use crate::{Safeguards, Selection, secret};
-use formwork_model::{Expr, ExprLeaf, Json, Path, ProjectId, Ref, ReplaceOrder, TypeName};
+use formwork_model::{
+    Expr, ExprLeaf, Json, Lifecycle, Path, PathPattern, ProjectId, Ref, ReplaceOrder, TypeName,
+};
 use indexmap::IndexMap;
 use serde::Deserialize;
 use std::collections::HashMap;
@@ -55,7 +57,7 @@ struct Document {
     #[serde(default)]
     policies: Vec<Json>,
     #[serde(default)]
-    schemas: HashMap<String, Schema>,
+    schemas: SharedSchemas,
     #[serde(default)]
     resources: Vec<DeclaredResource>,
     /// The labels of stacks that must already exist.
@@ -73,6 +75,15 @@ struct Document {
     source_inputs: Option<crate::SourceInputs>,
     #[serde(default)]
     lookups: Vec<crate::Lookup>,
+}
+
+#[derive(Default, Deserialize)]
+struct SharedSchemas {
+    /// A text in the place of a schema. It makes an older server refuse a forma whose options it would not see.
+    #[serde(rename = "$requires")]
+    _requires: Option<String>,
+    #[serde(flatten)]
+    by_type: HashMap<String, Schema>,
 }
 
 #[derive(Deserialize)]
@@ -126,6 +137,10 @@ struct DeclaredResource {
     protect: Option<bool>,
     retain: Option<bool>,
     import_id: Option<String>,
+    #[serde(default)]
+    depends_on: Vec<Json>,
+    #[serde(default)]
+    ignore_changes: Vec<String>,
     schema: Option<Schema>,
     #[serde(default)]
     properties: Json,
@@ -167,7 +182,7 @@ fn from_document(document: Document, project: &ProjectId) -> Result<Forma, WireE
     };
     let known_stacks = known(document.known_stacks, 0);
     let known_targets = known(document.known_targets, known_stacks.len());
-    let mut reader = Reader { project, shared: document.schemas, known: HashMap::new() };
+    let mut reader = Reader { project, shared: document.schemas.by_type, known: HashMap::new() };
     let resources = document.resources.into_iter().enumerate();
     let targets = document.targets.into_iter().enumerate();
     let policies = document.policies.into_iter().enumerate();
@@ -256,7 +271,9 @@ impl Reader<'_> {
                 properties = changed_at(properties, &keys, &secret);
             }
         }
+        let lifecycle = self.lifecycle(&resource.depends_on, &resource.ignore_changes, &path)?;
         Ok(Resource {
+            lifecycle,
             label: resource.label.into(),
             type_name: schema.type_name.clone(),
             stack: resource.stack,
@@ -270,6 +287,29 @@ impl Reader<'_> {
             schema,
             path,
         })
+    }
+
+    /// The options of the resource at a path.
+    fn lifecycle(
+        &self,
+        dependencies: &[Json],
+        ignored: &[String],
+        path: &Path,
+    ) -> Result<Lifecycle, WireError> {
+        let wrong = |key: &str, message| WireError::Value { path: path.key(key).to_string(), message };
+        let dependency = |json: &Json| {
+            let envelope =
+                Envelope::read(json).and_then(Envelope::of_whole_resource).filter(|it| it.stack.is_some());
+            let envelope =
+                envelope.ok_or_else(|| "each must refer to a resource, with its type and stack".to_owned());
+            envelope.and_then(|it| self.reference(&it)).map(|it| it.to).map_err(|why| wrong("DependsOn", why))
+        };
+        let pattern = |text: &String| {
+            text.parse::<PathPattern>()
+                .map_err(|problem| wrong("IgnoreChanges", format!("`{text}` {problem}")))
+        };
+        let dependencies = dependencies.iter().map(dependency).collect::<Result<_, _>>()?;
+        Ok(Lifecycle::new(dependencies, ignored.iter().map(pattern).collect::<Result<_, _>>()?))
     }
 
     /// Returns the schema of a resource. Equal schemas are shared.

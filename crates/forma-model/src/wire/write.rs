@@ -4,7 +4,7 @@
 
 use crate::forma::{Forma, Resource, Target};
 use crate::{frames, references};
-use formwork_model::{Expr, ExprLeaf, Formula, Json, Part, Visibility};
+use formwork_model::{Expr, ExprLeaf, Formula, Json, Part, Ref, Visibility};
 use indexmap::IndexMap;
 use serde_json::{Map, json};
 use std::borrow::Cow;
@@ -54,6 +54,10 @@ fn written(forma: &Forma, secrets: Secrets) -> Json {
             schemas.insert(name.to_owned(), json!(resource.schema.schema));
         }
     }
+    if secrets == Secrets::Clear && forma.resources.iter().any(|it| !it.lifecycle.is_empty()) {
+        schemas
+            .insert("$requires".to_owned(), json!("a newer Formwork, for `dependsOn` and `ignoreChanges`"));
+    }
     let known = |list: &[crate::Named]| list.iter().map(|named| json!(named.label)).collect::<Vec<_>>();
     present([
         (
@@ -80,6 +84,11 @@ fn written(forma: &Forma, secrets: Secrets) -> Json {
 fn outputs(outputs: &IndexMap<Arc<str>, Expr>, secrets: Secrets) -> Json {
     let members = outputs.iter().map(|(name, it)| (name.to_string(), value(it, secrets)));
     if outputs.is_empty() { Json::Null } else { Json::Object(members.collect()) }
+}
+
+/// Null if there are none.
+fn listed(items: impl ExactSizeIterator<Item = Json>) -> Json {
+    if items.len() == 0 { Json::Null } else { items.collect() }
 }
 
 fn present<const N: usize>(members: [(&str, Json); N]) -> Json {
@@ -119,6 +128,11 @@ fn resource(resource: &Resource, secrets: Secrets) -> Json {
         ("Protect", json!(resource.safeguards.protect)),
         ("Retain", json!(resource.safeguards.retain)),
         ("ImportId", json!(resource.import_id)),
+        (
+            "DependsOn",
+            listed(resource.lifecycle.depends_on.iter().map(|on| references::envelope(&Ref::to(on.clone())))),
+        ),
+        ("IgnoreChanges", listed(resource.lifecycle.ignore_changes.iter().map(|it| it.to_string().into()))),
         ("Managed", json!(true)),
         ("Properties", value(&properties, secrets)),
     ])

@@ -3,9 +3,10 @@
 use super::Stop;
 use crate::TypeSchema;
 use crate::extract::{FieldHint, Schema};
-use formwork_model::TypeName;
+use formwork_model::{PathPattern, TypeName};
 use indexmap::IndexMap;
 use pkl_core::{ClassHandle, Handle, Session, View, from_tree};
+use std::cell::RefCell;
 use std::collections::HashMap;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -42,7 +43,18 @@ pub(super) struct ClassPlan {
     /// The properties that are sent, in order.
     pub(super) fields: Vec<Field>,
     /// The plan's Pkl object.
-    value: Handle,
+    pub(super) value: Handle,
+    /// The names of options that the class declares for a purpose of its own.
+    taken_options: Vec<String>,
+    /// The paths of `ignoreChanges` that were translated already.
+    pub(super) ignored_paths: RefCell<HashMap<Arc<str>, PathPattern>>,
+}
+
+impl ClassPlan {
+    /// Whether the property of this name is Formwork's option.
+    pub(super) fn has_option(&self, name: &str) -> bool {
+        self.taken_options.iter().all(|taken| taken != name)
+    }
 }
 
 /// A property that is sent.
@@ -55,6 +67,8 @@ pub(super) struct Field {
     pub(super) opaque: bool,
     /// Whether there must be a value.
     pub(super) required: bool,
+    /// Whether it is a `dependsOn` whose resources are sent as references.
+    pub(super) takes_resources: bool,
     /// The transformation that is applied before its value is sent.
     pub(super) shaping: Option<Shaping>,
     /// Its `formae.FieldHint`.
@@ -151,7 +165,13 @@ impl Classes {
         let catalog = self.catalog.ok_or_else(|| Stop::unexpected("catalogOf"))?;
         let of = session.class_value(class);
         let value = session.call_method(catalog, "plan", &[of])?;
-        let plan = Rc::new(ClassPlan { fields: fields(session, value)?, value });
+        let taken_options = match session.find_property(value, "takenOptions")? {
+            Some(names) => from_tree(&session.export(names)?).map_err(Stop::shape("takenOptions"))?,
+            // A project's older copy of the `formae` package has no such options.
+            None => ["dependsOn", "ignoreChanges", "formwork"].map(str::to_owned).into(),
+        };
+        let fields = fields(session, value)?;
+        let plan = Rc::new(ClassPlan { fields, value, taken_options, ignored_paths: RefCell::default() });
         self.plans.insert(class, Rc::clone(&plan));
         Ok(plan)
     }
@@ -230,11 +250,14 @@ fn field(session: &mut Session<'_, '_>, field: Handle) -> Result<Field, Stop> {
         View::Null => None,
         _ => Some(Shaping { transformation, condition: session.property(hint, "outputCondition")? }),
     };
+    let takes_resources =
+        session.find_property(field, "takesResources")?.is_some() && flag(session, field, "takesResources")?;
     Ok(Field {
         name: text(session, name)?,
         key: text(session, key)?,
         opaque: flag(session, hint, "opaque")?,
         required: flag(session, hint, "required")?,
+        takes_resources: shaping.is_none() && takes_resources,
         shaping,
         hint,
     })

@@ -8,6 +8,7 @@ mod classes;
 mod contents;
 mod hints;
 mod leaks;
+mod lifecycle;
 mod options;
 mod references;
 mod report;

@@ -41,7 +41,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// The label of a reference to a stack or target; `None` if there is none.
-    fn label_of(&mut self, resource: Handle, property: &str) -> Result<Option<Arc<str>>, Stop> {
+    pub(super) fn label_of(&mut self, resource: Handle, property: &str) -> Result<Option<Arc<str>>, Stop> {
         let reference = self.session.property(resource, property)?;
         if matches!(self.session.view(reference)?, View::Null) {
             return Ok(None);
@@ -71,6 +71,9 @@ impl Walk<'_, '_, '_> {
         let options = self.recovered(options, found.span)?.unwrap_or_default();
         // The planner looks up the source location of an import under this key.
         nodes.extend(options.import_node.map(|own| ("import", own)));
+        let lifecycle = self.lifecycle(found.value, found.class, found.span);
+        let (lifecycle, dependencies) = self.recovered(lifecycle, found.span)?.unwrap_or_default();
+        nodes.extend(dependencies.map(|own| ("DependsOn", own)));
         let group = self.session.property(found.value, "group");
         let group = self.evaluated(group, found.span)?;
         let alias = self.session.property(found.value, "alias");
@@ -108,6 +111,7 @@ impl Walk<'_, '_, '_> {
             }),
             safeguards: options.safeguards,
             import_id: options.import_id,
+            lifecycle,
             properties,
             schema,
             path: Path::of(["Resources"]).index(index),

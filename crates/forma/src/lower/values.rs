@@ -245,7 +245,12 @@ impl Walk<'_, '_, '_> {
             let value = self.session.property(object, &field.name);
             let Some(value) = self.evaluated(value, within.span)? else { continue };
             let mistakes = self.found.error_count();
-            let Some(mut lowered) = self.shaped(value, field.shaping, within)? else {
+            let lowered = if field.takes_resources {
+                self.dependencies_as_value(value, within)
+            } else {
+                self.shaped(value, field.shaping, within)
+            };
+            let Some(mut lowered) = lowered? else {
                 // A value that failed to evaluate has already been reported, so do not also call it missing.
                 if field.required && self.found.error_count() == mistakes {
                     self.missing(field, at);

@@ -2,6 +2,7 @@
 
 mod aliases;
 mod constraints;
+mod ignore_changes;
 mod names;
 mod outputs;
 mod parameters;

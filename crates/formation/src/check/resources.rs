@@ -14,8 +14,17 @@ use std::sync::Arc;
 
 /// The values of `deletion_policy`, which applies when an object is no longer declared.
 pub(crate) const DELETION_POLICIES: [&str; 3] = ["delete", "retain", "protect"];
-const RESOURCE_KEYS: [&str; 8] =
-    ["type", "target", "properties", "depends_on", "deletion_policy", "metadata", "import", "alias"];
+const RESOURCE_KEYS: [&str; 9] = [
+    "type",
+    "target",
+    "properties",
+    "depends_on",
+    "deletion_policy",
+    "metadata",
+    "import",
+    "alias",
+    "ignore_changes",
+];
 
 /// The longest id that can be imported, in bytes.
 pub(crate) const LONGEST_ID: usize = 1024;
@@ -57,7 +66,7 @@ impl Checker<'_> {
             self.error(item.span(), DiagnosticCode::WrongType, path, message);
             return None;
         }
-        let [type_name, target, properties, depends_on, deletion_policy, _, import, _] =
+        let [type_name, target, properties, depends_on, deletion_policy, metadata, import, _, ignore_changes] =
             self.sections("resource", item, &path, &RESOURCE_KEYS);
         let info = self.resource_type(item, type_name, &path);
         let (refers_to, parametrised) = if let Some(properties) = properties {
@@ -75,9 +84,18 @@ impl Checker<'_> {
         if let Some(import) = import {
             self.import(import, &path, labels);
         }
+        let ignore_changes = self.ignore_changes(ignore_changes, metadata, &path, info.as_deref());
         let target = self.target(item, target, &path, labels, info.as_deref());
         let type_name = info?.schema.type_name.clone();
-        Some(Declaration { type_name, deletion_policy, target, depends_on, refers_to, parametrised })
+        Some(Declaration {
+            type_name,
+            deletion_policy,
+            target,
+            depends_on,
+            ignore_changes,
+            refers_to,
+            parametrised,
+        })
     }
 
     fn resource_type(

@@ -157,6 +157,7 @@ fn resource(
         group: None,
         alias: None,
         replace_order: None,
+        lifecycle: formwork_model::Lifecycle::default(),
         deletion_policy: DeletionPolicy::default(),
         properties: Observed::Plain(properties),
     })

@@ -127,7 +127,7 @@ impl Writer<'_> {
             Shape::Number => format!("{} | formae.Resolvable", self.base("Number")),
             Shape::Bool => format!("{} | formae.Resolvable", self.base("Boolean")),
             Shape::Any => self.base("Any"),
-            Shape::Reference => "formae.Resolvable".to_owned(),
+            Shape::Reference => "formae.Dependency".to_owned(),
             Shape::List(element) | Shape::Set(element) => {
                 format!("{}<{}>", self.base("Listing"), self.alternatives(element, is_secret))
             }

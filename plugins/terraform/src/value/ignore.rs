@@ -1,29 +1,36 @@
-//! `ignoreChanges`: paths whose prior value replaces the declared one.
+//! `ignoreChanges`: paths whose prior value replaces the declared one. Formwork leaves this to the bridge, which alone has
+//! an object's whole state.
 
 use super::{Value, nested};
 use crate::schema::{Attribute, Block, NestedBlock, Nesting};
-use formwork_model::Segment;
-
-/// The path that stands for every attribute.
-const ALL: &str = "all";
+use formwork_model::{PathPattern, Segment, Selector, Suggest};
 
 /// The paths that a declaration ignores, with the provider's names.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Ignored {
     all: bool,
-    paths: Vec<Vec<Segment>>,
+    paths: Vec<Vec<Selector>>,
 }
 
 impl Ignored {
     /// Adds a path such as `tags.Owner`, `tags["a.b"]` or `healthCheck.path`. The error says what is wrong with it.
     pub(crate) fn add(&mut self, block: &Block, text: &str) -> Result<(), String> {
-        if text == ALL && member_name(block, ALL).is_none() {
+        let pattern = text.parse::<PathPattern>().map_err(|problem| problem.to_string())?;
+        if pattern.selectors().is_empty() || text == PathPattern::ALL && member_name(block, text).is_none() {
             self.all = true;
-            return Ok(());
+        } else {
+            self.paths.push(resolve(block, pattern.selectors())?);
         }
-        let segments = parse(text).ok_or("is not a path like `tags.Owner` or `rule[0].port`")?;
-        self.paths.push(resolve(block, &segments)?);
         Ok(())
+    }
+
+    /// The ignored paths in a value, without wildcards.
+    fn paths_in(&self, value: &Value) -> Vec<Vec<Segment>> {
+        let mut found = Vec::new();
+        for path in &self.paths {
+            expand(path, value, &mut Vec::new(), &mut found);
+        }
+        found
     }
 
     /// The configuration with the prior values at the ignored paths.
@@ -34,7 +41,7 @@ impl Ignored {
         let mut config = config.clone();
         if !self.paths.is_empty() {
             let prior = without(block, prior, |attribute| !attribute.is_settable());
-            for path in &self.paths {
+            for path in &self.paths_in(&config) {
                 restore(&mut config, &prior, path, Some(block));
             }
         }
@@ -47,32 +54,34 @@ impl Ignored {
         if self.all {
             return planned.clone_from(prior);
         }
-        for path in &self.paths {
+        for path in &self.paths_in(planned) {
             restore(planned, prior, path, Some(block));
         }
     }
 }
 
-fn parse(text: &str) -> Option<Vec<Segment>> {
-    let mut segments = Vec::new();
-    let mut rest = text;
-    while !rest.is_empty() {
-        if let Some(quoted) = rest.strip_prefix("[\"") {
-            let (key, after) = quoted.split_once("\"]")?;
-            segments.push(Segment::Key(key.into()));
-            rest = after;
-        } else if let Some(bracketed) = rest.strip_prefix('[') {
-            let (index, after) = bracketed.split_once(']')?;
-            segments.push(Segment::Index(index.parse().ok()?));
-            rest = after;
-        } else {
-            let name = if segments.is_empty() { rest } else { rest.strip_prefix('.')? };
-            let (key, after) = name.split_at(name.find(['.', '[']).unwrap_or(name.len()));
-            segments.push(Segment::Key(Some(key).filter(|key| !key.is_empty())?.into()));
-            rest = after;
+/// The paths that selectors lead to in a value.
+fn expand(selectors: &[Selector], value: &Value, path: &mut Vec<Segment>, found: &mut Vec<Vec<Segment>>) {
+    let Some((first, rest)) = selectors.split_first() else { return found.push(path.clone()) };
+    let elements = || value.elements().iter().enumerate();
+    let steps: Vec<(Segment, &Value)> = match first {
+        Selector::Index(index) => vec![(Segment::Index(*index), value.at(*index))],
+        Selector::Key(name) if !value.elements().is_empty() => {
+            let named = elements()
+                .filter(|(_, it)| matches!(it.get("name").plain(), Value::String(own) if **own == **name));
+            named.map(|(index, it)| (Segment::Index(index), it)).collect()
         }
+        Selector::Name(name) | Selector::Key(name) => vec![(Segment::Key(name.clone()), value.get(name))],
+        Selector::Each => {
+            let members = value.members().map(|(name, it)| (Segment::Key(name.as_str().into()), it));
+            members.chain(elements().map(|(index, it)| (Segment::Index(index), it))).collect()
+        }
+    };
+    for (segment, within) in steps {
+        path.push(segment);
+        expand(rest, within, path, found);
+        path.pop();
     }
-    Some(segments).filter(|segments| !segments.is_empty())
 }
 
 /// The member that the provider's name, or its spelling in Pkl, refers to.
@@ -83,12 +92,18 @@ fn member_name<'b>(block: &'b Block, written: &str) -> Option<&'b String> {
 }
 
 /// Translates names, and adds the index that a block of at most one element has in the provider's value.
-fn resolve(block: &Block, segments: &[Segment]) -> Result<Vec<Segment>, String> {
-    let Some((first, rest)) = segments.split_first() else { return Ok(Vec::new()) };
-    let Segment::Key(written) = first else { return Err("has an index where a name is expected".to_owned()) };
-    let name =
-        member_name(block, written).ok_or_else(|| format!("names `{written}`, which is not an attribute"))?;
-    let mut path = vec![Segment::Key(name.as_str().into())];
+fn resolve(block: &Block, selectors: &[Selector]) -> Result<Vec<Selector>, String> {
+    let Some((first, rest)) = selectors.split_first() else { return Ok(Vec::new()) };
+    let (Selector::Name(written) | Selector::Key(written)) = first else {
+        return Err("has an index where a name is expected".to_owned());
+    };
+    let name = member_name(block, written).ok_or_else(|| {
+        let names = block.attributes.keys().chain(block.blocks.keys()).map(String::as_str);
+        let hint =
+            Suggest::default().hint(written, names).map(|hint| format!("; {hint}")).unwrap_or_default();
+        format!("names `{written}`, which is not an attribute{hint}")
+    })?;
+    let mut path = vec![Selector::Name(name.as_str().into())];
     let Some(inner) = nested(block, name).filter(|_| !rest.is_empty()) else {
         return Ok([&path, rest].concat());
     };
@@ -99,9 +114,12 @@ fn resolve(block: &Block, segments: &[Segment]) -> Result<Vec<Segment>, String> 
                 "leads into the set `{name}`, whose elements have no position; ignore the whole set"
             ));
         }
-        (Nesting::Map, element) | (_, element @ Segment::Index(_)) => (Some(element.clone()), &rest[1..]),
-        _ if inner.is_one_object() => (Some(Segment::Index(0)), rest),
-        _ => return Err(format!("needs an index after `{name}`")),
+        (Nesting::Map, element) | (_, element @ (Selector::Index(_) | Selector::Each)) => {
+            (Some(element.clone()), &rest[1..])
+        }
+        _ if inner.is_one_object() => (Some(Selector::Index(0)), rest),
+        (_, element @ Selector::Key(_)) => (Some(element.clone()), &rest[1..]),
+        (_, Selector::Name(_)) => (Some(Selector::Each), rest),
     };
     path.extend(element);
     path.extend(resolve(&inner.block, rest)?);

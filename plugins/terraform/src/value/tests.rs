@@ -177,7 +177,14 @@ fn ignored_paths_take_their_prior_values() {
         ignoring(&["tags[\"a.b\"]", "health_check"], json!({})),
         Ok(json!({"tags": {"a.b": "1"}, "health_check": {"port": 1}}))
     );
-    for path in ["", "tags..a", "steps.port", "rules[0].port", "steps[x]"] {
+    let steps = |ports: [u8; 2]| json!({"steps": ports.map(|port| json!({"port": port}))});
+    for path in ["steps[*].port", "steps.port"] {
+        let mut ignored = Ignored::default();
+        ignored.add(&block(false), path).expect(path);
+        let kept = ignored.apply(&block(false), &value(&steps([1, 2])), &value(&steps([3, 4])));
+        assert_eq!(shown(&kept), steps([1, 2]), "{path}");
+    }
+    for path in ["", "tags..a", "steps.prot", "rules[0].port", "steps[x]"] {
         assert!(ignoring(&[path], json!({})).is_err(), "{path}");
     }
 }

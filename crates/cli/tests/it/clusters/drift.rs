@@ -13,6 +13,7 @@ super::on_each_version!(
     an_adopted_secret_loses_a_removed_key,
     an_adoption_leaves_the_fields_of_others,
     an_item_whose_key_was_edited_is_reverted_or_absorbed,
+    ignored_fields_and_secret_keys_survive_an_update,
 );
 
 fn the_servers_spelling_of_a_quantity_is_no_change(project: &Project) {
@@ -154,4 +155,33 @@ fn what_a_webhook_adds_is_no_drift(project: &Project) {
         assert_eq!(live["metadata"]["labels"]["injected"], "true");
         project.assert_plans_nothing();
     }
+}
+
+fn ignored_fields_and_secret_keys_survive_an_update(project: &Project) {
+    let declare = |release: u8, ignored: &str| {
+        let web = deployment(
+            &format!("waitForReady = false; ignoreChanges {{ {ignored} }}"),
+            &format!("replicas = 0; minReadySeconds = {release}"),
+            &format!("image = \"web:{release}\""),
+        );
+        project.declare(&format!(
+            r#"{web}
+            new Secret.Secret {{
+              label = "a"; metadata {{ name = "a"; namespace = "<NS>" }}; ignoreChanges {{ "stringData.token" }}
+              stringData {{ ["token"] = "canary-{release}"; ["user"] = "user-{release}" }}
+            }}"#
+        ));
+    };
+    declare(1, "");
+    project.apply().ok();
+    project.kubectl("scale deployment/web --replicas=2");
+    project.kubectl("set image deployment/web web=web:hotfix");
+    project.kubectl(r#"patch secret a --patch {"stringData":{"token":"rotated"}}"#);
+    declare(2, r##""spec.replicas"; #"spec.template.spec.containers["web"].image"#"##);
+    project.apply().ok();
+    let web = project.get("deployment/web");
+    let live = json!([web["spec"]["replicas"], web["spec"]["minReadySeconds"], container(&web)["image"]]);
+    assert_eq!(live, json!([2, 2, "web:hotfix"]));
+    assert_eq!(project.get("secret/a")["data"], json!({"token": "cm90YXRlZA==", "user": "dXNlci0y"}));
+    project.assert_plans_nothing();
 }

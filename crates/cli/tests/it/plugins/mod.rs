@@ -24,6 +24,7 @@ mod init;
 mod install;
 mod kubernetes_schema;
 mod library;
+mod lifecycle;
 mod locks;
 #[cfg(feature = "terraform")]
 mod lookups;

@@ -7,8 +7,8 @@ pub use properties::PropertyChange;
 
 use super::StackConventions;
 use formwork_model::{
-    Action, Catalog, DeletionPolicy, Json, Observation, Path, Plan, Row, RowRef, Segment, Step, StepId,
-    TargetName,
+    Action, Catalog, DeletionPolicy, Json, Lifecycle, Observation, Path, Plan, Row, RowRef, Segment, Step,
+    StepId, TargetName,
 };
 use formwork_planner::PartialText;
 use std::collections::{BTreeMap, BTreeSet};
@@ -129,8 +129,14 @@ fn settings(
     changes.extend(PropertyChange::between("deletion policy", before, after));
     let stored = row.declared_metadata();
     let metadata = [stored.as_ref(), step.metadata.as_ref()];
-    let [before, after] = metadata.map(|it| conventions.shown_metadata(&step.stack, it?));
+    let [before, after] =
+        metadata.map(|it| conventions.shown_metadata(&step.stack, &Lifecycle::taken_from(it.cloned())?));
     changes.extend(PropertyChange::between("metadata", before, after));
+    let [before, after] = metadata.map(|it| {
+        let paths = Lifecycle::ignored_in(it);
+        (!paths.is_empty()).then(|| paths.iter().map(ToString::to_string).collect::<Json>())
+    });
+    changes.extend(PropertyChange::between("ignored changes", before, after));
     // If the object changes, in this step or the next, the diff of its properties shows how they are declared.
     let next = plan.step(StepId(step.id.0 + 1)).filter(|next| next.row == step.row);
     if step.action == Action::Record && !next.is_some_and(|next| next.action.has_effect()) {

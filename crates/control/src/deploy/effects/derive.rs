@@ -34,6 +34,9 @@ impl Deployer {
                     continue;
                 }
                 used.extend(&resource.target);
+                for (on, _) in resource.dependencies() {
+                    effects.add_reference(name, &Ref::to(on), || false);
+                }
                 resource.properties.for_each_leaf(&mut |_, leaf| {
                     each_ref(leaf, &mut |reference| {
                         let is_secret = || self.is_secret(&desired.project, &stack.id, reference, &sealed);

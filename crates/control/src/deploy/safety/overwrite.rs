@@ -112,6 +112,7 @@ impl Deployer {
         let replacing = steps.iter().position(|step| step.action == Action::Replace);
         let steps = replacing.map_or(steps, |at| &steps[at..=at]);
         let first = steps.first()?;
+        let seen = &*self.quietly_for(first, row, seen);
         let undeclared: Vec<_> = self.reverted(first, row, seen).into_iter().map(|it| it.name).collect();
         let mut drift = self.row_drift(row, seen, &undeclared)?;
         let mut is_undeclared = false;

@@ -29,8 +29,8 @@ use formwork_forma_model::extract::{
 use formwork_forma_model::versions::{Configs, SchemaLocation};
 use formwork_forma_model::{Annotations, Schemas};
 use formwork_model::{
-    DeletionPolicy, InstanceKey, Json, Path, ProjectId, Row, Stored, TargetName, WireCode, name_problem,
-    target_stack,
+    DeletionPolicy, InstanceKey, Json, Lifecycle, Path, ProjectId, Row, Stored, TargetName, WireCode,
+    name_problem, target_stack,
 };
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
@@ -229,7 +229,8 @@ impl Extractor {
             for row in &rows {
                 if row.is_live() && query.passes(&SearchableRow { stack: &label, row }) {
                     let properties = self.stacks.properties_of(project, row, &mut known).await?;
-                    match managed(&label, row, properties) {
+                    let lifecycle = self.stacks.lifecycle_of(project, row, &mut known).await?;
+                    match managed(&label, row, properties, lifecycle) {
                         Some(found) if reaped.hides(row) => {
                             material.reports.push(found.report(
                                 String::new(),
@@ -280,6 +281,7 @@ impl Extractor {
                     group: None,
                     alias: None,
                     replace_order: None,
+                    lifecycle: Lifecycle::default(),
                     deletion_policy: DeletionPolicy::Delete,
                     properties: from_stored(&doc.properties),
                 });
@@ -348,7 +350,7 @@ impl Searchable for UnmanagedDoc {
 }
 
 /// A resource as it was last applied; `None` if it has no object.
-fn managed(stack: &Arc<str>, row: &Row, properties: Observed) -> Option<FoundResource> {
+fn managed(stack: &Arc<str>, row: &Row, properties: Observed, lifecycle: Lifecycle) -> Option<FoundResource> {
     let object = row.current.as_ref()?;
     let annotations = Annotations::of_row(row);
     Some(FoundResource {
@@ -362,6 +364,7 @@ fn managed(stack: &Arc<str>, row: &Row, properties: Observed) -> Option<FoundRes
         group: annotations.group,
         alias: None,
         replace_order: annotations.replace_order,
+        lifecycle,
         deletion_policy: object.deletion_policy,
     })
 }

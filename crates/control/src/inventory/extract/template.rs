@@ -100,6 +100,7 @@ fn as_resource(target: &FoundTarget) -> FoundResource {
         group: None,
         alias: None,
         replace_order: None,
+        lifecycle: formwork_model::Lifecycle::default(),
         deletion_policy: DeletionPolicy::Delete,
         properties: Observed::object(
             [("namespace".into(), namespace), ("config".into(), target.config.clone())].into(),
@@ -122,13 +123,15 @@ struct TemplateWriter<'a> {
 /// A resource that is being rendered.
 struct Declaration<'a> {
     resource: &'a FoundResource,
-    /// The logical ids of resources whose references had to be replaced by literals or parameters.
+    /// The logical ids of its dependencies, and of resources whose references had to be replaced by literals or parameters.
     depends_on: BTreeSet<String>,
 }
 
 impl TemplateWriter<'_> {
     fn resource(&mut self, resource: &FoundResource) -> Json {
-        let mut declaration = Declaration { resource, depends_on: BTreeSet::new() };
+        let named =
+            resource.lifecycle.depends_on.iter().filter_map(|on| self.id(&Ref::to(on.clone()), resource));
+        let mut declaration = Declaration { resource, depends_on: named.collect() };
         let members =
             self.value(&resource.properties, &Path::root(), &mut declaration).and_then(|it| it.members());
         let mut properties: Map<_, _> = members
@@ -153,6 +156,10 @@ impl TemplateWriter<'_> {
         }
         if !declaration.depends_on.is_empty() {
             written["depends_on"] = json!(declaration.depends_on);
+        }
+        if !resource.lifecycle.ignore_changes.is_empty() {
+            written["ignore_changes"] =
+                resource.lifecycle.ignore_changes.iter().map(ToString::to_string).collect();
         }
         if resource.deletion_policy != DeletionPolicy::Delete {
             written["deletion_policy"] = json!(resource.deletion_policy);

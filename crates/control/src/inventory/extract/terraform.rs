@@ -256,6 +256,7 @@ fn material(
             alias: None,
             replace_order: object.instance.replace_order(),
             deletion_policy: object.instance.deletion_policy(),
+            lifecycle: formwork_model::Lifecycle::default(),
             properties: Observed::default(),
         };
         let report = |loss, message: &str| resource.report(String::new(), loss, message);

@@ -104,6 +104,7 @@ pub fn document(
         forma.resources.extend(schemas.get(found).map(|schema| crate::Resource {
             safeguards: request.safeguards_of(found),
             import_id: request.import_id_of(found).cloned(),
+            lifecycle: found.lifecycle.clone(),
             label: label.as_str().into(),
             type_name: found.type_name.clone(),
             stack: Arc::clone(stack),

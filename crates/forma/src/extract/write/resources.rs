@@ -5,7 +5,7 @@ use super::tree::{Code, Member, MemberKind};
 use super::values::{Context, Findings, Unwritable, Values};
 use super::{FoundResource, Observed, Report};
 use crate::Safeguards;
-use formwork_model::{Json, NativeId, ReplaceOrder};
+use formwork_model::{Json, Lifecycle, NativeId, Ref, ReplaceOrder};
 
 /// The reason for leaving out a resource whose type sets `extractable = false`.
 pub(super) const NOT_EXTRACTABLE: &str = "its schema marks its type as not extractable";
@@ -79,9 +79,26 @@ impl Values<'_, '_> {
             .filter_map(|(name, value)| Some(Member::from(MemberKind::Property(name.into(), value?))));
         let mut options = flags(head.safeguards);
         options.extend(head.import_id.map(|id| Member::property("importId", Code::text(id.as_str()))));
+        let mut lifecycle = Vec::new();
+        for (name, entries) in self.lifecycle(&resource.lifecycle) {
+            let is_taken = class.shape.members.iter().any(|member| member.name == name);
+            let into = if is_taken { &mut options } else { &mut lifecycle };
+            into.extend((!entries.is_empty()).then(|| MemberKind::Amended(name.into(), entries).into()));
+        }
         let has_options = !options.is_empty() && !is_own("formwork");
         let options = has_options.then(|| MemberKind::Amended("formwork".into(), options).into());
-        Ok(Code::New(name, said.chain(options).chain(body).collect()))
+        Ok(Code::New(name, said.chain(options).chain(lifecycle).chain(body).collect()))
+    }
+
+    /// The entries of `dependsOn` and `ignoreChanges`.
+    fn lifecycle(&mut self, lifecycle: &Lifecycle) -> [(&'static str, Vec<Member>); 2] {
+        let dependencies = lifecycle.depends_on.iter().map(|on| match self.referred(&Ref::to(on.clone())) {
+            Ok(written) => Member { notes: written.notes, what: MemberKind::Element(written.code) },
+            Err(why) => Member::from(MemberKind::Nothing).noted(why),
+        });
+        let paths =
+            lifecycle.ignore_changes.iter().map(|it| MemberKind::Element(Code::text(it.to_string())).into());
+        [("dependsOn", dependencies.collect()), ("ignoreChanges", paths.collect())]
     }
 }
 

@@ -113,6 +113,7 @@ impl World {
             group: it.group.clone(),
             alias: it.alias.clone(),
             replace_order: it.replace_order,
+            lifecycle: it.lifecycle.clone(),
             deletion_policy: forma.safeguards_of(it).policy(),
             properties: from_declared(&it.properties),
         };
@@ -271,6 +272,7 @@ pub(crate) fn resource(label: &str, type_name: &str, properties: Json) -> FoundR
         group: None,
         alias: None,
         replace_order: None,
+        lifecycle: formwork_model::Lifecycle::default(),
         deletion_policy: formwork_model::DeletionPolicy::Delete,
         properties: Observed::Plain(properties),
     }

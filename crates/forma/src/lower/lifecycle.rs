@@ -1,0 +1,169 @@
+//! Reads a resource's `dependsOn` and `ignoreChanges`.
+
+use super::classes::{Meaning, text};
+use super::options::OPTIONS;
+use super::values::{At, Lowered};
+use super::{Stop, Walk, node};
+use formwork_forma_model::references::Envelope;
+use formwork_model::{
+    Children, Diagnostic, DiagnosticCode, Expr, ExprLeaf, Lifecycle, Path, PathPattern, Ref, SourceNode,
+    Span, Suggest,
+};
+use indexmap::IndexMap;
+use pkl_core::{ClassHandle, Handle, View};
+use std::sync::Arc;
+
+/// How deep the lists in `dependsOn` may be nested.
+const MAX_DEPTH: usize = 16;
+
+const NOT_A_DEPENDENCY: &str = "`dependsOn` takes resources, references to resources and lists of them";
+
+/// A value and where it is written.
+type Listed = (Handle, Span);
+
+impl Walk<'_, '_, '_> {
+    /// The options of a resource, with the source locations of its dependencies if it has any.
+    pub(super) fn lifecycle(
+        &mut self,
+        resource: Handle,
+        class: ClassHandle,
+        span: Span,
+    ) -> Result<(Lifecycle, Option<SourceNode>), Stop> {
+        let plan = self.classes.plan(self.session, class)?;
+        let mut holders = [Some(resource), None];
+        if plan.has_option(OPTIONS) {
+            holders[1] = self.session.find_property(resource, OPTIONS)?;
+        }
+        let (mut dependencies, mut paths) = (Vec::new(), Vec::new());
+        for (name, found) in [("dependsOn", &mut dependencies), ("ignoreChanges", &mut paths)] {
+            for holder in holders.into_iter().skip(usize::from(!plan.has_option(name))).flatten() {
+                if let Some(value) = self.session.find_property(holder, name)? {
+                    self.flatten((value, span), 0, found)?;
+                }
+            }
+        }
+        let (mut lifecycle, mut nodes) = (Lifecycle::default(), IndexMap::new());
+        for (value, span) in dependencies {
+            let Some(Ref { to, .. }) = self.dependency(value, span)? else { continue };
+            nodes.entry(Arc::<str>::from(Lifecycle::address(&to))).or_insert_with(|| node(span));
+            lifecycle.depends_on.push(to);
+        }
+        for (value, span) in paths {
+            lifecycle.ignore_changes.extend(self.ignored_path(class, value, span)?);
+        }
+        let nodes = (!nodes.is_empty()).then(|| SourceNode {
+            span,
+            key: None,
+            children: Children::Object(nodes.into_iter().collect()),
+        });
+        Ok((lifecycle, nodes))
+    }
+
+    /// Lowers a `dependsOn` that is a property of its type, as for a Terraform provider, to a list of references.
+    pub(super) fn dependencies_as_value(&mut self, value: Handle, at: At) -> Result<Option<Lowered>, Stop> {
+        if matches!(self.session.view(value)?, View::Null) {
+            return Ok(None);
+        }
+        let mut listed = Vec::new();
+        self.flatten((value, at.span), 0, &mut listed)?;
+        let (mut values, mut nodes) = (Vec::new(), Vec::new());
+        for (value, span) in listed {
+            let class = self.session.class(value)?;
+            let lowered = if matches!(self.classes.meaning(self.session, class)?, Meaning::Resource) {
+                self.dependency(value, span)?.map(|it| Expr::Leaf(ExprLeaf::Ref(it)))
+            } else {
+                Some(self.value(value, At::new(span))?.value)
+            };
+            nodes.extend(lowered.is_some().then(|| node(span)));
+            values.extend(lowered);
+        }
+        let node = SourceNode { span: at.span, key: None, children: Children::Array(nodes) };
+        Ok(Some(Lowered { value: Expr::array(values), node }))
+    }
+
+    /// Collects the values in lists and mappings. Each has the location of its outermost entry.
+    fn flatten(&mut self, (value, span): Listed, depth: usize, into: &mut Vec<Listed>) -> Result<(), Stop> {
+        let mut parts = Vec::new();
+        match self.session.view(value)? {
+            View::Null => {}
+            _ if depth > MAX_DEPTH => {
+                let message =
+                    format!("`dependsOn` has lists that are nested more than {MAX_DEPTH} levels deep");
+                self.report(span, DiagnosticCode::InputTooLarge, message);
+            }
+            View::Items(items) => parts.extend(items.iter().map(|item| (*item, span))),
+            View::Map(entries) => parts.extend(entries.iter().map(|(_, item)| (*item, span))),
+            View::Object(object)
+                if matches!(object.kind, pkl_core::Members::Elements | pkl_core::Members::Entries) =>
+            {
+                for member in &object.members {
+                    let own = member
+                        .place
+                        .filter(|_| depth == 0)
+                        .and_then(|code| self.sources.own(self.session, code));
+                    let span = own.unwrap_or(span);
+                    let item = self.session.value_of(member);
+                    parts.extend(self.evaluated(item, span)?.map(|item| (item, span)));
+                }
+            }
+            _ => into.push((value, span)),
+        }
+        parts.into_iter().try_for_each(|part| self.flatten(part, depth + 1, into))
+    }
+
+    /// A reference to the resource that a dependency names. Returns `None`, after reporting it, if it names none.
+    fn dependency(&mut self, value: Handle, span: Span) -> Result<Option<Ref>, Stop> {
+        let class = self.session.class(value)?;
+        let (type_name, stack) = match self.classes.meaning(self.session, class)? {
+            Meaning::Resource => {
+                let schema = self.classes.schema(self.session, class)?;
+                (Some(schema.type_name.as_str().into()), self.label_of(value, "stack")?)
+            }
+            Meaning::Reference => (self.optional_text(value, "type")?, self.optional_text(value, "stack")?),
+            _ => (None, None),
+        };
+        let label = if type_name.is_some() { self.optional_text(value, "label")? } else { None };
+        let envelope = Envelope { label, type_name, stack, ..Envelope::default() }.of_whole_resource();
+        let resolved = envelope.ok_or_else(|| NOT_A_DEPENDENCY.to_owned()).and_then(|it| self.enveloped(it));
+        Ok(resolved.map_err(|message| self.report(span, DiagnosticCode::UnknownReference, message)).ok())
+    }
+
+    fn optional_text(&mut self, object: Handle, name: &str) -> Result<Option<Arc<str>>, Stop> {
+        Ok(if let View::String(text) = self.optional(object, name)? { Some(text) } else { None })
+    }
+
+    /// A path with the provider's keys. Returns `None`, after reporting it, if the class does not have it.
+    fn ignored_path(
+        &mut self,
+        class: ClassHandle,
+        path: Handle,
+        span: Span,
+    ) -> Result<Option<PathPattern>, Stop> {
+        let written = text(self.session, path)?;
+        let plan = self.classes.plan(self.session, class)?;
+        if let Some(known) = plan.ignored_paths.borrow().get(&written) {
+            return Ok(Some(known.clone()));
+        }
+        let result = self.session.call_method(plan.value, "translated", &[path])?;
+        let problem = match (self.optional_text(result, "problem")?, self.optional_text(result, "path")?) {
+            (Some(problem), _) => problem.to_string(),
+            (None, keys) => match keys.unwrap_or_default().parse::<PathPattern>() {
+                Ok(pattern) => {
+                    plan.ignored_paths.borrow_mut().insert(written, pattern.clone());
+                    return Ok(Some(pattern));
+                }
+                Err(problem) => problem.to_string(),
+            },
+        };
+        let message = format!("The path `{written}` in `ignoreChanges` {problem}");
+        let mut error = Diagnostic::error(DiagnosticCode::UnknownProperty, Path::root(), message);
+        if let (Some(unknown), View::Items(names)) =
+            (self.optional_text(result, "missing")?, self.optional(result, "names")?)
+        {
+            let names = names.iter().map(|name| text(self.session, *name)).collect::<Result<Vec<_>, _>>()?;
+            error.hint = Suggest::default().hint(&unknown, names.iter().map(|name| &**name));
+        }
+        self.push(error.at(self.place(span)));
+        Ok(None)
+    }
+}
