@@ -3,6 +3,7 @@
 
 use crate::answer::{self, CallNotMade, RawResponse, deadline_failure};
 use crate::contents::Transition;
+use crate::owning_row::OwningRow;
 use crate::patch_document::Patcher;
 use crate::place::{Misplaced, PlaceChecks};
 use crate::private::{self, PendingPrivate};
@@ -22,10 +23,9 @@ use formwork_engine_core::{
     Answer, Call, CallId, CallKind, ReadAnswer, ReadCall, SecretFill, SecretPiece, is_in_scope,
 };
 use formwork_model::{
-    ActorId, Failure, Fence, InstanceKey, Json, Label, NativeId, OperationId, Path, ProjectId, Row, RowId,
-    Secret, SecretSlots, SlotId, Step, StepId, Stored, Timestamp, TypeName, WireCode,
+    ActorId, Failure, Fence, InstanceKey, Json, NativeId, OperationId, Path, ProjectId, Row, RowId, Secret,
+    SecretSlots, SlotId, StepId, Stored, Timestamp, TypeName, WireCode,
 };
-use formwork_planner::IgnoredChanges;
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteReplacedRequest, DeleteRequest, OperationErrorCode, PluginError,
     Private, ProgressResult, ReadRequest, ReadResult, ResourcePlugin, StatusRequest, UpdateRequest,
@@ -70,25 +70,6 @@ pub(crate) struct Poll {
     /// The object that the call acts on, if known.
     pub(crate) native_id: Option<NativeId>,
     pub(crate) deadline: Timestamp,
-}
-
-/// The row that owns the object being read.
-pub(crate) struct OwningRow {
-    row: RowId,
-    label: Label,
-    /// The properties last sent for the object.
-    sent: Option<Stored>,
-    /// The paths that the step's guard leaves out.
-    ignored: Option<IgnoredChanges>,
-}
-
-impl OwningRow {
-    pub(crate) fn of(row: &Row, native_id: &NativeId, step: Option<&Step>) -> Self {
-        let object = row.current.iter().chain(&row.deposed).find(|object| object.native_id == *native_id);
-        let (sent, ignored) =
-            (object.map(|it| it.sent.clone()), step.and_then(|it| IgnoredChanges::of_guard(&it.guard)));
-        Self { row: row.id.clone(), label: row.label.clone(), sent, ignored }
-    }
 }
 
 /// A call that is ready to be made.

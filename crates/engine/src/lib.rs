@@ -29,6 +29,7 @@ mod options;
 mod outage;
 mod owner_name;
 mod owners;
+mod owning_row;
 mod patch_document;
 mod place;
 mod private;

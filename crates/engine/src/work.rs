@@ -4,10 +4,11 @@
 //! Nothing here is durable. After a crash, the recovered operation requests it all again.
 
 use crate::answer::CallNotMade;
-use crate::calls::{Calls, OwningRow, Poll, places_of};
+use crate::calls::{Calls, Poll, places_of};
 use crate::contents::Transition;
 use crate::lookup::{OwnedIds, find};
 use crate::owners::OwnerSearch;
+use crate::owning_row::OwningRow;
 use crate::read_back::ReadBack;
 use crate::secrets::provider_held::SecretSources;
 use crate::secrets::to_digests::{SecretPlaces, digest_places};

@@ -203,8 +203,17 @@ impl Walk<'_, '_, '_> {
         }
         let configs = forma.targets.iter().map(|it| (&it.config, it.path.key("Config")));
         let properties = forma.resources.iter().map(|it| (&it.properties, it.path.key("Properties")));
+        let dependency = |resource: &crate::Resource, on: &RefTarget| {
+            let path = resource.path.key("DependsOn").key(formwork_model::Lifecycle::address(on));
+            (Expr::Leaf(ExprLeaf::Ref(Ref::to(on.clone()))), path)
+        };
+        let dependencies =
+            forma.resources.iter().flat_map(|it| it.lifecycle.depends_on.iter().map(|on| dependency(it, on)));
+        let dependencies: Vec<_> = dependencies.collect();
         let mut unknown = Vec::new();
-        for (value, base) in configs.chain(properties) {
+        for (value, base) in
+            configs.chain(properties).chain(dependencies.iter().map(|(on, path)| (on, path.clone())))
+        {
             each_reference(value, &base, &mut |path, reference| {
                 let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } =
                     &reference.to

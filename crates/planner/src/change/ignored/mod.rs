@@ -58,7 +58,8 @@ impl IgnoredChanges {
     /// properties that were sent, because outputs change with the ignored values.
     pub fn baseline(&self, observed: &Stored, sent: &Stored) -> String {
         let texts: Json = self.patterns.iter().map(ToString::to_string).collect();
-        format!("{} {texts}", declared_fingerprint(&self.removed_from(observed), sent))
+        let literal = Stored::Plain(sent.comparable());
+        format!("{} {texts}", declared_fingerprint(&self.removed_from(observed), &literal))
     }
 
     /// Properties without the ignored values.

@@ -1,0 +1,23 @@
+//! The facts about a row that a read of its object needs.
+
+use formwork_model::{Label, NativeId, Row, RowId, Step, Stored};
+use formwork_planner::IgnoredChanges;
+
+/// The row that owns the object being read.
+pub(crate) struct OwningRow {
+    pub(crate) row: RowId,
+    pub(crate) label: Label,
+    /// The properties last sent for the object.
+    pub(crate) sent: Option<Stored>,
+    /// The paths that the step's guard leaves out.
+    pub(crate) ignored: Option<IgnoredChanges>,
+}
+
+impl OwningRow {
+    pub(crate) fn of(row: &Row, native_id: &NativeId, step: Option<&Step>) -> Self {
+        let object = row.current.iter().chain(&row.deposed).find(|object| object.native_id == *native_id);
+        let (sent, ignored) =
+            (object.map(|it| it.sent.clone()), step.and_then(|it| IgnoredChanges::of_guard(&it.guard)));
+        Self { row: row.id.clone(), label: row.label.clone(), sent, ignored }
+    }
+}
