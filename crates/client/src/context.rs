@@ -37,7 +37,7 @@ pub struct Context {
     /// The logins that a CI job's token was exchanged for.
     pub(crate) job_logins: crate::job_logins::JobLogins,
     /// The source of the answers to lookups.
-    pub(crate) lookups: crate::forma::Lookups,
+    pub(crate) lookups: crate::lookups::Lookups,
 }
 
 impl Context {
@@ -51,13 +51,13 @@ impl Context {
             observer,
             downloaded: Arc::default(),
             job_logins: crate::job_logins::JobLogins::default(),
-            lookups: crate::forma::Lookups::default(),
+            lookups: crate::lookups::Lookups::default(),
         }
     }
 
     /// The same context, in which formae get these answers to their lookups.
     #[must_use]
-    pub fn with_lookups(self, lookups: &crate::forma::Lookups) -> Self {
+    pub fn with_lookups(self, lookups: &crate::lookups::Lookups) -> Self {
         Self { lookups: lookups.clone(), ..self }
     }
 

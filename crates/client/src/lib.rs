@@ -15,6 +15,7 @@ pub mod error;
 pub mod files;
 pub mod forma;
 mod job_logins;
+pub mod lookups;
 mod named_state;
 pub mod packages;
 pub mod pkl;

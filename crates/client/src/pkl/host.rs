@@ -6,7 +6,7 @@ use super::{allowed, limits, readers};
 use crate::context::{Context, Notice};
 use crate::error::EvalError;
 use crate::files::normal;
-use crate::forma::LookupReader;
+use crate::lookups::LookupReader;
 use crate::project::definition::nearest_project;
 use crate::project::schemas;
 use crate::settings::effective::Effective;

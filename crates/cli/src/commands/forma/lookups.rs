@@ -3,7 +3,8 @@
 use crate::args::Global;
 use crate::error::CommandError;
 use crate::session::Session;
-use formwork_client::forma::{Evaluated, LookupOptions, Lookups};
+use formwork_client::forma::Evaluated;
+use formwork_client::lookups::{LookupOptions, Lookups};
 use formwork_client::session::Need;
 use tokio::runtime::{Builder, Handle};
 

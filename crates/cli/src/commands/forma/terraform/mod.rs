@@ -26,7 +26,8 @@ use formwork_api::{
     ExtractedForma, FormaCommand, FormaCommandKind, FormaMode, HttpMethod, TerraformExtract,
     TerraformResource,
 };
-use formwork_client::forma::{Evaluated, Lookups, request};
+use formwork_client::forma::{Evaluated, request};
+use formwork_client::lookups::Lookups;
 use formwork_client::project::id::Source;
 use formwork_client::session::Need;
 use formwork_forma::extract::write::TerraformInstance;

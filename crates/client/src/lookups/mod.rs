@@ -4,10 +4,8 @@
 //! lookup can depend on another, and the forma is evaluated once.
 
 mod reader;
-mod unchecked;
 
 pub(crate) use reader::LookupReader;
-pub use unchecked::{Checked, check};
 
 use formwork_api::view::decode;
 use formwork_api::{Client, ClientError, HttpMethod, LookupAnswer, LookupRequest, TransportError};
@@ -68,6 +66,11 @@ impl Lookups {
     pub fn through(client: &Client, runtime: Handle, options: LookupOptions) -> Self {
         let server = Server { client: client.clone(), runtime, options };
         Self { source: Source::Server(Arc::new(server)), state: Arc::default() }
+    }
+
+    /// Gives stand-ins for all values, so that the rest of a forma can be checked.
+    pub(crate) fn standing_in() -> Self {
+        Self { source: Source::StandIns, ..Self::default() }
     }
 
     /// The lookups that were met and not performed, as messages name them.

@@ -3,10 +3,10 @@
 //! Lists and maps are then empty, and other values are instances of a class that fails wherever it is used. An error
 //! that these stand-ins may have caused is not held against the forma.
 
-use super::{Lookups, Source};
+use super::{Evaluated, FormaInput, load};
 use crate::context::{Context, Notice};
 use crate::error::LoadError;
-use crate::forma::{Evaluated, FormaInput, load};
+use crate::lookups::Lookups;
 use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Severity, SourceMap};
 
 /// The name of the stand-ins' class in `@formae`.
@@ -36,7 +36,7 @@ pub struct Checked {
 /// # Errors
 /// The forma has an error that does not depend on a lookup.
 pub fn check(context: &Context, input: &FormaInput<'_>) -> Result<Checked, LoadError> {
-    let lookups = Lookups { source: Source::StandIns, ..Lookups::default() };
+    let lookups = Lookups::standing_in();
     let loaded = load(&context.clone().with_lookups(&lookups), input);
     let unchecked = lookups.unanswered();
     if unchecked.is_empty() {
