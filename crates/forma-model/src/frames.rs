@@ -226,13 +226,12 @@ fn value(term: Term, operands: Vec<Part>) -> Result<Expr, String> {
     Ok(Expr::Leaf(ExprLeaf::Template(parts)))
 }
 
-/// The parts of an ordinary template, if a term only concatenates text and at least one reference.
+/// The parts of an ordinary template, if a term only concatenates text and references.
 fn ordinary(term: &Term, operands: &[Part]) -> Option<Vec<Part>> {
     let Term::Call(Function::Text, pieces) = term else { return None };
-    operands.iter().find(|it| matches!(it, Part::Ref(_)))?;
     let part = |piece: &Term| match piece {
         Term::Literal(Json::String(text)) if !has_frame(text) => Some(Part::Text(text.as_str().into())),
-        Term::Operand(at) => operands.get(*at).cloned(),
+        Term::Operand(at) => operands.get(*at).filter(|it| matches!(it, Part::Ref(_))).cloned(),
         _ => None,
     };
     pieces.iter().map(part).collect()

@@ -339,7 +339,12 @@ fn find_random(value: &Expr, path: &mut Path, drawn: &Drawn, found: &mut Vec<Pat
         Expr::Plain(plain) => find_random_in_json(plain, path, drawn, found),
         Expr::Leaf(ExprLeaf::Secret(secret)) => find_random_in_json(secret.expose(), path, drawn, found),
         Expr::Leaf(ExprLeaf::Template(parts)) => {
-            if parts.iter().any(|part| matches!(part, Part::Text(text) if drawn.is_in(text))) {
+            let is_random = |part: &Part| match part {
+                Part::Text(text) => drawn.is_in(text),
+                Part::Secret(secret) => secret.expose().as_str().is_some_and(|text| drawn.is_in(text)),
+                Part::Ref(_) => false,
+            };
+            if parts.iter().any(is_random) {
                 found.push(path.clone());
             }
         }
