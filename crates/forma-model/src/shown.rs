@@ -42,7 +42,11 @@ fn rewritten<'t>(text: &'t str, name: &dyn Fn(&Envelope) -> String) -> Cow<'t, s
         let bytes = base64::engine::general_purpose::STANDARD.decode(&text[at..end]).unwrap_or_default();
         let reference = serde_json::from_slice(&bytes).ok().and_then(|json: Json| Envelope::read(&json));
         let name = reference.map_or_else(|| "…".to_owned(), |reference| name(&reference));
-        shown.extend([&text[done..at - opening.len()], "${", name.as_str(), "}"]);
+        shown.push_str(&text[done..at - opening.len()]);
+        // A document has a frame for each of its tokens.
+        if name != "…" || !shown.ends_with("${…}") {
+            shown.extend(["${", name.as_str(), "}"]);
+        }
         // A message may have cut the string before the reference ends.
         done = end + CLOSINGS.iter().find(|it| text[end..].starts_with(**it)).map_or(0, |it| it.len());
     }
