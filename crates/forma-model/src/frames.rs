@@ -193,7 +193,7 @@ fn text(terms: Vec<Term>) -> Term {
         match (merged.last_mut(), piece) {
             (_, Term::Literal(Json::String(next))) if next.is_empty() => {}
             (Some(Term::Literal(Json::String(last))), Term::Literal(Json::String(next))) => {
-                last.push_str(&next)
+                last.push_str(&next);
             }
             (_, piece) => merged.push(piece),
         }
@@ -238,7 +238,10 @@ fn ordinary(term: &Term, operands: &[Part]) -> Option<Vec<Part>> {
 }
 
 /// A value in which each formula of secrets and literals is replaced by its result, as one secret.
-pub(crate) fn with_whole_secrets(value: &Expr) -> Expr {
+pub(crate) fn with_whole_secrets(value: Expr) -> Expr {
+    if value.as_plain().is_some() {
+        return value;
+    }
     let whole = |parts: &[Part]| {
         let (formula, operands) = Formula::of_parts(parts)?;
         let operand = |part: &Part| match part {

@@ -121,7 +121,7 @@ impl Target {
             }
         }
         // The state can encrypt only whole values.
-        let config = crate::frames::with_whole_secrets(&config);
+        let config = crate::frames::with_whole_secrets(config);
         self.secret_keys.iter().fold(config, |config, keys| {
             let mut path = Path::root();
             let is_stored_clear = keys.iter().any(|key| {
