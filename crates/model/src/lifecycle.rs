@@ -160,7 +160,7 @@ fn split_secrets(value: &mut Expr, selectors: &[Selector]) {
             }
         }
         (Expr::Object(members), Selector::Each) => {
-            members.values_mut().for_each(|it| split_secrets(it, rest))
+            members.values_mut().for_each(|it| split_secrets(it, rest));
         }
         (Expr::Array(items), _) => {
             let within = if matches!(first, Selector::Name(_)) { selectors } else { rest };

@@ -281,7 +281,7 @@ impl<'s> Walk<'s> {
                     walk.both(within, place, own[at], other[*partner]);
                 }),
                 None if is_named() => {
-                    self.enter(Segment::Index(at), Segment::Index(at), |walk| walk.select(place, false))
+                    self.enter(Segment::Index(at), Segment::Index(at), |walk| walk.select(place, false));
                 }
                 None => {}
             }

@@ -80,7 +80,7 @@ fn a_guard_accepts_changes_to_ignored_values_only() {
     let baseline = Some(ignored.baseline(&sent, &sent));
     let guard = Guard::Unchanged {
         native_id: "id".into(),
-        generation: Default::default(),
+        generation: formwork_model::Generation(0),
         baseline: baseline.clone(),
     };
     let holds =
