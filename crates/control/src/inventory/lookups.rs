@@ -80,7 +80,7 @@ impl Lookups {
             };
             match request.kind {
                 LookupKind::Data => {
-                    p.cover(question.target.iter().cloned().map(Effect::UseTarget).collect()).await?
+                    p.cover(question.target.iter().cloned().map(Effect::UseTarget).collect()).await?;
                 }
                 LookupKind::Stack => p.cover(Effect::Refer(request.name.clone()).into()).await?,
                 LookupKind::Formation => {
