@@ -35,9 +35,7 @@ impl SentTemplate {
 
     /// Adds the lines to the errors and warnings of a response.
     pub(crate) async fn quote(&self, app: &App, answer: &mut Json) {
-        let mut details = LISTS.iter().filter_map(|list| answer.get(*list)?.as_array()).flatten();
-        let has_places = details.any(|detail| detail.get("line").is_some());
-        let Some(text) = self.0.as_deref().filter(|_| has_places) else { return };
+        let Some(text) = self.0.as_deref().filter(|_| has_places(answer)) else { return };
         let Some(source) = app.control.templates().masked_source(text).await else { return };
         for list in LISTS {
             for detail in answer.get_mut(list).and_then(Json::as_array_mut).into_iter().flatten() {
@@ -45,6 +43,11 @@ impl SentTemplate {
             }
         }
     }
+}
+
+fn has_places(answer: &Json) -> bool {
+    let mut details = LISTS.iter().filter_map(|list| answer.get(*list)?.as_array()).flatten();
+    details.any(|detail| detail.get("line").is_some())
 }
 
 fn add_lines(detail: &mut Json, source: &MaskedSource) {

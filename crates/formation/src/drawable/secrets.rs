@@ -64,11 +64,10 @@ impl Search<'_, '_> {
     fn parameter(&mut self, name: &str, parameter: Item<'_>) {
         let is_used_as_secret = self.hidden.uses(name);
         if !parameter.value.is_object() {
-            return if is_used_as_secret {
-                self.hidden.literals(parameter)
-            } else {
-                self.misplaced(name, parameter)
-            };
+            if is_used_as_secret {
+                self.hidden.literals(parameter);
+            }
+            return self.misplaced(name, parameter);
         }
         let is_secret = is_used_as_secret
             || members(Some(parameter)).any(|(key, flag)| {
