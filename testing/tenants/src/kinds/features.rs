@@ -244,7 +244,7 @@ fn disguised_address(turn: &mut Turn<'_>, draft: &mut Draft) -> Result<(), Error
     let (mut type_name, mut properties) = (ROLE, json!({ "name": "intruder" }));
     match turn.dice.between(0, 2) {
         0 if turn.dice.one_in(2) => {
-            target["Config"]["Host"] = turn.one_of(&["localhost", "LOCALHOST"]).into()
+            target["Config"]["Host"] = turn.one_of(&["localhost", "LOCALHOST"]).into();
         }
         0 => target["Config"]["ConnectTimeoutSeconds"] = 5.into(),
         1 => {
