@@ -23,7 +23,7 @@ pub(crate) fn is_sealed(stored: &Json) -> bool {
 pub(super) fn is_storable(value: &Expr) -> bool {
     let mut is_known = true;
     value.for_each_leaf(&mut |_, leaf| {
-        is_known &= !matches!(leaf, ExprLeaf::Once(_) | ExprLeaf::KeepPrevious)
+        is_known &= !matches!(leaf, ExprLeaf::Once(_) | ExprLeaf::KeepPrevious);
     });
     is_known
 }
