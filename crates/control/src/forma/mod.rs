@@ -16,6 +16,7 @@ pub(crate) mod expiry;
 mod forced;
 pub(crate) mod from_rows;
 pub(crate) mod guests;
+mod import_secrets;
 mod left_behind;
 pub(crate) mod lookups;
 mod moves;

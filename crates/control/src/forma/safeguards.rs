@@ -114,6 +114,7 @@ impl FormaPlanner {
             .await;
         input.rows.truncate(stored);
         input.imports = imports?;
+        super::import_secrets::conceal(&mut input.imports, &input.desired, &self.key);
         for import in input.imports.values_mut() {
             if let Import::Refused(why) = import {
                 *why = redactor.redact(why).into_owned();
