@@ -77,7 +77,7 @@ impl Walk<'_, '_, '_> {
     pub(super) fn explained_stop(&mut self, stop: Stop) -> Stop {
         match stop {
             Stop::Evaluate(error) => self.explained(&error).into(),
-            stop => stop,
+            refused @ Stop::Refused(_) => refused,
         }
     }
 
