@@ -174,7 +174,7 @@ fn keep_spellings(value: &mut Value, node: &SourceNode, text: &str) {
     };
     match value {
         Value::Array(items) => {
-            items.iter_mut().enumerate().for_each(|(at, it)| within(Segment::Index(at), it))
+            items.iter_mut().enumerate().for_each(|(at, it)| within(Segment::Index(at), it));
         }
         Value::Object(members) => {
             members.iter_mut().for_each(|(key, it)| within(Segment::Key(key.as_str().into()), it));
