@@ -172,7 +172,9 @@ impl Destination {
         }
         Ok(match self.settings()?.database {
             Database::Sqlite(_) => None,
-            database => Some(format!("postgres://{}", database.place().unwrap_or_default())),
+            database @ Database::Postgres(_) => {
+                Some(format!("postgres://{}", database.place().unwrap_or_default()))
+            }
         })
     }
 }
