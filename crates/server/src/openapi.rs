@@ -296,19 +296,7 @@ fn schemas() -> Map<String, Json> {
     if let Some(detail) = all.get_mut("Detail") {
         let description = "A code that is more precise than `code`; `formwork explain` describes each.";
         detail["properties"]["precise_code"] = json!({ "type": "string", "description": description });
-        detail["properties"]["source_lines"] = json!({
-            "type": "array",
-            "description": "Parts of the template's lines with secrets masked, where they have types that only the server knows.",
-            "items": {
-                "type": "object",
-                "required": ["line", "column", "text"],
-                "properties": {
-                    "line": { "type": "integer" },
-                    "column": { "type": "integer" },
-                    "text": { "type": "string" },
-                },
-            },
-        });
+        detail["properties"]["source_lines"] = source_lines();
     }
     let mut types = openapi_schemas();
     for route in rest_routes() {
@@ -328,6 +316,23 @@ fn schemas() -> Map<String, Json> {
     close_bodies(&mut all);
     all.sort_keys();
     all
+}
+
+/// The schema of the member `source_lines` of a `Detail`.
+fn source_lines() -> Json {
+    json!({
+        "type": "array",
+        "description": "Parts of the template's lines with secrets masked, where they have types that only the server knows.",
+        "items": {
+            "type": "object",
+            "required": ["line", "column", "text"],
+            "properties": {
+                "line": { "type": "integer" },
+                "column": { "type": "integer" },
+                "text": { "type": "string" },
+            },
+        },
+    })
 }
 
 /// Gives a published schema the optional members of `T`, which are sent in the same object.
