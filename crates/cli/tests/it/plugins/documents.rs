@@ -15,7 +15,7 @@ fn run(home: &Home, line: &str) -> Ran {
 fn project() -> Home {
     let home = Home::new();
     run(&home, "init . --include local").ok();
-    fs::create_dir(home.path().join("files")).expect("it can be created");
+    fs::create_dir_all(home.path().join("files")).expect("it can be created");
     home
 }
 
