@@ -78,6 +78,7 @@ fn judged(diagnostic: &Diagnostic) -> Option<Diagnostic> {
             CERTAIN.iter().any(|start| diagnostic.message.starts_with(start))
                 && !diagnostic.message.contains("`null`")
                 && !diagnostic.message.contains("`Null`")
+                || diagnostic.message.contains("a lookup does not return")
                 || diagnostic.message.ends_with("is required, but has no value")
         }
         // The resource, stack or target may be declared in a loop that stayed empty.

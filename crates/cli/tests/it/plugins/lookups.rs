@@ -34,7 +34,7 @@ import "@formae/formae.pkl"
 import "@formae/lookup.pkl"
 import "@tflocal/file/file.pkl"
 
-class Files { files: Listing<String>; comment: String? }
+local class Files { files: Listing<String>; comment: String? }
 
 forma {
   new formae.Stack { label = "reader" }
@@ -58,7 +58,7 @@ impl Life {
 fn loops_use_looked_up_values_from_the_first_apply_to_the_destroy() {
     let Some(life) = Life::with(&["local"], FORMA) else { return };
     life.write("reader.pkl", READER);
-    let mut story = life.run(0, "validate reader.pkl") + &life.refusal("plan reader.pkl");
+    let mut story = life.run(0, "validate") + &life.refusal("plan reader.pkl");
     for (file, text) in [("index.txt", "names.txt"), ("names.txt", "a b"), ("key.txt", "open-sesame")] {
         life.write(file, text);
     }
@@ -72,12 +72,12 @@ fn loops_use_looked_up_values_from_the_first_apply_to_the_destroy() {
     life.write("names.txt", "d");
     assert!(life.run(0, "apply --plan saved --yes").contains(r#"content = "b c""#));
     assert_eq!(["a.out", "c.out", "d.out"].map(|it| life.read(it).is_some()), [false, true, false]);
-    assert!(life.run(0, "eval").contains("d.out"));
+    assert!(life.run(0, "eval main.pkl").contains("d.out"));
 
     life.edit(r#"content = "plain""#, "content = key.content");
     story += &life.refusal("plan");
     life.edit("key.content", "key.contnet");
-    story += &life.refusal("plan");
+    story += &life.refusal("validate");
     life.edit("key.contnet", r#""plain""#);
 
     // The forma catches errors, and still cannot go on without the answer.
