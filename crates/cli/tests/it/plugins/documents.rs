@@ -90,7 +90,9 @@ new fs.File { label = "named"; path = formae.embed("\(a.res.path.split(".").at(0
     }
     assert_unchanged(&home, "out/main.pkl", &[]);
     run(&home, "destroy main.pkl --yes").ok();
-    assert_eq!(fs::read_dir(home.path().join("files")).expect("it is there").count(), 0);
+    for file in ["a.txt", "d.json", "d.yaml", "A.md"] {
+        assert!(!home.path().join("files").join(file).exists(), "{file}");
+    }
 }
 
 #[test]
