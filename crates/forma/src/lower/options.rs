@@ -105,7 +105,13 @@ impl Walk<'_, '_, '_> {
         // No excerpt is shown, since the secrets of an ignored value are not masked.
         let message = "The top-level `outputs` is ignored, because it cannot be stored";
         let warning = Diagnostic::warning(DiagnosticCode::WrongType, Path::root(), message).note(problem);
-        self.push(warning.hint("correct it; or, if it is a helper value, mark it `local` or `hidden`"));
+        // An error that says what to write is in real outputs, which `local` would only hide.
+        let hint = found.errors().next().and_then(|error| {
+            let unlisted = "correct the reference, or add its resource to `forma { }`";
+            error.hint.as_deref().or((error.code == DiagnosticCode::UnknownReference).then_some(unlisted))
+        });
+        let otherwise = "correct it; or, if it is a helper value, mark it `local` or `hidden`";
+        self.push(warning.hint(hint.unwrap_or(otherwise)));
         Ok(Some(object(Vec::new(), Span::default())))
     }
 

@@ -31,6 +31,9 @@ impl Walk<'_, '_, '_> {
         if error.code == ErrorCode::LimitExceeded {
             return Err(Stop::Evaluate(Box::new(error.clone())));
         }
+        if self.report_endless_object(error, at) {
+            return Ok(());
+        }
         let error = &self.explained(error);
         let (happened, is_own) = match self.sources.place_of(self.session, error) {
             Some((place, is_own)) => (Some(place), is_own),

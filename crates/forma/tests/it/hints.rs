@@ -85,6 +85,8 @@ fn no_suggestion_leads_to_a_member_that_only_describes_a_reference() {
         ["NOTE_B |>> b; NOTE{path = b.res.typ }", "did you mean `type_`?", "res.typ", "res.type_"],
         ["NOTE_B |>> b; NOTE{path = b.res.type }", "write `.res.type_`", "res.type", "res.type_"],
         ["NOTE_B |>> b; NOTE{path = b.res.labels }", "`.res` has: arn, name, type_", "labels", "valueProperty"],
+        ["PASSWORD |>> pw; NOTE{secret = pw.res.secretValue.property }", "describes the reference", ".property", ""],
+        ["NOTE_B |>> b; NOTE{path = b.id }", "write `.res` in place of `.id`", "b.id", "b.res"],
         ["NOTE_B |>> b; NOTE{path = b.arn }", "write `.res.arn`", "b.arn", "b.res.arn"],
         ["NOTE_B |>> b; NOTE{tags { [\"k\"] = b.name } }", "write `.res.name`", "b.name", "b.res.name"],
     ]);
@@ -109,6 +111,9 @@ fn a_property_that_refers_to_itself_gets_a_way_out_that_works_there() {
         [r#"hidden tags = Map("k", "v") |>> NOTE{tags { ["j"] = tags["k"] } }"#, "or write `module.tags`", "= tags", "= module.tags"],
         [r#"hidden tags = "x" |>> NOTE{tags { ["j"] = tags; ["k"] = tags } }"#, "or write `module.tags`", "= tags", "= module.tags"],
         [r#"hidden tags = "x" |>> NOTE{tags { ["j"] = "\(tags)" } }"#, "or write `module.tags`", "(tags)", "(module.tags)"],
+        [r#"hidden k = "x" |>> NOTE{path = formae.json(new Dynamic { k { j = k } }) }"#, "or write `module.k`", "j = k", "j = module.k"],
+        ["NOTE_B NL outputs { b = b.res.arn } |>> b", "rename the outer `b`", "{ b =", "{ arn ="],
+        [r#"description { text = "x" } |>> new formae.Stack { label = "y"; description = description.text }"#, "here\nwrite `module.description`", "= description", "= module.description"],
         ["function f(n) = f(n + 1) |>> NOTE{path = f(1) }", "A stack overflow occurred.", "f(n + 1)", r#""x""#],
         ["local f = (n) -> f.apply(n + 1) |>> NOTE{path = f.apply(1) }", "A stack overflow occurred.", "f.apply(n + 1)", r#""x""#],
     ]);
@@ -125,6 +130,7 @@ fn an_unlisted_declaration_is_reported() {
         [r#"class P { n: String = "x" } NL properties: P NL NOTE_B |>> //"#, "add `b` to `forma { }`", "//", "b"],
         ["NOTE_B |>> NOTE{path = b.path } //", "add `b` to `forma { }`", "//", "; b"],
         ["NOTE_B |>> NOTE{path = b.res.arn } //", "add it to `forma { }`", "//", "; b"],
+        ["NOTE_B NL outputs { x = b.res.arn } |>> //", "add its resource to `forma { }`", "//", "b"],
         ["NOTE_B |>> b.res", "list the resource itself", "b.res", "b"],
         [r#"local x = new formae.Stack { label = "x" } |>> //"#, "The stack `x` is ignored", "//", "x"],
         [r#"local x = new formae.Stack { label = "x" } |>> NOTE{stack = x.res } //"#, "add it to `forma { }`", "//", "; x"],

@@ -1,6 +1,7 @@
 //! Explains a property that refers to itself, usually because it hides an outer name that its author meant.
 
 use super::scopes::{Binding, Holder, Kind, Module, Reach, Variable};
+use super::top_level::DECLARING;
 use super::{HINT, code_at, is_path};
 use crate::lower::Walk;
 use crate::lower::sources::is_foreign;
@@ -68,6 +69,8 @@ impl Use {
             Kind::Property { reach, .. } => match reach {
                 Reach::Local => format!("rename the outer `{name}`"),
                 Reach::NotConst => format!("rename the outer `{name}`, and mark it `const`"),
+                // Formwork reads these by their names.
+                Reach::Module if DECLARING.contains(&name) => format!("write `module.{name}`"),
                 Reach::Module => format!("rename the outer `{name}`, or write `module.{name}`"),
                 Reach::Outer => format!("rename the outer `{name}`, or write `outer.{name}`"),
                 Reach::Alias => {
@@ -186,12 +189,21 @@ impl Walk<'_, '_, '_> {
         (format!("`{shown}` refers to itself here{through}"), hint)
     }
 
-    /// Reports a name within a span that refers to itself. Returns whether there is one.
-    fn report_self_reference(&mut self, span: Span) -> bool {
+    /// Reports an object within a span that contains itself in place of an outer value, and returns whether there is
+    /// one. A function of `@formae` that walks it overflows so deeply that no frame is the author's.
+    pub(in crate::lower) fn report_endless_object(&mut self, error: &Error, span: Span) -> bool {
+        error.code == ErrorCode::StackOverflow
+            && super::own_place(error).is_none()
+            && self.report_self_reference(span, |found| found.hidden.is_some())
+    }
+
+    /// Reports a name within a span that refers to itself, if it is `wanted`. Returns whether there is one.
+    fn report_self_reference(&mut self, span: Span, wanted: fn(&Use) -> bool) -> bool {
         let Some(file) = self.sources.file(span).filter(|_| span != Span::default()) else { return false };
         let (name, text) = (Arc::clone(&file.name), Arc::clone(&file.text));
         let module = self.parsed(&name, &text);
-        let Some(found) = Use::of_itself(&module, pkl_parser::Span::new(span.start, span.end)) else {
+        let Some(found) = Use::of_itself(&module, pkl_parser::Span::new(span.start, span.end)).filter(wanted)
+        else {
             return false;
         };
         let (message, hint) = self.wording(&found, found.text(), None);
@@ -210,7 +222,7 @@ impl Walk<'_, '_, '_> {
             self.hints.is_too_deep = false;
         } else if depth > MAX_DEPTH && !self.hints.is_too_deep {
             self.hints.is_too_deep = true;
-            if !self.report_self_reference(span) {
+            if !self.report_self_reference(span, |_| true) {
                 let message = format!("A value is nested more than {MAX_DEPTH} levels deep");
                 self.report(span, DiagnosticCode::InputTooLarge, message);
             }
@@ -230,7 +242,7 @@ impl Walk<'_, '_, '_> {
         {
             return;
         }
-        if !(is_unfinished && self.report_self_reference(span)) && has_resource {
+        if !(is_unfinished && self.report_self_reference(span, |_| true)) && has_resource {
             let message = "A whole resource is printed into this string";
             let warning = Diagnostic::warning(DiagnosticCode::MisplacedExpression, Path::root(), message);
             let hint = r#"name one property, as in `formae.embed("\(NAME.res.PROPERTY)")`"#;

@@ -114,6 +114,9 @@ impl Walk<'_, '_, '_> {
             (Some(meant), declared) if declared.is_none() || contains(&offered, name) => {
                 format!("write `.res.{meant}`")
             }
+            _ if name == "id" && reference.is_some() => {
+                "for its id, write `.res` in place of `.id`".to_owned()
+            }
             (_, Some(declared)) => format!("did you mean `{declared}`?"),
             _ if offered.is_empty() => format!("use one of its properties\n{}", list("it has", &settable)),
             _ => format!("refer to one of its values through `.res`\n{}", list("`.res` has", &offered)),
@@ -128,6 +131,7 @@ impl Walk<'_, '_, '_> {
             similar(error, |it| contains(&offered, it) || it.ends_with(')') && !is_internal_method(it));
         let hint = match self.meant_reference(name, reference, &offered) {
             Some(meant) => format!("did you mean `{meant}`?"),
+            None if name == "id" && !offered.is_empty() => "for its id, write `.res` alone".to_owned(),
             None if !near.is_empty() => format!("did you mean `{}`?", near[0]),
             None if error.code == ErrorCode::UnknownMethod => {
                 "a reference has its value only during the apply, so Pkl's methods cannot be used on it"

@@ -3,6 +3,8 @@
 use super::{HINT, code_at, hinted, own_place, quoted, syntax, top_level};
 use pkl_core::{Error, ErrorCode};
 
+const NO_DEPENDENCY: &str = "Cannot find a dependency named";
+
 /// Terraform's functions, and the code that does the same.
 const FUNCTIONS: [(&str, &str); 24] = [
     ("base64encode", "formae.base64(text)"),
@@ -67,12 +69,17 @@ pub(in crate::lower) fn by_message(error: &Error) -> Option<Error> {
                 format!("import it at the top of the file, as in `import \"@PLUGIN/{name}.pkl\"`")
             })
         }
-        (_, [name]) if error.message.starts_with("Cannot find a dependency named") => format!(
+        (_, [name]) if error.message.starts_with(NO_DEPENDENCY) => format!(
             "add the plugin with `formwork init --include {name}`, or a provider with `formwork provider add NAME`"
         ),
         _ => return None,
     };
-    Some(hinted(error, &hint))
+    let mut explained = hinted(error, &hint);
+    if error.code == ErrorCode::Syntax || error.message.starts_with(NO_DEPENDENCY) {
+        // Their further lines are Pkl's advice, which the hint replaces.
+        explained.message.truncate(error.message.find('\n').unwrap_or(error.message.len()));
+    }
+    Some(explained)
 }
 
 fn unknown_name(name: &str) -> Option<String> {

@@ -77,7 +77,7 @@ impl Walk<'_, '_, '_> {
 
     fn bookkeeping(&mut self, read: &PropertyRead, code: &str) -> Option<Diagnostic> {
         let name = &*read.name;
-        if !WATCHED.contains(&name) || !code.strip_suffix(name)?.ends_with(".res.") {
+        if !WATCHED.contains(&name) || !code.contains(".res.") {
             return None;
         }
         let blank = self.session.blank(read.receiver);
@@ -89,7 +89,7 @@ impl Walk<'_, '_, '_> {
         } else {
             "for a value that the forma declares, leave out `.res`".to_owned()
         };
-        let message = format!("`.res.{name}` describes the reference, and is not a property of the resource");
+        let message = format!("`{name}` describes the reference, and is not a property of the resource");
         Some(Diagnostic::warning(DiagnosticCode::MisplacedExpression, Path::root(), message).hint(hint))
     }
 
