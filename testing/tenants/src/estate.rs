@@ -13,7 +13,7 @@ pub(crate) const ORDINARY: &str = "ordinary";
 
 /// | Label | Part |
 /// |---|---|
-/// | `shop` | A stack with the drifted file `conf`, the password `db` and its copy `pw`, an output and policies |
+/// | `shop` | A stack with the drifted file `conf`, the password `db` and its copy `pw`, two outputs and policies |
 /// | `old` | A stack with the file `spare`, on which nothing depends |
 /// | `files` | The target of both. It also has the unmanaged file `found` |
 /// | `idle` | A target that no stack uses, whose root is a link; and a named policy that no stack uses |
@@ -76,7 +76,7 @@ impl Estate {
         let policies = [forma::policy_reference(&life), forma::auto_reconcile()];
         let mut shop = Forma {
             stacks: vec![
-                json!({ "Label": stack, "Description": value, "Policies": policies, "Outputs": { "setting": value } }),
+                json!({ "Label": stack, "Description": value, "Policies": policies, "Outputs": { "setting": value, "password": self.password() } }),
             ],
             targets: vec![self.files_target()],
             policies: vec![forma::named_ttl(&life, LONG)],

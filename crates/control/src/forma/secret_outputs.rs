@@ -1,7 +1,8 @@
 //! Outputs that hold a secret. A stack's record keeps the whole declaration encrypted, and only
 //! [`State::secret_output`] opens it for a caller.
 
-use super::outputs::{OutputDeclarations, StackRows, is_secret, references, resolved, row_of, shown};
+use super::address::Address;
+use super::outputs::{OutputDeclarations, StackRows, follow, is_secret, references, resolved, row_of, shown};
 use super::stacks::StackDoc;
 use super::{FormaStacks, State};
 use crate::deploy::{Effect, Effects, Purpose};
@@ -46,14 +47,45 @@ impl FormaStacks {
             let stored = before.and_then(|doc| doc.outputs.get(output.name)).filter(|stored| {
                 self.opened(stack, output.name, stored).is_some_and(|it| same(it.expose(), declared.expose()))
             });
-            let stored = stored.cloned().unwrap_or_else(|| {
-                let text = Secret::new(declared.expose().to_string());
-                let sealed = self.key.seal(&associated_data(stack, output.name), text.expose().as_bytes());
-                wire::write_value(&Expr::Leaf(ExprLeaf::Secret(Secret::new(sealed.as_str().into()))))
-            });
+            let stored = stored.cloned().unwrap_or_else(|| self.sealed(stack, output.name, &declared));
             (output.name.to_owned(), stored)
         });
         sealed.collect()
+    }
+
+    /// Points a stack's outputs, the secret ones too, at the new addresses of resources. Returns whether any changed.
+    pub(super) fn follow_outputs(
+        &self,
+        (project, stack): (&ProjectId, &StackId),
+        outputs: &mut OutputDeclarations,
+        moves: &[[Address<'_>; 2]],
+    ) -> bool {
+        let follow_all = |outputs: &mut OutputDeclarations| {
+            moves.iter().fold(false, |has_changed, moved| follow(outputs, project, *moved) || has_changed)
+        };
+        let mut has_changed = follow_all(outputs);
+        for (name, stored) in outputs.iter_mut().filter(|(_, stored)| is_sealed(stored)) {
+            let Some(declared) = self.opened(stack, name, stored) else { continue };
+            let mut alone = OutputDeclarations::from([(name.clone(), declared.into_exposed())]);
+            if follow_all(&mut alone) {
+                let declared = Secret::new(alone.into_values().next().unwrap_or_default());
+                (*stored, has_changed) = (self.sealed(stack, name, &declared), true);
+            }
+        }
+        has_changed
+    }
+
+    /// A stored output as another stack keeps it. A secret one is bound to its stack.
+    pub(super) fn moved_output(&self, name: &str, stored: Json, [from, to]: [&StackId; 2]) -> Json {
+        let declared = is_sealed(&stored).then(|| self.opened(from, name, &stored)).flatten();
+        declared.map_or(stored, |declared| self.sealed(to, name, &declared))
+    }
+
+    /// The stored form of a secret output.
+    fn sealed(&self, stack: &StackId, name: &str, declared: &Secret<Json>) -> Json {
+        let text = Secret::new(declared.expose().to_string());
+        let sealed = self.key.seal(&associated_data(stack, name), text.expose().as_bytes());
+        wire::write_value(&Expr::Leaf(ExprLeaf::Secret(Secret::new(sealed.as_str().into()))))
     }
 
     /// The declaration in a stored secret output.

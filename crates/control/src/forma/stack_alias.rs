@@ -3,10 +3,10 @@
 //! The old stack joins the plan as a stack without resources, and each declared resource gets an alias for its row
 //! there. The planner then moves those rows and removes the others, as a reconcile under the old label would.
 
+use super::FormaStacks;
 use super::address::Address;
 use super::plan::FormaPlanInput;
 use super::stacks::{FormerStack, NamedStack, RecordChanges, StackDoc, StackRecord, all_stacks};
-use super::{FormaStacks, outputs};
 use crate::deploy::{Clearance, Effect};
 use crate::{ApplyForma, ControlError};
 use formwork_forma_model::{Forma, Stack};
@@ -143,11 +143,7 @@ impl FormaStacks {
             if doc.outputs.is_empty() || is_renamed(&label) || named.iter().any(|it| it.label == label) {
                 continue;
             }
-            let mut has_changed = false;
-            for moved in &moves {
-                has_changed |= outputs::follow(&mut doc.outputs, &plan.project, *moved);
-            }
-            if has_changed {
+            if self.follow_outputs((&plan.project, &id), &mut doc.outputs, &moves) {
                 warnings.extend(p.sees_stack(&label).then(|| outputs_follow(&label)));
                 let stack = NamedStack { label, id, record: Some(object), inherited: None };
                 changes.writes.push(stack.write(&plan.project, &doc));

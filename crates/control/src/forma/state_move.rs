@@ -3,13 +3,13 @@
 //! Rows refer to each other by id, and a row holds its own secrets and deletion policy, so all of these follow it.
 //! Outputs refer to resources by name and are rewritten.
 
+use super::State;
 use super::address::{Address, destination};
 use super::origin::Origin;
 use super::settings::{self, SettingChange};
 use super::stacks::{NamedStack, RecordChanges, StackDoc};
 use super::start::{StartForma, preview_forma, start_forma};
 use super::state::{Listed, address};
-use super::{State, outputs};
 use crate::access::stacks::{APPLY, stack_request};
 use crate::deploy::{Clearance, Effects, FinishedPlan, PreparedPlan, Purpose};
 use crate::query::Query;
@@ -146,7 +146,7 @@ impl State {
     ) -> Result<RecordChanges, ControlError> {
         let mut docs = BTreeMap::new();
         for mut record in self.stacks.stack_records(project, &Query::default(), "stack").await? {
-            if outputs::follow(&mut record.doc.outputs, project, [from, to])
+            if self.stacks.follow_outputs((project, &record.id), &mut record.doc.outputs, &[[from, to]])
                 || [from.stack, to.stack].contains(&record.doc.label.as_str())
             {
                 docs.insert(record.doc.label.clone(), record.doc);
@@ -160,7 +160,9 @@ impl State {
             ..empty(to.stack)
         });
         if is_last {
+            let stacks = [from.stack, to.stack].map(|label| stack_id(project, label));
             for (name, value) in left.outputs {
+                let value = self.stacks.moved_output(&name, value, stacks.each_ref());
                 arrived.outputs.entry(name).or_insert(value);
             }
             docs.insert(from.stack.to_owned(), empty(from.stack));

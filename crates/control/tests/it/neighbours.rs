@@ -184,8 +184,12 @@ async fn the_outputs_of_a_closed_stack_follow_a_rename_and_a_move_without_blocki
     let name = json!({
         "$res": true, "$label": "a-dev0", "$type": "MEM::Test::Thing", "$stack": "a-dev", "$property": "name",
     });
-    world.apply(with(site("prod"), "/Outputs", json!({ "name": name }))).await.unwrap();
+    let secret = with(name.clone(), "/$visibility", "Opaque".into());
+    let outputs = json!({ "name": name, "secret": secret });
+    world.apply(with(site("prod"), "/Stacks/0/Outputs", outputs)).await.unwrap();
     let output = async || {
+        let secret = world.control.state().secret_output(&world.admin, None, "prod", "secret").await;
+        assert_eq!(secret.unwrap().expose(), &json!("a-dev0"));
         let all = world.control.state().outputs(&world.admin, None).await.unwrap();
         all.into_iter().find(|it| it.stack == "prod").unwrap().values.get("name").cloned()
     };

@@ -76,6 +76,7 @@ pub(crate) const KINDS: &[Kind] = &[
         "listStacks listStackPolicies listStackResources summarizeStackResources listState listStackOutputs listCommands \
          listFormations listTargets getStats getProjectDrift",
     ),
+    kind(2, "a secret output", reads::secret_output, "getSecretOutput"),
     kind(5, "any route that reads", reads::any, ""),
 ];
 

@@ -2,7 +2,7 @@
 
 use crate::Error;
 use crate::api::Call;
-use crate::rights::Need::Read;
+use crate::rights::Need::{Read, Write};
 use crate::rights::Prediction;
 use crate::rights::Side::{Own, Production};
 use crate::turn::Turn;
@@ -32,6 +32,13 @@ pub(super) fn of_stack(turn: &mut Turn<'_>) -> Result<(), Error> {
             .of(&estate.operation),
     };
     turn.send(&call, turn.needing(&[Read(side)]).discreet()).map(drop)
+}
+
+/// The right to plan a stack is not enough.
+pub(super) fn secret_output(turn: &mut Turn<'_>) -> Result<(), Error> {
+    let (side, estate) = turn.side();
+    let call = Call::to("getSecretOutput").with("stack", &estate.label("shop")).with("name", "password");
+    turn.send(&call, turn.needing(&[Write(side)])).map(drop)
 }
 
 pub(super) fn list(turn: &mut Turn<'_>) -> Result<(), Error> {
