@@ -100,7 +100,7 @@ fn a_secret_variable_reaches_its_provider_and_is_shown_only_on_request() {
     let declarations = "class Settings { @formae.Sensitive password: String = \"canary-default\" }\n\
         local drawn = new random.Password { label = \"drawn\"; length = 20 }\n\
         local plain = new fs.File { label = \"plain\"; path = \"plain\"; content = \"key=\\(trace(properties.password))\" }\n\
-        outputs { url = formae.embed(\"\\(properties.password)@\\(plain.res.path)\"); generated = drawn.res.secretValue; open = 1 }";
+        outputs { url = formae.embed(\"\\(properties.password)@\\(plain.res.path)\"); generated = drawn.res.secretValue; size = 1 }";
     let resources = "drawn; plain\n\
         new fs.File { label = \"text\"; path = \"text\"; content = formae.embed(\"\\(properties.password)@\\(plain.res.path)\") }\n\
         new fs.File { label = \"json\"; path = \"json\"; content = formae.json(Map(\"a\", properties.password, \"b\", plain.res.path)) }\n\
@@ -122,7 +122,7 @@ fn a_secret_variable_reaches_its_provider_and_is_shown_only_on_request() {
     quiet("plan --detailed-exitcode", "canary-one");
     assert!(quiet("apply --yes", "canary-two").stderr.contains("~ output url"));
     assert_eq!(read("text"), "canary-two@plain");
-    assert_eq!(quiet("output", "").stdout, "open       1\nurl        (secret)\ngenerated  (secret)\n");
+    assert_eq!(quiet("output", "").stdout, "size       1\nurl        (secret)\ngenerated  (secret)\n");
     for line in ["state show site/plain", "state show site/text", "drift", "output --output-consumer machine"]
     {
         quiet(line, "canary-two");
