@@ -9,7 +9,7 @@ use std::path::{Component, Path, PathBuf};
 use formwork_model::{Children, SourceFile, SourceMap, SourceNode, Span};
 use hcl::edit::Span as _;
 use hcl::edit::expr::{Expression as Written, ObjectKey};
-use hcl::expr::{Operation, TemplateExpr, UnaryOperator};
+use hcl::expr::{BinaryOp, BinaryOperator, Operation, TemplateExpr, UnaryOperator};
 use hcl::template::Element;
 use hcl::{Expression, Number, Template};
 use pkl_core::ErrorCode;
@@ -193,7 +193,8 @@ fn literal(expression: &Expression) -> Result<Value, &'static str> {
                 Expression::Number(number) => numeral(&-*number)?,
                 _ => return Err("an operation"),
             },
-            _ => return Err("an operation"),
+            Operation::Binary(binary) => calculated(binary).ok_or("an operation")?,
+            Operation::Unary(_) => return Err("an operation"),
         },
         Expression::Variable(_) | Expression::Traversal(_) => return Err("a reference"),
         Expression::FuncCall(_) => return Err("a call"),
@@ -201,6 +202,23 @@ fn literal(expression: &Expression) -> Result<Value, &'static str> {
         Expression::ForExpr(_) => return Err("a `for`"),
         _ => return Err("an expression of another kind"),
     })
+}
+
+/// The result of a calculation with numbers, such as `24 * 60`, if it is finite and a whole one is exact.
+fn calculated(operation: &BinaryOp) -> Option<Value> {
+    const LARGEST_EXACT: f64 = 9_007_199_254_740_991.0;
+    let [left, right] = [&operation.lhs_expr, &operation.rhs_expr].map(|it| literal(it).ok()?.as_f64());
+    let (left, right) = (left?, right?);
+    let result = match operation.operator {
+        BinaryOperator::Plus => left + right,
+        BinaryOperator::Minus => left - right,
+        BinaryOperator::Mul => left * right,
+        BinaryOperator::Div => left / right,
+        _ => return None,
+    };
+    let is_exact = [left, right, result].iter().all(|it| it.abs() <= LARGEST_EXACT);
+    // A whole number is written without a fraction, and so is read as an integer.
+    is_exact.then(|| result.to_string().parse().ok()).flatten()
 }
 
 fn numeral(number: &Number) -> Result<Value, &'static str> {
@@ -251,6 +269,13 @@ mod tests {
     }
 
     #[test]
+    fn numbers_are_calculated() {
+        let text = "a = 24 * 60\nb = [1 + 2 * 3, 2 * 3 + 1, (1 + 2) * 3, 8 - 2 - 1, 8 / 2 / 2, 1 / 4]";
+        assert_eq!(read(text), json!({ "a": 1440, "b": [7, 7, 9, 5, 2, 0.25] }));
+        assert!(variables("a = 1 / 0").is_err());
+    }
+
+    #[test]
     fn line_ends_do_not_change_a_heredoc() {
         for end in ["\n", "\r\n", "\r"] {
             assert_eq!(read(&"a = <<EOT\nb\nEOT\n".replace('\n', end)), json!({ "a": "b\n" }), "{end:?}");
@@ -263,7 +288,7 @@ mod tests {
             ("a = var.b", "`a` has a reference, not a literal"),
             ("a = upper(\"b\")", "`a` has a call, not a literal"),
             ("a = \"x ${b}\"", "`a` has a template, not a literal"),
-            ("a = [1 + 2]", "`a` has an operation, not a literal"),
+            ("a = [1 > 2]", "`a` has an operation, not a literal"),
             ("a = true ? 1 : 2", "`a` has a condition, not a literal"),
             ("b \"c\" {}", "`b` is a block, not a variable"),
         ] {
@@ -285,7 +310,9 @@ mod tests {
 
     #[test]
     fn no_expression_overflows_the_parser() {
-        for part in ["[\"]\",", "[ # ]\n", "-", "!", "\"${", "true ? 1 : ", "1 + ", "1 == ", "<<E\n${"] {
+        for part in
+            ["[\"]\",", "[ # ]\n", "-", "!", "\"${", "true ? 1 : ", "1 + ", "1 + (", "1 == ", "<<E\n${"]
+        {
             assert!(variables(&format!("a = {}", part.repeat(100_000))).is_err(), "{part}");
         }
     }

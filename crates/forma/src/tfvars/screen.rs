@@ -1,9 +1,13 @@
 //! Rejects the expressions on which the recursive HCL parser could overflow its stack, before it sees them.
 //!
-//! Only brackets may nest in a variables file, so every template and operator is rejected here at its first character.
+//! Only brackets may nest in a variables file, so every template is rejected here at its first character, and so is
+//! every operator that is not part of a short calculation with numbers.
 
 /// The maximum nesting depth of a value.
 pub(super) const MAX_DEPTH: usize = 100;
+
+/// The most operators in one calculation.
+const MAX_OPERATORS: usize = 16;
 
 /// A part of the text that must not be parsed.
 pub(super) struct Rejected<'t> {
@@ -18,7 +22,7 @@ pub(super) struct Rejected<'t> {
 /// Checks a text whose lines end with line feeds. Syntax errors are left to the parser.
 pub(super) fn screen(text: &str) -> Result<(), Rejected<'_>> {
     let (mut at, mut depth, mut previous) = (0, 0_usize, '\n');
-    let (mut word, mut variable) = ("", "");
+    let (mut word, mut variable, mut operators) = ("", "", 0);
     while let Some(first) = text[at..].chars().next() {
         let rest = &text[at..];
         let rejected = move |what| Rejected { at, variable, what };
@@ -28,6 +32,14 @@ pub(super) fn screen(text: &str) -> Result<(), Rejected<'_>> {
             continue;
         }
         let mut length = first.len_utf8();
+        if "=:,".contains(first) {
+            operators = 0;
+        }
+        let has_operands = || {
+            let next = rest[1..].trim_start_matches(' ');
+            (previous.is_ascii_digit() || previous == ')')
+                && next.starts_with(|it: char| it.is_ascii_digit() || it == '(')
+        };
         match first {
             '"' => length = quoted(rest).ok_or_else(template)?,
             '<' if rest.starts_with("<<") => length = heredoc(rest).ok_or_else(template)?,
@@ -36,6 +48,7 @@ pub(super) fn screen(text: &str) -> Result<(), Rejected<'_>> {
             ']' | '}' | ')' => depth = depth.saturating_sub(1),
             '=' if depth == 0 && previous != '=' => variable = word,
             '-' if "=:,[({".contains(previous) => {}
+            '+' | '-' | '*' | '/' if operators < MAX_OPERATORS && has_operands() => operators += 1,
             '0'..='9' => length = number(rest),
             // Before the first variable, the parser stops at once and has the better message.
             _ if variable.is_empty() && !is_in_word(first) => {}
