@@ -118,8 +118,8 @@ fn causes(mut findings: Vec<Finding>, messages: &[&str]) -> Vec<Finding> {
     if findings.iter().any(|it| it.is_given) {
         // The defaults that are computed from an invalid value fail too.
         findings.retain(|it| it.is_given);
-    } else if findings.iter().all(|it| it.undefined.as_ref().is_some_and(|name| !is_read(name))) {
-        findings.clear();
+    } else {
+        findings.retain(|it| it.undefined.as_ref().is_none_or(is_read));
     }
     findings
 }
