@@ -103,6 +103,12 @@ fn setting(change: &control::SettingChange) -> wire::SettingChange {
     view.stack.clone_from(&change.stack);
     view.effect.clone_from(&change.effect);
     view.change = wire::PropertyChange::plain(&change.name, change.before.as_ref(), change.after.as_ref());
+    // The value of a secret output is the mask.
+    for value in [&mut view.change.before, &mut view.change.after].into_iter().flatten() {
+        if *value == formwork_model::mask() {
+            *value = serde_json::json!({ wire::PropertyChange::SECRET: null });
+        }
+    }
     view.change.place = change.place.as_ref().map(Into::into);
     view
 }

@@ -120,7 +120,11 @@ fn a_secret_variable_reaches_its_provider_and_is_shown_only_on_request() {
     assert_eq!([read("plain"), read("text")], ["key=canary-one", "canary-one@plain"]);
     assert_eq!(read("json"), r#"{"a":"canary-one","b":"plain"}"#);
     quiet("plan --detailed-exitcode", "canary-one");
-    assert!(quiet("apply --yes", "canary-two").stderr.contains("~ output url"));
+    assert!(
+        quiet("apply --yes", "canary-two")
+            .stderr
+            .contains("~ output url   of stack site\n      value  (secret)")
+    );
     assert_eq!(read("text"), "canary-two@plain");
     assert_eq!(quiet("output", "").stdout, "size       1\nurl        (secret)\ngenerated  (secret)\n");
     for line in ["state show site/plain", "state show site/text", "drift", "output --output-consumer machine"]
