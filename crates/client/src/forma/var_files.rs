@@ -60,6 +60,11 @@ impl Given<'_> {
 
     /// The text that `@formae` reads for a property; `None` if the property is a scalar and the value is not.
     fn text_for(&self, parameter: Option<&Parameter>) -> Option<String> {
+        // Some programs write every number with a point.
+        let whole = self.value[NUMBER].as_f64().filter(|it| it.fract() == 0.0 && it.abs() < 9e15);
+        if let Some(whole) = whole.filter(|_| parameter.is_some_and(|it| it.type_name == "Int")) {
+            return Some(whole.to_string());
+        }
         match (parameter.filter(|it| !it.is_scalar()), &self.value) {
             (None, _) => self.scalar(parameter.is_some_and(|it| it.type_name == "String")),
             (Some(_), Value::String(text)) if self.is_text => Some(as_data(text)),

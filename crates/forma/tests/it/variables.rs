@@ -71,7 +71,7 @@ fn data_is_converted_by_the_declared_type() {
             r#"["a", 1, true, {"$number": 1.1, "$text": "1.10"}]"#,
             json!(["a", "1", "true", "1.10"]),
         ),
-        ("Listing<Int>", r#"[1, "2"]"#, json!([1, 2])),
+        ("Listing<Int>", r#"[1, "2", 3.0]"#, json!([1, 2, 3])),
         ("Set<Float>", "[1, 1.0, 2.5]", json!([1.0, 2.5])),
         ("Many<Boolean?>", r#"["true", null]"#, json!([true, null])),
         ("Map<Int, String>", r#"{"80": "http"}"#, json!({ "80": "http" })),

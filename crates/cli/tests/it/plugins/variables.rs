@@ -43,7 +43,7 @@ fn every_source_gives_the_same_value_and_the_later_one_replaces_it_whole() {
     let inline = r#"{"a_1":{"cidr":"10/8","isPublic":true,"version":1.10}}"#;
     let other = [("FORMWORK_VAR_SUBNETS", "{ b = { cidr = \"1/2\" } }")];
     for (file, text) in [
-        ("v.json", format!("{{\"subnets\": {inline}}}")),
+        ("v.json", format!("{{\"subnets\": {inline}, \"unread\": 8.0}}")),
         ("v.yaml", "subnets:\n  a_1:\n    cidr: 10/8\n    is-public: true\n    version: 1.10\n".to_owned()),
         (
             "v.tfvars",
