@@ -181,7 +181,7 @@ impl FormaHost {
 
     /// Converts an error of this forma, to diagnostics with source locations where that is possible.
     pub(super) fn failure(&self, error: FormaError) -> LoadError {
-        self.host.lookups.explain(match error {
+        let error = match error {
             FormaError::Evaluate(error) => {
                 let text = |uri: &str| formwork_diagnostics::text::read(file_path(uri)?).ok();
                 let stopped = Invalid::stopped(&error, Self::base().as_deref(), text);
@@ -189,7 +189,9 @@ impl FormaHost {
             }
             FormaError::Invalid(invalid) => (*invalid).into(),
             error => UsageError::Module(Box::new(error)).into(),
-        })
+        };
+        let Host { evaluator, secrecy, lookups, .. } = &self.host;
+        lookups.explain(error, |text| secrecy.masked(evaluator, &self.module, text))
     }
 
     fn watched<T>(&self, evaluate: impl FnOnce() -> T) -> T {

@@ -120,13 +120,18 @@ impl LookupReader {
         Some(error.refined(ErrorCode::LookupFailed).hint(hint))
     }
 
-    /// Replaces the error that ended an evaluation with that of the lookup which caused it, at the same line.
-    pub(crate) fn explain(&self, error: LoadError) -> LoadError {
-        let found = match self.log().failure.take() {
+    /// Replaces the error that ended an evaluation with that of the lookup which caused it, at the same line. A provider
+    /// may quote a secret variable that it was sent as a plain value, so messages pass through `masked`.
+    pub(crate) fn explain(&self, error: LoadError, masked: impl Fn(&str) -> String) -> LoadError {
+        let failure = self.log().failure.take();
+        let mut found = match failure {
             None => return error,
             Some(Failure::Request(error)) => return LoadError::Lookup(error),
             Some(Failure::Invalid(found)) => found,
         };
+        for error in &mut found {
+            error.message = masked(&error.message);
+        }
         let (place, map) = match error {
             LoadError::Invalid { diagnostics, map } => {
                 (diagnostics.errors().find_map(|it| it.place.clone()), map)
@@ -165,8 +170,11 @@ impl LookupReader {
         let mut log = self.log();
         let lookup = match &log.repeated {
             Some(earlier) => repeated(earlier, &question).ok_or_else(|| {
-                let hint = "a plan shows its lookups, so they must not depend on a secret variable, except for credentials";
-                Failure::new(&subject, "its arguments differ between two evaluations", hint)
+                Failure::new(
+                    &subject,
+                    "its arguments differ between two evaluations",
+                    "use a reference (`.res`)",
+                )
             })?,
             None => self.lookups.answer(server, &question).map_err(|it| Failure::of_request(&subject, it))?,
         };
@@ -219,7 +227,11 @@ impl ResourceReader for LookupReader {
             }
             Failure::Request(error) => (format!("A lookup failed: {error}"), None),
         };
-        self.log().failure = Some(failure);
+        let mut log = self.log();
+        // The caller of a repeated evaluation reports its outcome.
+        if log.repeated.is_none() {
+            log.failure = Some(failure);
+        }
         // This is the one kind of error that a program cannot catch, and that ends the whole evaluation. A forma that
         // went on without the answer would declare too little, and its apply would delete the rest.
         Err(ReadError::Told { code: pkl_core::ErrorCode::LimitExceeded, message, hint })

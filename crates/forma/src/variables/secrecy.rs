@@ -114,6 +114,17 @@ impl Secrecy {
         }
     }
 
+    /// Masks the secret variables of the last evaluation in a text that it did not produce, such as a provider's error.
+    pub fn masked(&self, evaluator: &Evaluator, module: &pkl_core::ModuleSource, text: &str) -> String {
+        if !self.record.lock().has_secrets {
+            return text.to_owned();
+        }
+        let secrets = findings(evaluator, module).secrets;
+        let whole = secrets.iter().filter(|secret| !secret.is_empty());
+        let text = whole.fold(text.to_owned(), |text, secret| text.replace(secret.as_str(), "(secret)"));
+        Masks::new(&secrets).text(&text, &text)
+    }
+
     /// Evaluates with stand-ins. Returns that outcome, and `real` with its secrets marked, if both have a forma. A stand-in
     /// that breaks the forma, as by a constraint of a schema, is followed by one that is more like the secret.
     fn compare(

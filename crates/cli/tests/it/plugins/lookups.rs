@@ -43,6 +43,19 @@ forma {
 }
 "#;
 
+const SECRET_VARIABLE: &str = r#"extends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+import "@formae/lookup.pkl"
+import "@tflocal/data_source/file.pkl"
+import "@tflocal/tflocal.pkl"
+
+class Variables { @formae.Sensitive directory: String }
+properties: Variables
+local disk = new formae.Target { label = "own"; config = new tflocal.Config { workingDirectory = properties.directory } }
+
+forma { new formae.Stack { label = lookup.data(disk, new file.File { filename = "index.txt" }).content } }
+"#;
+
 impl Life {
     fn write(&self, file: &str, text: &str) {
         fs::write(self.0.directory().join(file), text).expect("a file");
@@ -79,6 +92,9 @@ fn loops_use_looked_up_values_from_the_first_apply_to_the_destroy() {
     life.edit("key.content", "key.contnet");
     story += &life.refusal("validate");
     life.edit("key.contnet", r#""plain""#);
+
+    life.write("secret.pkl", SECRET_VARIABLE);
+    story += &life.refusal("plan secret.pkl -p directory=/no/such/secret");
 
     // The forma catches errors, and still cannot go on without the answer.
     fs::remove_file(life.0.directory().join("names.txt")).expect("the file");
@@ -125,7 +141,7 @@ fn the_network_example_follows_its_zones_on_the_emulator() {
     };
 
     assert!(
-        life.run(0, "validate").contains("as far as it can be checked")
+        life.run(0, "validate --environment dev").contains("as far as it can be checked")
             && moto.log().matches("POST").count() == 0
     );
     life.write("prod.yaml", "stage: prod\ncidr: 10.2.0.0/16\nskipZones: [us-east-1a, us-east-1b, us-east-1c, us-east-1d, us-east-1e]\n");
@@ -137,7 +153,10 @@ fn the_network_example_follows_its_zones_on_the_emulator() {
 
     life.write("dev.yaml", &life.read("dev.yaml").expect("the file").replace("us-east-1c", "us-east-1a"));
     let said = life.run(0, "apply --environment dev --yes");
-    assert!(said.contains("1 to create, 1 to update, 1 to delete") && !said.contains("to replace"), "{said}");
+    assert!(
+        said.contains("1 to create · 1 to update · 1 to delete") && !said.contains("to replace"),
+        "{said}"
+    );
     assert!(life.run(0, "apply app.pkl --environment dev --yes").contains("10.1.2.0/24"));
     assert_eq!(subnets(), "10.1.1.0/24b 10.1.2.0/24c 10.2.5.0/24f");
     let policy_has_the_subnets = "iam = aws('iam')\n\
