@@ -30,7 +30,9 @@ pub(crate) fn print(notice: Notice<'_>) {
             ));
         }
         Notice::WithoutState(reason) => {
-            return warn(&format!("stored resources and the server's plugins are not checked: {reason}"));
+            return warn(&format!(
+                "checking without the project's state, so its stored stacks and targets are unknown: {reason}"
+            ));
         }
         Notice::AdminTokenRenewed(file) => {
             return warn(&format!("the admin token was revoked, so `{}` now has a new one", file.display()));

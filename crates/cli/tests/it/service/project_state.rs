@@ -32,7 +32,7 @@ fn nothing_is_sent_to_an_address_that_only_the_project_names() {
             says(&home, line, 1, "which you have not confirmed");
         }
         says(&home, "login", 2, "no server to sign in to");
-        says(&home, "validate", 0, "are not checked");
+        says(&home, "validate", 0, "checking without the project");
     }
     says(&home, "init --create-state", 1, "formwork configure --database");
     // A schema that this machine lacks would come from the server, while the command line is still being parsed.
