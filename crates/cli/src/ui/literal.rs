@@ -66,7 +66,8 @@ pub(super) fn inline(value: &Value) -> String {
             if let Some(references) = value[PropertyChange::UNKNOWN].as_array() {
                 let references: Vec<_> = references.iter().filter_map(Value::as_str).map(reference).collect();
                 let colon = if references.is_empty() { "" } else { ": " };
-                return format!("(known after apply{colon}{})", references.join(", "));
+                let secret = if members.contains_key(partial_text::WILL_BE_SECRET) { "secret, " } else { "" };
+                return format!("({secret}known after apply{colon}{})", references.join(", "));
             }
             let members: Vec<_> =
                 members.iter().map(|(name, it)| format!("{} = {}", key(name), inline(it))).collect();

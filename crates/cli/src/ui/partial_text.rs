@@ -7,6 +7,8 @@ use std::borrow::Cow;
 
 /// The key of the object that stands for such a string, and holds its parts.
 pub(super) const PARTS: &str = "$parts";
+/// The key that is added to the placeholder of an unknown value if that will be secret.
+pub(super) const WILL_BE_SECRET: &str = "$will_be_secret";
 /// Begins a marker. It is escaped in values, so that none can pass for one.
 pub(super) const MARKER: char = '‹';
 /// Stands before and after each marker in a [`Marked`] string.
@@ -24,6 +26,11 @@ pub(super) fn merged(property: &PropertyChange) -> PropertyChange {
             _ if property.before.as_ref().is_some_and(|before| has(before, placeholder)) => {}
             Some([only]) if only["unknown"].is_string() => {
                 *placeholder = json!({ PropertyChange::UNKNOWN: [only["unknown"]] });
+            }
+            Some([_])
+                if placeholder.get(PropertyChange::UNKNOWN).is_some() && parts[0]["secret"].is_string() =>
+            {
+                placeholder[WILL_BE_SECRET] = true.into();
             }
             Some([_, _, ..]) => *placeholder = json!({ PARTS: parts }),
             _ => {}

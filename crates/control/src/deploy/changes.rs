@@ -67,13 +67,14 @@ impl Deployer {
                 adoption.follow(step);
                 adoption.details.follow(&prepared.plan, step);
                 adoption.details.add_partial_texts(step, &prepared.partial_texts);
-            } else if let Some(action) =
-                wire_action(&prepared.plan, step).filter(|_| !only_moves(&prepared.plan, step))
-            {
+            } else if let Some(action) = wire_action(&prepared.plan, step) {
                 let observed = row.and_then(|row| prepared.observed.get(&row.id));
                 let mut details =
                     ChangeDetails::of(self.conventions, &prepared.plan, step, (row, observed), &label_of)
                         .with_outputs(step, &*self.catalog);
+                if action == "no-op" && details.settings.is_empty() && follows_move(&prepared.plan, step) {
+                    continue;
+                }
                 details.add_partial_texts(step, &prepared.partial_texts);
                 // Settings that are recorded ahead of an update are shown once, with the update.
                 let is_same_row = |id: &StepId| prepared.plan.step(*id).is_some_and(|it| it.row == step.row);
@@ -169,10 +170,10 @@ impl Deployer {
     }
 }
 
-/// Whether a step is the no-op after its row's move: the move is the resource's one change.
-fn only_moves(plan: &Plan, step: &Step) -> bool {
+/// Whether a step follows its row's move. If it changes nothing more, the move is the resource's one change.
+fn follows_move(plan: &Plan, step: &Step) -> bool {
     let mut before = step.after_steps.iter().filter_map(|on| plan.step(*on));
-    step.action == Action::NoOp && before.any(|on| on.row == step.row && on.move_source().is_some())
+    before.any(|on| on.row == step.row && on.move_source().is_some())
 }
 
 /// Whether a step follows an import and belongs to the same change.

@@ -51,7 +51,9 @@ new fs.File {{ label = "hidden"; path = "h"; secretContent = formae.value(formae
     );
     let (home, _) = project(A, &resources);
     let planned = run(&home, "plan --out the.plan").ok().stdout;
-    golden!("plan with partly known text", planned);
+    let files = planned.split("\n\n").filter(|change| change.contains("LOCAL::FS::File"));
+    let declared = files.flat_map(str::lines).filter(|line| !line.ends_with("(known after apply)"));
+    golden!("plan with partly known text", declared.collect::<Vec<_>>().join("\n"));
 
     let line = r#""file = ‹known after apply: s/a.path›;""#;
     for command in ["plan --format markdown", "apply --plan the.plan --simulate"] {

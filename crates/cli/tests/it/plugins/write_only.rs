@@ -96,7 +96,8 @@ fn the_identifier_may_be_write_only() {
 fn a_string_that_is_declared_not_secret_is_shown_and_its_stored_digest_is_no_change() {
     let old =
         "writeOnly = true }\n  password: (String | formae.SecretValue)?\n}\n\n/// An object in a `Resource`";
-    let world = world_with(&[(old, &format!("createOnly = true; {old}"))]);
+    let plain = old.replace("(String | formae.SecretValue)?", "String?");
+    let world = world_with(&[(old, &format!("createOnly = true; {plain}"))]);
     let write = |resources: &[(&str, &str)]| {
         let declared = |(label, value): &(&str, &str)| resource(label, &format!("password = \"{value}\""));
         let resources: String = resources.iter().map(declared).collect();
@@ -105,11 +106,11 @@ fn a_string_that_is_declared_not_secret_is_shown_and_its_stored_digest_is_no_cha
     write(&[("one", "first")]);
     assert!(!world.apply("net.pkl", &[]).ok().shown().contains("\"first\""));
 
-    edit_schema(&world, &[(old, &format!("notSecret = true; {old}"))]);
+    edit_schema(&world, &[(&plain, &format!("notSecret = true; {plain}"))]);
     assert_unchanged(&world.home, "net.pkl", &[]);
     write(&[("one", "first"), ("two", "second")]);
     let applied = world.apply("net.pkl", &[]).ok().shown();
-    assert!(applied.contains("1 to create · 2 unchanged") && applied.contains("\"second\""), "{applied}");
+    assert!(applied.contains("1 to create · 1 unchanged") && applied.contains("\"second\""), "{applied}");
     assert_unchanged(&world.home, "net.pkl", &[]);
     assert!(world.home.run(&["eval", "net.pkl"]).ok().stdout.contains("password: second"));
     assert!(world.home.run(&["extract", "--secrets", "keep"]).ok().stdout.contains("password = \"second\""));

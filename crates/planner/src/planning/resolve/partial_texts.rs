@@ -55,7 +55,8 @@ impl Draft<'_, '_> {
         inputs.for_each_leaf(&mut |path, leaf| {
             if let InputLeaf::Template(parts) = leaf
                 && let Some(Planned::Leaf(planned)) = after.at(path)
-                && let Some(parts) = resolver.shown_parts(parts, &planned, path)
+                && let Some(parts) =
+                    resolver.shown_parts(parts, &planned, path).or_else(|| whole_secret(&planned))
             {
                 texts.push(PartialText { row: step.row.clone(), path: path.clone(), parts });
             }
@@ -128,6 +129,12 @@ impl Resolver<'_, '_> {
         };
         pieces.enumerate().map(part).collect::<Option<Vec<_>>>().map(joined)
     }
+}
+
+/// The one part of an unknown string that will be secret. Without it, a plan would read as if a reference were all of it.
+fn whole_secret(planned: &PlannedLeaf) -> Option<Vec<TextPart>> {
+    matches!(planned, PlannedLeaf::Unknown { secret: true, .. })
+        .then(|| vec![TextPart::Secret(String::new())])
 }
 
 /// The parts, with neighbouring texts joined and empty ones left out.
