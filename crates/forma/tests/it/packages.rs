@@ -98,12 +98,11 @@ fn the_official_evaluator_gives_the_same_bytes() {
 fn what_is_described_is_what_the_extractor_puts_out() {
     for Evaluated { package, written, .. } in PACKAGES.iter() {
         let mut written: serde_json::Value = serde_json::from_str(written).unwrap();
-        // A descriptor is serialised without an empty list of outputs.
+        // A descriptor is serialised without an empty list of outputs, or of keys that are not secret.
         for resource in written["Resources"].as_array_mut().unwrap() {
-            resource
-                .as_object_mut()
-                .unwrap()
-                .retain(|key, value| key != "Outputs" || *value != serde_json::json!([]));
+            resource.as_object_mut().unwrap().retain(|key, value| {
+                !["Outputs", "NotSecret"].contains(&key.as_str()) || *value != serde_json::json!([])
+            });
         }
         let described = extract::describe(&evaluator(), &schema_package(package)).unwrap();
         let read = serde_json::json!({ "Resources": described.resources, "Configs": described.configs });
