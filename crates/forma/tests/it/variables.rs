@@ -128,6 +128,19 @@ fn a_mistake_has_its_path() {
     }
 }
 
+#[test]
+fn a_default_that_fails_beside_a_secret_is_explained_without_its_value() {
+    for (declaration, expected) in [
+        ("String = read(\"prop:absent\")", "has a default that reads `prop:absent`, which is not set"),
+        ("String(length > 9) = \"canary\"", "violates the constraint `length > 9`"),
+        ("String = throw(\"canary\")", "has a default that cannot be evaluated"),
+    ] {
+        let module = module(&format!("class P {{ @formae.Sensitive v: {declaration} }}"), "");
+        let found = findings(&evaluator(&[], &Secrecy::new(|_| ())), &module).mistakes;
+        assert_eq!(found.iter().map(|it| it.mistake.problem.as_str()).collect::<Vec<_>>(), [expected]);
+    }
+}
+
 const SECRET: &str = "class P { @formae.Sensitive pw: String; dsn: String = \"db://\\(pw)\" }";
 
 /// INV-9.
