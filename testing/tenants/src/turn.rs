@@ -132,7 +132,7 @@ impl Turn<'_> {
         }
     }
 
-    fn production(&self) -> (Side, Estate) {
+    pub(crate) fn production(&self) -> (Side, Estate) {
         (Side::Production, self.world.production.clone())
     }
 

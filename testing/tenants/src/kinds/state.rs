@@ -11,7 +11,8 @@ use serde_json::json;
 pub(super) fn edit(turn: &mut Turn<'_>) -> Result<(), Error> {
     let (side, estate) = turn.side_with("old");
     let mut source = format!("{}/spare", estate.label("old"));
-    if side == Production && turn.dice.one_in(3) {
+    let is_depended_on = side == Production && turn.dice.one_in(3);
+    if is_depended_on {
         source = format!("{BASE}/conf");
     }
     let simulate = turn.dice.one_in(4);
@@ -19,7 +20,8 @@ pub(super) fn edit(turn: &mut Turn<'_>) -> Result<(), Error> {
     let call = if turn.dice.one_in(3) {
         Call::to("removeFromState").body(json!({ "resources": [source], "simulate": simulate }))
     } else {
-        let (other, estate) = turn.side();
+        // The developer may move it among their own stacks, since production's references follow it.
+        let (other, estate) = if is_depended_on { turn.production() } else { turn.side() };
         needs.push(Write(other));
         let destination = format!("{}/moved", estate.label(if other == Own { &turn.name } else { "old" }));
         Call::to("moveInState")
