@@ -61,7 +61,11 @@ impl FormaStacks {
         moves: &[[Address<'_>; 2]],
     ) -> bool {
         let follow_all = |outputs: &mut OutputDeclarations| {
-            moves.iter().fold(false, |has_changed, moved| follow(outputs, project, *moved) || has_changed)
+            let mut has_changed = false;
+            for moved in moves {
+                has_changed |= follow(outputs, project, *moved);
+            }
+            has_changed
         };
         let mut has_changed = follow_all(outputs);
         for (name, stored) in outputs.iter_mut().filter(|(_, stored)| is_sealed(stored)) {

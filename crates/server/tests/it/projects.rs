@@ -1,6 +1,6 @@
 //! A project's settings over the wire.
 
-use crate::people::allow;
+use crate::people::{allow, deny};
 use crate::world::World;
 use formwork_model::Json;
 use serde_json::json;
@@ -154,11 +154,11 @@ async fn reads_are_in_the_audit_of_a_project_that_wants_them() {
 async fn a_permission_on_stacks_shows_their_project() {
     let world = World::new().await;
     let shop = world.made("/projects", json!({ "name": "shop" })).await;
-    let stacks = crate::people::allow(&["stacks:*"], &[&format!("srn:{shop}:stack:*-dev")]);
+    let stacks = allow(&["stacks:*"], &[&format!("srn:{shop}:stack:*-dev")]);
     let developer = world.person("ada", std::slice::from_ref(&stacks)).await.world;
     let listed = developer.get("/projects").await.body;
     assert_eq!((&listed["total"], &listed["data"][0]["name"]), (&json!(1), &json!("shop")));
     assert_eq!(developer.get(&format!("/projects/{shop}")).await.status, 200);
-    let denied = world.person("bob", &[stacks, crate::people::deny(&["projects:*"])]).await.world;
+    let denied = world.person("bob", &[stacks, deny(&["projects:*"])]).await.world;
     assert_eq!(denied.get("/projects").await.body["total"], 0);
 }
