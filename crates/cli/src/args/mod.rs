@@ -455,6 +455,21 @@ mod tests {
         command_tree().debug_assert();
     }
 
+    /// Clap gives a global flag the value of any argument with its id.
+    #[test]
+    fn no_argument_has_the_id_of_a_global_flag() {
+        let tree = command_tree();
+        let global: Vec<_> = tree.get_arguments().filter(|it| it.is_global_set()).collect();
+        let mut commands: Vec<_> = tree.get_subcommands().collect();
+        while let Some(command) = commands.pop() {
+            for own in command.get_arguments() {
+                let taken = global.iter().any(|it| it.get_id() == own.get_id());
+                assert!(!taken, "`{}` of `{}`", own.get_id(), command.get_name());
+            }
+            commands.extend(command.get_subcommands());
+        }
+    }
+
     #[test]
     fn an_id_is_given_by_place_or_by_either_flag() {
         for line in

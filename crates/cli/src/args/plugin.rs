@@ -170,7 +170,7 @@ pub(crate) struct PluginTest {
     #[arg(long = "value", value_name = "NAME=VALUE", value_parser = assignment)]
     pub(crate) values: Vec<(String, String)>,
     /// Pass this environment variable to the plugin (repeatable)
-    #[arg(long = "env", value_name = "VARIABLE")]
+    #[arg(id = "env", long = "env", value_name = "VARIABLE")]
     pub(crate) environment: Vec<String>,
     /// The time limit for all tests, in seconds
     #[arg(long, value_name = "SECONDS", default_value = "600", value_parser = seconds)]

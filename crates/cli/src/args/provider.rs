@@ -52,7 +52,7 @@ pub(crate) struct ProviderAdd {
     #[arg(long = "as", value_name = "PLUGIN")]
     pub(crate) plugin: Option<String>,
     /// Also pass this environment variable to the provider; `PREFIX_*` passes several (repeatable)
-    #[arg(long = "env", value_name = "NAME")]
+    #[arg(id = "env", long = "env", value_name = "NAME")]
     pub(crate) environment: Vec<String>,
     #[command(flatten)]
     pub(crate) sources: ProviderSources,
