@@ -19,6 +19,12 @@ const BOOKKEEPING: [&str; 8] =
 const SECRET_NAMES: [&str; 8] =
     ["value", "result", "password", "secret", "secretValue", "token", "text", "data"];
 
+/// Properties of Pkl's strings and lists. A reference without one of them would give another value than was meant.
+const COMPUTED: [&str; 12] = [
+    "length", "isEmpty", "isBlank", "last", "rest", "keys", "values", "distinct", "chars", "md5", "sha1",
+    "sha256",
+];
+
 /// The first line of Pkl's list of similar names.
 const SIMILAR: &str = "Did you mean any of the following?";
 
@@ -132,6 +138,11 @@ impl Walk<'_, '_, '_> {
         let hint = match self.meant_reference(name, reference, &offered) {
             Some(meant) => format!("did you mean `{meant}`?"),
             None if name == "id" && !offered.is_empty() => "for its id, write `.res` alone".to_owned(),
+            None if name == "first" => "write `.at(0)` in place of `.first`".to_owned(),
+            None if name == "base64" => "write `formae.base64(…)` around the reference".to_owned(),
+            None if offered.is_empty() && COMPUTED.contains(&name) => {
+                format!("a reference has its value only during the apply, so Pkl cannot compute its `{name}`")
+            }
             None if !near.is_empty() => format!("did you mean `{}`?", near[0]),
             None if error.code == ErrorCode::UnknownMethod => {
                 "a reference has its value only during the apply, so Pkl's methods cannot be used on it"
