@@ -76,6 +76,14 @@ fn has_members(text: &str) -> bool {
     text.contains("$visibility") && (text.contains("$res") || text.contains("$strategy"))
 }
 
+/// Whether a text has Pkl's printout of a reference or a `formae.Value`, which a document may have escaped.
+fn has_printout(text: &str) -> bool {
+    text.split("$visibility = ").skip(1).any(|rest| {
+        let value = rest.trim_start_matches(['\\', '"']);
+        ["Clear", "Opaque", "?"].iter().any(|it| value.starts_with(it))
+    })
+}
+
 /// A string's text outside its frames, and its frames; `None` if one is incomplete.
 fn pieces(text: &str) -> Option<(Vec<&str>, Vec<&str>)> {
     let mut sections = text.split(OPENING);
@@ -177,7 +185,7 @@ impl Leaks {
 
     /// A file that only looks like a rendered reference, such as a forma in JSON, is ordinary text.
     fn has_rendered(&self, text: &str) -> bool {
-        has_members(text) && (self.0.has_rendered.get() || text.contains("{ $res = "))
+        has_members(text) && (self.0.has_rendered.get() || has_printout(text))
     }
 
     fn warn(&self, message: String) {
@@ -252,7 +260,10 @@ impl Walk<'_, '_, '_> {
     /// Checks the literal text of an embedded string.
     pub(super) fn check_embedded(&mut self, value: &Expr, span: Span) {
         let mut check = |value: &Json| {
-            formwork_secret::for_each_text(value, &mut |text| _ = self.report_leak(text, span));
+            formwork_secret::for_each_text(value, &mut |text| {
+                self.check_interpolated(text, span);
+                self.report_leak(text, span);
+            });
         };
         match value {
             Expr::Plain(plain) => check(plain),

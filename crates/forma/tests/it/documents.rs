@@ -257,3 +257,20 @@ fn text_templates_and_parsed_renderings_keep_their_references() {
         );
     }
 }
+
+#[test]
+fn an_interpolated_value_is_its_text_and_a_secret_one_stays_secret() {
+    let secret = r#"formae.value("a\"b").opaque"#;
+    let outputs = evaluated(&[
+        &format!(r#"formae.json(List("u:\({secret})@h"))"#),
+        &format!(r#"formae.embed("u:\({secret})@\(ref(0))")"#),
+        &format!(r#"formae.base64("\({secret})")"#),
+        r#"formae.embed("u:\(formae.value(ref(0)).opaque)\(formae.value("!"))\(formae.value("a\"b").opaque)")"#,
+    ]);
+    let expected = [r#"["u:a\"b@h"]"#, "u:a\"b@h", "YSJi", "u:h!a\"b"];
+    for (output, expected) in outputs.iter().zip(expected) {
+        assert_eq!(resolved(output, &[json!("h")]), expected);
+        let Expr::Leaf(ExprLeaf::Template(parts)) = output else { panic!("{output:?}") };
+        assert_eq!(parts.iter().filter(|it| matches!(it, Part::Secret(_))).count(), 1, "{parts:?}");
+    }
+}

@@ -156,6 +156,7 @@ fn a_correct_forma_gets_no_warning_and_its_unread_code_has_no_effect() {
         "local function f(n) = if (n < 2) n else f(n - 1) + f(n - 2) NL local slow = f(90) |>>",
         "NOTE_B |>> b; NOTE{name = b.name; path = b.res.label }",
         r##"local name = "x" |>> NOTE{path = "${HOME} ${other} ${aws:name}"; secret = #"${name}"# }"##,
+        r#"|>> NOTE{path = "<?php if ($x) { $res = 1; $visibility = 2; }" }"#,
         r#"output { renderer = new YamlRenderer {}; files { ["a"] { text = "b" } } } |>>"#,
     ] {
         assert_eq!(said(&source("extends", case)), "", "{case}");
@@ -185,6 +186,13 @@ fn habits_from_terraform_get_the_pkl_for_them() {
         [r#"local n = "x" |>> NOTE{path = "${n}" }"#, r"write `\(n)`", "${n}", r"\(n)"],
         [r#"NOTE_B |>> b; when (b.res.name == "x") { NOTE{} }"#, "always false", "b.res.name", "b.name"],
         [r#"NOTE_B |>> b; NOTE{path = "x\(b)" }"#, "A whole resource", r#""x\(b)""#, r#"formae.embed("x\(b.res.arn)")"#],
+        [r#"NOTE_B |>> b; NOTE{path = formae.json(List("\(b)/*", b.res.arn)) }"#, "A whole resource", "(b)", "(b.res.arn)"],
+        [r#"NOTE_B |>> b; NOTE{path = b.res.arn.split(":").first }"#, "write `.at(0)`", ".first", ".at(0)"],
+        ["NOTE_B |>> b; NOTE{path = formae.json(b.res.arn).base64 }", "`formae.base64(…)`", "formae.json(b.res.arn).base64", "formae.base64(b.res.arn)"],
+        ["NOTE_B |>> b; NOTE{path = formae.json(b.res.arn).sha256 }", "cannot compute its `sha256`", "formae.json(b.res.arn).sha256", r#""x".sha256"#],
+        [r#"|>> NOTE{path = "x\(formae.value("p").opaque)" }"#, "formae.embed", r#""x\(formae.value("p").opaque)""#, r#"formae.embed("x\(formae.value("p").opaque)")"#],
+        [r#"|>> NOTE{path = formae.json("x\(formae.value("p").opaque.setOnce)") }"#, "was rendered", ".setOnce", ""],
+        [r#"NOTE_B |>> b; NOTE{path = formae.embed("\(List(b.res.arn, b.res.arn))") }"#, "was rendered", "List(b.res.arn, b.res.arn)", "b.res.arn"],
         [r#"NOTE_B |>> b; NOTE{path = "x\(b.path)" }"#, "`path` is null here", "b.path", "b.path ?? 1"],
         [r#"NOTE_B |>> b; NOTE{path = b.res.arn + "x" }"#, "formae.embed", r#"b.res.arn + "x""#, r#"formae.embed("\(b.res.arn)x")"#],
         ["NOTE_B |>> b; NOTE{path = b }", "add `.res` and the property", "= b }", "= b.res.arn }"],
