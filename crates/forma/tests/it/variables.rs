@@ -196,6 +196,19 @@ fn a_secret_that_a_schema_constrains_is_still_found() {
 
 /// INV-9.
 #[test]
+fn the_annotation_is_rejected_where_it_would_protect_nothing() {
+    for declarations in [
+        "@formae.Sensitive local pw: String = read(\"prop:x\")\nclass P {}",
+        "@formae.Sensitive hidden pw: String = read(\"prop:x\")\nclass P {}",
+        "class P { @formae.Sensitive local pw: String = read(\"prop:x\") }",
+    ] {
+        let (forma, said) = evaluated(&module(declarations, &vpc("")), &[("x", "canary")]);
+        assert!(forma.is_none() && said.contains("cannot protect `pw`"), "{declarations}: {said}");
+    }
+}
+
+/// INV-9.
+#[test]
 fn a_secret_cannot_decide_what_is_stored_in_the_clear() {
     for (items, expected) in [
         (vpc("").replace("\"main\"", "properties.pw.sha256"), "The `label` depends on a secret variable"),

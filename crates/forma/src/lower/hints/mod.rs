@@ -8,6 +8,7 @@ mod members;
 mod messages;
 mod reads;
 mod scopes;
+mod sensitive;
 mod syntax;
 mod top_level;
 mod unlisted;
@@ -86,6 +87,7 @@ impl Walk<'_, '_, '_> {
     pub(super) fn silent_mistakes(&mut self, forma: &Forma) -> Result<(), Stop> {
         self.check_reads();
         self.check_literals();
+        self.check_sensitive();
         self.check_listed_references(forma);
         self.check_unlisted()?;
         self.check_output()

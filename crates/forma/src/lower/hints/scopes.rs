@@ -82,6 +82,14 @@ impl Module {
         name.span.text(&self.text).trim_matches('`')
     }
 
+    /// The properties of the module itself.
+    pub(super) fn top_level(&self) -> impl Iterator<Item = &Property> {
+        self.ast[self.root.members].iter().filter_map(|member| match member {
+            ModuleMember::Property(id) => Some(&self.ast[*id]),
+            _ => None,
+        })
+    }
+
     /// The offset of a line and a column, both counted from 1.
     pub(super) fn offset(&self, line: u32, column: u32) -> u32 {
         let before = self.text.split_inclusive('\n').take((line as usize).saturating_sub(1));
@@ -167,11 +175,7 @@ impl Module {
         }
         scopes.retain(|(span, _)| span.contains(at));
         scopes.sort_by_key(|(span, _)| (span.start, Reverse(span.end)));
-        let properties = ast[self.root.members].iter().filter_map(|member| match member {
-            ModuleMember::Property(id) => Some(&ast[*id]),
-            _ => None,
-        });
-        let module = Scope::Object(properties.collect(), Holder::Module);
+        let module = Scope::Object(self.top_level().collect(), Holder::Module);
         scopes.into_iter().rev().map(|(_, scope)| scope).chain([module]).collect()
     }
 

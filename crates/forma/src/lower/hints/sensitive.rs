@@ -1,0 +1,53 @@
+//! Rejects `@formae.Sensitive` where it would protect nothing: only input variables are followed.
+
+use super::scopes::Module;
+use crate::lower::Walk;
+use crate::lower::sources::is_foreign;
+use formwork_model::{Diagnostic, DiagnosticCode, Path, Span};
+use pkl_parser::ast::{ClassMember, ModifierKind, Property};
+use std::sync::Arc;
+
+const ANNOTATION: &str = "formae.Sensitive";
+
+impl Walk<'_, '_, '_> {
+    /// Checks the author's files that the forma's values come from. Only a file with the annotation is parsed.
+    pub(super) fn check_sensitive(&mut self) {
+        for file in 0..u16::MAX {
+            let Some(source) = self.sources.file(Span { file, start: 0, end: 0 }) else { return };
+            let (name, text) = (Arc::clone(&source.name), Arc::clone(&source.text));
+            if is_foreign(&name) || !text.contains(ANNOTATION) {
+                continue;
+            }
+            let module = self.parsed(&name, &text);
+            for property in misplaced(&module) {
+                let message = format!(
+                    "`@{ANNOTATION}` cannot protect `{}`, because it is not an input variable",
+                    module.name(property.name)
+                );
+                let hint = "declare it without `local` in the class of `properties`, or write `formae.value(…).opaque`";
+                let place = Span { file, start: property.name.span.start, end: property.name.span.end };
+                let error = Diagnostic::error(DiagnosticCode::InvalidValue, Path::root(), message);
+                self.push(error.at(self.place(place)).hint(hint));
+            }
+        }
+    }
+}
+
+/// The marked properties that are `local`, or at the top level of a forma. Another module may be a variable's type.
+fn misplaced(module: &Module) -> Vec<&Property> {
+    let ast = &module.ast;
+    let is_local = |it: &&Property| ast.modifier_set(it.modifiers).contains(ModifierKind::Local);
+    let is_forma = module.top_level().any(|it| module.name(it.name) == "forma");
+    let mut found: Vec<&Property> = module.top_level().filter(|it| is_forma || is_local(it)).collect();
+    for body in ast.classes().iter().filter_map(|class| class.body) {
+        let properties = ast[body.members].iter().filter_map(|member| match member {
+            ClassMember::Property(id) => Some(&ast[*id]),
+            ClassMember::Method(_) => None,
+        });
+        found.extend(properties.filter(is_local));
+    }
+    found.retain(|property| {
+        ast[property.annotations].iter().any(|it| ast[it.ty].span.text(&module.text) == ANNOTATION)
+    });
+    found
+}
