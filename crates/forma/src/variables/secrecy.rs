@@ -13,8 +13,9 @@ use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Path};
 use pkl_core::{ErrorCode, Evaluator, EvaluatorBuilder};
 use std::sync::Arc;
 
-/// The number of stand-ins that `@formae` has for a value. Each is more like the secret than the one before.
-const STAND_INS: u8 = 5;
+/// The number of stand-ins that are tried if one breaks the forma. Each is more like the secret than the one before. The
+/// further ones of `@formae` keep so much of it that a part, such as a password in a document, would not be noticed.
+const STAND_INS: u8 = 3;
 
 type Outcome = Result<(Forma, Diagnostics), FormaError>;
 

@@ -187,6 +187,25 @@ fn secrets_in_classes_defaults_and_embedded_strings_are_sent_but_not_shown() {
     assert!(!masked.to_string().contains("canary"), "{masked}");
 }
 
+/// INV-9.
+#[test]
+fn a_part_of_a_secret_is_secret_unless_a_constraint_demands_it() {
+    let url = module(
+        "class P { @formae.Sensitive pw: String(startsWith(\"db://\") && contains(\"@example.com/\")) }",
+        &vpc("note = properties.pw.split(\":\").last.split(\"@\").first"),
+    );
+    let document = shown(&url, &[("pw", "db://me:canary@example.com/app")]);
+    assert_eq!(document["Resources"][0]["Properties"]["note"]["$value"], "(secret)");
+
+    // Only a stand-in that keeps the password would pass this condition.
+    let items = format!(
+        "when (properties.pw.split(\"key=c\")[1] != \"\") {{ {} }}",
+        vpc("note = properties.pw.take(10)")
+    );
+    let (forma, said) = evaluated(&module(SECRET, &items), &[("pw", "key=canary port=5432")]);
+    assert!(forma.is_none() && !said.contains("canary"), "{said}");
+}
+
 #[test]
 fn a_secret_that_a_schema_constrains_is_still_found() {
     let items = vpc("").replace("\"10.0.0.0/16\"", "properties.pw");
