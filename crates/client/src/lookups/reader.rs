@@ -12,6 +12,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// The question that only tests whether lookups are allowed.
 const PROBE: &str = "needs-formwork";
 
+/// Takes the place of a subject that may show a secret variable.
+const HIDDEN: &str = "(secret)";
+
 /// Reads `lookup:` URIs, and logs the lookups of the running evaluation.
 #[derive(Clone)]
 pub(crate) struct LookupReader {
@@ -90,8 +93,13 @@ impl LookupReader {
     pub(crate) fn repeating<T>(&self, first: &Self, evaluate: impl FnOnce() -> T) -> T {
         let earlier = first.log().made.clone();
         self.log().repeated = Some(earlier);
+        let real = std::mem::take(&mut self.lookups.state().unanswered);
         let result = evaluate();
         self.log().repeated = None;
+        // A subject that differs between the two evaluations depends on a secret.
+        let unanswered = &mut self.lookups.state().unanswered;
+        let shown = |subject: String| if unanswered.contains(&subject) { subject } else { HIDDEN.to_owned() };
+        *unanswered = real.into_iter().map(shown).collect();
         result
     }
 
@@ -131,6 +139,7 @@ impl LookupReader {
         };
         for error in &mut found {
             error.message = masked(&error.message);
+            error.hint = error.hint.as_deref().map(&masked);
         }
         let (place, map) = match error {
             LoadError::Invalid { diagnostics, map } => {

@@ -95,6 +95,13 @@ fn loops_use_looked_up_values_from_the_first_apply_to_the_destroy() {
 
     life.write("secret.pkl", SECRET_VARIABLE);
     story += &life.refusal("plan secret.pkl -p directory=/no/such/secret");
+    let named = "lookup.stack(properties.directory).outputs.name } }";
+    life.write(
+        "secret.pkl",
+        &(SECRET_VARIABLE.split("lookup.data").next().expect("a start").to_owned() + named),
+    );
+    let said = life.run(0, "validate secret.pkl -p directory=canary");
+    assert!(said.contains("(secret)") && !said.contains("canary"), "{said}");
 
     // The forma catches errors, and still cannot go on without the answer.
     fs::remove_file(life.0.directory().join("names.txt")).expect("the file");
