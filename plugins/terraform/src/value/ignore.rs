@@ -67,9 +67,8 @@ fn expand(selectors: &[Selector], value: &Value, path: &mut Vec<Segment>, found:
     let steps: Vec<(Segment, &Value)> = match first {
         Selector::Index(index) => vec![(Segment::Index(*index), value.at(*index))],
         Selector::Key(name) if !value.elements().is_empty() => {
-            let named = elements()
-                .filter(|(_, it)| matches!(it.get("name").plain(), Value::String(own) if **own == **name));
-            named.map(|(index, it)| (Segment::Index(index), it)).collect()
+            let named = value.elements().iter().find(|it| is_named(it, name));
+            named.map(|it| (Segment::Key(name.clone()), it)).into_iter().collect()
         }
         Selector::Name(name) | Selector::Key(name) => vec![(Segment::Key(name.clone()), value.get(name))],
         Selector::Each => {
@@ -82,6 +81,10 @@ fn expand(selectors: &[Selector], value: &Value, path: &mut Vec<Segment>, found:
         expand(rest, within, path, found);
         path.pop();
     }
+}
+
+fn is_named(element: &Value, name: &str) -> bool {
+    matches!(element.get("name").plain(), Value::String(own) if **own == *name)
 }
 
 /// The member that the provider's name, or its spelling in Pkl, refers to.
@@ -156,6 +159,13 @@ fn restore(config: &mut Value, prior: &Value, path: &[Segment], block: Option<&B
                 (Some(member), prior) => restore(member, prior, rest, inner),
                 (None, prior) if rest.is_empty() => drop(members.insert(key.to_string(), prior.clone())),
                 (None, _) => {}
+            }
+        }
+        // A named element may have had another position.
+        (Value::List(elements) | Value::Set(elements), Segment::Key(name)) => {
+            let before = prior.elements().iter().find(|it| is_named(it, name));
+            if let Some((element, before)) = elements.iter_mut().find(|it| is_named(it, name)).zip(before) {
+                restore(element, before, rest, block);
             }
         }
         (Value::List(elements) | Value::Set(elements), Segment::Index(index))

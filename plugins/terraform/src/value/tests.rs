@@ -184,6 +184,11 @@ fn ignored_paths_take_their_prior_values() {
         let kept = ignored.apply(&block(false), &value(&steps([1, 2])), &value(&steps([3, 4])));
         assert_eq!(shown(&kept), steps([1, 2]), "{path}");
     }
+    let named = |items: [(&str, u8); 2]| json!({"any": items.map(|(name, port)| json!({"name": name, "port": port}))});
+    let mut ignored = Ignored::default();
+    ignored.add(&block(false), "any[\"b\"].port").expect("a path");
+    let [before, declared] = [[("b", 1), ("c", 2)], [("a", 3), ("b", 4)]].map(|items| value(&named(items)));
+    assert_eq!(shown(&ignored.apply(&block(false), &before, &declared)), named([("a", 3), ("b", 1)]));
     for path in ["", "tags..a", "steps.prot", "rules[0].port", "steps[x]"] {
         assert!(ignoring(&[path], json!({})).is_err(), "{path}");
     }
