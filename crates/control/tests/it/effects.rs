@@ -343,13 +343,15 @@ async fn a_key_of_the_same_account_with_the_same_policies_keeps_an_unused_target
     let key = |name: &str, owner: &str, policy: &str| {
         let account = world.caller(owner, &[allow("stacks:*", "stack:*")]);
         let document = PolicyDocument::parse(&json!({ "statement": [allow("stacks:*", "stack:*-dev")] }));
-        let own = Policy { id: policy.to_owned(), document: Some(Arc::new(document.unwrap())) };
-        let subject = Subject::clone(&account.subject).under(Layer::Policies(vec![own]));
+        let document = Some(Arc::new(document.unwrap()));
+        let own = policy.split(' ').map(|id| Policy { id: id.to_owned(), document: document.clone() });
+        let subject = Subject::clone(&account.subject).under(Layer::Policies(own.collect()));
         Principal { actor: name.into(), subject: Arc::new(subject), ..account }
     };
     let unused = |seconds| json!({ "Targets": site("a-dev")["Targets"], "Policies": [with(ttl(seconds, "abort"), "/Label", "idle".into())] });
     world.apply_for(&key("old", "ci", "dev"), unused(60)).await.unwrap();
-    for stranger in [key("new", "ci", "other"), key("new", "somebody", "dev")] {
+    for stranger in [key("new", "ci", "other"), key("new", "ci", "dev denial"), key("new", "somebody", "dev")]
+    {
         assert_eq!(missing(world.apply_for(&stranger, unused(90)).await), ["targets:UseTarget target:a-dev"]);
     }
     world.apply_for(&key("new", "ci", "dev"), unused(90)).await.unwrap();

@@ -46,14 +46,14 @@ impl Keeper {
         Ok(Self { is_gone, ..self })
     }
 
-    /// Whether a caller is this credential or takes its place: it has the same owner, and at least its policies.
+    /// Whether a caller is this credential or takes its place: it has the same owner, and the same policies or no limit.
+    /// One more policy could be a denial.
     ///
     /// An admin creates keys for different people. One of those succeeds another only when that has ended.
     pub(super) fn is(&self, p: &Principal) -> bool {
-        let is_as_wide = |own: &BTreeSet<String>| self.ceilings.iter().any(|kept| kept.is_subset(own));
         self.actor == p.actor
             || self.owner.as_ref() == Some(&p.owner)
-                && p.subject.ceilings().iter().all(is_as_wide)
+                && p.subject.ceilings().is_subset(&self.ceilings)
                 && (p.role == Role::User || self.is_gone)
     }
 }
