@@ -179,6 +179,31 @@ async fn a_guest_neither_blocks_a_target_nor_takes_it_over() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_owner_of_a_target_neither_redirects_a_closed_guest_nor_keeps_it_beside_an_admins_stack() {
+    let world = World::with(Cloud::default(), site("other")).await;
+    let lead_to =
+        |place: &'static str| world.cloud().on_scope = Some(Box::new(move |_| Ok(Scope::new(place))));
+    let at_dev =
+        |stack: &str| with(with(site(stack), "/Targets", json!([])), "/Resources/0/Target", "a-dev".into());
+    let dev = world.developer(&[]);
+    let ops =
+        world.caller("ops", &[allow("stacks:*", "stack:prod"), allow("targets:UseTarget", "target:a-dev")]);
+    lead_to("one");
+    world.apply_for(&dev, site("a-dev")).await.unwrap();
+    world.apply_for(&ops, at_dev("prod")).await.unwrap();
+
+    lead_to("two");
+    let mut request = world.request(site("a-dev"));
+    request.origin = Origin::new(None, None, true).unwrap();
+    let lack = ["targets:ChangeTarget target:a-dev"];
+    assert_eq!(missing(world.control.formae().apply(&dev, request).await), lack);
+
+    lead_to("one");
+    world.apply(at_dev("live")).await.unwrap();
+    assert_eq!(missing(world.apply_for(&dev, site("a-dev")).await), ["targets:UseTarget target:a-dev"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_outputs_of_a_closed_stack_follow_a_rename_and_a_move_without_blocking_them() {
     let world = World::with(Cloud::default(), site("a-dev")).await;
     let name = json!({

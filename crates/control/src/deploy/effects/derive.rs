@@ -166,10 +166,13 @@ impl Deployer {
             stored_target(rows, &step.stack, &label).map(|sent| Address::stored(sent, &*self.catalog));
         // A plan does not tell a kept secret from one that is declared again. The declaration did.
         let moves = Effect::MoveSecrets(label.clone());
-        if before.as_ref().is_some_and(|before| address.may_move_from(before))
-            && known.0.contains(&moves.clone().perhaps())
-        {
-            effects.add(moves);
+        if before.as_ref().is_some_and(|before| address.may_move_from(before)) {
+            if known.0.contains(&moves.clone().perhaps()) {
+                effects.add(moves);
+            }
+            if is_target_stack(&step.stack) {
+                effects.add(Effect::MoveGuests(label.clone()));
+            }
         }
         if before.as_ref() != Some(&address) {
             effects.add(Effect::Place { target: label, address, before });

@@ -103,7 +103,7 @@ impl Clearance {
             return Ok(false);
         }
         let usage = self.usage.get_or_try_init(|| self.deployer.usage(&self.project)).await?;
-        Ok(usage.guests.contains_key(target))
+        Ok(usage.guests.contains_key(target) && !usage.users.contains_key(target))
     }
 }
 

@@ -185,7 +185,9 @@ impl Clearance {
         let moved = places.found.iter().filter(|(_, finding)| {
             matches!(finding, Finding::Arrived(it) if matches!(it.reason, Reason::TakenOver | Reason::Readdressed))
         });
-        let effects = moved.map(|(name, _)| Effect::ChangeTarget(name.clone())).collect();
+        let effects = moved
+            .flat_map(|(name, _)| [Effect::ChangeTarget(name.clone()), Effect::MoveGuests(name.clone())]);
+        let effects = effects.collect();
         self.cover(effects).await
     }
 
@@ -360,6 +362,7 @@ fn is_about_target(effect: &Effect) -> bool {
         Effect::UseTarget(_)
             | Effect::ChangeTarget(_)
             | Effect::MoveSecrets(_)
+            | Effect::MoveGuests(_)
             | Effect::Place { .. }
             | Effect::Perhaps(_)
     )

@@ -152,13 +152,18 @@ impl<'a> Judge<'a> {
                 (!self.holds_target(CHANGE_TARGET, label)).then(|| self.target_lack(CHANGE_TARGET, label))
             }
             Effect::MoveSecrets(label) if self.purpose.changes() => self.secrets_lack(label),
+            Effect::MoveGuests(label) if self.purpose.changes() => self.guests_lack(label),
             Effect::Place { target, address, before } if self.purpose.changes() => {
                 self.place_lack(target, address, before.as_ref().filter(|it| address.stays_within(it)))
             }
             Effect::Policy { label, users, keeper, destroys } => {
                 self.policy_lack(label, users, keeper.as_ref(), *destroys)
             }
-            Effect::MoveSecrets(_) | Effect::Place { .. } | Effect::Import(_) | Effect::Perhaps(_) => None,
+            Effect::MoveSecrets(_)
+            | Effect::MoveGuests(_)
+            | Effect::Place { .. }
+            | Effect::Import(_)
+            | Effect::Perhaps(_) => None,
         }
     }
 
@@ -240,6 +245,14 @@ impl<'a> Judge<'a> {
         let reason =
             "it sends that target's stored secrets to another address; state them in the forma instead";
         (!self.holds((CHANGE_TARGET, TARGET_SRN_TYPE, label), users, is_implied))
+            .then(|| Lack::new(CHANGE_TARGET, TARGET_SRN_TYPE, label, reason))
+    }
+
+    /// Owning a target is not enough: its guests would send their values and secrets to the new place.
+    fn guests_lack(self, label: &str) -> Option<Lack> {
+        let is_implied = self.usage.guests.get(label)?.iter().all(|stack| self.may_stack(&[APPLY], stack));
+        let reason = "it would point stacks that are closed to this credential at another place";
+        (!self.holds((CHANGE_TARGET, TARGET_SRN_TYPE, label), self.stacks_at(label), is_implied))
             .then(|| Lack::new(CHANGE_TARGET, TARGET_SRN_TYPE, label, reason))
     }
 
