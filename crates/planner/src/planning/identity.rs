@@ -6,7 +6,11 @@ use super::draft::Draft;
 use super::request_index::{Referent, RequestIndex};
 use crate::change::{Bag, Member};
 use crate::secrecy::Secrecy;
-use formwork_model::{Diagnostic, DiagnosticCode, Path, Planned, PlannedLeaf, Ref, RefPath, Segment, Stored};
+use formwork_model::{
+    Diagnostic, DiagnosticCode, ExprLeaf, Part, Path, Planned, PlannedLeaf, Ref, RefPath, Segment, Stored,
+    Tree, Visibility,
+};
+use std::collections::BTreeSet;
 
 impl RequestIndex<'_> {
     /// The rules for which values of a resource are secret, given the properties that were last sent.
@@ -54,34 +58,89 @@ impl<'a> Draft<'_, 'a> {
             found |= match leaf {
                 PlannedLeaf::Secret(_) | PlannedLeaf::Kept(_) => true,
                 PlannedLeaf::Unknown { from, secret } => {
-                    *secret || from.iter().any(|reference| self.refers_to_secret(case, reference))
+                    *secret || self.world.leads_to_secret(case.node.stack, from)
                 }
             };
         });
         found
     }
+}
 
-    /// Whether a reference points to a value that its type marks as secret.
-    fn refers_to_secret(&self, case: &Case<'_, 'a>, reference: &Ref) -> bool {
-        let path = match &reference.path {
-            RefPath::Property(path) => path.clone(),
-            RefPath::Output(name) => Path::root().key(name.clone()),
-            RefPath::NativeId => return false,
-        };
-        let Some(Segment::Key(name)) = path.segments().first() else { return false };
-        let rules = match self.world.find(case.node.stack, &reference.to) {
-            Referent::Node(node) => self.world.kind(self.world.node(node).kind).rules.clone(),
-            Referent::Row(row) => {
-                let object = self.world.row_object(row);
-                object.and_then(|(object, _)| self.world.request.catalog.get(&object.type_name))
+impl RequestIndex<'_> {
+    /// Whether one of a stack's references yields a secret, directly or through further references. A value is secret
+    /// by its type, by its declaration or by its stored form.
+    fn leads_to_secret(&self, stack: usize, references: &[Ref]) -> bool {
+        let mut pending: Vec<(usize, &Ref)> = references.iter().map(|it| (stack, it)).collect();
+        let mut followed = BTreeSet::new();
+        while let Some((stack, reference)) = pending.pop() {
+            if reference.visibility == Visibility::Opaque {
+                return true;
             }
-            Referent::Nothing | Referent::Several => None,
-        };
-        rules.is_some_and(|rules| {
-            let secrecy = Secrecy::of_type(&*rules);
-            secrecy.hides_strings(&path) || rules.capabilities().credential_outputs.contains(name)
-        })
+            let path = match &reference.path {
+                RefPath::Property(path) => path.clone(),
+                RefPath::Output(name) => Path::root().key(name.clone()),
+                RefPath::NativeId => continue,
+            };
+            let Some(Segment::Key(name)) = path.segments().first() else { continue };
+            let (rules, object, node) = match self.find(stack, &reference.to) {
+                Referent::Node(at) if followed.insert((at, path.clone())) => {
+                    let node = self.node(at);
+                    (self.kind(node.kind).rules.clone(), self.object_of(at), Some(node))
+                }
+                Referent::Row(row) => {
+                    let object = self.row_object(row);
+                    (object.and_then(|(it, _)| self.request.catalog.get(&it.type_name)), object, None)
+                }
+                Referent::Node(_) | Referent::Nothing | Referent::Several => continue,
+            };
+            let mut is_secret = rules.is_some_and(|rules| {
+                Secrecy::of_type(&*rules).hides_strings(&path)
+                    || rules.capabilities().credential_outputs.contains(name)
+            });
+            let mut is_kept = node.is_none();
+            if let Some(node) = node {
+                let mut leaves = leaves_at(&node.resource.properties, path.segments());
+                while let Some(leaf) = leaves.pop() {
+                    match leaf {
+                        ExprLeaf::Secret(_) => is_secret = true,
+                        ExprLeaf::KeepPrevious => is_kept = true,
+                        ExprLeaf::Ref(next) => pending.push((node.stack, next)),
+                        ExprLeaf::Once(inner) => {
+                            is_kept = true;
+                            leaves.extend(leaves_at(inner, &[]));
+                        }
+                        ExprLeaf::Template(parts) => {
+                            for part in parts {
+                                match part {
+                                    Part::Text(_) => {}
+                                    Part::Secret(_) => is_secret = true,
+                                    Part::Ref(next) => pending.push((node.stack, next)),
+                                }
+                            }
+                        }
+                    }
+                }
+            }
+            let kept = object.filter(|_| is_kept).map(|(it, _)| leaves_at(&it.sent, path.segments()));
+            if is_secret || kept.into_iter().flatten().any(|leaf| leaf.digest().is_some()) {
+                return true;
+            }
+        }
+        false
     }
+}
+
+/// The leaves below a path, or the one that encloses it.
+fn leaves_at<'t, L>(tree: &'t Tree<L>, path: &[Segment]) -> Vec<&'t L> {
+    let (child, rest) = match (tree, path) {
+        (Tree::Leaf(leaf), _) => return vec![leaf],
+        (Tree::Array(items), []) => return items.iter().flat_map(|it| leaves_at(it, &[])).collect(),
+        (Tree::Object(members), []) => return members.values().flat_map(|it| leaves_at(it, &[])).collect(),
+        (Tree::Array(items), [first, rest @ ..]) => (first.position().and_then(|at| items.get(at)), rest),
+        (Tree::Object(members), [Segment::Key(key), rest @ ..]) => (members.get(key), rest),
+        _ => return Vec::new(),
+    };
+    child.map_or_else(Vec::new, |child| leaves_at(child, rest))
 }
 
 /// The declared value at `path`, or the closest enclosing value that is not an object with leaves.
