@@ -13,7 +13,7 @@ use formwork_engine_core::shown_by;
 use formwork_forma_model::{Forma, Output, stack_id, wire};
 use formwork_model::{
     Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Formula, Json, Operand, Part, Path, ProjectId,
-    Ref, RefTarget, Row, Tree, Visibility,
+    Ref, RefPath, RefTarget, Row, Tree, Visibility,
 };
 use formwork_planner::referred_operand;
 use futures_util::future::BoxFuture;
@@ -32,7 +32,7 @@ pub struct StackOutputs {
     pub stack: String,
     /// The values, by name.
     pub values: IndexMap<String, Json>,
-    /// The outputs that have no value, because they refer to something missing, secret or hidden from the caller.
+    /// The outputs that have no value, because they refer to something missing or hidden from the caller.
     pub unavailable: Vec<String>,
     /// The names of the secret outputs.
     pub secret: Vec<String>,
@@ -143,6 +143,16 @@ pub(super) fn shown(rows: &StackRows, reference: &Ref) -> Operand {
         None if referred_operand(row, reference) == Operand::Missing => Operand::Missing,
         None => Operand::Pending,
     }
+}
+
+/// Whether a value refers to a property that the state holds as a secret. The reference need not be marked as opaque: a
+/// property can be secret by its value alone, and can become so after the output was declared.
+pub(super) fn refers_to_secret(rows: &StackRows, value: &Expr) -> bool {
+    references(value).iter().any(|reference| {
+        matches!(reference.path, RefPath::Property(_))
+            && shown(rows, reference) == Operand::Pending
+            && row_of(rows, reference).is_some_and(|row| referred_operand(row, reference) == Operand::Pending)
+    })
 }
 
 /// Points the references to a resource that moves at its new address. Returns whether there were any.
@@ -338,6 +348,10 @@ impl State {
                     let mut value = None;
                     if let Ok(declared) = wire::read_value(stored, &project) {
                         self.stacks.load_referred(p, &project, &declared, &mut rows).await?;
+                        if refers_to_secret(&rows, &declared) {
+                            outputs.secret.push(name);
+                            continue;
+                        }
                         value = resolved(&declared, &|reference| shown(&rows, reference));
                     }
                     match value {

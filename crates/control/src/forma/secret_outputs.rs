@@ -2,7 +2,9 @@
 //! [`State::secret_output`] opens it for a caller.
 
 use super::address::Address;
-use super::outputs::{OutputDeclarations, StackRows, follow, is_secret, references, resolved, row_of, shown};
+use super::outputs::{
+    OutputDeclarations, StackRows, follow, is_secret, references, refers_to_secret, resolved, row_of, shown,
+};
 use super::stacks::StackDoc;
 use super::{FormaStacks, State};
 use crate::deploy::{Effect, Effects, Purpose};
@@ -121,15 +123,20 @@ impl State {
             let p = &self.deployer.clear(p, project, Purpose::Apply, reading.into()).await?;
             let named = self.stacks.known_stack(project, stack).await?;
             let doc = named.record.as_ref().map(StackDoc::read).transpose()?.unwrap_or_default();
-            let Some(stored) = doc.outputs.get(name).filter(|stored| is_sealed(stored)) else {
+            let not_found = || {
                 let message = format!("The stack '{stack}' has no secret output '{name}'.");
-                return Err(ControlError::new(WireCode::ResourceNotFound, message));
+                ControlError::new(WireCode::ResourceNotFound, message)
             };
+            let stored = doc.outputs.get(name).ok_or_else(not_found)?;
             let unavailable = |why: &str| {
                 let message = format!("The output '{name}' has no value: {why}. Apply its stack again.");
                 ControlError::new(WireCode::SecretUnavailable, message)
             };
-            let declared = self.stacks.opened(&named.id, name, stored);
+            let declared = if is_sealed(stored) {
+                self.stacks.opened(&named.id, name, stored)
+            } else {
+                Some(Secret::new(stored.clone()))
+            };
             let declared = declared.and_then(|it| wire::read_value(it.into_exposed(), project).ok());
             let declared = declared.ok_or_else(|| unavailable("it cannot be decrypted"))?;
 
@@ -153,6 +160,9 @@ impl State {
                     });
                 }
                 hidden.extend(is_hidden.then_some(reference));
+            }
+            if !is_sealed(stored) && !refers_to_secret(&rows, &declared) {
+                return Err(not_found());
             }
             p.cover(effects).await?;
             p.audit_secrets().await?;

@@ -5,7 +5,7 @@ use super::{LookUp, failed, too_early, values};
 use crate::ControlError;
 use crate::deploy::{Clearance, Effect, Effects};
 use crate::forma::FormaStacks;
-use crate::forma::outputs::{StackRows, references, resolved, row_of, shown};
+use crate::forma::outputs::{StackRows, references, refers_to_secret, resolved, row_of, shown};
 use crate::forma::stacks::StackDoc;
 use formwork_forma_model::{Lookup, stack_id, wire};
 use formwork_model::{Expr, ExprLeaf, Json, ProjectId, Ref, RefTarget, Stored, StoredLeaf, digest_of};
@@ -63,11 +63,11 @@ impl FormaStacks {
             return Err(too_early(&wanted.asked, "the stack was never applied, or was destroyed", hint));
         };
         let doc = StackDoc::read(&record)?;
+        let secret = Stored::Leaf(StoredLeaf::Digest(digest_of(&self.key, &Json::Null)));
         let (mut outputs, mut rows, mut elsewhere) = (IndexMap::new(), StackRows::new(), Vec::new());
         for (name, stored) in doc.outputs.iter().filter(|(name, it)| wanted.has(name) && !is_sealed(it)) {
             let unavailable = || {
-                let why =
-                    format!("`{name}` refers to something that does not exist yet, is changing or is secret");
+                let why = format!("`{name}` refers to something that does not exist yet or is changing");
                 let hint = format!("apply `{label}` to the end, or read the other outputs with `outputsAs`");
                 failed(&wanted.asked, &why, &hint)
             };
@@ -91,10 +91,13 @@ impl FormaStacks {
                     elsewhere.push(wire::write_value(&Expr::Leaf(ExprLeaf::Ref(reference))));
                 }
             }
+            if refers_to_secret(&rows, &declared) {
+                outputs.insert(name.as_str().into(), secret.clone());
+                continue;
+            }
             let value = resolved(&declared, &|it: &Ref| shown(&rows, it));
             outputs.insert(name.as_str().into(), Stored::Plain(value.ok_or_else(unavailable)?));
         }
-        let secret = Stored::Leaf(StoredLeaf::Digest(digest_of(&self.key, &Json::Null)));
         for (name, _) in doc.outputs.iter().filter(|(name, it)| wanted.has(name) && is_sealed(it)) {
             outputs.insert(name.as_str().into(), secret.clone());
         }
