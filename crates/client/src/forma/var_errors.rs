@@ -71,8 +71,13 @@ impl Sources<'_> {
 
     fn lacking(self, finding: &Finding) -> Diagnostic {
         let flag = &finding.flag;
-        let hint =
-            format!("pass it with `-p {flag}=VALUE`, `--var-file` or `{PREFIX}{}`", flag.replace('-', "_"));
+        let variable = format!("{PREFIX}{}", flag.replace('-', "_"));
+        // Other users of the machine can see a flag.
+        let hint = if finding.is_secret {
+            format!("it is secret: set `{variable}`, or pass it in a file with `--var-file`")
+        } else {
+            format!("pass it with `-p {flag}=VALUE`, `--var-file` or `{variable}`")
+        };
         let flags = self
             .flags
             .iter()

@@ -28,6 +28,8 @@ pub struct Finding {
     pub undefined: Option<String>,
     /// Whether a value was given for it.
     pub is_given: bool,
+    /// Whether it is marked `@Sensitive`.
+    pub is_secret: bool,
 }
 
 /// The reason that a value is not valid.
