@@ -5,6 +5,7 @@
 //! no provider. The engine passes a plugin the `config` of each object's target.
 
 use async_trait::async_trait;
+use formwork_forma_model::is_credential;
 use formwork_model::{
     CheckContext, Diagnostic, DiagnosticCode, Expr, ExprLeaf, ImmutableRule, Json, Kind, LookupRule, Part,
     Path, PropertySchema, REAPED, Ref, RetryRule, Schema, Secret, Segment, TARGET_TYPE, TypeCapabilities,
@@ -15,10 +16,6 @@ use formwork_plugin::{
     ReadRequest, ReadResult, ResourcePlugin, UpdateRequest,
 };
 use std::sync::Arc;
-
-/// Substrings that mark a configuration key as a credential.
-const CREDENTIALS: [&str; 7] =
-    ["password", "passwd", "secret", "token", "credential", "privatekey", "apikey"];
 
 /// The rules of the type.
 #[derive(Debug)]
@@ -133,13 +130,6 @@ fn credentials(value: &Expr, path: &Path, found: &mut Vec<Path>) {
             _ => credentials(&member, &path, found),
         }
     }
-}
-
-/// Whether a key looks like a credential, ignoring case and punctuation.
-fn is_credential(name: &str) -> bool {
-    let letters = name.chars().filter(char::is_ascii_alphanumeric);
-    let name: String = letters.map(|letter| letter.to_ascii_lowercase()).collect();
-    CREDENTIALS.iter().any(|part| name.contains(part))
 }
 
 /// Whether a string has a secret embedded in it. The state can encrypt only whole values, so this one would

@@ -139,3 +139,54 @@ fn a_secret_variable_reaches_its_provider_and_is_shown_only_on_request() {
     assert_eq!(run(&home, "output generated --reveal", &[]).ok().stdout, read("copy") + "\n");
     quiet("destroy main.pkl --yes", "canary-two");
 }
+
+const PASSWORD: [(&str, &str); 1] = [("FORMWORK_VAR_password", "canary-one")];
+
+/// `a` holds a secret in a property that is not secret by its type, and `copy` refers to that.
+const SECRET_BY_VALUE: &str = "class Settings { @formae.Sensitive password: String }\n\
+    local a = new fs.File { label = \"a\"; path = \"a\"; content = properties.password }\n\
+    local copy = new fs.File { label = \"copy\"; path = \"copy\"; content = a.res.content }";
+
+/// INV-9.
+#[test]
+fn a_property_that_is_secret_by_its_value_stays_so_in_outputs_and_extracts() {
+    let outputs =
+        "outputs { own = a.res.content; far = formae.embed(\"x:\\(copy.res.content)\"); path = a.res.path }";
+    let home = project(&format!("{SECRET_BY_VALUE}\n{outputs}"), "a; copy");
+    let lacking = run(&home, "plan", &[]).stderr;
+    assert!(
+        lacking.contains("it is secret: set `FORMWORK_VAR_password`") && !lacking.contains("-p "),
+        "{lacking}"
+    );
+
+    run(&home, "apply --yes", &PASSWORD).ok();
+    assert_eq!(run(&home, "output", &[]).ok().stdout, "path  \"a\"\nown   (secret)\nfar   (secret)\n");
+    assert_eq!(run(&home, "output own --reveal", &[]).ok().stdout, "canary-one\n");
+    assert_eq!(run(&home, "output far --reveal", &[]).ok().stdout, "x:canary-one\n");
+
+    run(&home, "extract --query stack:site again.pkl", &[]).ok();
+    for password in ["canary-one", "canary-two"] {
+        let ran = run(&home, &format!("apply again.pkl --yes -p secret-a-content={password}"), &[]).ok();
+        assert!(!ran.shown().contains("canary"), "{}", ran.shown());
+        assert_eq!(fs::read_to_string(home.path().join("out/a")).expect("it exists"), password);
+    }
+    assert_eq!(canary::in_files(&["canary-one", "canary-two"], &home.data()), [""; 0]);
+}
+
+/// INV-9.
+#[test]
+fn no_chain_of_references_makes_a_secret_an_identifier() {
+    let paths = [
+        "a.res.content",
+        "a.res.content.toLowerCase()",
+        "formae.embed(\"x-\\(copy.res.content)\")",
+        "formae.json(Map(\"k\", copy.res.content))",
+        "copy.res.path",
+    ];
+    let file = |(at, path)| format!("new fs.File {{ label = \"b{at}\"; path = {path}; content = \"x\" }}");
+    let files: Vec<String> = paths.into_iter().enumerate().map(file).collect();
+    let home = project(SECRET_BY_VALUE, &format!("a; copy\n{}", files.join("\n")));
+    let errors = run(&home, "apply --yes", &PASSWORD).stderr;
+    let refused = [0, 1, 2, 3, 4].map(|at| errors.contains(&format!("`b{at}.path` is a secret")));
+    assert_eq!(refused, [true, true, true, true, false], "{errors}");
+}

@@ -4,9 +4,10 @@ use super::elements;
 use super::index::{ANYTHING, Index};
 use super::references::Referents;
 use super::symbols::Symbols;
-use super::tree::{ClassName, Code, Member, MemberKind};
+use super::tree::{ClassName, Code, Member, MemberKind, Piece};
 use super::{Loss, Observed, ObservedLeaf, SecretsAs};
 use crate::extract::{Alternative, Kind, TypeShape};
+use formwork_forma_model::is_credential;
 use formwork_model::Json;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -269,7 +270,14 @@ impl Values<'_, '_> {
         // A `-p` input is a string, so it cannot supply a collection.
         let is_collection = !is_text && takes(shape, &[Kind::Mapping, Kind::Map, Kind::Listing, Kind::List]);
         let keeps = self.secrets == SecretsAs::Kept || self.managed && is_collection;
-        if !holds && (!is_text || keeps && self.managed) {
+        // An input is an ordinary string, so it must be marked wherever its place does not make it secret.
+        let is_setting = self.stack.is_none();
+        let is_implied = at.secret
+            || at.write_only
+            || is_setting && self.path.last().is_some_and(|key| is_credential(key));
+        let embeds =
+            !holds && !is_implied && !at.transformed && takes(shape, &[Kind::Embedded, Kind::Reference]);
+        if !holds && (!is_text || !is_implied && !embeds || keeps && self.managed) {
             let message = "it is a secret, for which its type has no placeholder";
             return Err(Unwritable { is_secret: true, ..Unwritable::new(message) });
         }
@@ -280,7 +288,9 @@ impl Values<'_, '_> {
             let flag = self.flag();
             let read = Code::Read(format!("prop:{flag}").into());
             let wraps = holds && (once || at.secret || !at.write_only || !is_text);
-            let code = if wraps { self.formae("value", read).member("opaque") } else { read };
+            let code = if wraps || embeds { self.formae("value", read).member("opaque") } else { read };
+            let code =
+                if embeds { self.formae("embed", Code::Interpolated(vec![Piece::Code(code)])) } else { code };
             let note = format!("A secret, which is not included: pass it with `-p {flag}=…`.");
             (code, Some(flag), note)
         };
