@@ -75,12 +75,16 @@ impl Deployer {
         row: &Row,
         seen: &'o Observation,
     ) -> Cow<'o, Observation> {
-        let of_provider = || {
+        self.quietly(self.ignored_by(step).as_ref(), row, seen)
+    }
+
+    /// The changes that a step ignores, by itself or through its provider.
+    fn ignored_by(&self, step: &Step) -> Option<IgnoredChanges> {
+        IgnoredChanges::of(step.metadata.as_ref()).or_else(|| {
             let paths = step.after.as_ref()?.at(&Path::of([Lifecycle::PROPERTY]))?;
             let rules = self.catalog.get(&step.type_name)?;
             IgnoredChanges::of_provider(&paths.masked()).filter(|_| Lifecycle::is_left_to_provider(&*rules))
-        };
-        self.quietly(IgnoredChanges::of(step.metadata.as_ref()).or_else(of_provider).as_ref(), row, seen)
+        })
     }
 
     /// The drift of a step's object that its declaration does not already contain, if any.
@@ -97,11 +101,12 @@ impl Deployer {
                 let rules = self.catalog.get(&object.type_name)?;
                 let as_declared = rules.abilities().plans.then(|| observed_as_declared(object, properties));
                 let seen = as_declared.as_ref().unwrap_or(properties);
-                // A replacement has the declared values at ignored paths, which need no edit.
-                let ignored = IgnoredChanges::of(step.metadata.as_ref());
-                let compared = ignored.map(|it| it.planned_as_sent(rules.schema(), declared, &object.sent));
-                let declared = compared.as_ref().unwrap_or(declared);
-                let mut open = unabsorbed(rules.schema(), rules.capabilities(), object, seen, declared);
+                let mut open = match self.ignored_by(step) {
+                    Some(ignored) => {
+                        ignored.unabsorbed(rules.schema(), rules.capabilities(), object, seen, declared)
+                    }
+                    None => unabsorbed(rules.schema(), rules.capabilities(), object, seen, declared),
+                };
                 if let (Some(_), Action::Update, Patch::Final(patch)) =
                     (&as_declared, &step.action, &step.patch)
                 {

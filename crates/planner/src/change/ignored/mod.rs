@@ -14,10 +14,11 @@ mod tests;
 
 use super::declared::declared_fingerprint;
 use super::view::{Facet, View};
+use crate::unabsorbed;
 use edit::{at, edited};
 use formwork_model::{
-    Digest, Guard, Json, Lifecycle, Path, PathPattern, Planned, PlannedLeaf, Schema, Stored, StoredLeaf,
-    Tree, same,
+    Digest, DriftedProperty, Guard, Json, Lifecycle, Object, Path, PathPattern, Planned, PlannedLeaf, Schema,
+    Stored, StoredLeaf, Tree, TypeCapabilities, same,
 };
 use pairs::Pair;
 use std::convert::Infallible;
@@ -104,6 +105,22 @@ impl IgnoredChanges {
             }))
         });
         edited(resolved, self.differences(Some(schema), resolved, &sent.unwrap_or_default()))
+    }
+
+    /// [`unabsorbed`] for a resource with ignored changes. All sides get the sent values at those paths, so that no edit
+    /// touches them.
+    pub fn unabsorbed(
+        &self,
+        schema: &Schema,
+        capabilities: &TypeCapabilities,
+        object: &Object,
+        observed: &Stored,
+        declared: &Planned,
+    ) -> Vec<DriftedProperty> {
+        let as_sent = |it: &Stored| self.stored_as_sent(schema, it, &object.sent);
+        let settled = Object { echo: as_sent(&object.echo), ..object.clone() };
+        let declared = self.planned_as_sent(schema, declared, &object.sent);
+        unabsorbed(schema, capabilities, &settled, &as_sent(observed), &declared)
     }
 
     /// Properties with the live values at the ignored paths. Values that the read does not show stay as they are. Those

@@ -103,3 +103,29 @@ fn an_update_gets_the_live_values_and_keeps_those_that_no_read_shows() {
     );
     assert_eq!(ignored.secrets_in(&schema(), &merged), [key]);
 }
+
+#[test]
+fn absorbing_a_property_edits_none_of_its_ignored_paths() {
+    let stored = |tags: Json| Stored::Plain(json!({ "a": tags }));
+    let object = Object {
+        native_id: formwork_model::NativeId::new("id"),
+        type_name: "A::B::C".into(),
+        target: formwork_model::TargetRev { name: "t".into(), revision: 0 },
+        deletion_policy: formwork_model::DeletionPolicy::Delete,
+        sent: stored(json!({ "owner": "declared", "x": 1 })),
+        echo: stored(json!({ "owner": "answered", "x": 1 })),
+        observed: None,
+        drifted_since: None,
+        certainty: formwork_model::Certainty::Certain,
+    };
+    let declared = json!({ "a": { "owner": "edited", "x": 1 } }).into();
+    let edited_paths = |live: Json| -> Vec<String> {
+        let capabilities = TypeCapabilities::of_plugin();
+        let open =
+            ignoring(&["a.owner"]).unabsorbed(&schema(), &capabilities, &object, &stored(live), &declared);
+        assert!(open.iter().all(|it| !it.conflict));
+        open.iter().flat_map(|it| &it.amendments).map(|it| it.path.to_string()).collect()
+    };
+    assert_eq!(edited_paths(json!({ "owner": "live", "x": 2 })), ["a.x"]);
+    assert_eq!(edited_paths(json!({ "owner": "live", "x": 1 })), [""; 0]);
+}
