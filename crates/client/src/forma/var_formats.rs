@@ -103,12 +103,24 @@ pub(super) fn collection(text: &str) -> Option<Value> {
     if !text.trim_start().starts_with(['[', '{']) {
         return None;
     }
-    let from_yaml = || parsed(text).ok().map(|(value, _)| value);
-    if files::json_text(text, REQUEST_DEPTH).is_ok() {
-        return from_yaml();
+    // YAML comes first because it keeps unquoted text as it is: in Terraform's syntax `2024-01-01` is a subtraction.
+    // But it would read `{a = b}` as one key without a value.
+    match parsed(text) {
+        Ok((value, _)) if !has_assignment(&value) => Some(value),
+        Ok((value, _)) if files::json_text(text, REQUEST_DEPTH).is_ok() => Some(value),
+        _ => formwork_forma::tfvars::value(text),
     }
-    // YAML would read Terraform's `{a = b}` as one key without a value.
-    formwork_forma::tfvars::value(text).or_else(|| from_yaml().filter(|_| !text.contains('=')))
+}
+
+/// Whether YAML took one of Terraform's assignments for a key.
+fn has_assignment(value: &Value) -> bool {
+    match value {
+        Value::Array(items) => items.iter().any(has_assignment),
+        Value::Object(members) => members.iter().any(|(key, member)| {
+            key.contains('=') || key.contains(':') && member.is_null() || has_assignment(member)
+        }),
+        _ => false,
+    }
 }
 
 /// Earlier releases read YAML from a `.json` file too, so JSON is demanded only of a file that is neither.
@@ -267,9 +279,15 @@ mod tests {
 
     #[test]
     fn a_collection_is_json_terraform_or_yaml() {
-        for text in [r#"{"a": ["b", 1]}"#, r#"{ a = ["b", 1,] }"#, "{a: [b, 1]}"] {
+        for text in [r#"{"a": ["b", 1]}"#, r#"{ a = ["b", 1,] }"#, "{a: [b, 1]}", r#"{a:["b",1]}"#] {
             assert_eq!(collection(text), Some(json!({ "a": ["b", 1] })), "{text}");
         }
+        assert_eq!(collection("[a, eu-west-1a]"), Some(json!(["a", "eu-west-1a"])));
+        assert_eq!(
+            collection("[2024-01-01, 80-90, 10/5, k=v]"),
+            Some(json!(["2024-01-01", "80-90", "10/5", "k=v"]))
+        );
+        assert_eq!(collection("[1.10]"), Some(json!([{ "$number": 1.1, "$text": "1.10" }])));
         for text in ["a,b", "{a=b}", "[\"a\"", "[1]\nw = 2"] {
             assert_eq!(collection(text), None, "{text}");
         }
