@@ -17,7 +17,7 @@ fn limited_callers_neither_affect_nor_see_production() {
         without_law: None,
         jobs: 1,
     };
-    // Seed 0 uses the command line, and seeds 3 and 7 end with the stories.
+    // Number 0 uses the command line, and numbers 3 and 7 end with the stories.
     let (seeds, reports) = ((0..=12).chain([50]).collect::<Vec<_>>(), Mutex::new(Vec::new()));
     let keep = |report: Report| {
         let passed = report.fault.is_none();
