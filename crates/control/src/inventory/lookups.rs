@@ -14,6 +14,9 @@ use formwork_model::{Json, ProjectId, Stored};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
+/// A formation stores this in place of a secret output. A forma must not take it for the value.
+const MASK: &str = "***";
+
 /// Reads data sources, and the outputs of stacks and formations, without their secrets.
 pub struct Lookups {
     projects: Arc<ProjectRecords>,
@@ -116,7 +119,9 @@ impl Lookups {
             return Err(failed(&wanted.asked, "they are not an object", "deploy the formation again"));
         };
         let outputs = outputs.into_iter().filter(|(name, _)| wanted.has(name));
-        let outputs = outputs.map(|(name, value)| (name.into(), Stored::Plain(value))).collect();
+        let answer =
+            |value: Json| if value == MASK { self.stacks.withheld_output() } else { Stored::Plain(value) };
+        let outputs = outputs.map(|(name, value)| (name.into(), answer(value))).collect();
         wanted.answered(&Stored::object(outputs), Vec::new())
     }
 }

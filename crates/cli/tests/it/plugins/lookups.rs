@@ -103,6 +103,15 @@ fn loops_use_looked_up_values_from_the_first_apply_to_the_destroy() {
     let said = life.run(0, "validate secret.pkl -p directory=canary");
     assert!(said.contains("(secret)") && !said.contains("canary"), "{said}");
 
+    let template =
+        "parameters: {pw: {type: string, no_echo: true}}\noutputs: {pw: {param: pw}}\nresources: {}\n";
+    life.write("template.yaml", template);
+    life.run(0, "apply template.yaml --name f -p pw=canary --yes");
+    let output = r#"stack("s").outputsAs(Files).files.join(",")"#;
+    life.write("masked.pkl", &READER.replace(output, r#"formation("f").outputs.pw.toString()"#));
+    let refusal = life.run(1, "plan masked.pkl");
+    assert!(refusal.contains("The output `pw` of the formation `f` is secret"), "{refusal}");
+
     // The forma catches errors, and still cannot go on without the answer.
     fs::remove_file(life.0.directory().join("names.txt")).expect("the file");
     let refusal = life.run(1, "apply --yes");

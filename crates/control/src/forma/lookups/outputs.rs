@@ -45,6 +45,11 @@ impl WantedOutputs {
 }
 
 impl FormaStacks {
+    /// Takes the place of a secret output in an answer.
+    pub(crate) fn withheld_output(&self) -> Stored {
+        Stored::Leaf(StoredLeaf::Digest(digest_of(&self.key, &Json::Null)))
+    }
+
     /// Resolves the wanted outputs of a stack against the state.
     ///
     /// # Errors
@@ -99,7 +104,7 @@ impl FormaStacks {
             outputs.insert(name.as_str().into(), Stored::Plain(value.ok_or_else(unavailable)?));
         }
         for (name, _) in doc.outputs.iter().filter(|(name, it)| wanted.has(name) && is_sealed(it)) {
-            outputs.insert(name.as_str().into(), secret.clone());
+            outputs.insert(name.as_str().into(), self.withheld_output());
         }
         wanted.answered(&Stored::object(outputs), elsewhere)
     }
