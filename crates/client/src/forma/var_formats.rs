@@ -103,16 +103,17 @@ pub(super) fn collection(text: &str) -> Option<Value> {
     if !text.trim_start().starts_with(['[', '{']) {
         return None;
     }
-    // YAML comes first because it keeps unquoted text as it is: in Terraform's syntax `2024-01-01` is a subtraction.
-    // But it would read `{a = b}` as one key without a value.
-    match parsed(text) {
-        Ok((value, _)) if !has_assignment(&value) => Some(value),
-        Ok((value, _)) if files::json_text(text, REQUEST_DEPTH).is_ok() => Some(value),
-        _ => formwork_forma::tfvars::value(text),
+    let read = |text: &str| parsed(text).ok().map(|(value, _)| value);
+    if files::json_text(text, REQUEST_DEPTH).is_ok() {
+        return read(text);
     }
+    // YAML comes first because it keeps unquoted text as it is: in Terraform's syntax `2024-01-01` is a subtraction.
+    // The marker keeps the reader from taking a leading bracket for JSON.
+    let as_yaml = read(&format!("---\n{text}")).filter(|value| !has_assignment(value));
+    as_yaml.or_else(|| formwork_forma::tfvars::value(text))
 }
 
-/// Whether YAML took one of Terraform's assignments for a key.
+/// Whether YAML took one of Terraform's assignments, such as `{a = b}`, for a key without a value.
 fn has_assignment(value: &Value) -> bool {
     match value {
         Value::Array(items) => items.iter().any(has_assignment),
