@@ -199,6 +199,8 @@ async fn the_owner_of_a_target_neither_redirects_a_closed_guest_nor_keeps_it_bes
     assert_eq!(missing(world.control.formae().apply(&dev, request).await), lack);
 
     lead_to("one");
+    let with_own_token = with(site("a-dev"), "/Targets/0/Config/Token", "the developer's".into());
+    assert_eq!(missing(world.apply_for(&dev, with_own_token).await), lack);
     world.apply(at_dev("live")).await.unwrap();
     assert_eq!(missing(world.apply_for(&dev, site("a-dev")).await), ["targets:UseTarget target:a-dev"]);
 }

@@ -2,6 +2,7 @@
 
 use super::address::{Address, has_leaf};
 use super::list::{Effect, Effects, each_ref};
+use super::targets::configures;
 use crate::deploy::Deployer;
 use crate::deploy::import::is_stand_in;
 use crate::deploy::scopes::is_target_named;
@@ -166,13 +167,13 @@ impl Deployer {
             stored_target(rows, &step.stack, &label).map(|sent| Address::stored(sent, &*self.catalog));
         // A plan does not tell a kept secret from one that is declared again. The declaration did.
         let moves = Effect::MoveSecrets(label.clone());
-        if before.as_ref().is_some_and(|before| address.may_move_from(before)) {
-            if known.0.contains(&moves.clone().perhaps()) {
-                effects.add(moves);
-            }
-            if is_target_stack(&step.stack) {
-                effects.add(Effect::MoveGuests(label.clone()));
-            }
+        if before.as_ref().is_some_and(|before| address.may_move_from(before))
+            && known.0.contains(&moves.clone().perhaps())
+        {
+            effects.add(moves);
+        }
+        if before.is_some() && configures(step) {
+            effects.add(Effect::AffectGuests(label.clone()));
         }
         if before.as_ref() != Some(&address) {
             effects.add(Effect::Place { target: label, address, before });

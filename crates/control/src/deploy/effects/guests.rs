@@ -1,7 +1,8 @@
 //! The stacks that are guests at a shared target: whoever put them there could use the target, but not change it.
 //!
-//! A guest gives nobody a right to the target and takes none away. Otherwise the permission to use a target would be
-//! enough to take it over, or to shut its owners out.
+//! A guest gives nobody a right to the target, and its owners keep using it. Otherwise the permission to use a target
+//! would be enough to take it over, or to shut its owners out. A new configuration reaches the guests, so it needs a
+//! right to them.
 
 use super::derive::uses_target;
 use super::rules::may_all;

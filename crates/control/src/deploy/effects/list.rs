@@ -31,8 +31,8 @@ pub(crate) enum Effect {
     ChangeTarget(String),
     /// It sends the stored secrets of a shared target to another address.
     MoveSecrets(String),
-    /// It points a shared target at another place, and so the stacks that are guests there.
-    MoveGuests(String),
+    /// It reconfigures a shared target or points it at another place, also for the stacks that are guests there.
+    AffectGuests(String),
     /// It gives a target an address, which may be that of somebody else's target.
     Place { target: String, address: Address, before: Option<Address> },
     /// It imports at a target whose configuration is not stored yet, so even planning connects there.

@@ -186,7 +186,7 @@ impl Clearance {
             matches!(finding, Finding::Arrived(it) if matches!(it.reason, Reason::TakenOver | Reason::Readdressed))
         });
         let effects = moved
-            .flat_map(|(name, _)| [Effect::ChangeTarget(name.clone()), Effect::MoveGuests(name.clone())]);
+            .flat_map(|(name, _)| [Effect::ChangeTarget(name.clone()), Effect::AffectGuests(name.clone())]);
         let effects = effects.collect();
         self.cover(effects).await
     }
@@ -362,7 +362,7 @@ fn is_about_target(effect: &Effect) -> bool {
         Effect::UseTarget(_)
             | Effect::ChangeTarget(_)
             | Effect::MoveSecrets(_)
-            | Effect::MoveGuests(_)
+            | Effect::AffectGuests(_)
             | Effect::Place { .. }
             | Effect::Perhaps(_)
     )

@@ -152,7 +152,7 @@ impl<'a> Judge<'a> {
                 (!self.holds_target(CHANGE_TARGET, label)).then(|| self.target_lack(CHANGE_TARGET, label))
             }
             Effect::MoveSecrets(label) if self.purpose.changes() => self.secrets_lack(label),
-            Effect::MoveGuests(label) if self.purpose.changes() => self.guests_lack(label),
+            Effect::AffectGuests(label) if self.purpose.changes() => self.guests_lack(label),
             Effect::Place { target, address, before } if self.purpose.changes() => {
                 self.place_lack(target, address, before.as_ref().filter(|it| address.stays_within(it)))
             }
@@ -160,7 +160,7 @@ impl<'a> Judge<'a> {
                 self.policy_lack(label, users, keeper.as_ref(), *destroys)
             }
             Effect::MoveSecrets(_)
-            | Effect::MoveGuests(_)
+            | Effect::AffectGuests(_)
             | Effect::Place { .. }
             | Effect::Import(_)
             | Effect::Perhaps(_) => None,
@@ -248,10 +248,10 @@ impl<'a> Judge<'a> {
             .then(|| Lack::new(CHANGE_TARGET, TARGET_SRN_TYPE, label, reason))
     }
 
-    /// Owning a target is not enough: its guests would send their values and secrets to the new place.
+    /// Owning a target is not enough: its guests would send their values and secrets with the new configuration.
     fn guests_lack(self, label: &str) -> Option<Lack> {
         let is_implied = self.usage.guests.get(label)?.iter().all(|stack| self.may_stack(&[APPLY], stack));
-        let reason = "it would point stacks that are closed to this credential at another place";
+        let reason = "stacks that are closed to this credential use that target too";
         (!self.holds((CHANGE_TARGET, TARGET_SRN_TYPE, label), self.stacks_at(label), is_implied))
             .then(|| Lack::new(CHANGE_TARGET, TARGET_SRN_TYPE, label, reason))
     }

@@ -126,7 +126,7 @@ pub(crate) fn forgotten_keeper(project: &ProjectId, label: &str) -> ObjectWrite 
 }
 
 /// Whether a step gives a shared target a new configuration.
-fn configures(step: &Step) -> bool {
+pub(super) fn configures(step: &Step) -> bool {
     is_target_stack(&step.stack)
         && match (&step.action, &step.patch) {
             (Action::Update, Patch::Final(patch)) => {
