@@ -420,6 +420,7 @@ impl<'a> Draft<'_, 'a> {
         };
         let bag = resolver.bag();
         self.refuse_secret_identity(case, &bag);
+        self.refuse_embedded_secret(case, &bag);
         bag
     }
 

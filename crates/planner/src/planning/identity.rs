@@ -1,5 +1,5 @@
 //! Rejects secrets in identifying properties, because ids and labels are stored, listed and shown in
-//! plaintext.
+//! plaintext, and in the strings of a target's configuration.
 
 use super::case::Case;
 use super::draft::Draft;
@@ -8,7 +8,7 @@ use crate::change::{Bag, Member};
 use crate::secrecy::Secrecy;
 use formwork_model::{
     Diagnostic, DiagnosticCode, ExprLeaf, Part, Path, Planned, PlannedLeaf, Ref, RefPath, Segment, Stored,
-    Tree, Visibility,
+    TARGET_TYPE, Tree, Visibility,
 };
 use std::collections::BTreeSet;
 
@@ -49,6 +49,34 @@ impl<'a> Draft<'_, 'a> {
             let error = Diagnostic::error(DiagnosticCode::ExposedCredential, full, message).at(place);
             self.found.push(error.hint("use a value that is not secret"));
         }
+    }
+
+    /// Rejects a string in a target's configuration that embeds a reference which turns out to yield a secret. Only
+    /// its digest would be stored, so the target could not be reached.
+    pub(crate) fn refuse_embedded_secret(&mut self, case: &Case<'_, 'a>, bag: &Bag<'_>) {
+        let resource = case.resource();
+        if resource.type_name.as_str() != TARGET_TYPE {
+            return;
+        }
+        resource.properties.for_each_leaf(&mut |path, leaf| {
+            let ExprLeaf::Template(parts) = leaf else { return };
+            // The target's type has rejected the references that are marked as secret.
+            let unmarked = |part: &Part| match part {
+                Part::Ref(it) if it.visibility == Visibility::Clear => Some(it.clone()),
+                _ => None,
+            };
+            let references: Vec<Ref> = parts.iter().filter_map(unmarked).collect();
+            let full = resource.properties_path.join(path);
+            if declared_at(bag, path).is_some_and(|value| value.as_plain().is_none())
+                && self.world.leads_to_secret(case.node.stack, &references)
+                && self.found.errors().all(|found| found.path != full)
+            {
+                let message = format!("`{}.{path}` embeds a secret, but a secret in a target's configuration must be a whole value", resource.label);
+                let place = self.world.request.desired.source_map.place(&full);
+                let error = Diagnostic::error(DiagnosticCode::InvalidValue, full, message).at(place);
+                self.found.push(error.hint("refer to a property that holds the whole value"));
+            }
+        });
     }
 
     /// Whether a value contains a secret or is derived from one.

@@ -190,3 +190,14 @@ fn no_chain_of_references_makes_a_secret_an_identifier() {
     let refused = [0, 1, 2, 3, 4].map(|at| errors.contains(&format!("`b{at}.path` is a secret")));
     assert_eq!(refused, [true, true, true, true, false], "{errors}");
 }
+
+#[test]
+fn a_target_cannot_embed_a_property_that_is_secret_by_its_value() {
+    let resources = "local a = new fs.File { label = \"a\"; path = \"a\"; content = properties.password\n\
+        target = new formae.TargetResolvable { label = \"here\" } }\na\n\
+        new formae.Target { label = \"far\"\n\
+        config = new Dynamic { Type = \"LOCAL\"; Root = formae.embed(\"out/\\(a.res.content)\") } }";
+    let home = project("class Settings { @formae.Sensitive password: String }", resources);
+    let errors = run(&home, "plan", &PASSWORD).stderr;
+    assert!(errors.contains("`far.config.Root` embeds a secret"), "{errors}");
+}
