@@ -7,9 +7,10 @@ use crate::secrets::inject::without_secrets;
 use crate::secrets::redact::OperationRedactor;
 use crate::targets::Config;
 use formwork_model::{
-    Action, ActorId, Condition, DeletionPolicy, InputLeaf, Inputs, Json, Object, Plan, Planned, Row, RowId,
-    RowRef, Secret, SecretSlots, Step, StepId, TARGET_TYPE, TargetName, Tree, TypeName,
+    Action, ActorId, Condition, DeletionPolicy, InputLeaf, Inputs, Json, Object, Observation, Plan, Planned,
+    Row, RowId, RowRef, Secret, SecretSlots, Step, StepId, Stored, TARGET_TYPE, TargetName, Tree, TypeName,
 };
+use formwork_planner::IgnoredChanges;
 use formwork_plugin::{CallContext, ChangeKind, Review, ReviewRequest};
 use futures_util::future::join_all;
 use std::collections::{BTreeMap, HashMap};
@@ -36,6 +37,8 @@ pub struct ReviewPlan<'a> {
     pub steps: &'a [&'a Step],
     /// The rows of the steps and of their targets.
     pub rows: &'a [Row],
+    /// The reads that the plan was made from.
+    pub observed: &'a BTreeMap<RowId, Observation>,
     /// The plaintexts of the plan's secrets.
     pub secrets: &'a SecretSlots,
 }
@@ -71,16 +74,32 @@ impl<'a> Subject<'a> {
         Some(Self { step, row, object, kind })
     }
 
-    fn request(&self, config: Secret<Json>, secrets: &SecretSlots) -> ReviewRequest {
+    fn request(&self, config: Secret<Json>, plan: ReviewPlan<'_>) -> ReviewRequest {
         let Self { step, object, kind, .. } = *self;
         let prior = step.before.as_ref().filter(|_| kind != ChangeKind::Delete).unwrap_or(&object.echo);
+        let live = self.with_live_values(plan);
+        let (prior, after) =
+            live.as_ref().map_or((prior, step.after.as_ref()), |(live, after)| (*live, Some(after)));
         let mut request =
             ReviewRequest::new(kind, object.type_name.clone(), object.native_id.clone(), config)
                 .with_prior(without_secrets(prior));
-        if let Some(after) = step.after.as_ref().filter(|_| kind != ChangeKind::Delete) {
-            set_desired(&mut request, after, step.inputs.as_ref(), secrets);
+        if let Some(after) = after.filter(|_| kind != ChangeKind::Delete) {
+            set_desired(&mut request, after, step.inputs.as_ref(), plan.secrets);
         }
         request
+    }
+
+    /// For an update with `ignoreChanges`, the live object and the properties that will be sent. The step has neither: at
+    /// the ignored paths it keeps the values of the last apply.
+    fn with_live_values<'p>(&'p self, plan: ReviewPlan<'p>) -> Option<(&'p Stored, Planned)> {
+        let metadata = self.step.metadata.as_ref().filter(|_| self.kind == ChangeKind::Update);
+        let ignored = IgnoredChanges::of(metadata)?;
+        let schema = &plan.plan.types.get(&self.step.type_name)?.schema;
+        let live = match plan.observed.get(&self.row.id) {
+            Some(Observation::Present { properties, .. }) => properties,
+            _ => &self.object.echo,
+        };
+        Some((live, ignored.planned_with_live(schema, self.step.after.as_ref()?, live)))
     }
 }
 
@@ -171,8 +190,7 @@ impl Observer {
             trace: request.trace.map(str::to_owned),
             ..CallContext::observing(request.plan.project.clone(), request.actor.clone(), deadline)
         };
-        let call =
-            plugin.review_change(&context, subject.request(config.for_plugin(&*plugin), request.secrets));
+        let call = plugin.review_change(&context, subject.request(config.for_plugin(&*plugin), request));
         let redacted = |text: &str| redactor.text(&config.redactor.text(text));
         let mut review = match bounded(plugin.namespace(), TIMEOUT_MILLIS, call).await {
             RawResponse::Answer(answer) => answer.map_err(|error| redacted(&error.to_string()))?,

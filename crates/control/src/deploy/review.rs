@@ -31,6 +31,7 @@ impl Deployer {
             plan: &prepared.plan,
             steps: &steps,
             rows: &prepared.rows,
+            observed: &prepared.observed,
             secrets: &prepared.secrets,
         };
         let slot = self.handler_limits.enter(&p.owner)?;

@@ -56,7 +56,7 @@ impl<'a> Case<'_, 'a> {
     pub(super) fn as_updated(&self, declared: Planned, object: &Object) -> Planned {
         let Some(ignored) = &self.node.ignored else { return declared };
         let as_sent = ignored.planned_as_sent(self.schema, &declared, &object.sent);
-        ignored.merged(self.schema, &as_sent, self.live().unwrap_or(&object.echo)).0
+        ignored.planned_with_live(self.schema, &as_sent, self.live().unwrap_or(&object.echo))
     }
 
     /// Gives a replacement the declared values, and returns the changes that this adds to its patch.

@@ -118,3 +118,36 @@ fn a_template_ignores_a_password_and_a_limit_of_a_role() {
     home.redeploy(&id, "role.json", &[]);
     assert!(live().ends_with(" 1") && live()[..40] != outside[..40]);
 }
+
+#[test]
+fn an_update_is_reviewed_with_the_live_values_of_ignored_properties() {
+    let Some(server) = TestPostgres::shared() else { return };
+    let home = Home::new();
+    let write = |comment: &str, ignored: &[&str]| {
+        let mut resources = targets(home.path(), server);
+        resources["Table"] = json!({
+            "type": "POSTGRES::Database::Table", "target": "Server", "ignore_changes": ignored,
+            "properties": {
+                "database": "postgres", "schema": "public", "name": "ignoring", "comment": comment,
+                "columns": [{ "name": "id", "type": "integer" }],
+            },
+        });
+        home.write("table.json", json!({ "resources": resources }).to_string());
+    };
+    write("one", &["columns"]);
+    let id = text(&home.deploy("tables", "table.json", &[]), "id").to_owned();
+    server
+        .execute("postgres", "ALTER TABLE ignoring ADD added text; INSERT INTO ignoring VALUES (1, 'kept')");
+
+    write("two", &["columns"]);
+    let plan = home.run(&["plan", "table.json", "--name", "tables"]).ok().shown();
+    assert!(plan.contains("two") && !plan.contains("drop"), "{plan}");
+    home.redeploy(&id, "table.json", &[]);
+    let found =
+        server.ask("postgres", "SELECT added || ' ' || obj_description(tableoid, 'pg_class') FROM ignoring");
+    assert_eq!(found, "kept two");
+
+    write("three", &[]);
+    let refused = home.run(&["plan", "table.json", "--name", "tables"]).exits(1).shown();
+    assert!(refused.contains("`added` would be dropped"), "{refused}");
+}

@@ -134,7 +134,12 @@ impl IgnoredChanges {
         self.merged(schema, properties, live)
     }
 
-    pub(crate) fn merged<L: Facet>(
+    /// The same for planned properties.
+    pub fn planned_with_live(&self, schema: &Schema, properties: &Planned, live: &Stored) -> Planned {
+        self.merged(schema, properties, live).0
+    }
+
+    fn merged<L: Facet>(
         &self,
         schema: &Schema,
         properties: &Tree<L>,
