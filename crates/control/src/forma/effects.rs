@@ -67,11 +67,9 @@ impl FormaPlanner {
         let mut stacks = stack_labels(forma);
         stacks.extend(forma.all_outputs().filter_map(|output| output.stack).map(str::to_owned));
         let clearance = self.deployer.clear(p, project, purpose, Effects::on_stacks(stacks)).await?;
-        let mut effects = Effects::default();
-        for output in forma.all_outputs() {
-            effects.add_shown(output.stack.unwrap_or_default(), output.value);
-        }
-        clearance.cover(effects).await?;
+        let outputs: Vec<_> =
+            forma.all_outputs().map(|it| (it.stack.unwrap_or_default(), it.value)).collect();
+        clearance.cover_outputs(&outputs).await?;
         super::lookups::cover(&clearance, forma).await?;
         Ok(clearance)
     }

@@ -188,7 +188,17 @@ async fn a_secret_output_is_revealed_only_to_those_who_may_read_its_secrets() {
     let borrowed = referring("a-dev", "prod", "Opaque")["Resources"][0]["Properties"]["uses"].take();
     let lister = world.developer(&[allow("stacks:ListStacks", "stack:prod")]);
     let outputs = json!({ "literal": literal, "borrowed": borrowed });
-    world.apply_for(&lister, with(site("a-dev"), "/Outputs", outputs)).await.unwrap();
+    let forma = with(site("a-dev"), "/Outputs", outputs);
+    assert_eq!(
+        missing(world.apply_for(&lister, forma.clone()).await),
+        ["stack-secrets:ReadStackSecrets stack:prod"]
+    );
+    let granted = [
+        allow("stacks:*", "stack:*-dev"),
+        allow("stacks:ListStacks", "stack:prod"),
+        allow("stack-secrets:*", "stack:prod"),
+    ];
+    world.apply_for(&world.caller("reader", &granted), forma).await.unwrap();
     let state = world.control.state();
 
     let listed = state.outputs(&lister, None).await.unwrap();

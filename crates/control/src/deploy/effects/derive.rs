@@ -52,6 +52,28 @@ impl Deployer {
         effects
     }
 
+    /// The effects of declaring outputs, each with the label of its stack. `rows` has the rows that they may name.
+    pub(super) fn output_effects(
+        &self,
+        project: &ProjectId,
+        outputs: &[(&str, &Expr)],
+        rows: &[Row],
+    ) -> Effects {
+        let mut effects = Effects::default();
+        let sealed = LazyCell::new(|| SealedPaths::of(rows));
+        for (stack, value) in outputs {
+            let within = self.conventions.stack_id(project, stack);
+            value.for_each_leaf(&mut |_, leaf| {
+                each_ref(leaf, &mut |reference| {
+                    effects.add_reference(stack, reference, || {
+                        self.is_secret(project, &within, reference, &sealed)
+                    });
+                });
+            });
+        }
+        effects
+    }
+
     fn add_declared_target(
         &self,
         stack: &StackId,

@@ -37,7 +37,7 @@ use crate::access::stacks::{
 use crate::{ControlError, Principal};
 use address::Address;
 use formwork_iam::{Context, Srn};
-use formwork_model::{Desired, Plan, ProjectId, Row, WireCode};
+use formwork_model::{Desired, Expr, Plan, ProjectId, Row, WireCode};
 use formwork_rules::Law;
 use formwork_store_core::AuditRecord;
 use rules::{Judge, Lack, may_all};
@@ -156,6 +156,25 @@ impl Clearance {
             return Ok(());
         }
         self.cover(self.deployer.declared_effects(desired, rows)).await
+    }
+
+    /// Authorises declaring outputs, each with the label of its stack. They need what a resource with the same references
+    /// needs. The stacks that they refer to are read only once that is allowed.
+    pub(crate) async fn cover_outputs(&self, outputs: &[(&str, &Expr)]) -> Result<(), ControlError> {
+        let Self { deployer, project, .. } = self;
+        let marked = deployer.output_effects(project, outputs, &[]);
+        self.cover(marked.clone()).await?;
+        let mut rows = Vec::new();
+        for effect in &marked.0 {
+            if let Effect::Refer(stack) = effect {
+                let id = deployer.conventions.stack_id(project, stack);
+                rows.extend(deployer.reader.rows(&id).await?);
+            }
+        }
+        if rows.is_empty() {
+            return Ok(());
+        }
+        self.cover(deployer.output_effects(project, outputs, &rows)).await
     }
 
     /// Authorises reading the objects that a desired state imports.
