@@ -25,6 +25,8 @@ pub enum ProjectError {
     SeveralProfiles { names: Vec<String> },
     #[error("the project's database has no Formwork state")]
     NoState(LocalFiles),
+    #[error("{place}, which overrides the project's state, has no Formwork state")]
+    EmptyOverride { place: String },
     /// `name` is such as "the stack `site`".
     #[error(
         "this machine's own state has {name}, and {state} does not, so its resources would be created again"
@@ -108,6 +110,11 @@ impl ProjectError {
                     "{create}. To move all of this machine's state there instead, {}",
                     local.how_to_move("")
                 )
+            }
+            Self::EmptyOverride { .. } => {
+                "correct or unset `FORMWORK_DATABASE_URL`, or the profile. To start with an empty state there, run \
+                 `formwork init --create-state`"
+                    .to_owned()
             }
             Self::LeftBehind { state, local, .. } => {
                 let there = if matches!(**state, NamedState::Server(_)) { " on the server" } else { "" };

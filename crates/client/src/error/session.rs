@@ -95,7 +95,7 @@ impl SessionError {
             Self::Config(error) => error.hint(),
             Self::Project(error) => error.hint(),
             Self::ProjectDatabase(_) => Some(
-                "check `database` in `formwork.json`; its password comes from `PGPASSWORD` or `~/.pgpass`".to_owned(),
+                "check `database` in `formwork.json`, or `FORMWORK_DATABASE_URL` if it is set; the password comes from `PGPASSWORD` or `~/.pgpass`".to_owned(),
             ),
             _ => None,
         }

@@ -201,17 +201,23 @@ pub fn profile(context: &Context) -> Result<Option<String>, SessionError> {
 /// # Errors
 /// As [`Destination::of`].
 pub fn agent_settings(context: &Context) -> Result<Settings, SessionError> {
-    let is_database = |state: &NamedState| matches!(state, NamedState::Database(_));
-    match context.project()? {
-        Some(project)
-            if project
-                .state()
-                .map_or_else(|_| project.states().any(is_database), |it| it.is_some_and(is_database)) =>
-        {
-            Destination::of(context)?.settings()
-        }
-        _ => Ok(Settings::from_environment(&Environment::from_process())?),
+    if names_database(context)? {
+        Destination::of(context)?.settings()
+    } else {
+        Ok(Settings::from_environment(&Environment::from_process())?)
     }
+}
+
+/// Whether the context's project keeps its state in a database.
+pub(super) fn names_database(context: &Context) -> Result<bool, SessionError> {
+    names(context, |state| matches!(state, NamedState::Database(_)))
+}
+
+/// Whether the context's project names such a state. If no environment is selected, each one counts.
+pub(super) fn names(context: &Context, is_such: fn(&NamedState) -> bool) -> Result<bool, SessionError> {
+    Ok(context.project()?.is_some_and(|project| {
+        project.state().map_or_else(|_| project.states().any(is_such), |it| it.is_some_and(is_such))
+    }))
 }
 
 #[cfg(test)]

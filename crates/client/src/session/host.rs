@@ -85,6 +85,9 @@ impl Host {
         listen: Option<(SocketAddr, Option<Tls>)>,
     ) -> BoxFuture<'a, Result<Option<Self>, SessionError>> {
         Box::pin(async move {
+            if super::destination::names_database(context)? {
+                stores::demand_state_in_override(settings).await?;
+            }
             let Some(host) = Self::serve(context, settings, Holder::resident(now_millis()), listen).await?
             else {
                 return Ok(None);

@@ -94,7 +94,16 @@ impl Session {
                 Self::new(client, Server::Remote)
             }
             Destination::Store { token, .. } => {
-                match Self::of_store(context, destination.settings()?, token.clone(), need).await {
+                let settings = destination.settings()?;
+                if need != Need::Nothing && destination::names(context, |_| true)? {
+                    match stores::demand_state_in_override(&settings).await {
+                        Err(error) if need.is_optional() => {
+                            return Self::without_state(context, &error).await;
+                        }
+                        other => other?,
+                    }
+                }
+                match Self::of_store(context, settings, token.clone(), need).await {
                     Err(error) if may_do_without => return Self::without_state(context, &error).await,
                     other => other?,
                 }

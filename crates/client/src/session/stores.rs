@@ -41,6 +41,35 @@ pub(super) async fn open(context: &Context, settings: &Settings) -> Result<Arc<d
     })
 }
 
+/// Checks that a store which is used in place of a project's state has a state. Opening it would create an empty one.
+///
+/// # Errors
+/// It has none, or cannot be read.
+pub(super) async fn demand_state_in_override(settings: &Settings) -> Result<(), SessionError> {
+    // `open` checks the project's own database.
+    if settings.data_dir.parent().is_some() || exists(&settings.database).await? {
+        return Ok(());
+    }
+    Err(ProjectError::EmptyOverride { place: place(&settings.database) }.into())
+}
+
+/// A database as a message names it, without any credential.
+pub fn place(database: &Database) -> String {
+    match database {
+        Database::Sqlite(path) => format!("the file `{}`", path.display()),
+        Database::Postgres(_) => {
+            format!("the database `postgres://{}`", database.place().unwrap_or_default())
+        }
+    }
+}
+
+async fn exists(database: &Database) -> Result<bool, SessionError> {
+    match database {
+        Database::Sqlite(path) => Ok(path.metadata().is_ok_and(|file| file.len() > 0)),
+        Database::Postgres(url) => has_state(url).await,
+    }
+}
+
 /// Whether a database has Formwork's tables and the record of a key. Nothing is written.
 async fn has_state(url: &Secret<String>) -> Result<bool, SessionError> {
     let url = url.clone();
@@ -56,19 +85,25 @@ async fn has_state(url: &Secret<String>) -> Result<bool, SessionError> {
     Ok(record.map_err(|error| SessionError::ProjectDatabase(Box::new(error)))?.is_some())
 }
 
-/// Creates an empty state in a PostgreSQL database, with its instance key. Returns `false` if there is one already.
+/// Creates an empty state, with its instance key. Returns `false` if there is one already.
 ///
 /// # Errors
 /// The database or the data directory cannot be used.
 pub fn create<'a>(context: &'a Context, settings: &'a Settings) -> BoxFuture<'a, Result<bool, SessionError>> {
     Box::pin(async move {
-        match &settings.database {
-            Database::Postgres(url) if !has_state(url).await? => {
-                let store = PostgresStore::open(url.expose(), &PostgresOptions::default()).await?;
-                super::Host::initialise(context, settings, Arc::new(store)).await.map(|()| true)
-            }
-            _ => Ok(false),
+        if exists(&settings.database).await? {
+            return Ok(false);
         }
+        let store: Arc<dyn Store> = match &settings.database {
+            Database::Postgres(url) => {
+                Arc::new(PostgresStore::open(url.expose(), &PostgresOptions::default()).await?)
+            }
+            Database::Sqlite(_) => {
+                settings.data_dir.prepare()?;
+                open(context, settings).await?
+            }
+        };
+        super::Host::initialise(context, settings, store).await.map(|()| true)
     })
 }
 

@@ -32,18 +32,20 @@ pub(super) async fn prepare(arguments: &Init) -> Result<String, CommandError> {
 }
 
 async fn create(state: &NamedState) -> Result<String, CommandError> {
-    if let NamedState::Server(_) = state {
-        return Ok(format!("Nothing to create: {state} has its own state."));
-    }
     let context = context();
-    let destination = Destination::of(&context)?;
-    if !destination.is(state) {
-        return Err(CommandError::Argument(format!(
-            "cannot create the state in {state}: `FORMWORK_URL`, `FORMWORK_DATABASE_URL` or a profile names another. \
-             Unset it, or confirm the database with `formwork configure --database URL`"
-        )));
-    }
+    let destination = match (Destination::of(&context), state) {
+        (Ok(store @ Destination::Store { .. }), _) => store,
+        (_, NamedState::Server(_)) => return Ok(format!("Nothing to create: {state} has its own state.")),
+        (Err(error), _) => return Err(error.into()),
+        (Ok(_), _) => {
+            return Err(CommandError::Argument(format!(
+                "cannot create the state in {state}: `FORMWORK_URL` or a profile names a server. Unset it, or confirm \
+                 the database with `formwork configure --database URL`"
+            )));
+        }
+    };
     let settings = destination.settings()?;
+    let state = if destination.is(state) { state.to_string() } else { stores::place(&settings.database) };
     if !stores::create(&context, &settings).await? {
         return Ok(format!("Nothing to create: {state} has a state already."));
     }

@@ -3,7 +3,7 @@
 use super::Server;
 use crate::common::Home;
 use crate::plugins::named_environments::{project, run, says};
-use formwork_store::testing::NetworkPostgres;
+use formwork_store::testing::{NetworkPostgres, TestPostgres};
 use formwork_test_server::{ClosedPort, Response};
 use std::fs;
 
@@ -127,4 +127,26 @@ fn a_database_gets_its_state_only_on_request() {
     says(&colleague, "output text", 1, "FORMWORK_INSTANCE_KEY");
     let key = fs::read_to_string(home.data().join("instance.key")).expect("a key");
     says(&colleague, &format!("FORMWORK_INSTANCE_KEY={} output text", key.trim()), 0, "text");
+}
+
+#[test]
+fn a_variable_does_not_give_a_project_an_empty_state() {
+    let Some(server) = TestPostgres::shared() else { return };
+    let port = ClosedPort::reserve();
+    let database =
+        naming("database", &format!("postgres://u@{}/d", port.url().trim_start_matches("http://")));
+    for (file, is_postgres) in
+        [(&database, true), (&database, false), (&naming("server", &port.url()), false)]
+    {
+        let mut home = project(file);
+        let typo = home.path().join("typo.db").display().to_string();
+        home.set("FORMWORK_DATABASE_URL", if is_postgres { server.fresh_url() } else { typo });
+        let agent = (*file == database).then_some("agent start");
+        for line in ["apply --yes", "plan", "inventory stacks"].into_iter().chain(agent) {
+            says(&home, line, 1, "has no Formwork state");
+        }
+        run(&home, "validate").ok();
+        says(&home, "init --create-state", 0, "Created an empty state");
+        says(&home, "plan", 0, "overrides it");
+    }
 }
