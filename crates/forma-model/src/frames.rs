@@ -173,7 +173,7 @@ impl Parser<'_> {
         }
         let within = self.operands.split_off(first);
         self.operands.extend(within.into_iter().map(secret_part));
-        Ok(inner)
+        Ok(crate::literals::sealed(inner, &mut self.operands))
     }
 
     fn operand(&mut self, part: Part) -> Term {

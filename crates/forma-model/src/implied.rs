@@ -34,7 +34,8 @@ pub fn secret(value: Expr) -> Expr {
             Expr::Leaf(ExprLeaf::Ref(reference))
         }
         Expr::Leaf(ExprLeaf::Template(parts)) => {
-            Expr::Leaf(ExprLeaf::Template(parts.into_iter().map(references::secret_part).collect()))
+            let parts = parts.into_iter().map(references::secret_part).collect();
+            Expr::Leaf(ExprLeaf::Template(crate::literals::sealed_parts(parts)))
         }
         Expr::Leaf(leaf) => Expr::Leaf(leaf),
         Expr::Array(items) => Expr::array(items.into_iter().map(secret).collect()),

@@ -3,6 +3,14 @@
 use formwork_engine_core::{SecretFill, SecretPiece};
 use formwork_model::{Failure, Formula, Json, Operand, Path, Secret, SecretSlots, SlotId, WireCode};
 
+/// Begins each literal of a document that a forma marks as secret as a whole. Such a literal is often an ordinary word,
+/// so only the result is redacted.
+const SEALED_LITERAL: &str = "formwork-sealed-literal:";
+
+fn is_sealed_literal(operand: &Operand) -> bool {
+    matches!(operand, Operand::Known(Json::String(text)) if text.starts_with(SEALED_LITERAL))
+}
+
 /// A computed secret.
 pub(crate) struct Computed {
     pub(crate) value: Secret<Json>,
@@ -20,7 +28,8 @@ pub(crate) fn evaluate(
     let (operands, secret): (Vec<Operand>, Vec<bool>) = operands.into_iter().unzip();
     match formula.evaluate(&operands) {
         Ok(Some(value)) => {
-            let traces = formula.traces(&operands, &|at| secret.get(at) == Some(&true));
+            let is_traced = |at: usize| secret.get(at) == Some(&true) && !is_sealed_literal(&operands[at]);
+            let traces = formula.traces(&operands, &is_traced);
             Ok(Computed { value: Secret::new(value), traces })
         }
         Ok(None) => {

@@ -1,0 +1,61 @@
+//! The literal text of a document or string that is secret as a whole.
+//!
+//! A formula's program is stored in the clear, so each literal becomes a secret operand. But a secret is redacted
+//! wherever it occurs, and most literals are words like `postgres`. So the operand has a prefix, which no other text
+//! has, and the formula removes it.
+
+use formwork_model::{Formula, Function, Json, Part, Secret, Term};
+
+/// The prefix. The engine knows it too, and does not redact the text that follows it.
+const PREFIX: &str = "formwork-sealed-literal:";
+
+/// The parts of a formula with its literals as secrets. An ordinary template stays as it is: its stored digest is that
+/// of its text.
+pub(crate) fn sealed_parts(parts: Vec<Part>) -> Vec<Part> {
+    let Some((formula, operands)) = Formula::of_parts(&parts) else { return parts };
+    let mut operands = operands.to_vec();
+    match Formula::new(sealed(formula.term().clone(), &mut operands)) {
+        Some(formula) => formula.to_parts(operands),
+        // Without the prefix the formula gets no deeper.
+        None => Formula::with_secret_literals(&parts, &[]).unwrap_or(parts),
+    }
+}
+
+/// A term whose literals are appended to `operands` as secrets. Sealing it again changes nothing.
+pub(crate) fn sealed(term: Term, operands: &mut Vec<Part>) -> Term {
+    match term {
+        Term::Operand(_) => term,
+        Term::Literal(value) => literal(value, operands),
+        Term::Call(function, arguments) => {
+            // A separator, an index or a key selects from a value, and is not part of the result.
+            let selects = matches!(function, Function::Split | Function::At);
+            let argument = |(at, it)| if selects && at > 0 { it } else { sealed(it, operands) };
+            Term::Call(function, arguments.into_iter().enumerate().map(argument).collect())
+        }
+    }
+}
+
+fn literal(value: Json, operands: &mut Vec<Part>) -> Term {
+    match value {
+        Json::Null | Json::Bool(_) => Term::Literal(value),
+        Json::String(text) if text.is_empty() || text == PREFIX => Term::Literal(text.into()),
+        Json::String(text) if !text.contains(PREFIX) => {
+            let prefixed = secret(format!("{PREFIX}{text}").into(), operands);
+            let arguments = vec![prefixed, Term::Literal(PREFIX.into()), Term::Literal("".into())];
+            Term::Call(Function::ReplaceAll, arguments)
+        }
+        Json::String(_) | Json::Number(_) => secret(value, operands),
+        Json::Array(items) => {
+            Term::Call(Function::Array, items.into_iter().map(|it| literal(it, operands)).collect())
+        }
+        Json::Object(members) => {
+            let flat = members.into_iter().flat_map(|(key, it)| [Json::String(key), it]);
+            Term::Call(Function::Object, flat.map(|it| literal(it, operands)).collect())
+        }
+    }
+}
+
+fn secret(value: Json, operands: &mut Vec<Part>) -> Term {
+    operands.push(Part::Secret(Secret::new(value)));
+    Term::Operand(operands.len() - 1)
+}
