@@ -13,6 +13,7 @@ mod drift;
 pub(crate) mod effects;
 mod exclusion;
 pub(crate) mod expiry;
+mod failed_outputs;
 mod forced;
 pub(crate) mod from_rows;
 pub(crate) mod guests;

@@ -218,7 +218,7 @@ pub(super) fn row_of<'r>(rows: &'r StackRows, reference: &Ref) -> Option<&'r Row
 
 impl FormaStacks {
     /// Loads the rows of the stacks that a value refers to, skipping those that the caller may not read.
-    async fn load_referred(
+    pub(super) async fn load_referred(
         &self,
         p: &Principal,
         project: &ProjectId,

@@ -294,6 +294,7 @@ impl FormaPlanner {
             adoption::demand_no_writes(&planning.plan)?;
         }
         super::lookups::demand_undisturbed(&request.forma, &planning.plan)?;
+        self.stacks.demand_computable_outputs(p, &whole.forma, &planning.plan).await?;
         self.demand_accepted(p, &input.desired, &planning.plan).await?;
         let forced = Forced::of(whole, &planning.plan)?;
         let consent = Consent { places: input.relocations.places, ..forced.consent(&input.desired) };

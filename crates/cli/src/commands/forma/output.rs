@@ -60,6 +60,24 @@ pub(crate) async fn output(session: &Session, arguments: &ShowOutput) -> Result<
     Ok(Exit::Done)
 }
 
+/// Warns of each output without a value in the stacks of a source. It says nothing if the outputs cannot be read.
+pub(super) async fn warn_of_unavailable(session: &Session, project: Option<&str>, source: &Source) {
+    let query = Vec::from_iter(project.map(|id| ("project_id", id)));
+    let answer = send_request(session, HttpMethod::Get, "/outputs", &query, None, &Arc::default()).await;
+    let stacks: Vec<StackOutputs> = answer.ok().and_then(|it| decode(&it).ok()).unwrap_or_default();
+    let context = crate::context::context();
+    let environment = context.environment();
+    let is_own = |it: &&StackOutputs| {
+        (source.project.is_none() || it.source_project == source.project)
+            && environment.is_none_or(|own| it.source_environment.as_deref().is_none_or(|name| name == own))
+    };
+    for stack in stacks.iter().filter(is_own) {
+        for name in &stack.unavailable {
+            say(format_args!("warning: {} (stack `{}`)", unavailable(name), clean(&stack.stack)));
+        }
+    }
+}
+
 /// Fetches the value of one secret output, or of all.
 async fn reveal(
     session: &Session,
@@ -107,7 +125,8 @@ fn names(stack: &StackOutputs) -> impl Iterator<Item = &String> {
 
 fn unavailable(name: &str) -> String {
     format!(
-        "the output `{}` has no value: it refers to something that does not exist or cannot be shown",
+        "the output `{}` has no value: it refers to something that does not exist or cannot be shown, or an operation \
+         in it fails",
         clean(name)
     )
 }

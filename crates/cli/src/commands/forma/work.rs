@@ -2,7 +2,7 @@
 
 use super::parked::Parked;
 use super::template::FormationChange;
-use super::{plan_file, plan_scope, selection};
+use super::{output, plan_file, plan_scope, selection};
 use crate::args::{Consumer, FormaDecisions, FormaOutput, Layout};
 use crate::commands::answer::{exit_code, response_body, send_request};
 use crate::commands::deploy::{follow, unknown_outcomes};
@@ -240,6 +240,7 @@ impl Work<'_> {
         let machine = self.is_machine();
         let Some(operation) = &begun["command_id"].as_str().map(str::to_owned) else {
             decode::<FormaResult>(&begun)?;
+            self.check_outputs(session, request).await;
             if machine {
                 print(&begun, self.output.output_schema)?;
             }
@@ -256,8 +257,22 @@ impl Work<'_> {
         if machine {
             print(&serde_json::to_value(&operation).unwrap_or_default(), self.output.output_schema)?;
         }
+        if operation.status == OperationStatus::Succeeded {
+            self.check_outputs(session, request).await;
+        }
         let failure = operation.error.as_ref().map(|error| error.code.as_str());
         Ok(exit_code(session, operation.status == OperationStatus::Succeeded, failure))
+    }
+
+    /// Warns of the outputs that an apply leaves without a value.
+    async fn check_outputs(&self, session: &Session, request: &FormaCommand) {
+        let has_outputs = |it: &Value| it["Outputs"].as_object().is_some_and(|outputs| !outputs.is_empty());
+        let may_have_outputs = request.forma.as_ref().map_or(request.plan.is_some(), |forma| {
+            has_outputs(forma) || forma["Stacks"].as_array().is_some_and(|it| it.iter().any(has_outputs))
+        });
+        if self.verb == "apply" && may_have_outputs {
+            Box::pin(output::warn_of_unavailable(session, request.project_id.as_deref(), &self.source)).await;
+        }
     }
 
     /// Sends the request, and again after each wait for a lock that it needs. A plan that was shown or saved is named by
