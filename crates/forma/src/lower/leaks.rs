@@ -35,13 +35,15 @@ enum Kind {
     Cuts,
     /// It takes a string apart, or parses it.
     Reads,
+    /// It counts characters.
+    Measures,
     Replaces,
     Splits,
     Renders,
 }
 
 #[rustfmt::skip]
-const MEMBERS: [(Kind, &[&str]); 7] = [
+const MEMBERS: [(Kind, &[&str]); 8] = [
     (Kind::Converts, &["base64", "encodeToBytes", "md5", "sha1", "sha256", "sha256Int", "toUpperCase",
         "toLowerCase", "reverse"]),
     (Kind::Capitalizes, &["capitalize", "decapitalize"]),
@@ -49,6 +51,7 @@ const MEMBERS: [(Kind, &[&str]); 7] = [
         "drop", "dropWhile", "dropLast", "dropLastWhile", "replaceRange", "trim", "trimStart", "trimEnd", "padStart",
         "padEnd"]),
     (Kind::Reads, &["chars", "codePoints", "toIntOrNull", "toFloatOrNull", "toBooleanOrNull"]),
+    (Kind::Measures, &["length", "lastIndex"]),
     (Kind::Replaces, &["replaceAll", "replaceFirst", "replaceLast", "replaceAllMapped", "replaceFirstMapped",
         "replaceLastMapped"]),
     (Kind::Splits, &["split", "splitLimit"]),
@@ -227,6 +230,14 @@ impl StringGuard for Leaks {
         let verdict = match kind {
             Kind::Converts if has_frame(receiver) => Verdict::Wrong,
             Kind::Converts if self.is_in(receiver) => return Err(RENDERED.to_owned()),
+            // A warning, since the caller may be a schema that the user cannot change.
+            Kind::Measures if has_frame(receiver) => {
+                self.warn(format!(
+                    "`{member}` counts the characters of a reference's placeholder, because its value is not known \
+                     yet. Measure only known text"
+                ));
+                Verdict::Right
+            }
             kind => verdict(*kind, receiver, call),
         };
         match verdict {
