@@ -145,6 +145,63 @@ new fs.File {{ label = "both"; path = "both"; content = formae.json(Map(
 }
 
 #[test]
+fn the_text_of_a_value_that_is_secret_as_a_whole_is_stored_encrypted() {
+    const LITERAL: &str = "Wh0lEcAnArY";
+    let resources = format!(
+        r#"
+local document = formae.json(Map("{LITERAL}", List("{LITERAL}", 5), "name", "marked", "size", a.res.size))
+new fs.File {{ label = "marked"; path = "marked"; secretContent = formae.value(document).opaque }}
+new fs.File {{ label = "typed"; path = "typed"; secretContent = formae.value(document) }}
+new fs.File {{ label = "url"; path = "url"; content = formae.embed("u:{LITERAL}@\(a.res.path)").opaque }}"#
+    );
+    let home = project();
+    write(&home, "a,b", &resources);
+    let mut shown = run(&home, "plan --out the.plan").ok().shown();
+    shown += &String::from_utf8_lossy(&fs::read(home.path().join("the.plan")).expect("it is there"));
+    shown += &run(&home, "apply --plan the.plan --yes").ok().shown();
+    for file in ["marked", "typed"] {
+        assert_eq!(parsed(&read(&home, file)), json!({ LITERAL: [LITERAL, 5], "name": "marked", "size": 3 }));
+    }
+    assert_eq!(read(&home, "url"), format!("u:{LITERAL}@a.txt"));
+    shown += &run(&home, "plan --detailed-exitcode").ok().shown();
+    let inventory = run(&home, "inventory resources --output-consumer machine").ok().shown();
+    // A literal is not redacted where it is another property's value.
+    assert!(inventory.replace(' ', "").contains(r#""path":"marked""#), "{inventory}");
+    assert_eq!(canary::found(&[LITERAL], (shown + &inventory).as_bytes()), Vec::<&str>::new());
+    assert_eq!(canary::in_files(&[LITERAL], &home.data()), Vec::<String>::new());
+}
+
+#[test]
+fn an_output_that_fails_is_reported() {
+    let home = project();
+    let write = |content: &str| {
+        write(&home, content, "");
+        let forma = fs::read_to_string(home.path().join("main.pkl")).expect("it is there");
+        home.write("main.pkl", forma.replace(r#".split(",")"#, r#".split(",").at(2)"#));
+    };
+    write("a,b");
+    let shown = run(&home, "apply --yes").ok().shown();
+    assert!(shown.contains("warning: the output `parts` has no value"), "{shown}");
+    let shown = run(&home, "plan").exits(1).shown();
+    assert!(shown.contains("Cannot compute the output `parts`"), "{shown}");
+    write("a,b,c");
+    let shown = run(&home, "apply --yes").ok().shown();
+    assert!(!shown.contains("has no value"), "{shown}");
+}
+
+#[test]
+fn the_length_of_a_placeholder_is_a_warning_outside_constraints() {
+    let home = project();
+    let warns = |declaration: &str| {
+        let file = r#"new fs.File { label = "b"; path = "b"; content = formae.json(List(it)) }"#;
+        write(&home, "a", &format!("local it{declaration}\n{file}"));
+        run(&home, "plan").ok().shown().contains("`length` counts")
+    };
+    assert!(warns(r#" = "x\(a.res.path)".length"#));
+    assert!(!warns(r#": String(length > 0) = "x\(a.res.path)""#));
+}
+
+#[test]
 fn a_provider_that_decodes_a_document_cannot_show_its_secret() {
     let world = World::new();
     let forma = format!(
