@@ -25,7 +25,7 @@ pub struct GuardedCall<'a> {
 
 /// A host's check of the calls on some strings. Type constraints are not checked, since they produce no value.
 pub trait StringGuard {
-    /// The names of the guarded members, of `String` or of objects.
+    /// The names of the guarded members, of `String` or of objects. A string's subscript is `[]`.
     fn members(&self) -> Vec<&'static str>;
 
     /// Whether to check a call on this string, or an object's call that returned it.
@@ -67,6 +67,15 @@ impl Vm<'_> {
         }
         let result = native(self, this, args)?;
         self.check_guarded(name, this, args, result).map(|()| result)
+    }
+
+    /// Checks the character that a subscript took from a string.
+    pub(crate) fn check_subscript(&mut self, text: Value, result: Value) -> Result<()> {
+        if self.guard.is_none() {
+            return Ok(());
+        }
+        let name = self.store.symbol("[]");
+        self.check_guarded(name, text, &[], result)
     }
 
     #[inline(never)]

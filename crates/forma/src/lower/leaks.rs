@@ -49,7 +49,7 @@ const MEMBERS: [(Kind, &[&str]); 8] = [
     (Kind::Capitalizes, &["capitalize", "decapitalize"]),
     (Kind::Cuts, &["substring", "substringOrNull", "getOrNull", "take", "takeWhile", "takeLast", "takeLastWhile",
         "drop", "dropWhile", "dropLast", "dropLastWhile", "replaceRange", "trim", "trimStart", "trimEnd", "padStart",
-        "padEnd"]),
+        "padEnd", "[]"]),
     (Kind::Reads, &["chars", "codePoints", "toIntOrNull", "toFloatOrNull", "toBooleanOrNull"]),
     (Kind::Measures, &["length", "lastIndex"]),
     (Kind::Replaces, &["replaceAll", "replaceFirst", "replaceLast", "replaceAllMapped", "replaceFirstMapped",

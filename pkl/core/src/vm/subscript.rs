@@ -35,7 +35,10 @@ impl Vm<'_> {
                 let text = self.heap.text(id);
                 let found = usize::try_from(index).ok().and_then(|index| nth_char(text, index));
                 match found {
-                    Some(character) => Ok(self.heap.string(character)),
+                    Some(character) => {
+                        let result = self.heap.string(character);
+                        self.check_subscript(receiver, result).map(|()| result)
+                    }
                     None => {
                         let len = text.chars().count();
                         let shown = self.show_shallow(receiver)?;

@@ -202,6 +202,14 @@ fn the_length_of_a_placeholder_is_a_warning_outside_constraints() {
 }
 
 #[test]
+fn a_subscript_into_a_placeholder_is_an_error() {
+    let home = project();
+    write(&home, "a", r#"new fs.File { label = "b"; path = "b"; content = "x\(a.res.path)"[3] }"#);
+    let shown = run(&home, "plan").exits(1).shown();
+    assert!(shown.contains("`[]` is applied to a string with a reference"), "{shown}");
+}
+
+#[test]
 fn a_provider_that_decodes_a_document_cannot_show_its_secret() {
     let world = World::new();
     let forma = format!(
