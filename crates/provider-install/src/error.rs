@@ -1,5 +1,6 @@
 //! Why a provider cannot be installed.
 
+use formwork_http::{DownloadError, DownloadFailure, StatusCode};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -36,7 +37,7 @@ pub enum InstallError {
     },
     /// A request failed.
     #[error(transparent)]
-    Download(#[from] formwork_http::DownloadError),
+    Download(#[from] DownloadError),
     /// A server's response does not follow the protocol.
     #[error("the response from `{url}` is invalid: {reason}")]
     Response {
@@ -110,6 +111,14 @@ pub enum InstallError {
 }
 
 impl InstallError {
+    /// The status with which a server refused a request, if that is the failure.
+    pub fn status(&self) -> Option<StatusCode> {
+        match self {
+            Self::Download(DownloadError { failure: DownloadFailure::Status(status), .. }) => Some(*status),
+            _ => None,
+        }
+    }
+
     pub(crate) fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self + use<> {
         let path = path.to_owned();
         move |source| Self::Io { action, path, source }

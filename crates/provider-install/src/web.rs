@@ -1,14 +1,17 @@
 //! Requests to registries and network mirrors.
 
-use crate::InstallError;
-use formwork_http::header::{AUTHORIZATION, HeaderValue};
-use formwork_http::{Client, DownloadError, DownloadFailure, Limits, Method, Request, StatusCode, Url};
+use crate::{InstallError, Patience};
+use formwork_http::header::{ACCEPT_ENCODING, AUTHORIZATION, CONTENT_ENCODING, HeaderMap, HeaderName};
+use formwork_http::header::{HeaderValue, LOCATION, RETRY_AFTER};
+use formwork_http::{
+    Client, DownloadError, DownloadFailure, Limits, MAX_REDIRECTS, Method, Request, StatusCode, Url,
+};
 use formwork_secret::Secret;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 /// The largest document, in bytes, and the time for its download.
 const DOCUMENT: (usize, Duration) = (16 << 20, Duration::from_secs(60));
@@ -23,23 +26,40 @@ pub struct Web {
     /// The bearer tokens of private registries and mirrors, by host name. They are sent with API requests to that host
     /// only, and never with downloads.
     pub tokens: BTreeMap<String, Secret<String>>,
+    /// The times to wait for a server.
+    pub patience: Patience,
+    /// Receives the news for the user.
+    pub listener: Option<fn(Notice<'_>)>,
+}
+
+/// News for the user. Strings may come from a server, so a terminal must escape them.
+#[derive(Clone, Copy, Debug)]
+pub enum Notice<'a> {
+    /// A request failed, and will be repeated.
+    Retry {
+        /// The failure.
+        error: &'a DownloadError,
+        /// The time until the next attempt.
+        pause: Duration,
+    },
+}
+
+/// The end of one attempt, after any redirects.
+struct Attempt {
+    url: Url,
+    /// The server's `Retry-After`, or zero.
+    wait: Duration,
 }
 
 impl Web {
     /// A JSON document of a protocol; `None` if the server does not have it.
     pub(crate) async fn json<T: DeserializeOwned>(&self, url: &Url) -> Result<Option<T>, InstallError> {
-        let body = match url.host_str().and_then(|host| self.tokens.get(host)) {
-            Some(token) => self.authorized(url, token).await,
-            None => self.document(url).await,
-        };
-        match body {
-            Ok(body) => {
-                serde_json::from_slice(&body).map(Some).map_err(|error| invalid(url, error.to_string()))
+        let token = url.host_str().and_then(|host| self.tokens.get(host));
+        match self.get(url, token, DOCUMENT).await {
+            Ok((body, url)) => {
+                serde_json::from_slice(&body).map(Some).map_err(|error| invalid(&url, error.to_string()))
             }
-            Err(InstallError::Download(DownloadError {
-                failure: DownloadFailure::Status(StatusCode::NOT_FOUND),
-                ..
-            })) => Ok(None),
+            Err(error) if error.status() == Some(StatusCode::NOT_FOUND) => Ok(None),
             Err(error) => Err(error),
         }
     }
@@ -51,48 +71,120 @@ impl Web {
 
     /// A small file.
     pub(crate) async fn document(&self, url: &Url) -> Result<Vec<u8>, InstallError> {
-        Ok(self.client.download(secure(url)?, limits(DOCUMENT)).await?.into())
+        Ok(self.get(url, None, DOCUMENT).await?.0)
     }
 
     /// A provider's archive.
     pub(crate) async fn archive(&self, url: &Url) -> Result<Vec<u8>, InstallError> {
-        Ok(self.client.download(secure(url)?, limits(ARCHIVE)).await?.into())
+        Ok(self.get(url, None, ARCHIVE).await?.0)
     }
 
-    /// Follows no redirect, which could take the token elsewhere.
-    async fn authorized(&self, url: &Url, token: &Secret<String>) -> Result<Vec<u8>, InstallError> {
-        let mut request = Request::new(Method::GET, secure(url)?);
-        // The server rejects a request without the token, which is the right answer to a malformed one.
-        if let Ok(mut value) = HeaderValue::from_str(&format!("Bearer {}", token.expose().trim())) {
-            value.set_sensitive(true);
-            request.headers.insert(AUTHORIZATION, value);
+    pub(crate) fn tell(&self, notice: Notice<'_>) {
+        if let Some(listener) = self.listener {
+            listener(notice);
         }
-        let response = self.client.exchange(request, limits(DOCUMENT)).await;
-        let response = response.map_err(|error| failed(url, error.into()))?;
-        match response.status() {
-            StatusCode::OK => Ok(response.into_body().into()),
-            status => Err(failed(url, DownloadFailure::Status(status))),
+    }
+
+    /// A body, and the URL that had it. Each attempt starts at `url`, since the target of a redirect may expire.
+    async fn get(
+        &self,
+        url: &Url,
+        token: Option<&Secret<String>>,
+        (max_body, time): (usize, Duration),
+    ) -> Result<(Vec<u8>, Url), InstallError> {
+        if !is_secure(url) {
+            return Err(InstallError::Insecure { url: shown(url) });
         }
+        let mut retries = 0;
+        loop {
+            let mut attempt = Attempt { url: url.clone(), wait: Duration::ZERO };
+            let limits = Limits { deadline: Instant::now() + time, max_body };
+            let error = match self.follow(&mut attempt, token, limits).await {
+                Ok(body) => return Ok((body, attempt.url)),
+                Err(failure) => DownloadError { url: shown(&attempt.url), failure },
+            };
+            let Some(pause) = self.patience.pause(retries, &error.failure, attempt.wait) else {
+                return Err(error.into());
+            };
+            self.tell(Notice::Retry { error: &error, pause });
+            sleep(pause).await;
+            retries += 1;
+        }
+    }
+
+    /// Follows redirects. The token goes only to the scheme, host and port of the first URL.
+    async fn follow(
+        &self,
+        attempt: &mut Attempt,
+        token: Option<&Secret<String>>,
+        limits: Limits,
+    ) -> Result<Vec<u8>, DownloadFailure> {
+        let home = attempt.url.origin();
+        for _ in 0..=MAX_REDIRECTS {
+            let mut request = Request::new(Method::GET, attempt.url.clone());
+            request.headers.insert(ACCEPT_ENCODING, HeaderValue::from_static("identity"));
+            let token = token.filter(|_| attempt.url.origin() == home);
+            request.headers.extend(authorization(token).map(|value| (AUTHORIZATION, value)));
+            let (head, body) = self.patience.watch(self.client.exchange(request, limits)).await?.into_parts();
+            if let Some(location) = text(&head.headers, &LOCATION).filter(|_| head.status.is_redirection()) {
+                attempt.url = redirected(&attempt.url, &location)?;
+                continue;
+            }
+            if head.status != StatusCode::OK {
+                let seconds = text(&head.headers, &RETRY_AFTER).and_then(|it| it.parse().ok());
+                attempt.wait = Duration::from_secs(seconds.unwrap_or(0));
+                return Err(DownloadFailure::Status(head.status));
+            }
+            return match text(&head.headers, &CONTENT_ENCODING) {
+                Some(it) if !it.eq_ignore_ascii_case("identity") => Err(DownloadFailure::Encoding(it)),
+                _ => Ok(body.into()),
+            };
+        }
+        Err(DownloadFailure::TooManyRedirects)
     }
 }
 
-fn limits((max_body, time): (usize, Duration)) -> Limits {
-    Limits { deadline: Instant::now() + time, max_body }
+/// The server rejects a request without the token, which is the right answer to a malformed one.
+fn authorization(token: Option<&Secret<String>>) -> Option<HeaderValue> {
+    let mut value = HeaderValue::from_str(&format!("Bearer {}", token?.expose().trim())).ok()?;
+    value.set_sensitive(true);
+    Some(value)
 }
 
-/// The URL, if it is HTTPS or stays on this machine.
-fn secure(url: &Url) -> Result<Url, InstallError> {
+/// A header's value, unless it is empty.
+fn text(headers: &HeaderMap, name: &HeaderName) -> Option<String> {
+    let value = headers.get(name).filter(|value| !value.is_empty())?;
+    Some(String::from_utf8_lossy(value.as_bytes()).into_owned())
+}
+
+/// The target of a redirect, if it is as secure as its source.
+fn redirected(from: &Url, location: &str) -> Result<Url, DownloadFailure> {
+    match from.join(location) {
+        Ok(target) if may_lead(from, &target) => Ok(target),
+        Ok(target) => Err(DownloadFailure::InsecureRedirect(shown(&target))),
+        Err(_) => Err(DownloadFailure::InvalidRedirect(without_query(location).to_owned())),
+    }
+}
+
+/// Whether a server may send its client on to a URL: never from HTTPS to HTTP.
+pub(crate) fn may_lead(from: &Url, to: &Url) -> bool {
+    is_secure(to) && (to.scheme() == "https" || from.scheme() == "http")
+}
+
+fn without_query(reference: &str) -> &str {
+    reference.split_once('?').map_or(reference, |(start, _)| start)
+}
+
+/// Whether a URL is HTTPS or stays on this machine.
+fn is_secure(url: &Url) -> bool {
     let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
     let is_local = host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
-    if url.scheme() == "https" || url.scheme() == "http" && is_local {
-        return Ok(url.clone());
-    }
-    Err(InstallError::Insecure { url: shown(url) })
+    url.scheme() == "https" || url.scheme() == "http" && is_local
 }
 
 /// A reference resolved against the URL of its document.
 pub(crate) fn join(base: &Url, reference: &str) -> Result<Url, InstallError> {
-    base.join(reference).map_err(|_| invalid(base, format!("`{reference}` is not a URL")))
+    base.join(reference).map_err(|_| invalid(base, format!("`{}` is not a URL", without_query(reference))))
 }
 
 /// The URL with a slash at its end, so that paths are joined below it.

@@ -3,6 +3,7 @@
 mod local;
 mod parsing;
 mod remote;
+mod retries;
 
 use formwork_provider_install::{Found, InstallError, Package, Source, Sources, Trust, Web};
 
@@ -34,4 +35,12 @@ async fn failure(source: Source, trust: &Trust) -> String {
 
 fn locked(hash: &str) -> Trust {
     Trust { locked: Some(("formwork.lock".into(), vec![hash.to_owned()])), ..Trust::default() }
+}
+
+/// Fetches the newest version with a client of the test's own.
+async fn fetch_with(web: &Web, source: Source) -> Result<Package, InstallError> {
+    let directory = tempfile::tempdir().expect("a directory");
+    let (address, any) = ("acme/demo".parse().expect("an address"), "latest".parse().expect("a constraint"));
+    let found = Sources(vec![source]).find(web, &address, &any).await?;
+    found.fetch(web, &Trust::default(), directory.path()).await
 }

@@ -11,16 +11,22 @@ const SUMS: &str = include_str!("../fixtures/SHA256SUMS");
 const KEY: &str = include_str!("../fixtures/current.asc");
 const EXPIRED_KEY: &str = include_str!("../fixtures/expired.asc");
 
-type Files = BTreeMap<String, Vec<u8>>;
+pub(crate) type Files = BTreeMap<String, Vec<u8>>;
 
-fn serve(files: Files) -> Server {
-    Server::answering(move |request| {
-        files.get(request.target()).map_or_else(|| Response::new(404, ""), |file| Response::ok(file.clone()))
-    })
+pub(crate) fn serve(files: Files) -> Server {
+    Server::answering(move |request| answer(&files, request.target()))
+}
+
+pub(crate) fn answer(files: &Files, path: &str) -> Response {
+    files.get(path).map_or_else(|| Response::new(404, ""), |file| Response::ok(file.clone()))
 }
 
 /// A registry with one usable version, whose release document and files are changed by `change`.
 fn registry(change: impl FnOnce(&mut Value, &mut Files)) -> Server {
+    serve(registry_files(change))
+}
+
+pub(crate) fn registry_files(change: impl FnOnce(&mut Value, &mut Files)) -> Files {
     let mut release = json!({
         "filename": format!("terraform-provider-demo_1.2.0_{}.zip", platform()),
         "download_url": "/files/demo.zip",
@@ -44,10 +50,10 @@ fn registry(change: impl FnOnce(&mut Value, &mut Files)) -> Server {
     change(&mut release, &mut files);
     let path = format!("/v1/providers/acme/demo/1.2.0/download/{}", platform().replace('_', "/"));
     files.entry(path).or_insert_with(|| release.to_string().into());
-    serve(files)
+    files
 }
 
-fn source(registry: &Server) -> Source {
+pub(crate) fn source(registry: &Server) -> Source {
     Source::Registry(registry.url().parse().expect("a URL"))
 }
 

@@ -2,9 +2,11 @@
 
 use crate::args::ProviderSources;
 use crate::error::ProviderError;
+use crate::ui::say;
 use formwork_config::{Environment, name};
-use formwork_http::{Client, Roots, parse_url};
-use formwork_provider_install::{Address, Source, Web};
+use formwork_diagnostics::clean;
+use formwork_http::{Client, Roots, parse_url, with_causes};
+use formwork_provider_install::{Address, Notice, Source, Web};
 use std::path::Path;
 
 /// The directory in which `terraform init` and `tofu init` put a configuration's providers.
@@ -50,5 +52,14 @@ pub(super) fn web(sources: &[Source], environment: &Environment) -> Web {
     };
     let client =
         Client::new(formwork_client::settings::proxies(environment).except_loopback(), Roots::default());
-    Web { client, tokens: sources.iter().filter_map(token).collect() }
+    Web { client, tokens: sources.iter().filter_map(token).collect(), listener: Some(show), ..Web::default() }
+}
+
+fn show(notice: Notice<'_>) {
+    let line = match notice {
+        Notice::Retry { error, pause } => {
+            format!("{}; trying again in {} s", with_causes(error), pause.as_secs_f32())
+        }
+    };
+    say(format_args!("warning: {}", clean(&line)));
 }
