@@ -44,5 +44,11 @@ pub(crate) async fn download(web: &Web, release: &Url) -> Result<Download, Insta
     let missing = || web::invalid(release, format!("it has no archive for {}", platform()));
     let Archive { url, hashes } = archives.remove(&platform()).ok_or_else(missing)?;
     let url = web::join(release, &url)?;
-    Ok(Download { content: web.archive(&url).await?, url, published: hashes, signed: None })
+    Ok(Download {
+        content: web.archive(&url).await?,
+        url,
+        published: hashes,
+        of_platforms: Vec::new(),
+        signer: None,
+    })
 }

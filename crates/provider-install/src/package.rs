@@ -51,7 +51,7 @@ pub enum Origin {
 pub struct Trust {
     /// A lock file and its checksums of this version. The package must match one of them.
     pub locked: Option<(PathBuf, Vec<String>)>,
-    /// Whether a registry may have no signing key for the provider.
+    /// Whether a registry may have no signing key for a provider that is not locked.
     pub allow_unsigned: bool,
 }
 
@@ -66,7 +66,7 @@ pub struct Package {
     pub hash: String,
     /// The `zh:` checksum of the archive, if it came as one.
     pub archive_hash: Option<String>,
-    /// The checksums for a lock file: the package's own, and the signed ones of all platforms.
+    /// The checksums for a lock file: the package's own, and those that a registry lists for all platforms.
     pub hashes: BTreeSet<String>,
     /// The fingerprint of the key that signed it.
     pub signed_by: Option<String>,
@@ -80,13 +80,9 @@ pub(crate) struct Download {
     pub(crate) content: Vec<u8>,
     /// The checksums that its source has for it.
     pub(crate) published: Vec<String>,
-    pub(crate) signed: Option<Signed>,
-}
-
-/// The checksums of all platforms' archives, with the key that signed them.
-pub(crate) struct Signed {
-    pub(crate) signer: Signer,
-    pub(crate) hashes: Vec<String>,
+    /// The checksums of all platforms' archives that may be locked.
+    pub(crate) of_platforms: Vec<String>,
+    pub(crate) signer: Option<Signer>,
 }
 
 impl Found {
@@ -148,10 +144,10 @@ impl Found {
                 }
             };
             let mut package = self.hash(files, directory)?;
-            if let Some(Download { published, signed, .. }) = download {
+            if let Some(Download { published, of_platforms, signer, .. }) = download {
                 self.check_published(&published, OF_FILES, &package.hash)?;
-                if let Some(Signed { signer, hashes }) = signed {
-                    package.hashes.extend(hashes);
+                package.hashes.extend(of_platforms);
+                if let Some(signer) = signer {
                     package.signed_by = Some(signer.fingerprint);
                     package.is_key_expired = signer.is_expired;
                 }

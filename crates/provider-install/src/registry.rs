@@ -1,7 +1,7 @@
 //! The provider registry protocol.
 
 use crate::hash::OF_ARCHIVE;
-use crate::package::{Download, Found, Location, Signed, Trust};
+use crate::package::{Download, Found, Location, Trust};
 use crate::web::{self, Web};
 use crate::{Address, InstallError, platform, signature};
 use formwork_http::Url;
@@ -88,7 +88,8 @@ pub(crate) async fn download(
 ) -> Result<Download, InstallError> {
     let release: Release = web.required_json(url).await?;
     let keys = release.signing_keys.and_then(|keys| keys.gpg_public_keys).unwrap_or_default();
-    if keys.is_empty() && !trust.allow_unsigned {
+    // A locked checksum proves more than a signature does, and the caller compares the package with it.
+    if keys.is_empty() && !trust.allow_unsigned && trust.locked.is_none() {
         return Err(InstallError::Unsigned { provider: found.to_string() });
     }
     let sums_url = web::join(url, &release.shasums_url)?;
@@ -118,9 +119,12 @@ pub(crate) async fn download(
         return Err(InstallError::Checksum { provider, publisher, expected: own.clone(), found: listed });
     }
     let url = web::join(url, &release.download_url)?;
-    let signed =
-        signer.map(|signer| Signed { signer, hashes: archives.into_iter().map(|it| it.0).collect() });
-    Ok(Download { content: web.archive(&url).await?, url, published: vec![listed], signed })
+    let mut of_platforms: Vec<String> = archives.into_iter().map(|it| it.0).collect();
+    if signer.is_none() && !trust.allow_unsigned {
+        // Only the user can vouch for unsigned checksums that the lock does not have.
+        of_platforms.retain(|hash| trust.locked.iter().any(|(_, locked)| locked.contains(hash)));
+    }
+    Ok(Download { content: web.archive(&url).await?, url, published: vec![listed], of_platforms, signer })
 }
 
 /// The `zh:` checksum and the name in a line of `sha256sum`'s output, if it is that of an archive.

@@ -87,7 +87,17 @@ async fn a_release_without_a_key_must_be_allowed() {
     let source = source(&server);
     assert!(failure(source.clone(), &Trust::default()).await.contains("has no signing key"));
     let package = fetch(source, &Trust { allow_unsigned: true, locked: None }).await.expect("fetched");
-    assert_eq!((package.signed_by, package.hashes.len()), (None, 2));
+    assert_eq!((package.signed_by, package.hashes.len()), (None, 3), "all platforms are locked");
+}
+
+#[tokio::test]
+async fn a_locked_checksum_stands_in_for_a_missing_key() {
+    let server = registry(|release, _| release["signing_keys"] = json!({ "gpg_public_keys": [] }));
+    for hash in [OF_ARCHIVE, OF_FILES] {
+        let package = fetch(source(&server), &locked(hash)).await.expect("fetched");
+        assert_eq!(Vec::from_iter(&package.hashes), [OF_FILES, OF_ARCHIVE], "no unsigned checksum is added");
+    }
+    assert!(failure(source(&server), &locked("zh:other")).await.contains("is not in `formwork.lock`"));
 }
 
 #[tokio::test]

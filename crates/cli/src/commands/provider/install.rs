@@ -362,6 +362,8 @@ async fn install(
     let package = found.fetch(web, trust, &directory.join(PACKAGE)).await.map_err(ProviderError::from)?;
     if package.is_key_expired {
         say(format_args!("warning: the key that signed {found} has expired"));
+    } else if found.origin() == Origin::Registry && package.signed_by.is_none() {
+        say(format_args!("warning: {found} is not signed, so only its checksum was verified"));
     }
     let index = generate_plugin(found, package, plugin, &directory).await?;
     let directory = prepared.install().map_err(PluginError::from)?;

@@ -1,9 +1,11 @@
-//! `formwork provider`, with the real `random` provider. No test contacts a registry: each names a mirror or a program,
-//! or has a lock file that rules the registry out.
+//! `formwork provider`, with the real `random` provider. No test contacts a public registry: each names a mirror, a
+//! program or a registry on loopback, or has a lock file that rules the registry out.
 
 use super::common::{Home, Ran, finish};
 use formwork_rig::{Terraform, close_environment, or_skip};
-use serde_json::Value;
+use formwork_test_server::{Response, Server};
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
 use std::fs;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
@@ -112,6 +114,40 @@ impl Machine {
 
 fn random() -> Option<PathBuf> {
     or_skip(Terraform::locate().and_then(|rig| rig.provider("random")))
+}
+
+/// A ZIP archive of one uncompressed file.
+fn zipped(name: &str, content: &[u8]) -> Vec<u8> {
+    let step = |crc: u32, _| (crc >> 1) ^ ((crc & 1) * 0xedb8_8320);
+    let crc = !content.iter().fold(u32::MAX, |crc, byte| (0..8).fold(crc ^ u32::from(*byte), step));
+    let length = |bytes: &[u8]| u32::try_from(bytes.len()).expect("it is small").to_le_bytes();
+    let (name, size) = (name.as_bytes(), length(content));
+    let entry =
+        [&[10, 0, 0, 0, 0, 0, 0, 0, 33, 0][..], &crc.to_le_bytes(), &size, &size, &length(name)].concat();
+    let file = [&b"PK\x03\x04"[..], &entry, name, content].concat();
+    let index = [&b"PK\x01\x02\x0a\0"[..], &entry, &[0; 14], name].concat();
+    [&file[..], &index, b"PK\x05\x06\0\0\0\0\x01\0\x01\0", &length(&index), &length(&file), &[0; 2]].concat()
+}
+
+/// The program in the registry's archive.
+fn wrapper(program: &Path) -> String {
+    format!("#!/bin/sh\nexec '{}'\n", program.display())
+}
+
+/// A registry that has `random` 3.9.0 for two platforms, without a key.
+fn registry(program: &Path) -> Server {
+    let archive = zipped("terraform-provider-random", wrapper(program).as_bytes());
+    let sum = formwork_secret::hex(&Sha256::digest(&archive));
+    let name = format!("terraform-provider-random_3.9.0_{}.zip", formwork_provider_install::platform());
+    let sums = format!("{sum}  {name}\n{}  terraform-provider-random_3.9.0_plan9_mips.zip\n", "a".repeat(64));
+    let release = json!({ "filename": name, "download_url": "/zip", "shasum": sum, "shasums_url": "/sums" });
+    Server::answering(move |request| match request.target() {
+        "/.well-known/terraform.json" => Response::ok(r#"{"providers.v1": "/v1/"}"#),
+        "/v1/hashicorp/random/versions" => Response::ok(r#"{"versions": [{"version": "3.9.0"}]}"#),
+        "/sums" => Response::ok(sums.clone()),
+        "/zip" => Response::ok(archive.clone()),
+        _ => Response::json(release.to_string()),
+    })
 }
 
 fn without_checksums(text: &str) -> String {
@@ -248,4 +284,19 @@ fn bad_input_is_one_error_and_installs_nothing() {
     let shown = lines.map(|line| format!("$ formwork {line}\n{}", machine.run(line).exits(1).stderr));
     crate::golden!("provider errors", without_checksums(&shown.join("\n")));
     assert!(machine.plugins().is_empty(), "{:?}", machine.plugins());
+}
+
+#[test]
+fn a_clone_installs_an_unsigned_provider_by_its_locked_checksum() {
+    let Some(program) = random() else { return };
+    let (first, server) = (Machine::with_project(), registry(&program));
+    let add = format!("provider add random --registry {}", server.url());
+    first.fails(&add, "pass `--allow-unsigned`");
+    first.run(&format!("{add} --allow-unsigned")).ok();
+    assert!(first.read("formwork.lock").contains(&format!("zh:{}", "a".repeat(64))), "the other platform");
+
+    let clone = first.cloned();
+    let installed = clone.run(&format!("provider install --registry {}", server.url())).ok();
+    assert!(installed.stderr.contains("3.9.0 is not signed"), "{}", installed.stderr);
+    assert_eq!(clone.read("formwork.lock"), first.read("formwork.lock"));
 }
