@@ -126,8 +126,13 @@ impl Request {
         }))
     }
 
-    /// Installs a package, and also returns its origin. If a cached package matches no locked checksum, the registry is
-    /// tried: the cause may only be that the package is unpacked and the lock is from another platform.
+    /// The pin, if a package of its version must have one of its checksums.
+    fn binding<'p>(&self, pin: Option<&'p Pin>) -> Option<&'p Pin> {
+        pin.filter(|pin| !self.sources.add_checksum && !pin.hashes.is_empty())
+    }
+
+    /// Installs a package, and also returns its origin. If a cached package is damaged or matches no locked checksum, the
+    /// registry is tried: the cause may only be that the package is unpacked and the lock is from another platform.
     async fn install(
         &self,
         found: &Found,
@@ -135,17 +140,18 @@ impl Request {
         pin: Option<&Pin>,
         plugin: &str,
     ) -> Result<(InstalledProvider, String), CommandError> {
-        let locked = pin.filter(|pin| pin.is_of(&found.address, &found.version));
-        let locked = locked.filter(|pin| !self.sources.add_checksum && !pin.hashes.is_empty());
+        let locked = self.binding(pin).filter(|pin| pin.is_of(&found.address, &found.version));
         let trust = Trust {
             locked: locked.map(|pin| (pin.file.clone(), pin.hashes.iter().cloned().collect())),
             allow_unsigned: self.sources.allow_unsigned,
         };
         let is_cached = found.origin() == Origin::Mirror && self.sources.mirror.is_empty();
         match install(found, web, &trust, plugin).await {
-            Err(error @ CommandError::Provider(ProviderError::Install(InstallError::NotLocked { .. })))
-                if is_cached =>
-            {
+            Err(
+                error @ CommandError::Provider(ProviderError::Install(
+                    InstallError::NotLocked { .. } | InstallError::Package { .. },
+                )),
+            ) if is_cached => {
                 let wanted = Constraint::exactly(&found.version);
                 let (found, web) = self.find(&wanted, pin, Caches::Skip).await.map_err(|_| error)?;
                 Ok((install(&found, &web, &trust, plugin).await?, found.place()))
@@ -180,7 +186,8 @@ impl Request {
         if places.is_empty() {
             // A cache may lack the newest version, so an upgrade normally skips it.
             if caches == Caches::Search && (!self.is_upgrade || wanted.exact().is_some() || is_off_limits) {
-                places = sources::caches(&self.directory, &environment);
+                let is_locked = self.binding(pin).is_some_and(|pin| wanted.exact() == Some(&pin.version));
+                places = sources::caches(&self.directory, &environment, is_locked);
             }
             places.extend((!is_off_limits).then(|| sources::registry(&self.sources, address)).transpose()?);
         }

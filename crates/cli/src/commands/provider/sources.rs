@@ -26,9 +26,11 @@ pub(super) fn mirrors(flags: &ProviderSources) -> Result<Vec<Source>, ProviderEr
     flags.mirror.iter().map(source).collect()
 }
 
-/// The directories in which Terraform keeps the providers that it has downloaded.
-pub(super) fn caches(directory: &Path, environment: &Environment) -> Vec<Source> {
-    let paths = [Some(directory.join(TERRAFORM_PROVIDERS)), environment.path(name::TF_PLUGIN_CACHE_DIR)];
+/// The directories in which Terraform keeps the providers that it has downloaded. Its plugin cache holds whatever any
+/// project once used, so it counts only if a lock file has the checksums of the wanted version.
+pub(super) fn caches(directory: &Path, environment: &Environment, is_locked: bool) -> Vec<Source> {
+    let shared = environment.path(name::TF_PLUGIN_CACHE_DIR).filter(|_| is_locked);
+    let paths = [Some(directory.join(TERRAFORM_PROVIDERS)), shared];
     paths.into_iter().flatten().filter(|path| path.is_dir()).map(Source::Directory).collect()
 }
 

@@ -300,3 +300,31 @@ fn a_clone_installs_an_unsigned_provider_by_its_locked_checksum() {
     assert!(installed.stderr.contains("3.9.0 is not signed"), "{}", installed.stderr);
     assert_eq!(clone.read("formwork.lock"), first.read("formwork.lock"));
 }
+
+#[test]
+fn the_plugin_cache_gives_only_a_locked_package() {
+    let Some(program) = random() else { return };
+    let (first, server) = (Machine::with_project(), registry(&program));
+    let cache = first.0.path().join("cache");
+    let downloads = |machine: &Machine, line: &str| {
+        let line = format!("provider {line} --allow-unsigned --registry {}", server.url());
+        machine.run_with(&line, &[("TF_PLUGIN_CACHE_DIR", cache.to_str().expect("text"))]).ok();
+        server.take_requests().iter().any(|request| request.target() == "/zip")
+    };
+    first.publish("cache", "3.1.0", &program);
+    assert!(downloads(&first, "add random"));
+    let locked = first.locked();
+    assert_eq!((&locked["version"], &locked["provider"]["origin"]), (&"3.9.0".into(), &"registry".into()));
+
+    let package = cache
+        .join("registry.opentofu.org/hashicorp/random/3.9.0")
+        .join(formwork_provider_install::platform());
+    fs::create_dir_all(&package).expect("created");
+    assert!(downloads(&first.cloned(), "install"), "the cached package is empty");
+    fs::write(package.join("terraform-provider-random"), "other").expect("written");
+    assert!(downloads(&first.cloned(), "install"), "it has another checksum");
+    fs::write(package.join("terraform-provider-random"), wrapper(&program)).expect("written");
+    assert!(!downloads(&first.cloned(), "install"));
+    assert!(downloads(&first.cloned(), "install --add-checksum"), "nothing would verify it");
+    assert!(downloads(&Machine::new(), "add random@3.9.0"), "there is no lock");
+}
