@@ -2,11 +2,14 @@
 
 use crate::hash::OF_ARCHIVE;
 use crate::package::{Download, Found, Location, Trust};
-use crate::web::{self, Web};
+use crate::web::{self, Notice, Web};
 use crate::{Address, InstallError, platform, signature};
 use formwork_http::Url;
 use semver::Version;
 use serde::Deserialize;
+
+/// The most warnings that are passed on, and the most characters of each.
+const WARNINGS: (usize, usize) = (10, 1_000);
 
 #[derive(Deserialize)]
 struct Services {
@@ -14,8 +17,9 @@ struct Services {
     providers: Option<String>,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 struct Versions {
+    warnings: Option<Vec<String>>,
     versions: Option<Vec<Listed>>,
 }
 
@@ -70,13 +74,17 @@ pub(crate) async fn versions(web: &Web, origin: &Url, address: &Address) -> Resu
         providers.ok_or_else(|| web::invalid(&discovery, "the host has no provider registry".to_owned()))?;
     let base = web::as_directory(web::join(&discovery, &providers)?);
     let listing = web::join(&base, &format!("{}/{}/versions", address.namespace(), address.name()))?;
-    let versions = web.json(&listing).await?.and_then(|Versions { versions }| versions).unwrap_or_default();
+    let Versions { versions, warnings } = web.json(&listing).await?.unwrap_or_default();
+    for warning in warnings.iter().flatten().take(WARNINGS.0) {
+        let text: String = warning.chars().take(WARNINGS.1).collect();
+        web.tell(Notice::Warning { provider: address, text: &text });
+    }
     let found = |listed: &Listed| {
         let version = Version::parse(listed.version.trim_start_matches('v')).ok()?;
         let release = listing.join(&format!("{version}/download/{}", platform().replace('_', "/"))).ok()?;
         Some(Found { address: address.clone(), version, location: Location::Registry(release) })
     };
-    Ok(versions.iter().filter(|listed| listed.is_usable()).filter_map(found).collect())
+    Ok(versions.iter().flatten().filter(|listed| listed.is_usable()).filter_map(found).collect())
 }
 
 /// Checks the signature of a release's checksums and the archive's line in them, then downloads the archive.

@@ -1,6 +1,6 @@
 //! Requests to registries and network mirrors.
 
-use crate::{InstallError, Patience};
+use crate::{Address, InstallError, Patience};
 use formwork_http::header::{ACCEPT_ENCODING, AUTHORIZATION, CONTENT_ENCODING, HeaderMap, HeaderName};
 use formwork_http::header::{HeaderValue, LOCATION, RETRY_AFTER};
 use formwork_http::{
@@ -41,6 +41,13 @@ pub enum Notice<'a> {
         error: &'a DownloadError,
         /// The time until the next attempt.
         pause: Duration,
+    },
+    /// A registry has a warning about a provider, such as that it has moved.
+    Warning {
+        /// The provider.
+        provider: &'a Address,
+        /// The registry's words.
+        text: &'a str,
     },
 }
 

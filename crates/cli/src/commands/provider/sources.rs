@@ -62,6 +62,7 @@ fn show(notice: Notice<'_>) {
         Notice::Retry { error, pause } => {
             format!("{}; trying again in {} s", with_causes(error), pause.as_secs_f32())
         }
+        Notice::Warning { provider, text } => format!("the registry says of {provider}: {text}"),
     };
     say(format_args!("warning: {}", clean(&line)));
 }

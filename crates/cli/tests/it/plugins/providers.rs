@@ -328,3 +328,16 @@ fn the_plugin_cache_gives_only_a_locked_package() {
     assert!(downloads(&first.cloned(), "install --add-checksum"), "nothing would verify it");
     assert!(downloads(&Machine::new(), "add random@3.9.0"), "there is no lock");
 }
+
+#[test]
+fn retries_and_the_registrys_warnings_are_shown() {
+    let server = Server::scripted(vec![
+        Response::ok(r#"{"providers.v1": "/v1/"}"#),
+        Response::new(503, ""),
+        Response::json(
+            json!({ "versions": null, "warnings": ["It has moved to acme/new.\u{1b}[2J"] }).to_string(),
+        ),
+    ]);
+    let ran = Machine::new().run(&format!("provider add acme/old --registry {}", server.url())).exits(1);
+    crate::golden!("provider warnings", without_checksums(&ran.stderr.replace(server.url(), "[registry]")));
+}
