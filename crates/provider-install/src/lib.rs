@@ -8,6 +8,7 @@
 mod address;
 mod archive;
 mod constraint;
+mod credentials;
 mod directory;
 mod error;
 mod hash;

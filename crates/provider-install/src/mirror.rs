@@ -1,5 +1,6 @@
 //! The provider network mirror protocol.
 
+use crate::credentials::Endpoint;
 use crate::package::{Download, Found, Location};
 use crate::web::{self, Web};
 use crate::{Address, InstallError, platform};
@@ -29,21 +30,22 @@ struct Archive {
 pub(crate) async fn versions(web: &Web, base: &Url, address: &Address) -> Result<Vec<Found>, InstallError> {
     // Without `./`, a host with a port would be read as a scheme.
     let index = web::join(&web::as_directory(base.clone()), &format!("./{address}/index.json"))?;
-    let Some(Index { versions }) = web.json(&index).await? else { return Ok(Vec::new()) };
+    let index = Endpoint::of(web, index);
+    let Some((Index { versions }, _)) = web.json(&index).await? else { return Ok(Vec::new()) };
     let found = |version: &String| {
         let version = Version::parse(version).ok()?;
-        let location = Location::Mirror(index.join(&format!("{version}.json")).ok()?);
+        let location = Location::Mirror(index.at(index.url.join(&format!("{version}.json")).ok()?));
         Some(Found { address: address.clone(), version, location })
     };
     Ok(versions.keys().filter_map(found).collect())
 }
 
 /// Downloads the archive that a version's document names for this platform.
-pub(crate) async fn download(web: &Web, release: &Url) -> Result<Download, InstallError> {
-    let Release { mut archives } = web.required_json(release).await?;
-    let missing = || web::invalid(release, format!("it has no archive for {}", platform()));
+pub(crate) async fn download(web: &Web, at: &Endpoint) -> Result<Download, InstallError> {
+    let (Release { mut archives }, base) = web.required_json(at).await?;
+    let missing = || web::invalid(&base, format!("it has no archive for {}", platform()));
     let Archive { url, hashes } = archives.remove(&platform()).ok_or_else(missing)?;
-    let url = web::join(release, &url)?;
+    let url = web::join(&base, &url)?;
     Ok(Download {
         content: web.archive(&url).await?,
         url,

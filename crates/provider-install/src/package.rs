@@ -1,5 +1,6 @@
 //! Fetches one version of a provider and checks it.
 
+use crate::credentials::Endpoint;
 use crate::hash::{self, OF_ARCHIVE, OF_FILES};
 use crate::signature::Signer;
 use crate::web::{self, Web};
@@ -30,9 +31,9 @@ pub(crate) enum Location {
     Directory(PathBuf),
     Archive(PathBuf),
     /// The version's document in a network mirror.
-    Mirror(Url),
+    Mirror(Endpoint),
     /// The document of the version and this platform in a registry.
-    Registry(Url),
+    Registry(Endpoint),
 }
 
 /// The kind of source that a package came from.
@@ -110,7 +111,7 @@ impl Found {
             Location::Program(path) | Location::Directory(path) | Location::Archive(path) => {
                 path.display().to_string()
             }
-            Location::Mirror(url) | Location::Registry(url) => url.origin().ascii_serialization(),
+            Location::Mirror(at) | Location::Registry(at) => at.url.origin().ascii_serialization(),
         }
     }
 
@@ -138,9 +139,9 @@ impl Found {
                     let files = archive::unzip(BufReader::new(file), size, directory).map_err(unpacking)?;
                     (files, Some(format!("{OF_ARCHIVE}{sum}")), None)
                 }
-                Location::Mirror(url) => self.unpack(mirror::download(web, url).await?, directory)?,
-                Location::Registry(url) => {
-                    self.unpack(registry::download(web, self, url, trust).await?, directory)?
+                Location::Mirror(at) => self.unpack(mirror::download(web, at).await?, directory)?,
+                Location::Registry(at) => {
+                    self.unpack(registry::download(web, self, at, trust).await?, directory)?
                 }
             };
             let mut package = self.hash(files, directory)?;

@@ -1,5 +1,6 @@
 //! The provider registry protocol.
 
+use crate::credentials::Endpoint;
 use crate::hash::OF_ARCHIVE;
 use crate::package::{Download, Found, Location, Trust};
 use crate::web::{self, Notice, Web};
@@ -68,21 +69,23 @@ impl Listed {
 
 /// The versions that a registry has for this platform.
 pub(crate) async fn versions(web: &Web, origin: &Url, address: &Address) -> Result<Vec<Found>, InstallError> {
-    let discovery = web::join(origin, "/.well-known/terraform.json")?;
-    let Services { providers } = web.required_json(&discovery).await?;
+    let discovery = Endpoint::of(web, web::join(origin, "/.well-known/terraform.json")?);
+    let (Services { providers }, document) = web.required_json(&discovery).await?;
     let providers =
-        providers.ok_or_else(|| web::invalid(&discovery, "the host has no provider registry".to_owned()))?;
-    let base = web::as_directory(web::join(&discovery, &providers)?);
+        providers.ok_or_else(|| web::invalid(&document, "the host has no provider registry".to_owned()))?;
+    let base = web::as_directory(web::join(&document, &providers)?);
     let listing = web::join(&base, &format!("{}/{}/versions", address.namespace(), address.name()))?;
-    let Versions { versions, warnings } = web.json(&listing).await?.unwrap_or_default();
+    let listing = discovery.service(web, &document, listing);
+    let Versions { versions, warnings } = web.json(&listing).await?.map(|it| it.0).unwrap_or_default();
     for warning in warnings.iter().flatten().take(WARNINGS.0) {
         let text: String = warning.chars().take(WARNINGS.1).collect();
         web.tell(Notice::Warning { provider: address, text: &text });
     }
     let found = |listed: &Listed| {
         let version = Version::parse(listed.version.trim_start_matches('v')).ok()?;
-        let release = listing.join(&format!("{version}/download/{}", platform().replace('_', "/"))).ok()?;
-        Some(Found { address: address.clone(), version, location: Location::Registry(release) })
+        let release =
+            listing.url.join(&format!("{version}/download/{}", platform().replace('_', "/"))).ok()?;
+        Some(Found { address: address.clone(), version, location: Location::Registry(listing.at(release)) })
     };
     Ok(versions.iter().flatten().filter(|listed| listed.is_usable()).filter_map(found).collect())
 }
@@ -91,16 +94,16 @@ pub(crate) async fn versions(web: &Web, origin: &Url, address: &Address) -> Resu
 pub(crate) async fn download(
     web: &Web,
     found: &Found,
-    url: &Url,
+    at: &Endpoint,
     trust: &Trust,
 ) -> Result<Download, InstallError> {
-    let release: Release = web.required_json(url).await?;
+    let (release, base) = web.required_json::<Release>(at).await?;
     let keys = release.signing_keys.and_then(|keys| keys.gpg_public_keys).unwrap_or_default();
     // A locked checksum proves more than a signature does, and the caller compares the package with it.
     if keys.is_empty() && !trust.allow_unsigned && trust.locked.is_none() {
         return Err(InstallError::Unsigned { provider: found.to_string() });
     }
-    let sums_url = web::join(url, &release.shasums_url)?;
+    let sums_url = web::join(&base, &release.shasums_url)?;
     let sums = web.document(&sums_url).await?;
     let signer = if keys.is_empty() {
         None
@@ -109,7 +112,7 @@ pub(crate) async fn download(
         let signature = release.shasums_signature_url.filter(|url| !url.is_empty());
         let signature =
             signature.ok_or_else(|| failed("the registry has a key but no signature".to_owned()))?;
-        let signature = web.document(&web::join(url, &signature)?).await?;
+        let signature = web.document(&web::join(&base, &signature)?).await?;
         let keys = keys.iter().map(|key| key.ascii_armor.as_str());
         Some(signature::verify(keys, &signature, &sums).map_err(failed)?)
     };
@@ -126,7 +129,7 @@ pub(crate) async fn download(
         let (provider, publisher) = (found.to_string(), "its list of checksums");
         return Err(InstallError::Checksum { provider, publisher, expected: own.clone(), found: listed });
     }
-    let url = web::join(url, &release.download_url)?;
+    let url = web::join(&base, &release.download_url)?;
     let mut of_platforms: Vec<String> = archives.into_iter().map(|it| it.0).collect();
     if signer.is_none() && !trust.allow_unsigned {
         // Only the user can vouch for unsigned checksums that the lock does not have.

@@ -2,7 +2,7 @@
 
 use crate::web::{self, Web};
 use crate::{Address, Constraint, Found, InstallError, directory, mirror, registry};
-use formwork_http::Url;
+use formwork_http::{StatusCode, Url};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -58,17 +58,24 @@ impl Sources {
 
 impl Source {
     async fn versions(&self, web: &Web, address: &Address) -> Result<Vec<Found>, InstallError> {
-        let mut found = Vec::new();
+        let (mut found, mut refusal) = (Vec::new(), None);
         for address in address.spellings() {
             found.extend(match self {
                 Self::Directory(path) => directory::versions(path, &address)?,
                 // Some servers answer a missing file with another status than 404.
                 Self::Mirror(_) if !found.is_empty() => break,
-                Self::Mirror(url) => mirror::versions(web, url, &address).await?,
+                Self::Mirror(url) => match mirror::versions(web, url, &address).await {
+                    // S3 answers so for a missing file, and the mirror may have the next spelling.
+                    Err(error) if error.status() == Some(StatusCode::FORBIDDEN) => {
+                        refusal.get_or_insert(error);
+                        continue;
+                    }
+                    versions => versions?,
+                },
                 Self::Registry(url) => return registry::versions(web, url, &address).await,
             });
         }
-        Ok(found)
+        refusal.filter(|_| found.is_empty()).map_or(Ok(found), Err)
     }
 }
 

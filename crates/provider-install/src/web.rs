@@ -1,5 +1,6 @@
 //! Requests to registries and network mirrors.
 
+use crate::credentials::Endpoint;
 use crate::{Address, InstallError, Patience};
 use formwork_http::header::{ACCEPT_ENCODING, AUTHORIZATION, CONTENT_ENCODING, HeaderMap, HeaderName};
 use formwork_http::header::{HeaderValue, LOCATION, RETRY_AFTER};
@@ -23,8 +24,8 @@ const ARCHIVE: (usize, Duration) = (1 << 30, Duration::from_secs(60 * 60));
 pub struct Web {
     /// The HTTP client.
     pub client: Client,
-    /// The bearer tokens of private registries and mirrors, by host name. They are sent with API requests to that host
-    /// only, and never with downloads.
+    /// The bearer tokens of private registries and mirrors, by `HOST`, or by `HOST:PORT` for another port than the
+    /// default. They are sent with API requests to that host or to the API that it names, and never with downloads.
     pub tokens: BTreeMap<String, Secret<String>>,
     /// The times to wait for a server.
     pub patience: Patience,
@@ -59,12 +60,17 @@ struct Attempt {
 }
 
 impl Web {
-    /// A JSON document of a protocol; `None` if the server does not have it.
-    pub(crate) async fn json<T: DeserializeOwned>(&self, url: &Url) -> Result<Option<T>, InstallError> {
-        let token = url.host_str().and_then(|host| self.tokens.get(host));
-        match self.get(url, token, DOCUMENT).await {
+    /// A JSON document of a protocol, and its URL after redirects, which is the base of its references. `None` if the
+    /// server does not have it.
+    pub(crate) async fn json<T: DeserializeOwned>(
+        &self,
+        at: &Endpoint,
+    ) -> Result<Option<(T, Url)>, InstallError> {
+        match self.get(at, DOCUMENT).await {
             Ok((body, url)) => {
-                serde_json::from_slice(&body).map(Some).map_err(|error| invalid(&url, error.to_string()))
+                let document =
+                    serde_json::from_slice(&body).map_err(|error| invalid(&url, error.to_string()))?;
+                Ok(Some((document, url)))
             }
             Err(error) if error.status() == Some(StatusCode::NOT_FOUND) => Ok(None),
             Err(error) => Err(error),
@@ -72,18 +78,21 @@ impl Web {
     }
 
     /// The same, where the protocol requires the document.
-    pub(crate) async fn required_json<T: DeserializeOwned>(&self, url: &Url) -> Result<T, InstallError> {
-        self.json(url).await?.ok_or_else(|| failed(url, DownloadFailure::Status(StatusCode::NOT_FOUND)))
+    pub(crate) async fn required_json<T: DeserializeOwned>(
+        &self,
+        at: &Endpoint,
+    ) -> Result<(T, Url), InstallError> {
+        self.json(at).await?.ok_or_else(|| failed(&at.url, DownloadFailure::Status(StatusCode::NOT_FOUND)))
     }
 
     /// A small file.
     pub(crate) async fn document(&self, url: &Url) -> Result<Vec<u8>, InstallError> {
-        Ok(self.get(url, None, DOCUMENT).await?.0)
+        Ok(self.get(&Endpoint::public(url), DOCUMENT).await?.0)
     }
 
     /// A provider's archive.
     pub(crate) async fn archive(&self, url: &Url) -> Result<Vec<u8>, InstallError> {
-        Ok(self.get(url, None, ARCHIVE).await?.0)
+        Ok(self.get(&Endpoint::public(url), ARCHIVE).await?.0)
     }
 
     pub(crate) fn tell(&self, notice: Notice<'_>) {
@@ -92,13 +101,13 @@ impl Web {
         }
     }
 
-    /// A body, and the URL that had it. Each attempt starts at `url`, since the target of a redirect may expire.
+    /// A body, and the URL that had it. Each attempt starts anew, since the target of a redirect may expire.
     async fn get(
         &self,
-        url: &Url,
-        token: Option<&Secret<String>>,
+        at: &Endpoint,
         (max_body, time): (usize, Duration),
     ) -> Result<(Vec<u8>, Url), InstallError> {
+        let url = &at.url;
         if !is_secure(url) {
             return Err(InstallError::Insecure { url: shown(url) });
         }
@@ -106,7 +115,7 @@ impl Web {
         loop {
             let mut attempt = Attempt { url: url.clone(), wait: Duration::ZERO };
             let limits = Limits { deadline: Instant::now() + time, max_body };
-            let error = match self.follow(&mut attempt, token, limits).await {
+            let error = match self.follow(&mut attempt, at, limits).await {
                 Ok(body) => return Ok((body, attempt.url)),
                 Err(failure) => DownloadError { url: shown(&attempt.url), failure },
             };
@@ -119,19 +128,17 @@ impl Web {
         }
     }
 
-    /// Follows redirects. The token goes only to the scheme, host and port of the first URL.
+    /// Follows redirects, and chooses the credentials again for each.
     async fn follow(
         &self,
         attempt: &mut Attempt,
-        token: Option<&Secret<String>>,
+        at: &Endpoint,
         limits: Limits,
     ) -> Result<Vec<u8>, DownloadFailure> {
-        let home = attempt.url.origin();
         for _ in 0..=MAX_REDIRECTS {
             let mut request = Request::new(Method::GET, attempt.url.clone());
             request.headers.insert(ACCEPT_ENCODING, HeaderValue::from_static("identity"));
-            let token = token.filter(|_| attempt.url.origin() == home);
-            request.headers.extend(authorization(token).map(|value| (AUTHORIZATION, value)));
+            request.headers.extend(at.authorization(&attempt.url).map(|value| (AUTHORIZATION, value)));
             let (head, body) = self.patience.watch(self.client.exchange(request, limits)).await?.into_parts();
             if let Some(location) = text(&head.headers, &LOCATION).filter(|_| head.status.is_redirection()) {
                 attempt.url = redirected(&attempt.url, &location)?;
@@ -149,13 +156,6 @@ impl Web {
         }
         Err(DownloadFailure::TooManyRedirects)
     }
-}
-
-/// The server rejects a request without the token, which is the right answer to a malformed one.
-fn authorization(token: Option<&Secret<String>>) -> Option<HeaderValue> {
-    let mut value = HeaderValue::from_str(&format!("Bearer {}", token?.expose().trim())).ok()?;
-    value.set_sensitive(true);
-    Some(value)
 }
 
 /// A header's value, unless it is empty.

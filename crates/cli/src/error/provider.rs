@@ -101,6 +101,10 @@ fn install_hint(error: &InstallError) -> Option<String> {
         InstallError::Constraint { .. } => {
             "write a version such as `6.46.0`, or a constraint such as `~> 6.0`"
         }
+        _ if error.status().is_some_and(|status| matches!(status.as_u16(), 401 | 403)) => {
+            "for a private registry or mirror, run `tofu login HOST`, or put its token in a variable such as \
+             `TF_TOKEN_registry_example_com`. Without access to the server, pass `--mirror DIR`"
+        }
         InstallError::Download(_) => "without access to the server, pass `--mirror DIR` or `--path BINARY`",
         InstallError::Unsigned { .. } => {
             "to install it with only its checksum verified, pass `--allow-unsigned`"

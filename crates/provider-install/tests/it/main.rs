@@ -2,6 +2,7 @@
 
 mod local;
 mod parsing;
+mod private;
 mod remote;
 mod retries;
 

@@ -134,8 +134,10 @@ async fn each_forgery_is_refused_even_if_unsigned_releases_are_allowed() {
 async fn a_token_goes_to_the_api_and_not_to_downloads() {
     let server = registry(|_, _| {});
     let source = source(&server);
-    let web =
-        Web { tokens: [("127.0.0.1".to_owned(), Secret::new("canary".to_owned()))].into(), ..Web::default() };
+    let web = Web {
+        tokens: [(server.address().to_string(), Secret::new("canary".to_owned()))].into(),
+        ..Web::default()
+    };
     let (address, directory) =
         ("acme/demo".parse().expect("an address"), tempfile::tempdir().expect("a directory"));
     let found =

@@ -6,6 +6,7 @@ mod installed;
 mod remove;
 mod report;
 mod sources;
+mod tokens;
 
 pub(crate) use install::{Request, ensure};
 pub(crate) use installed::{InstalledProvider, installed};

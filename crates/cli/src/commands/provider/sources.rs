@@ -1,5 +1,6 @@
 //! The places to search for a provider, from the flags and the environment.
 
+use super::tokens;
 use crate::args::ProviderSources;
 use crate::error::ProviderError;
 use crate::ui::say;
@@ -42,19 +43,11 @@ pub(super) fn registry(flags: &ProviderSources, address: &Address) -> Result<Sou
     url.map(Source::Registry)
 }
 
-/// The HTTP client for these sources, with each host's token from Terraform's `TF_TOKEN_` variables.
+/// The HTTP client for these sources, with the user's tokens.
 pub(super) fn web(sources: &[Source], environment: &Environment) -> Web {
-    let token = |source: &Source| {
-        let (Source::Mirror(url) | Source::Registry(url)) = source else { return None };
-        let host = url.host_str()?;
-        let variable = format!("TF_TOKEN_{}", host.replace('.', "_"));
-        let token =
-            environment.secret(&variable).or_else(|| environment.secret(&variable.replace('-', "__")));
-        Some((host.to_owned(), token?))
-    };
     let client =
         Client::new(formwork_client::settings::proxies(environment).except_loopback(), Roots::default());
-    Web { client, tokens: sources.iter().filter_map(token).collect(), listener: Some(show), ..Web::default() }
+    Web { client, tokens: tokens::all(sources, environment), listener: Some(show), ..Web::default() }
 }
 
 fn show(notice: Notice<'_>) {

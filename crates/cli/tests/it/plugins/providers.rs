@@ -341,3 +341,25 @@ fn retries_and_the_registrys_warnings_are_shown() {
     let ran = Machine::new().run(&format!("provider add acme/old --registry {}", server.url())).exits(1);
     crate::golden!("provider warnings", without_checksums(&ran.stderr.replace(server.url(), "[registry]")));
 }
+
+#[test]
+fn a_registry_gets_its_own_token_from_a_variable_or_a_login() {
+    let (machine, server) = (Machine::new(), Server::answering(|_| Response::new(401, "")));
+    let host = format!("localhost:{}", server.address().port());
+    let sent = |variables: &[(&str, &str)]| {
+        let ran =
+            machine.run_with(&format!("provider add acme/demo --registry http://{host}"), variables).exits(1);
+        assert!(ran.stderr.contains("`TF_TOKEN_") && !ran.stderr.contains("canary"), "{}", ran.stderr);
+        server.take_requests()[0].header("authorization").map(str::to_owned)
+    };
+    fs::create_dir_all(machine.0.path().join(".terraform.d")).expect("created");
+    let save = |text: String| machine.0.write(".terraform.d/credentials.tfrc.json", text);
+    let login = |host: &str| json!({ "credentials": { host: { "token": "canary1" } } }).to_string();
+    save(login("localhost"));
+    assert_eq!(sent(&[("TF_TOKEN_example_com", "canary2")]), None, "they are for another port and host");
+    save(login(&host).replace('}', ""));
+    assert_eq!(sent(&[]), None);
+    save(login(&host));
+    assert_eq!(sent(&[]).as_deref(), Some("Bearer canary1"));
+    assert_eq!(sent(&[("TF_TOKEN_LOCALHOST", "canary2")]).as_deref(), Some("Bearer canary2"));
+}

@@ -1,0 +1,68 @@
+//! The tokens of private registries and mirrors, from the places where Terraform and OpenTofu keep them.
+
+use crate::ui::say;
+use formwork_config::Environment;
+use formwork_diagnostics::clean;
+use formwork_provider_install::Source;
+use formwork_secret::Secret;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+
+/// The most bytes that are read of the file of `terraform login`.
+const LARGEST: u64 = 1 << 20;
+
+/// Tokens by `HOST` or `HOST:PORT`.
+type Tokens = BTreeMap<String, Secret<String>>;
+
+/// The user's tokens, if any source is a server. A variable wins over the file.
+pub(super) fn all(sources: &[Source], environment: &Environment) -> Tokens {
+    let mut tokens = Tokens::new();
+    if sources.iter().all(|source| matches!(source, Source::Directory(_))) {
+        return tokens;
+    }
+    if let Some(path) = login_file(environment) {
+        if let Some(saved) = saved(&path) {
+            tokens = saved;
+        } else {
+            let path = clean(&path.to_string_lossy());
+            say(format_args!("warning: cannot read `{path}` as JSON, so its tokens are not used"));
+        }
+    }
+    let variable = |name: &str| {
+        let host = name.strip_prefix("TF_TOKEN_")?.replace("__", "-").replace('_', ".");
+        Some((host.to_ascii_lowercase(), environment.secret(name)?))
+    };
+    let variables: Tokens = environment.names().filter_map(variable).collect();
+    // A shell cannot put a port into a variable's name, so the variable also covers the port of a source.
+    let with_port = |source: &Source| {
+        let (Source::Mirror(url) | Source::Registry(url)) = source else { return None };
+        let host = url.host_str()?;
+        Some((format!("{host}:{}", url.port()?), variables.get(host)?.clone()))
+    };
+    tokens.extend(sources.iter().filter_map(with_port));
+    tokens.extend(variables);
+    tokens
+}
+
+/// The file that `terraform login` or `tofu login` wrote, if there is one.
+fn login_file(environment: &Environment) -> Option<PathBuf> {
+    let directories = [("HOME", ".terraform.d"), ("XDG_CONFIG_HOME", "opentofu")].into_iter();
+    directories
+        .filter_map(|(variable, name)| {
+            Some(environment.path(variable)?.join(name).join("credentials.tfrc.json"))
+        })
+        .find(|path| path.is_file())
+}
+
+fn saved(path: &Path) -> Option<Tokens> {
+    let mut content = Vec::new();
+    File::open(path).ok()?.take(LARGEST).read_to_end(&mut content).ok()?;
+    let document: Value = serde_json::from_slice(&content).ok()?;
+    let token = |(host, entry): (&String, &Value)| {
+        Some((host.to_ascii_lowercase(), Secret::new(entry["token"].as_str()?.to_owned())))
+    };
+    Some(document["credentials"].as_object().into_iter().flatten().filter_map(token).collect())
+}

@@ -1,0 +1,76 @@
+//! Decides which credentials a request carries.
+
+use crate::web::{self, Web};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use formwork_http::Url;
+use formwork_http::header::HeaderValue;
+use formwork_secret::Secret;
+
+/// A URL, and the token for its scheme, host and port.
+#[derive(Clone, Debug)]
+pub(crate) struct Endpoint {
+    pub(crate) url: Url,
+    token: Option<Secret<String>>,
+}
+
+impl Endpoint {
+    /// A URL of an API, with the token that the user has for its host and port.
+    pub(crate) fn of(web: &Web, url: Url) -> Self {
+        let host = url.host_str().unwrap_or_default();
+        let key = url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
+        Self { token: web.tokens.get(&key).cloned(), url }
+    }
+
+    /// The URL of a download, which gets no token.
+    pub(crate) fn public(url: &Url) -> Self {
+        Self { url: url.clone(), token: None }
+    }
+
+    /// Another URL of the same API.
+    pub(crate) fn at(&self, url: Url) -> Self {
+        Self { token: self.token_for(&url).cloned(), url }
+    }
+
+    /// The service that a discovery document names. It gets the registry's token only if the registry itself served
+    /// the document, and not a host that it redirected to.
+    pub(crate) fn service(&self, web: &Web, document: &Url, url: Url) -> Self {
+        match self.token_for(document).filter(|_| web::may_lead(document, &url)) {
+            Some(token) => Self { url, token: Some(token.clone()) },
+            None => Self::of(web, url),
+        }
+    }
+
+    /// The `Authorization` for this URL or one that it redirects to: the token, or else the login in `url`. The server
+    /// rejects a request without one, which is the right answer to a malformed token.
+    pub(crate) fn authorization(&self, url: &Url) -> Option<HeaderValue> {
+        let text = match self.token_for(url) {
+            Some(token) => format!("Bearer {}", token.expose().trim()),
+            None if url.username().is_empty() && url.password().is_none() => return None,
+            None => {
+                let login = format!("{}:{}", url.username(), url.password().unwrap_or_default());
+                format!("Basic {}", STANDARD.encode(unescaped(&login)))
+            }
+        };
+        let mut value = HeaderValue::from_str(&text).ok()?;
+        value.set_sensitive(true);
+        Some(value)
+    }
+
+    fn token_for(&self, url: &Url) -> Option<&Secret<String>> {
+        self.token.as_ref().filter(|_| url.origin() == self.url.origin())
+    }
+}
+
+/// The bytes that percent-encoded text stands for (RFC 3986 §2.1).
+fn unescaped(text: &str) -> Vec<u8> {
+    let mut parts = text.split('%');
+    let mut bytes = Vec::from(parts.next().unwrap_or_default());
+    for part in parts {
+        let digits = part.get(..2).filter(|it| it.bytes().all(|digit| digit.is_ascii_hexdigit()));
+        let byte = digits.and_then(|it| u8::from_str_radix(it, 16).ok());
+        bytes.push(byte.unwrap_or(b'%'));
+        bytes.extend(part.bytes().skip(if byte.is_some() { 2 } else { 0 }));
+    }
+    bytes
+}
