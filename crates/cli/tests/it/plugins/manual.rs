@@ -156,10 +156,12 @@ fn the_aws_tutorial_works_against_the_emulator() {
     let Some((terraform, moto)) = or_skip(Terraform::locate()).zip(or_skip(Moto::start())) else { return };
     let home = Home::called("formwork");
     let python = Part::Moto.locate().expect("it is installed").join("bin");
+    // No registry can be reached, so the page must find its provider installed.
+    let mut add = home.command(&["provider", "add", "hashicorp/aws", "--mirror"]);
+    close_environment(&mut add, home.path()).arg(terraform.mirror());
+    finish(add.spawn().expect("it starts")).ok();
     let mut closed = Command::new("bash");
-    close_environment(&mut closed, home.path())
-        .envs(moto.variables())
-        .env("TF_PLUGIN_CACHE_DIR", terraform.mirror());
+    close_environment(&mut closed, home.path()).envs(moto.variables());
     closed.env("PATH", format!("{}:{}:/usr/bin:/bin", home.path().display(), python.display()));
     let variables: Vec<_> = closed.get_envs().filter_map(|(name, value)| name.to_str().zip(value)).collect();
     let failure = run_page(&repository(AWS_TUTORIAL), &home, home.path(), HANDLER, &variables);
