@@ -1,7 +1,7 @@
 //! The tokens of private registries and mirrors, from the places where Terraform and OpenTofu keep them.
 
 use crate::ui::say;
-use formwork_config::Environment;
+use formwork_config::{Environment, name};
 use formwork_diagnostics::clean;
 use formwork_provider_install::Source;
 use formwork_secret::Secret;
@@ -49,10 +49,10 @@ pub(super) fn all(sources: &[Source], environment: &Environment) -> Tokens {
 
 /// The file that `terraform login` or `tofu login` wrote, if there is one.
 fn login_file(environment: &Environment) -> Option<PathBuf> {
-    let directories = [("HOME", ".terraform.d"), ("XDG_CONFIG_HOME", "opentofu")].into_iter();
+    let directories = [(name::HOME, ".terraform.d"), (name::XDG_CONFIG_HOME, "opentofu")].into_iter();
     directories
-        .filter_map(|(variable, name)| {
-            Some(environment.path(variable)?.join(name).join("credentials.tfrc.json"))
+        .filter_map(|(variable, folder)| {
+            Some(environment.path(variable)?.join(folder).join("credentials.tfrc.json"))
         })
         .find(|path| path.is_file())
 }
