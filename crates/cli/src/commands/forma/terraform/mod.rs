@@ -33,9 +33,10 @@ use formwork_client::session::Need;
 use formwork_forma::extract::write::TerraformInstance;
 use formwork_forma::wire::{self, Places};
 use formwork_forma::{Adoption, Forma};
+use formwork_model::DeletionPolicy;
 use providers::Providers;
 use source::Input;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -172,10 +173,13 @@ impl Import<'_> {
     fn adoptions(&self, forma: &Forma, is_new: bool) -> Result<Vec<Adoption>, CommandError> {
         let stack = &self.arguments.stack;
         let declared = forma.resources.iter().filter(|it| *it.stack == **stack);
-        let declared: BTreeSet<_> = declared.map(|it| (it.type_name.as_str(), it.label.as_str())).collect();
+        let declared: BTreeMap<_, _> =
+            declared.map(|it| ((it.type_name.as_str(), it.label.as_str()), it)).collect();
         let (found, missing): (Vec<_>, Vec<_>) =
             (self.input.state.instances.iter().zip(&self.providers.types)).partition(
-                |(instance, type_name)| declared.contains(&(type_name.as_str(), instance.address.as_str())),
+                |(instance, type_name)| {
+                    declared.contains_key(&(type_name.as_str(), instance.address.as_str()))
+                },
             );
         if found.is_empty() {
             return Err(CommandError::Nothing(format!(
@@ -193,7 +197,22 @@ impl Import<'_> {
             label: instance.address.as_str().into(),
             instance: TerraformInstance::new(instance.json.expose().clone()),
         });
-        Ok(adoptions.collect())
+        let adoptions: Vec<_> = adoptions.collect();
+        let loses_safeguard = |it: &&Adoption| {
+            let resource = declared[&(it.type_name.as_str(), it.label.as_str())];
+            it.instance.deletion_policy() == DeletionPolicy::Retain
+                && forma.safeguards_of(resource).policy() == DeletionPolicy::Delete
+        };
+        let exposed: Vec<_> = adoptions.iter().filter(loses_safeguard).map(|it| it.label.as_str()).collect();
+        if !exposed.is_empty() {
+            return Err(CommandError::Nothing(format!(
+                "the state has `destroy = false` for `{}`, but `{}` would allow deletion; nothing was imported. \
+                 Declare `formwork {{ retain = true }}` there, or delete the file",
+                exposed.join("`, `"),
+                self.main.display()
+            )));
+        }
+        Ok(adoptions)
     }
 
     fn command(&self, forma: &Forma) -> FormaCommand {

@@ -157,6 +157,39 @@ fn a_secret_that_the_provider_repeats_in_another_attribute_stays_secret() {
 }
 
 #[test]
+fn an_object_that_opentofu_never_destroys_outlives_a_destroy() {
+    let configuration = r#"terraform {
+          required_providers {
+            local = { source = "registry.terraform.io/hashicorp/local" }
+          }
+        }
+        resource "local_file" "note" {
+          count    = 2
+          filename = "${count.index}.txt"
+          content  = "text"
+        }
+        "#;
+    let Some(applied) = Applied::of(configuration) else { return };
+    // OpenTofu writes this member from version 1.12 on.
+    let mut state: Value = serde_json::from_str(&applied.read("tf/terraform.tfstate")).expect("JSON");
+    state["resources"][0]["instances"][0]["skip_destroy"] = json!(true);
+    applied.home.write("tf/terraform.tfstate", state.to_string());
+
+    applied.run(&format!("{IMPORT} --simulate")).ok();
+    let code = applied.read("site/main.pkl");
+    assert_eq!(code.matches("retain = true").count(), 1, "{code}");
+    applied.home.write("site/main.pkl", code.replace("retain = true", ""));
+    let refused = applied.run(IMPORT).exits(1);
+    assert!(refused.stderr.contains("`destroy = false` for `local_file.note[0]`,"), "{}", refused.shown());
+    assert_eq!(applied.adopted(), 0);
+
+    applied.home.write("site/main.pkl", code);
+    applied.run(IMPORT).ok();
+    applied.run("destroy site/main.pkl --yes").ok();
+    assert_eq!(["tf/0.txt", "tf/1.txt"].map(|it| applied.home.path().join(it).exists()), [true, false]);
+}
+
+#[test]
 fn an_object_is_adopted_by_its_providers_import_id() {
     let Some(terraform) = or_skip(Terraform::locate()) else { return };
     let applied = Applied { terraform, home: Home::new() };
