@@ -3,6 +3,7 @@
 mod aws;
 mod bad_providers;
 mod crashes;
+mod credentials;
 mod fake;
 mod providers;
 mod support;
