@@ -45,6 +45,8 @@ pub struct Limits {
     pub apply_timeout_seconds: NonZeroU32,
     /// How long an unused provider keeps running.
     pub idle_seconds: NonZeroU32,
+    /// How long a provider process gets new work before another is started, which logs in again.
+    pub renew_seconds: NonZeroU32,
     /// How many changes one provider process applies at once, and how many other calls it gets at once.
     pub parallelism: NonZeroU16,
 }
@@ -57,6 +59,7 @@ impl Default for Limits {
             call_timeout_seconds: seconds(300),
             apply_timeout_seconds: seconds(2 * 60 * 60),
             idle_seconds: seconds(300),
+            renew_seconds: seconds(300),
             parallelism: NonZeroU16::new(10).unwrap_or(NonZeroU16::MIN),
         }
     }

@@ -147,18 +147,22 @@ impl Job {
         Ok((start, answer))
     }
 
-    /// Registers the change with the session's process. If that was retired since the plan, a cancel may have stopped it,
-    /// so the session moves to another.
+    /// Registers the change with a process, to which the session moves. If the session's own was retired since the plan,
+    /// a cancel may have stopped it, so another is started.
     async fn want(&self, session: &mut Session) -> Result<Wanted, Failure> {
-        if let Some(wanted) = session.process.want() {
-            return Ok(wanted);
+        let (pool, key) = (&self.bridge.0.pool, self.bridge.target(&self.target_config)?.key);
+        let mut found = pool.want(key, &session.process);
+        if found.is_none() {
+            let other = self.bridge.session(Arc::clone(&session.kind), &self.target_config).await?;
+            found = pool.want(key, &other.process);
         }
-        session.process = self.bridge.session(Arc::clone(&session.kind), &self.target_config).await?.process;
-        session.process.want().ok_or_else(|| {
+        let (process, wanted) = found.ok_or_else(|| {
             Failure::Unavailable(
                 "the provider was stopped before this change was sent; apply again".to_owned(),
             )
-        })
+        })?;
+        session.process = process;
+        Ok(wanted)
     }
 
     async fn record_start(&self, start: Start) -> io::Result<()> {

@@ -59,7 +59,7 @@ impl Bridge {
             kinds: Kinds::default(),
             provider_block: OnceLock::new(),
             targets: Mutex::default(),
-            pool: Pool::new(duration(options.limits.idle_seconds)),
+            pool: Pool::new(duration(options.limits.idle_seconds), duration(options.limits.renew_seconds)),
             receipts: OnceLock::new(),
             jobs: jobs::Jobs::default(),
             listings: listing::Listings::default(),

@@ -1,6 +1,8 @@
 //! The running providers: one for each target configuration, started on first use and ended when idle.
+//!
+//! Providers log in once and expect to live for one plan or apply, so a process that stays in use is renewed.
 
-use super::Process;
+use super::{Process, Wanted};
 use crate::failure::Failure;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Shared, join_all};
@@ -11,6 +13,8 @@ use tokio::time::Instant;
 
 /// How long a failed start is answered from memory, so that a thousand reads do not start a thousand processes.
 const REMEMBER_FAILURE: Duration = Duration::from_secs(3);
+/// How often a renewed process is checked for calls that still use it.
+const LOOK_EVERY: Duration = Duration::from_millis(250);
 
 /// The digest of a target's configuration.
 pub(crate) type Key = [u8; 32];
@@ -19,10 +23,15 @@ type Started = Result<Arc<Process>, (Failure, Instant)>;
 
 struct Slot {
     started: Shared<BoxFuture<'static, Started>>,
+    created: Instant,
     used: Instant,
 }
 
 impl Slot {
+    fn process(&self) -> Option<&Arc<Process>> {
+        self.started.peek()?.as_ref().ok()
+    }
+
     fn is_usable(&self) -> bool {
         match self.started.peek() {
             None => true,
@@ -34,12 +43,15 @@ impl Slot {
 
 pub(crate) struct Pool {
     slots: Arc<Mutex<HashMap<Key, Slot>>>,
+    /// The processes that were renewed, and may still have calls. It is locked after `slots`.
+    earlier: Mutex<Vec<(Key, Weak<Process>)>>,
     idle: Duration,
+    renew_after: Duration,
 }
 
 impl Pool {
-    pub(crate) fn new(idle: Duration) -> Self {
-        Self { slots: Arc::default(), idle }
+    pub(crate) fn new(idle: Duration, renew_after: Duration) -> Self {
+        Self { slots: Arc::default(), earlier: Mutex::default(), idle, renew_after }
     }
 
     /// The process for a configuration. `start` runs in a task of its own, so it does not depend on one caller's patience.
@@ -49,14 +61,23 @@ impl Pool {
     {
         let started = {
             let mut slots = lock(&self.slots);
-            if let Some(slot) = slots.get_mut(&key).filter(|slot| slot.is_usable()) {
+            let usable = slots.get_mut(&key).filter(|slot| slot.is_usable());
+            let old = usable.as_deref().filter(|slot| slot.created.elapsed() >= self.renew_after);
+            let old = old.and_then(Slot::process).cloned();
+            if let Some(slot) = usable.filter(|_| old.is_none()) {
                 slot.used = Instant::now();
                 slot.started.clone()
             } else {
-                let starting = start().map(|result| result.map_err(|failure| (failure, Instant::now())));
+                if let Some(old) = &old {
+                    let mut earlier = lock(&self.earlier);
+                    earlier.retain(|(_, it)| it.strong_count() > 0 && it.as_ptr() != Arc::as_ptr(old));
+                    earlier.push((key, Arc::downgrade(old)));
+                }
+                let starting = start().map(move |result| take_over(result, old));
                 let started = starting.boxed().shared();
                 tokio::spawn(started.clone().map(drop));
-                if slots.insert(key, Slot { started: started.clone(), used: Instant::now() }).is_none() {
+                let now = Instant::now();
+                if slots.insert(key, Slot { started: started.clone(), created: now, used: now }).is_none() {
                     tokio::spawn(end_when_idle(Arc::downgrade(&self.slots), key, self.idle));
                 }
                 started
@@ -65,12 +86,47 @@ impl Pool {
         started.await.map_err(|(failure, _)| failure)
     }
 
+    /// Registers a change with the process that runs the configuration's other changes, or else with `own`; `None` if that
+    /// is retired. Providers keep conflicting changes apart with locks in their memory, which two processes do not share.
+    pub(crate) fn want(&self, key: Key, own: &Arc<Process>) -> Option<(Arc<Process>, Wanted)> {
+        let (slots, earlier) = (lock(&self.slots), lock(&self.earlier));
+        let renewed = earlier.iter().filter(|(of, _)| *of == key).filter_map(|(_, it)| it.upgrade());
+        let mut all = renewed.chain(slots.get(&key).and_then(Slot::process).cloned());
+        let process = all.find(|it| it.is_usable() && it.is_changing()).unwrap_or_else(|| Arc::clone(own));
+        let wanted = process.want()?;
+        Some((process, wanted))
+    }
+
     /// Ends every process that has started.
     pub(crate) async fn shut_down(&self) {
         let slots = std::mem::take(&mut *lock(&self.slots));
-        let running = slots.values().filter_map(|slot| slot.started.peek()?.as_ref().ok());
-        join_all(running.map(|process| process.shut_down())).await;
+        let mut running: Vec<_> = lock(&self.earlier).iter().filter_map(|(_, it)| it.upgrade()).collect();
+        running.extend(slots.values().filter_map(Slot::process).cloned());
+        join_all(running.iter().map(|process| process.shut_down())).await;
     }
+}
+
+/// The process to use after a start. The `old` one stays if the start failed: its session may outlast the token that it
+/// logged in with.
+fn take_over(started: Result<Arc<Process>, Failure>, old: Option<Arc<Process>>) -> Started {
+    match (started, old) {
+        (Ok(process), Some(old)) => {
+            tokio::spawn(end_when_unused(old));
+            Ok(process)
+        }
+        (Err(failure), Some(old)) if old.is_usable() => {
+            tracing::warn!("cannot renew a provider's process, so it stays in use: {failure}");
+            Ok(old)
+        }
+        (started, _) => started.map_err(|failure| (failure, Instant::now())),
+    }
+}
+
+async fn end_when_unused(process: Arc<Process>) {
+    while Arc::strong_count(&process) > 1 {
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+    process.shut_down().await;
 }
 
 async fn end_when_idle(slots: Weak<Mutex<HashMap<Key, Slot>>>, key: Key, idle: Duration) {

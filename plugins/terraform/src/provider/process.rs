@@ -233,6 +233,11 @@ impl Process {
         (!self.retired.load(Ordering::SeqCst)).then_some(wanted)
     }
 
+    /// Whether a change that was not canceled runs in the process, or waits for its turn.
+    pub(crate) fn is_changing(&self) -> bool {
+        *self.changes.borrow() > 0
+    }
+
     /// Interrupts everything in the process once no wanted change is left, and kills it if that is not enough within
     /// `grace`. The caller drops this future when its own apply has answered.
     pub(crate) async fn stop_when_all_canceled(&self, grace: Duration) {

@@ -1,11 +1,14 @@
 //! Secrets that change, and credentials that expire or are missing.
 
-use super::fake::{Fake, THING};
-use super::support::{Row, paths};
+use super::crashes::until;
+use super::fake::{Fake, SERVING, THING};
+use super::support::{Row, context, paths};
 use crate::Limits;
 use formwork_model::{Json, Path};
-use formwork_plugin::ResourcePlugin;
+use formwork_plugin::{OperationStatus, ResourcePlugin};
 use serde_json::json;
+use std::num::{NonZeroU16, NonZeroU32};
+use std::time::Duration;
 
 #[tokio::test]
 async fn a_write_only_value_forces_a_replacement_only_when_it_is_new() {
@@ -31,4 +34,44 @@ async fn a_write_only_value_forces_a_replacement_only_when_it_is_new() {
     assert_eq!(planned(&imported, json!({}), &[]).await, "");
     assert!(planned(&imported, rotated, &[]).await.ends_with("seed !seed"));
     rig.bridge.shut_down().await;
+}
+
+#[tokio::test]
+async fn an_old_process_is_renewed_and_ends_after_its_changes() {
+    let limits = Limits { renew_seconds: NonZeroU32::MIN, parallelism: NonZeroU16::MIN, ..Limits::default() };
+    let (rig, fake) = Fake::serving(limits).await;
+    // This call waits for longer than a process gets new work.
+    let slow = rig.begin(&context(1, 1), THING, &json!({"mode": "slow"})).await;
+    let plain = json!({});
+    rig.ask(THING, None, &plain, &[]).await.expect("an opinion");
+    assert_eq!(fake.running(), 2);
+
+    let second = context(2, 1);
+    let mut queued = Box::pin(rig.begin(&second, THING, &plain));
+    assert!(tokio::time::timeout(Duration::from_millis(600), &mut queued).await.is_err());
+    assert_eq!(fake.applies(), 1, "changes never run in two processes at once");
+    let is_first_running = || rustix::process::test_kill_process(fake.started()[0]).is_ok();
+    assert!(is_first_running());
+
+    fake.release();
+    for answer in [slow, queued.await] {
+        assert_eq!(rig.finish(THING, answer).await.result.operation_status, OperationStatus::Success);
+    }
+    until(|| !is_first_running()).await;
+    rig.bridge.shut_down().await;
+    assert_eq!(fake.running(), 0);
+}
+
+#[tokio::test]
+async fn an_old_process_stays_in_use_if_no_other_starts() {
+    let once = format!("mkdir \"$HERE/once\" || exit 1\n{SERVING}");
+    let (rig, fake) =
+        Fake::scripted(&once, Limits { renew_seconds: NonZeroU32::MIN, ..Limits::default() }).await;
+    let slow = rig.begin(&context(1, 1), THING, &json!({"mode": "slow"})).await;
+    fake.release();
+    rig.finish(THING, slow).await;
+    rig.create(THING, &json!({})).await;
+    assert_eq!((fake.started().len(), fake.running()), (2, 1));
+    rig.bridge.shut_down().await;
+    assert_eq!(fake.running(), 0);
 }

@@ -25,7 +25,7 @@ use tonic::{Response, Status};
 pub(super) const THING: &str = "TF::Thing::Thing";
 
 /// Stays until it is killed. On SIGUSR1 it logs a secret, and panics as Go programs do.
-const SERVING: &str = r#"
+pub(super) const SERVING: &str = r#"
 trap 'echo "log: $TOKEN" >&2; echo "panic: cannot use open sesame" >&2; exit 2' USR1
 echo "1|6|unix|$HERE/socket|grpc|"
 while :; do sleep 0.1; done
