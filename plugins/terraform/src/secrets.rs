@@ -75,5 +75,6 @@ impl Secrets {
 
 fn names_a_secret(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
-    ["secret", "token", "password", "key", "credentials"].iter().any(|word| name.contains(word))
+    name.ends_with("_pass")
+        || ["secret", "token", "password", "key", "credentials"].iter().any(|word| name.contains(word))
 }

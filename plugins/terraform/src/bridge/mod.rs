@@ -127,8 +127,10 @@ impl Bridge {
     async fn session(&self, kind: Arc<Kind>, target_config: &Secret<Json>) -> Result<Session, Failure> {
         let (target, deadline) = (self.target(target_config)?, self.deadline());
         let installed = Arc::clone(&self.0.installed);
-        let start =
-            || Arc::clone(&target).start(self.launch(&target), installed.index.capabilities, deadline);
+        let start = || {
+            let address = installed.settings.address.clone();
+            Arc::clone(&target).start(self.launch(&target), address, installed.index.capabilities, deadline)
+        };
         let process = self.0.pool.get(target.key, start).await?;
         Ok(Session {
             installed,

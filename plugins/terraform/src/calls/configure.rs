@@ -57,10 +57,11 @@ impl Target {
         Ok(Self { key: key.into(), config, directory: directory.map(PathBuf::from), secrets, block, encoded })
     }
 
-    /// Starts a provider and configures it.
+    /// Starts the provider that has this address, and configures it.
     pub(crate) async fn start(
         self: Arc<Self>,
         launch: Launch,
+        address: String,
         capabilities: Capabilities,
         deadline: Instant,
     ) -> Result<Arc<Process>, Failure> {
@@ -76,9 +77,12 @@ impl Target {
         if let Err(failure) = self.configure(answers, capabilities, Some(deadline)).await {
             process.shut_down().await;
             return Err(Failure::Unavailable(match failure {
-                Failure::Rejected(_) => {
-                    format!("the provider `{}` rejects the target's configuration: {failure}", launch.name)
-                }
+                Failure::Rejected(_) => format!(
+                    "the provider `{}` rejects the target's configuration: {}. It gets only some environment variables; \
+                     to pass another, run `formwork provider add {address} --env NAME`",
+                    launch.name,
+                    failure.to_string().trim_end_matches('.')
+                ),
                 Failure::Unavailable(message) | Failure::Broken(message) => message,
             }));
         }

@@ -75,3 +75,13 @@ async fn an_old_process_stays_in_use_if_no_other_starts() {
     rig.bridge.shut_down().await;
     assert_eq!(fake.running(), 0);
 }
+
+#[tokio::test]
+async fn a_rejected_configuration_says_how_to_pass_a_variable() {
+    let (rig, _) = Fake::scripted(&format!("touch \"$HERE/logged-out\"\n{SERVING}"), Limits::default()).await;
+    assert_eq!(
+        rig.ask(THING, None, &json!({}), &[]).await.expect_err("no login").to_string(),
+        "the provider `fake` rejects the target's configuration: No login. It gets only some environment variables; \
+         to pass another, run `formwork provider add example.test/test/fake --env NAME`"
+    );
+}

@@ -8,7 +8,8 @@ use super::support::Rig;
 use crate::schema::{Attribute, AttributeKind, Capabilities, ProviderSchema, Type, TypeSchema};
 use crate::value::{Value, msgpack};
 use crate::wire::messages::{
-    ApplyRequest, ApplyResponse, AttributePath, Diagnostic, Empty, Encoded, PlanRequest, PlanResponse, Step,
+    ApplyRequest, ApplyResponse, AttributePath, Diagnostic, DiagnosticsResponse, Empty, Encoded, PlanRequest,
+    PlanResponse, Step,
 };
 use crate::{Launch, Limits, Options};
 use prost::Message;
@@ -120,6 +121,14 @@ impl Fake {
             "PlanResourceChange" => {
                 self.plans.fetch_add(1, Ordering::SeqCst);
                 unary(request, move |request| Arc::clone(&self).plan(request)).await
+            }
+            "ConfigureProvider" if self.home.join("logged-out").exists() => {
+                let answer = |_: Empty| async {
+                    let error =
+                        Diagnostic { severity: 1, summary: "No login.".to_owned(), ..Diagnostic::default() };
+                    Ok(DiagnosticsResponse { diagnostics: vec![error] })
+                };
+                unary(request, answer).await
             }
             "UpgradeResourceIdentity" => std::future::pending().await,
             "ApplyResourceChange" => unary(request, move |request| Arc::clone(&self).apply(request)).await,

@@ -10,28 +10,46 @@ pub(super) const COMMON: &[&str] = &[
     "http_proxy", "https_proxy", "all_proxy", "no_proxy",
 ];
 
+/// The variables with which a job of GitHub Actions or Azure Pipelines requests its identity token. Their holder can act
+/// as the job anywhere, so only providers that document them get them.
+const JOB_TOKEN: &[&str] = &[
+    "ACTIONS_ID_TOKEN_REQUEST_URL",
+    "ACTIONS_ID_TOKEN_REQUEST_TOKEN",
+    "SYSTEM_OIDCREQUESTURI",
+    "SYSTEM_ACCESSTOKEN",
+];
+
 /// Providers that read variables which are not named after them.
 const CONVENTIONS: &[(&[&str], &[&str])] = &[
     (&["alicloud"], &["ALIBABA_CLOUD_*"]),
     (&["awscc"], &["AWS_*"]),
-    (&["azapi", "azuread", "azurerm"], &["ARM_*", "AZURE_*"]),
+    (&["azapi", "azuread", "azuredevops", "azurerm"], &["ARM_*", "AZURE_*"]),
+    (&["azapi", "azuread", "azuredevops", "azurerm"], JOB_TOKEN),
+    (&["azapi", "azuredevops", "azurerm"], &["AZURESUBSCRIPTION_SERVICE_CONNECTION_ID"]),
+    (&["azuredevops"], &["AZDO_*"]),
     (&["datadog"], &["DD_*"]),
     (&["digitalocean"], &["SPACES_*"]),
     (&["github"], &["GH_*"]),
     (&["google", "google-beta"], &["GOOGLE_*", "GCLOUD_*", "CLOUDSDK_*"]),
     (&["helm", "kubectl", "kubernetes"], &["KUBE_*", "KUBECONFIG", "KUBERNETES_*"]),
+    (&["ibm"], &["IC_*", "IBMCLOUD_*", "IAAS_CLASSIC_*"]),
+    (&["mongodbatlas"], &["MONGODB_ATLAS_*", "MCLI_*"]),
     (&["newrelic"], &["NEW_RELIC_*"]),
     (&["openstack"], &["OS_*"]),
     (&["postgresql"], &["PG*"]),
+    (&["proxmox"], &["PM_*", "SSH_AUTH_SOCK"]),
+    (&["rancher2"], &["RANCHER_*"]),
     (&["scaleway"], &["SCW_*"]),
+    (&["yandex"], &["YC_*"]),
 ];
 
 /// The variables that are specific to a provider, with those that the user adds.
 pub(super) fn specific(provider: &str, added: &[String]) -> Vec<String> {
-    let own = format!("{}_*", provider.to_ascii_uppercase().replace('-', "_"));
+    let prefix = format!("{}_", provider.to_ascii_uppercase().replace('-', "_"));
+    let own = (!JOB_TOKEN.iter().any(|name| name.starts_with(&prefix))).then(|| format!("{prefix}*"));
     let usual = CONVENTIONS.iter().filter(|(providers, _)| providers.contains(&provider)).flat_map(|it| it.1);
     let mut all = Vec::new();
-    for name in std::iter::once(own).chain(usual.map(|&name| name.to_owned())).chain(added.iter().cloned()) {
+    for name in own.into_iter().chain(usual.map(|&name| name.to_owned())).chain(added.iter().cloned()) {
         if !all.contains(&name) {
             all.push(name);
         }
@@ -68,6 +86,22 @@ mod tests {
     fn a_provider_gets_its_own_prefix_and_those_of_its_conventions() {
         assert_eq!(specific("aws", &[]), ["AWS_*"]);
         assert_eq!(specific("postgresql", &["PG*".to_owned(), "X".to_owned()]), ["POSTGRESQL_*", "PG*", "X"]);
+    }
+
+    #[test]
+    fn a_jobs_token_goes_only_to_providers_that_document_it() {
+        let count = |provider: &str, added: &[String]| {
+            let patterns = all(provider, added);
+            let matches =
+                |name: &str, it: &str| it.strip_suffix('*').map_or(it == name, |stem| name.starts_with(stem));
+            JOB_TOKEN.iter().filter(|name| patterns.iter().any(|it| matches(name, it))).count()
+        };
+        let azure = ["azapi", "azuread", "azuredevops", "azurerm"];
+        let known = CONVENTIONS.iter().flat_map(|it| it.0).copied();
+        for provider in known.chain(["aws", "external", "actions", "system"]) {
+            assert_eq!(count(provider, &[]), if azure.contains(&provider) { 4 } else { 0 }, "{provider}");
+        }
+        assert_eq!(count("system", &["SYSTEM_*".to_owned()]), 2);
     }
 
     #[test]
