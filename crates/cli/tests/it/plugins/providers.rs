@@ -262,6 +262,22 @@ fn a_template_uses_a_provider_that_gets_only_its_variables() {
 }
 
 #[test]
+fn an_azure_provider_gets_the_token_request_of_a_ci_job() {
+    let Some(program) = random() else { return };
+    let machine = Machine::new();
+    machine.script("wrapper", &format!("env > \"$HOME/seen\"\nexec '{}'", program.display()));
+    machine.run("provider add hashicorp/azurerm@1.0.0 --path wrapper").ok();
+    machine.0.write("names.yaml", TEMPLATE.replace("TFRANDOM", "TFAZURERM"));
+    let passed = ["ACTIONS_ID_TOKEN_REQUEST_TOKEN", "SYSTEM_ACCESSTOKEN"].map(|name| (name, "the-jobs-own"));
+    let withheld = ["ACTIONS_RUNTIME_TOKEN", "GITHUB_TOKEN"].map(|name| (name, "canary"));
+    machine
+        .run_with("create-formation --name names --template-path names.yaml", &[passed, withheld].concat())
+        .ok();
+    let seen = machine.read("seen");
+    assert!(seen.matches("=the-jobs-own").count() == 2 && !seen.contains("canary"), "{seen}");
+}
+
+#[test]
 fn bad_input_is_one_error_and_installs_nothing() {
     let machine = Machine::new();
     machine.script("chatty", "echo hello");
