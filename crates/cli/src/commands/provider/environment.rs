@@ -25,7 +25,7 @@ const CONVENTIONS: &[(&[&str], &[&str])] = &[
     (&["awscc"], &["AWS_*"]),
     (&["azapi", "azuread", "azuredevops", "azurerm"], &["ARM_*", "AZURE_*"]),
     (&["azapi", "azuread", "azuredevops", "azurerm"], JOB_TOKEN),
-    (&["azapi", "azuredevops", "azurerm"], &["AZURESUBSCRIPTION_SERVICE_CONNECTION_ID"]),
+    (&["azapi", "azuredevops"], &["AZURESUBSCRIPTION_SERVICE_CONNECTION_ID"]),
     (&["azuredevops"], &["AZDO_*"]),
     (&["datadog"], &["DD_*"]),
     (&["digitalocean"], &["SPACES_*"]),
