@@ -11,13 +11,9 @@ pub(super) const COMMON: &[&str] = &[
 ];
 
 /// The variables with which a job of GitHub Actions or Azure Pipelines requests its identity token. Their holder can act
-/// as the job anywhere, so only providers that document them get them.
-const JOB_TOKEN: &[&str] = &[
-    "ACTIONS_ID_TOKEN_REQUEST_URL",
-    "ACTIONS_ID_TOKEN_REQUEST_TOKEN",
-    "SYSTEM_OIDCREQUESTURI",
-    "SYSTEM_ACCESSTOKEN",
-];
+/// as the job anywhere, so only providers that document them get them. GitHub's bearer token is not among them:
+/// Formwork logs in with it, so no plugin gets it under its own name.
+const JOB_TOKEN: &[&str] = &["ACTIONS_ID_TOKEN_REQUEST_URL", "SYSTEM_OIDCREQUESTURI", "SYSTEM_ACCESSTOKEN"];
 
 /// Providers that read variables which are not named after them.
 const CONVENTIONS: &[(&[&str], &[&str])] = &[
@@ -70,6 +66,8 @@ pub(super) fn check(pattern: &str) -> Result<(), ProviderError> {
         "pass only its name, and set its value in the environment"
     } else if stem.is_empty() || !stem.chars().all(|it| it.is_ascii_alphanumeric() || it == '_') {
         "it is neither a name nor a prefix followed by `*`"
+    } else if name == "ACTIONS_ID_TOKEN_REQUEST_TOKEN" {
+        "it is reserved for Formwork; for a provider of Azure, copy its value to `ARM_OIDC_REQUEST_TOKEN`"
     } else if is_private_variable(stem) {
         "it is reserved for Formwork"
     } else {
@@ -99,7 +97,7 @@ mod tests {
         let azure = ["azapi", "azuread", "azuredevops", "azurerm"];
         let known = CONVENTIONS.iter().flat_map(|it| it.0).copied();
         for provider in known.chain(["aws", "external", "actions", "system"]) {
-            assert_eq!(count(provider, &[]), if azure.contains(&provider) { 4 } else { 0 }, "{provider}");
+            assert_eq!(count(provider, &[]), if azure.contains(&provider) { 3 } else { 0 }, "{provider}");
         }
         assert_eq!(count("system", &["SYSTEM_*".to_owned()]), 2);
     }

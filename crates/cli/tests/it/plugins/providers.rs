@@ -268,13 +268,19 @@ fn an_azure_provider_gets_the_token_request_of_a_ci_job() {
     machine.script("wrapper", &format!("env > \"$HOME/seen\"\nexec '{}'", program.display()));
     machine.run("provider add hashicorp/azurerm@1.0.0 --path wrapper").ok();
     machine.0.write("names.yaml", TEMPLATE.replace("TFRANDOM", "TFAZURERM"));
-    let passed = ["ACTIONS_ID_TOKEN_REQUEST_TOKEN", "SYSTEM_ACCESSTOKEN"].map(|name| (name, "the-jobs-own"));
-    let withheld = ["ACTIONS_RUNTIME_TOKEN", "GITHUB_TOKEN"].map(|name| (name, "canary"));
+    let passed = ["ACTIONS_ID_TOKEN_REQUEST_URL", "ARM_OIDC_REQUEST_TOKEN", "SYSTEM_ACCESSTOKEN"]
+        .map(|name| (name, "the-jobs-own"));
+    let withheld = ["ACTIONS_ID_TOKEN_REQUEST_TOKEN", "ACTIONS_RUNTIME_TOKEN", "GITHUB_TOKEN"]
+        .map(|name| (name, "canary"));
     machine
         .run_with("create-formation --name names --template-path names.yaml", &[passed, withheld].concat())
         .ok();
     let seen = machine.read("seen");
-    assert!(seen.matches("=the-jobs-own").count() == 2 && !seen.contains("canary"), "{seen}");
+    assert!(seen.matches("=the-jobs-own").count() == 3 && !seen.contains("canary"), "{seen}");
+    machine.fails(
+        "provider add hashicorp/azurerm --mirror . --env ACTIONS_ID_TOKEN_REQUEST_TOKEN",
+        "copy its value to `ARM_OIDC_REQUEST_TOKEN`",
+    );
 }
 
 #[test]
