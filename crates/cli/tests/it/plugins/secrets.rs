@@ -8,6 +8,7 @@ use formwork_plugin_fake_cloud::{CHILD, Outcome, Pause, RESOURCE, Rule, Script, 
 use formwork_store::testing::TestPostgres;
 use serde_json::json;
 use std::fs;
+use std::time::{Duration, Instant};
 
 const VALUE: &str = "Qa1VaLuEcAnArYt7mBx2Kd9F";
 const ONCE: &str = "Ws2OnCeCaNaRyh4nLp8Zr3G";
@@ -227,14 +228,22 @@ fn through_every_command(watched: &mut Watched) {
 
 /// From whatever a failure left, ordinary commands lead to what is wanted.
 fn settled(watched: &mut Watched, arguments: &[&str], what: &str) {
-    let mut last = watched.run(arguments);
-    for _ in 0..3 {
+    let (deadline, mut failures) = (Instant::now() + Duration::from_secs(120), 0);
+    loop {
+        let last = watched.run(arguments);
         if last.code == Some(0) {
             return;
         }
-        last = watched.run(arguments);
+        // An agent pauses before it restarts a plugin that keeps dying, and a command in that pause cannot succeed.
+        let is_paused = last.stderr.contains("the plugin `fake-cloud` is not available");
+        failures += u8::from(!is_paused || Instant::now() > deadline);
+        assert!(
+            failures < 4,
+            "after a provider that {what}, `{}` fails: {}",
+            arguments.join(" "),
+            last.stderr
+        );
     }
-    panic!("after a provider that {what}, `{}` fails: {}", arguments.join(" "), last.stderr);
 }
 
 /// That the provider was told each of them, so that there was something to be found.
