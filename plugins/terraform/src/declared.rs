@@ -66,11 +66,6 @@ impl Declared {
         matches!((&self.write_only, &notes.write_only), (Some(now), Some(before)) if now != before)
     }
 
-    /// Whether the write-only values are known to be those last written.
-    pub(crate) fn has_same_write_only(&self, notes: &Notes) -> bool {
-        self.write_only.is_some() && self.write_only == notes.write_only
-    }
-
     /// The notes of an object that has this declaration and this state.
     pub(crate) fn notes(&self, state: &Value) -> Notes {
         let mut hidden = self.hidden.clone();

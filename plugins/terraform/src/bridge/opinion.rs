@@ -9,7 +9,7 @@ use crate::object::Object;
 use crate::schema::{AttributeKind, Block, Type};
 use crate::value::Value;
 use crate::value::changes::{Change, changes};
-use crate::value::paths::{Hidden, is_write_only};
+use crate::value::paths::Hidden;
 use formwork_model::Path;
 use formwork_plugin::{Opinion, PlanChangeRequest, PropertyChange};
 
@@ -108,7 +108,7 @@ pub(super) async fn plan(
     if !declared.was_validated(&prior.notes) {
         session.validate(&config).await?;
     }
-    session.plan_ignoring(prior, config, &declared.ignored, !declared.has_same_write_only(&prior.notes)).await
+    session.plan_ignoring(prior, config, &declared.ignored).await
 }
 
 /// The older SDK names `id` with every replacement, although it is the effect and not the cause.
@@ -135,8 +135,5 @@ fn shown_changes(
     if planned.is_legacy && !prior.state.is_null() && !found.iter().all(is_noise) {
         found.retain(|change| !is_noise(change));
     }
-    // A write-only value is null in both states.
-    let rotated = replace_paths.iter().filter(|path| is_write_only(&session.kind.schema.block, path));
-    let rotated = rotated.map(|path| PropertyChange::new(path.clone(), None, None).into_secret());
-    found.into_iter().map(|found| found.change).chain(rotated).collect()
+    found.into_iter().map(|found| found.change).collect()
 }

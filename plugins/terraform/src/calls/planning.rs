@@ -6,7 +6,7 @@ use crate::object::Object;
 use crate::value::Value;
 use crate::value::changes::same;
 use crate::value::ignore::Ignored;
-use crate::value::paths::{declared_path, is_write_only, value_at};
+use crate::value::paths::{declared_path, value_at};
 use crate::value::proposed::proposed;
 use crate::wire::Method;
 use crate::wire::messages::{
@@ -57,17 +57,15 @@ impl Session {
 
     /// Plans a create if the prior state is null, and a delete if the configuration is.
     pub(crate) async fn plan(&mut self, prior: &Object, config: Value) -> Result<Planned, Failure> {
-        self.plan_ignoring(prior, config, &Ignored::default(), false).await
+        self.plan_ignoring(prior, config, &Ignored::default()).await
     }
 
-    /// Like [`plan`](Self::plan), but an existing object keeps its values at the ignored paths. A write-only value
-    /// can force a replacement only if it `may_be_rotated`: no state shows whether it has changed.
+    /// Like [`plan`](Self::plan), but an existing object keeps its values at the ignored paths.
     pub(crate) async fn plan_ignoring(
         &mut self,
         prior: &Object,
         mut config: Value,
         ignored: &Ignored,
-        may_be_rotated: bool,
     ) -> Result<Planned, Failure> {
         let is_update = !prior.state.is_null() && !config.is_null();
         if is_update {
@@ -94,16 +92,12 @@ impl Session {
         if is_update && response.legacy_type_system {
             ignored.restore_in_plan(&self.kind.schema.block, &prior.state, &mut state);
         }
-        let block = &self.kind.schema.block;
         // Providers also name values that stay the same.
         let forcing = response.requires_replace.iter().filter(|path| {
-            let is_rotated = may_be_rotated
-                && !value_at(&config, path).is_null()
-                && is_write_only(block, &declared_path(block, path));
-            !prior.state.is_null()
-                && (is_rotated || !same(value_at(&prior.state, path), value_at(&state, path)))
+            !prior.state.is_null() && !same(value_at(&prior.state, path), value_at(&state, path))
         });
-        let mut replace_paths: Vec<Path> = forcing.map(|path| declared_path(block, path)).collect();
+        let mut replace_paths: Vec<Path> =
+            forcing.map(|path| declared_path(&self.kind.schema.block, path)).collect();
         replace_paths.sort();
         replace_paths.dedup_by(|later, earlier| earlier.contains(later));
         let identity = self.receive_identity(Method::Plan, response.identity.as_ref(), &prior.identity)?;
