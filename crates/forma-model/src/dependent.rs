@@ -1,7 +1,7 @@
 //! Marks the values that depend on secret variables: those that differ in an evaluation with other values for them.
 
 use crate::desire::properties_path;
-use crate::{Forma, secret, wire};
+use crate::{Forma, literals, secret, wire};
 use formwork_model::{
     Diagnostic, DiagnosticCode, Expr, ExprLeaf, Formula, Json, Part, Path, Secret, Segment,
 };
@@ -208,6 +208,13 @@ fn marked_template(parts: &[Part], others: Option<&[Part]>) -> Option<Vec<Part>>
         return None;
     }
     let others = others.unwrap_or_default();
+    // The literals of a whole that is secret are encrypted already, but only those that differ are secrets themselves.
+    let operand = |(at, part): (usize, &Part)| match (part, others.get(at)) {
+        (Part::Secret(own), Some(Part::Secret(other))) if own.expose() == other.expose() => part.clone(),
+        (Part::Secret(own), _) => literals::redacted(own),
+        _ => part.clone(),
+    };
+    let parts: &[Part] = &parts.iter().enumerate().map(operand).collect::<Vec<_>>();
     let part = |(at, part): (usize, &Part)| match (part, others.get(at)) {
         (Part::Text(text), Some(Part::Text(other))) if text == other => part.clone(),
         (Part::Text(text), _) => Part::Secret(Secret::new(Json::from(&**text))),
@@ -217,4 +224,26 @@ fn marked_template(parts: &[Part], others: Option<&[Part]>) -> Option<Vec<Part>>
         Formula::with_secret_literals(parts, others)
             .unwrap_or_else(|| parts.iter().enumerate().map(part).collect()),
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_model::{Function, Ref, Term};
+
+    #[test]
+    fn a_secret_variable_in_a_secret_document_is_redacted_and_its_other_text_is_not() {
+        let document = |password: &str| {
+            let items = vec![Term::Operand(0), Term::Literal("app".into()), Term::Literal(password.into())];
+            let formula = Formula::new(Term::Call(Function::Array, items)).expect("it is shallow");
+            literals::sealed_parts(formula.to_parts(vec![Part::Ref(Ref::native_id("db"))]))
+        };
+        let parts =
+            marked_template(&document("hunter2"), Some(&document("stand-in"))).expect("the same references");
+        let secrets: Vec<_> = parts
+            .iter()
+            .filter_map(|it| if let Part::Secret(it) = it { it.expose().as_str() } else { None })
+            .collect();
+        assert_eq!(secrets, ["formwork-sealed-literal:app", "hunter2"]);
+    }
 }

@@ -21,6 +21,12 @@ pub(crate) fn sealed_parts(parts: Vec<Part>) -> Vec<Part> {
     }
 }
 
+/// An operand without the prefix, so that it is redacted. Its formula gives the same result.
+pub(crate) fn redacted(operand: &Secret<Json>) -> Part {
+    let text = operand.expose().as_str().and_then(|it| it.strip_prefix(PREFIX));
+    Part::Secret(text.map_or_else(|| operand.clone(), |it| Secret::new(it.into())))
+}
+
 /// A term whose literals are appended to `operands` as secrets. Sealing it again changes nothing.
 pub(crate) fn sealed(term: Term, operands: &mut Vec<Part>) -> Term {
     match term {
