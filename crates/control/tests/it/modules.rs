@@ -41,7 +41,10 @@ impl Runner {
     }
 
     fn apply(&self, operation: Operation, id: NativeId, declared: &Json, target: &Json) -> ProgressResult {
-        let properties = json!({ RESOURCES: { BUCKET: { "name": declared["name"] } } });
+        let mut properties = json!({ RESOURCES: { BUCKET: { "name": declared["name"] } } });
+        if let Some(kind) = declared["name"].as_str().filter(|name| name.starts_with("aws_")) {
+            properties[RESOURCES][format!("{kind}.this")] = json!({ "bucket": "site" });
+        }
         self.calls().runs.push(target[DECIDED].clone());
         self.calls().properties.insert(id.clone(), properties.clone());
         ProgressResult::success(operation, id, properties)
@@ -273,6 +276,19 @@ async fn an_object_that_a_call_of_another_stack_has_is_neither_replaced_nor_dest
             "Cannot delete `cloud_bucket.this` in `a`: `cloud_bucket.this` in `b` of the stack `b` also has the same object"
         );
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_bucket_is_not_destroyed_while_another_call_has_an_object_in_it() {
+    let server = Server::allowing(&[]).await;
+    server.apply(&server.admin, ("a", "aws_s3_bucket"), &[]).await.unwrap();
+    server.apply(&server.admin, ("b", "aws_s3_object"), &[]).await.unwrap();
+    assert_eq!(
+        server.destroy(&server.admin, &[]).await.unwrap_err().diagnostics[0].message,
+        "Cannot delete `aws_s3_bucket.this` in `a`: it contains `aws_s3_object.this` in `b` of the stack `b`"
+    );
+    server.apply(&server.admin, ("b", "other"), &[]).await.unwrap();
+    server.destroy(&server.admin, &[]).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,4 +1,5 @@
-//! One object, one owner, where either owner is a module. All stacks of the project are compared.
+//! No delete takes another resource's object, as the same object or as its contents, where either resource is a module.
+//! All stacks of the project are compared.
 
 use super::things::{Thing, created, existing};
 use crate::ControlError;
@@ -20,15 +21,18 @@ const WORKING_DIRECTORY: &str = "workingDirectory";
 /// The steps that delete objects, by row and by the address in a module; without one, for all of the row's.
 type Deletes<'p> = BTreeMap<(&'p RowRef, Option<&'p str>), &'p Step>;
 
-/// An object that a step deletes, and another that is the same if both are in one place.
+/// An object that a step deletes, and another that goes with it if both are in one place.
 struct Pair<'t, 'a> {
     step: &'t Step,
     doomed: &'t Thing<'a>,
     other: &'t Thing<'a>,
+    /// Whether the other is inside the deleted object. Otherwise the two are the same.
+    is_inside: bool,
 }
 
 impl Deployer {
-    /// The errors for objects that one resource deletes while another has or creates them, if either is a module.
+    /// The errors for objects that one resource deletes while another has or creates them, or has their contents, if
+    /// either is a module.
     pub(super) async fn shared_with_modules(
         &self,
         p: &Clearance,
@@ -95,11 +99,15 @@ fn deletes(plan: &Plan) -> Deletes<'_> {
 
 fn pairs<'t, 'a>(plan: &Plan, deletes: &Deletes<'t>, things: &'t [Thing<'a>]) -> Vec<Pair<'t, 'a>> {
     let (mut doomed, mut staying) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+    let mut contents = BTreeMap::<_, Vec<_>>::new();
     for thing in things {
         let step = [None, thing.address.as_deref()].into_iter().find_map(|it| deletes.get(&(&thing.row, it)));
         if let Some(step) = step.filter(|_| !thing.is_new) {
             doomed.push((thing, *step));
             continue;
+        }
+        if let Some(container) = thing.container().filter(|_| !thing.is_new) {
+            contents.entry((&thing.kind.0, container)).or_default().push(thing);
         }
         for key in thing.keys() {
             staying.entry((&thing.kind.1, key)).or_default().push(thing);
@@ -119,7 +127,13 @@ fn pairs<'t, 'a>(plan: &Plan, deletes: &Deletes<'t>, things: &'t [Thing<'a>]) ->
                 && (other.address.is_some() || doomed.address.is_some())
                 && doomed.agrees_with(other)
             {
-                all.push(Pair { step, doomed, other });
+                all.push(Pair { step, doomed, other, is_inside: false });
+            }
+        }
+        let inside = doomed.container_name().and_then(|name| contents.get(&(&doomed.kind.0, name)));
+        for other in inside.into_iter().flatten().copied() {
+            if other.row != doomed.row && (other.address.is_some() || doomed.address.is_some()) {
+                all.push(Pair { step, doomed, other, is_inside: true });
             }
         }
     }
@@ -153,12 +167,12 @@ impl Pair<'_, '_> {
                 || self.doomed.has_relative_path()
                     && addresses_differ(&directory(one), &directory(other), false)
         };
-        self.doomed.kind == self.other.kind
+        (self.is_inside || self.doomed.kind == self.other.kind)
             && first.iter().all(|one| second.iter().all(|it| !differ(one, it)))
     }
 
     fn diagnostic(&self, stack_names: &BTreeMap<StackId, String>, is_hidden: bool) -> Diagnostic {
-        let Self { step, doomed, other } = self;
+        let Self { step, doomed, other, is_inside } = self;
         let label = doomed.label;
         let owner = match stack_names.get(other.stack).filter(|_| other.stack != doomed.stack) {
             _ if is_hidden => HIDDEN_RESOURCE.to_owned(),
@@ -166,6 +180,16 @@ impl Pair<'_, '_> {
             Some(stack) => format!("{} of the stack `{stack}`", other.described()),
             None => other.described(),
         };
+        let refusal = |code: ErrorCode, reason: &str, hint: String| {
+            let message = format!("Cannot delete {}: {reason}", doomed.described());
+            let error =
+                Diagnostic::error(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message);
+            error.refined(code).at(step.place.clone()).hint(hint)
+        };
+        if *is_inside {
+            let hint = format!("keep {}, or first move or remove its contents", doomed.described());
+            return refusal(ErrorCode::DeclaredContents, &format!("it contains {owner}"), hint);
+        }
         let (verb, hint) = if other.row == doomed.row {
             ("first creates", "replace the call delete-first, or give its new objects other names".to_owned())
         } else if other.is_new {
@@ -184,9 +208,6 @@ impl Pair<'_, '_> {
             );
             ("also has", hint)
         };
-        let message = format!("Cannot delete {}: {owner} {verb} the same object", doomed.described());
-        let error =
-            Diagnostic::error(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message);
-        error.refined(ErrorCode::SharedObject).at(step.place.clone()).hint(hint)
+        refusal(ErrorCode::SharedObject, &format!("{owner} {verb} the same object"), hint)
     }
 }

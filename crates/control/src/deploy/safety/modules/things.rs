@@ -18,6 +18,9 @@ const PARENTS: [&str; 8] = ["key", "role", "user", "group", "namespace", "region
 /// The endings of the types whose objects only link their parents, and are identified by them.
 const LINKS: [&str; 3] = ["attachment", "association", "membership"];
 
+/// The types of the PostgreSQL provider whose objects are inside a database.
+const IN_DATABASE: [&str; 4] = ["schema", "extension", "function", "publication"];
+
 /// An object at a provider: that of a resource, or one of a module's.
 pub(super) struct Thing<'a> {
     pub(super) row: RowRef,
@@ -62,6 +65,39 @@ impl Thing<'_> {
                 !counts || is_unknown || own == theirs || self.attributes.contains_key("filename")
             }
         })
+    }
+
+    /// Its name, if it is a bucket, a namespace or a database. The bridge knows the same containers for plain resources.
+    pub(super) fn container_name(&self) -> Option<&str> {
+        match (self.kind.0.as_str(), self.kind.1.as_str()) {
+            ("aws", "s3bucket") => self.text("bucket"),
+            ("kubernetes", "namespace" | "namespacev1") => self.metadata("name"),
+            ("postgresql", "database") => self.text("name"),
+            _ => None,
+        }
+    }
+
+    /// The name of the container that it would be deleted with.
+    pub(super) fn container(&self) -> Option<&str> {
+        match (self.kind.0.as_str(), self.kind.1.as_str()) {
+            ("aws", "s3bucket") => None,
+            ("aws", kind) if kind.starts_with("s3bucket") || kind.starts_with("s3object") => {
+                self.text("bucket")
+            }
+            ("kubernetes", kind) if !kind.starts_with("data") => self.metadata("namespace"),
+            ("postgresql", kind) if IN_DATABASE.contains(&kind) => self.text("database"),
+            _ => None,
+        }
+    }
+
+    fn text(&self, name: &str) -> Option<&str> {
+        self.attributes.get(name)?.as_str()
+    }
+
+    /// A member of Kubernetes' `metadata` block, which a module's state has as a list of one.
+    fn metadata(&self, name: &str) -> Option<&str> {
+        let block = self.attributes.get("metadata")?;
+        block.get(0).unwrap_or(block)[name].as_str()
     }
 
     /// Whether both have the same ARN, which is unique across accounts and regions.
@@ -194,6 +230,33 @@ mod tests {
             ("aws_iam_role_policy.inline", "TFAWS::Iam::RolePolicy"),
         ] {
             assert_eq!(kind_of_address(address), kind_of_type(&type_name.into()));
+        }
+    }
+
+    #[test]
+    fn buckets_namespaces_and_databases_contain_the_objects_that_name_them() {
+        let (stack, target) = (StackId::from("s"), TargetName::from("t"));
+        for (kind, attributes, name, container) in [
+            ("aws_s3_bucket", json!({ "bucket": "a" }), Some("a"), None),
+            ("aws_s3_object", json!({ "bucket": "a" }), None, Some("a")),
+            ("aws_s3_bucket_policy", json!({ "bucket": "a" }), None, Some("a")),
+            ("kubernetes_namespace_v1", json!({ "metadata": [{ "name": "a" }] }), Some("a"), None),
+            ("kubernetes_secret", json!({ "metadata": { "name": "b", "namespace": "a" } }), None, Some("a")),
+            ("postgresql_database", json!({ "name": "a" }), Some("a"), None),
+            ("postgresql_schema", json!({ "name": "b", "database": "a" }), None, Some("a")),
+            ("postgresql_role", json!({ "name": "a" }), None, None),
+        ] {
+            let thing = Thing {
+                row: RowRef::New(0),
+                stack: &stack,
+                label: "it",
+                address: None,
+                target: &target,
+                is_new: false,
+                kind: kind_of_address(kind),
+                attributes: attributes.as_object().cloned().unwrap_or_default(),
+            };
+            assert_eq!((thing.container_name(), thing.container()), (name, container), "{kind}");
         }
     }
 
