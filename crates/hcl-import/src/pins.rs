@@ -18,10 +18,25 @@ impl Translator<'_> {
             let count = self.current.and_then(|it| it.attribute("count"));
             mentions.0.extend(count.map(Mentions::of).unwrap_or_default().0);
         }
+        if !mentions.vary() {
+            self.add_loops(&mut mentions);
+        }
         for address in self.reached(mentions) {
             if let Some(name) = address.strip_prefix("var.") {
                 self.pins.entry(name.to_owned()).or_insert_with(|| place.to_owned());
             }
+        }
+    }
+
+    /// Adds the loops of the repeated resources behind some mentions. A value made from all their instances would not gain
+    /// or lose one with them.
+    fn add_loops(&self, mentions: &mut Mentions) {
+        let mut seen = BTreeSet::new();
+        while let Some(&next) = self.dependencies(mentions.clone()).difference(&seen).next() {
+            seen.insert(next);
+            let declared = self.declarations[next].declared;
+            let over = declared.attribute("count").or_else(|| declared.attribute("for_each"));
+            mentions.0.extend(over.map(Mentions::of).unwrap_or_default().0);
         }
     }
 

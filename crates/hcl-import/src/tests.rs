@@ -259,6 +259,19 @@ fn a_value_from_the_state_rejects_other_variables_and_new_instances() {
 }
 
 #[test]
+fn a_value_made_from_all_instances_rejects_another_number_of_them() {
+    let hcl = r#"
+        variable "number" { default = 1 }
+        resource "x_box" "a" { count = var.number }
+        resource "x_box" "list" { script = title(join(",", x_box.a[*].id)) }"#;
+    let boxes = json!({
+        "a": [{"index_key": 0, "attributes": {"id": "box-123456"}}],
+        "list": [{"attributes": {"script": "Box-123456"}}],
+    });
+    assert_has(&first(hcl, &boxes), &["when (properties.number != 1) {\nthrow("]);
+}
+
+#[test]
 fn a_loop_over_a_resource_waits_for_it() {
     let hcl =
         "resource \"x_box\" \"a\" { count = 1 }\nresource \"x_box\" \"b\" { count = length(x_box.a) }\n";
