@@ -89,7 +89,7 @@ impl Observer {
             contents.unmanaged.truncate(MAX_TEXTS);
             contents.warnings.truncate(MAX_TEXTS);
             let texts = contents.unmanaged.iter_mut().chain(&mut contents.warnings);
-            for text in texts.chain([&mut contents.relation]) {
+            for text in texts.chain(&mut contents.refusal).chain([&mut contents.relation]) {
                 *text = config.redactor.text(text).chars().take(MAX_TEXT).collect();
             }
         }

@@ -87,6 +87,8 @@ pub struct Contents {
     pub blocks: bool,
     /// Messages for the plan, such as a kind that could not be listed. Begin with a lower-case verb.
     pub warnings: Vec<String>,
+    /// The reason why the plan may not delete the object, and what to do instead. Begin in lower case.
+    pub refusal: Option<String>,
 }
 
 impl Contents {
@@ -100,6 +102,7 @@ impl Contents {
             unnamed: 0,
             blocks: false,
             warnings: Vec::new(),
+            refusal: None,
         }
     }
 

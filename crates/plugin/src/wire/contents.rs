@@ -79,6 +79,7 @@ impl From<Vec<Contents>> for pb::ContentsList {
             unnamed: narrow(contents.unnamed),
             blocks: contents.blocks,
             warnings: contents.warnings,
+            refusal: contents.refusal,
         };
         Self { contents: all.into_iter().map(message).collect() }
     }
@@ -98,6 +99,7 @@ impl TryFrom<pb::ContentsList> for Vec<Contents> {
                 unnamed: message.unnamed as usize,
                 blocks: message.blocks,
                 warnings: message.warnings,
+                refusal: may_say(message.refusal),
             }
         };
         Ok(message.contents.into_iter().map(contents).collect())
@@ -148,7 +150,8 @@ mod tests {
 
     #[test]
     fn contents_are_bounded_and_survive_the_wire() {
-        let mut contents = Contents { managed: vec![1], blocks: true, ..Contents::of(3) };
+        let refusal = Some("it is in use".to_owned());
+        let mut contents = Contents { managed: vec![1], blocks: true, refusal, ..Contents::of(3) };
         for number in 0..25 {
             contents.add_unmanaged(format!("file {number}"));
         }

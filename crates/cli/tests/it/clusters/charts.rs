@@ -94,6 +94,11 @@ fn a_chart_is_installed_upgraded_and_destroyed_by_helms_conventions() {
     assert!(first[..2] == second[..2] && first[2] != second[2], "only the pods' checksum changes");
     assert!(shop.has(["post-upgrade"])[0] && project.get("job/migrate")["metadata"]["uid"] != job);
 
+    shop.declare("releaseName = \"store\"; values { greeting = \"hi\" }");
+    assert_shows(&project.apply().exits(1), &["the release `shop` would become `store`"]);
+    assert_eq!(shop.has(["login", "pre-delete"]), [true, false]);
+
+    shop.declare("values { greeting = \"hi\" }");
     project.run("destroy --yes").ok();
     assert_eq!(shop.has(["archive", "pre-delete", "post-delete"]), [true; 3]);
     assert_eq!(shop.has(["login", "web", "migrate", "formwork.helm.shop.before"]), [false; 4]);

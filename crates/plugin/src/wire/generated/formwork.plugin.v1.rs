@@ -1261,6 +1261,9 @@ pub struct Contents {
     /// Messages for the plan, such as a kind that could not be listed.
     #[prost(string, repeated, tag = "7")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The reason why the plan may not delete the object, and what to do instead.
+    #[prost(string, optional, tag = "8")]
+    pub refusal: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// Deletes an object that the plan then creates again, with the same type and at the same target.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -94,6 +94,9 @@ pub(crate) async fn contents(session: &Session, request: &ContentsRequest) -> Re
         }
         all.insert(*index, contents);
     }
+    for (index, reason) in super::helm::renames(session, request).await? {
+        all.entry(index).or_insert_with(|| Contents::of(index)).refusal = Some(reason);
+    }
 
     // An owner is in its dependent's namespace, or in none. Only a volume depends on an object in a namespace.
     let namespaces: BTreeSet<&str> = deletes.by_key.keys().map(|key| key.namespace.as_str()).collect();

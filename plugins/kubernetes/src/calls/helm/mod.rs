@@ -5,8 +5,10 @@ mod generated;
 mod hooks;
 mod record;
 mod releases;
+mod renames;
 
 pub(crate) use generated::settle;
+pub(crate) use renames::renames;
 
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};

@@ -47,7 +47,7 @@ impl Deployer {
                 for contents in all {
                     let Some(deletion) = site.deletions.get(contents.deleted) else { continue };
                     facts.answered.insert(contents.deleted);
-                    facts.diagnostics.extend(judge::warnings(deletion, &contents));
+                    facts.diagnostics.extend(judge::answer(deletion, &contents));
                     let resident =
                         |index: &usize| sent_residents.get(index.checked_sub(site.deletions.len())?);
                     facts.inside.extend(contents.managed.iter().filter_map(resident).map(|resident| {

@@ -143,13 +143,18 @@ impl Loss<'_> {
     }
 }
 
-/// The warnings for a plugin's answer: the unmanaged contents, and its own.
-pub(super) fn warnings(deletion: &Deletion<'_>, contents: &Contents) -> Vec<Diagnostic> {
+/// The diagnostics for a plugin's answer: its refusal, its warnings, and the unmanaged contents.
+pub(super) fn answer(deletion: &Deletion<'_>, contents: &Contents) -> Vec<Diagnostic> {
     let (step, label) = (deletion.step, &deletion.step.label);
     let verb = if step.action == (Action::Delete { replacing: true }) { "Replacing" } else { "Deleting" };
     let of_plugin =
         |text: &String| warning(step, ErrorCode::PluginWarning, format!("{verb} `{label}` {text}"));
     let mut found: Vec<Diagnostic> = contents.warnings.iter().map(of_plugin).collect();
+    if let Some(reason) = &contents.refusal {
+        let message = format!("Cannot delete `{label}`: {reason}");
+        let refusal = Diagnostic::error(DiagnosticCode::BlockedDeletion, path_of(step), message);
+        found.push(refusal.at(step.place.clone()));
+    }
     if contents.unmanaged.is_empty() {
         return found;
     }
