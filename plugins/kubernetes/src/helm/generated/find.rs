@@ -2,7 +2,7 @@
 
 use super::skeleton::{decoded, skeleton, tokens};
 use super::{Entry, Nature};
-use crate::helm::clock::shows_the_time;
+use crate::helm::clock::without_the_time;
 use crate::object::{group_of, text};
 use formwork_model::{Json, Path, Segment, canonical_bytes, sha256_hex};
 use std::collections::{BTreeMap, BTreeSet};
@@ -153,19 +153,11 @@ pub(crate) fn entries(fields: &[Field], around: &Surroundings<'_>) -> Vec<Entry>
     fields.iter().enumerate().map(entry).collect()
 }
 
-/// A digest of the text around the random parts of a field. All digits of a time count as such parts, since the next plan
-/// has others.
+/// A digest of the text around the random parts of a field. The present time counts as such a part, since the next plan
+/// has another.
 fn surrounding_text(samples: &[String]) -> String {
-    let has_time = samples.iter().all(|it| shows_the_time(it));
-    let timeless = |line: &str| {
-        if has_time && shows_the_time(line) {
-            line.replace(|it: char| it.is_ascii_digit(), "")
-        } else {
-            line.to_owned()
-        }
-    };
-    let samples: Vec<String> =
-        samples.iter().map(|it| it.split_inclusive('\n').map(timeless).collect()).collect();
+    let now = jiff::Timestamp::now();
+    let samples: Vec<String> = samples.iter().map(|it| without_the_time(it, now)).collect();
     sha256_hex(skeleton(&samples).as_bytes())
 }
 

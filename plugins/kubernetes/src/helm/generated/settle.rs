@@ -24,7 +24,7 @@ pub(crate) fn settle(entries: &[Entry], known: &Known) -> Result<(Values, Vec<St
     for entry in entries {
         let Some(mut value) = known.in_use.get(&entry.key).cloned() else { continue };
         match known.earlier.iter().find(|it| it.key == entry.key) {
-            Some(old) if entry.requests.iter().any(|it| !old.requests.contains(it)) => {
+            Some(old) if has_new_request(entry, old) => {
                 warnings.push(format!("regenerates {}", entry.shown()));
                 continue;
             }
@@ -77,8 +77,9 @@ pub(crate) fn settle(entries: &[Entry], known: &Known) -> Result<(Values, Vec<St
 /// Rejects a new value of a Secret while an earlier one goes: that is how a renamed Secret or key looks.
 fn demand_no_rename(entry: &Entry, entries: &[Entry], known: &Known) -> Result<(), String> {
     let is_gone = |old: &&Entry| old.kind == "Secret" && entries.iter().all(|it| it.key != old.key);
-    match known.earlier.iter().find(is_gone) {
-        Some(old) if entry.kind == "Secret" && entry.requests.is_empty() => Err(format!(
+    let is_unrequested = |old: &&Entry| !has_new_request(entry, old);
+    match known.earlier.iter().filter(is_gone).find(is_unrequested) {
+        Some(old) if entry.kind == "Secret" => Err(format!(
             "{} would get a new value, and that of {} would be lost. Copy that from the cluster into the chart's \
              `values`, or {}",
             entry.shown(),
@@ -89,8 +90,15 @@ fn demand_no_rename(entry: &Entry, entries: &[Entry], known: &Known) -> Result<(
     }
 }
 
+/// A request counts once: one that stays in the forma after its apply asks for nothing.
+fn has_new_request(entry: &Entry, old: &Entry) -> bool {
+    entry.requests.iter().any(|it| !old.requests.contains(it))
+}
+
 fn regenerate(entry: &Entry) -> String {
-    format!("set `regenerate {{ [\"{}\"] = \"{}\" }}`", entry.name, entry.requests.len() + 1)
+    let numbers = entry.requests.iter().filter_map(|it| it.rsplit('=').next()?.parse::<u32>().ok());
+    let next = u64::from(numbers.max().unwrap_or(0)) + 1;
+    format!("set `regenerate {{ [\"{}\"] = \"{next}\" }}`", entry.name)
 }
 
 #[cfg(test)]
@@ -134,6 +142,22 @@ mod tests {
         assert_eq!(with((1, 1)).unwrap(), ["old", "new"]);
         assert_eq!(with((0, 0)).unwrap(), ["old", "old"]);
         assert!(with((1, 0)).unwrap_err().contains("would not fit `data.a` of Secret `db`"));
+    }
+
+    #[test]
+    fn an_applied_request_does_not_allow_a_rename() {
+        let with = |key, request: &str| Entry {
+            requests: vec![request.to_owned()],
+            ..entry(key, Nature::Text, "1", (0, 0))
+        };
+        let known = Known {
+            earlier: vec![with("a", "db=2")],
+            in_use: [("a".to_owned(), "old".to_owned())].into(),
+            drawn: [("b".to_owned(), "new".to_owned())].into(),
+        };
+        let message = settle(&[with("b", "db=2")], &known).unwrap_err();
+        assert!(message.contains("would be lost") && message.contains("= \"3\""), "{message}");
+        assert_eq!(settle(&[with("b", "db=3")], &known).unwrap().0["b"], "new");
     }
 
     #[test]
