@@ -19,6 +19,8 @@ const TIME: Duration = Duration::from_secs(300);
 /// The most documents that are read, and how many at once.
 const MAX_DOCUMENTS: usize = 2_000;
 const PARALLEL: usize = 4;
+/// The most mebibytes of all documents together.
+const MAX_MEBIBYTES: usize = 512;
 
 /// What a cluster says of its API.
 #[derive(Debug)]
@@ -84,9 +86,17 @@ async fn read(session: &Session, is_wanted: &(dyn Fn(&str) -> bool + Sync)) -> R
         (api_version, document, discovery)
     };
     let mut documents = stream::iter(wanted).map(get).buffered(PARALLEL);
+    let mut bytes = 0;
     while let Some((api_version, document, discovery)) = documents.next().await {
         match document {
             Ok(document) => {
+                bytes += document.to_string().len();
+                if bytes > MAX_MEBIBYTES << 20 {
+                    let message = format!(
+                        "the cluster's OpenAPI is over {MAX_MEBIBYTES} MiB: choose some of it with `--groups`"
+                    );
+                    return Err(Failure::new(Cause::Invalid, message));
+                }
                 fetched.api.add(document);
                 for kind in fetched.api.undescribed(&api_version, &discovery) {
                     let reason = "the server has the kind, but its OpenAPI does not. Pass its CRD to \

@@ -4,9 +4,10 @@ use super::{OpenApi, Served, is_quantity, members, referred};
 use formwork_model::Json;
 use serde_json::{Map, json};
 
-/// How deep a schema is followed, and how many parts of one kind's. Beyond either, a value is untyped.
+/// How deep a schema is followed, and how many parts and bytes of one kind's. Beyond any, a value is untyped.
 const MAX_DEPTH: usize = 64;
 const MAX_PARTS: usize = 200_000;
+const MAX_BYTES: usize = 32 << 20;
 
 impl OpenApi {
     /// The schema of a kind, without `metadata` and `status`. A recursive part is untyped.
@@ -15,7 +16,7 @@ impl OpenApi {
         if let Some(Json::Object(properties)) = root.get_mut("properties") {
             properties.retain(|name, _| name != "metadata" && name != "status");
         }
-        Inliner { api: self, within: Vec::new(), left: MAX_PARTS }.part(&root, 0)
+        Inliner { api: self, within: Vec::new(), left: MAX_PARTS, bytes: 0 }.part(&root, 0)
     }
 }
 
@@ -24,18 +25,20 @@ struct Inliner<'a> {
     /// The references that lead to the current part.
     within: Vec<&'a str>,
     left: usize,
+    /// The size of what has been copied.
+    bytes: usize,
 }
 
 impl<'a> Inliner<'a> {
     fn part(&mut self, schema: &'a Json, depth: usize) -> Json {
         self.left = self.left.saturating_sub(1);
-        if self.left == 0 || depth > MAX_DEPTH {
+        if self.left == 0 || self.bytes > MAX_BYTES || depth > MAX_DEPTH {
             return json!({});
         }
         if let Some(name) = referred(schema) {
             let mut part = self.referred(name, depth);
             if let Some(description) = schema.get("description") {
-                part["description"] = description.clone();
+                part["description"] = self.copy(description);
             }
             return part;
         }
@@ -43,17 +46,24 @@ impl<'a> Inliner<'a> {
         for (key, value) in members(schema) {
             let value = match key.as_str() {
                 "properties" => {
+                    self.bytes += members(value).map(|(name, _)| name.len()).sum::<usize>();
                     members(value).map(|(name, it)| (name.clone(), self.part(it, depth + 1))).collect()
                 }
                 "items" | "additionalProperties" if value.is_object() => self.part(value, depth + 1),
-                _ => value.clone(),
+                _ => self.copy(value),
             };
+            self.bytes += key.len();
             part.insert(key.clone(), value);
         }
         if schema["format"] == "int-or-string" {
             part.insert("x-kubernetes-int-or-string".to_owned(), true.into());
         }
         part.into()
+    }
+
+    fn copy(&mut self, value: &Json) -> Json {
+        self.bytes += value.as_str().map_or_else(|| value.to_string().len(), str::len);
+        value.clone()
     }
 
     fn referred(&mut self, name: &'a str, depth: usize) -> Json {
