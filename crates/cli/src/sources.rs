@@ -1,12 +1,16 @@
 //! The kinds of sources that this program can expand into resources.
 
 use formwork_client::context::Context;
+use formwork_client::project::added_versions;
 use formwork_forma::Expander;
 use std::path::Path;
 use std::sync::Arc;
 
 /// The expander for one forma, whose project is in `directory`.
 pub(crate) fn expander(_context: &Context, directory: &Path, command: &str) -> Arc<dyn Expander> {
-    let sources = formwork_plugin_kubernetes::sources::Sources::new(directory, command);
+    // Loading the project reports a directory that cannot be read.
+    let added = added_versions::versions(directory, "k8s").unwrap_or_default();
+    let sources =
+        formwork_plugin_kubernetes::sources::Sources::new(directory, command).with_added_versions(&added);
     Arc::new(sources.with("helm", Box::new(crate::charts::renderer(directory))))
 }

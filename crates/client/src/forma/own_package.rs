@@ -45,6 +45,7 @@ pub(super) fn judge(
                 evaluator: &host.evaluator,
                 namespace: plugin.namespace,
                 manifest,
+                used: forma.resources.iter().map(|it| it.type_name.as_str()).collect(),
                 built_in: is_ours.then_some((schema, added)),
                 imported: imports().iter().filter_map(|uri| in_tree(uri.strip_prefix(&root)?)).collect(),
                 location: SchemaPackage { directory: root, formae: "@formae/".to_owned() },
@@ -98,6 +99,8 @@ struct OwnPackage<'a> {
     built_in: Option<(GeneratedSchema, Vec<String>)>,
     /// The modules that the forma imports, each as its version and its path in that version's tree.
     imported: BTreeSet<(String, String)>,
+    /// The types of the forma's resources. It does not import the modules of those that come from sources.
+    used: BTreeSet<&'a str>,
     location: SchemaPackage,
 }
 
@@ -125,7 +128,10 @@ impl Schemas for OwnPackage<'_> {
             let outlines = (schema.outlines)();
             return Ok(outlines.iter().filter_map(|it| (schema.describe)(&it.type_name, version)).collect());
         }
-        let paths: BTreeSet<&String> = self.imported.iter().map(|(_, path)| path).collect();
+        let outlines = self.built_in.as_ref().map(|(schema, _)| (schema.outlines)()).unwrap_or_default();
+        let of_types =
+            outlines.iter().filter(|it| self.used.contains(it.type_name.as_str())).map(|it| &it.module);
+        let paths: BTreeSet<&String> = self.imported.iter().map(|(_, path)| path).chain(of_types).collect();
         let modules = Narrowing::to_modules(paths.into_iter().map(|path| format!("{version}/{path}")));
         let described = extract::describe_within(self.evaluator, &self.location, &modules);
         described.map(|it| it.resources).map_err(|error| format!("{version}: {error}"))

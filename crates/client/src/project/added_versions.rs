@@ -35,7 +35,7 @@ pub(crate) fn extensible(context: &Context) -> Vec<(BuiltInPlugin, GeneratedSche
 ///
 /// # Errors
 /// Their directory cannot be read.
-pub(crate) fn versions(root: &Path, plugin: &str) -> Result<Vec<String>, SchemaError> {
+pub fn versions(root: &Path, plugin: &str) -> Result<Vec<String>, SchemaError> {
     let directory = root.join(DIRECTORY).join(plugin);
     let entries = match fs::read_dir(&directory).and_then(Iterator::collect::<Result<Vec<_>, _>>) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),

@@ -175,6 +175,8 @@ pub struct Sources {
     /// The output for each request, by its digest.
     rendered: Mutex<HashMap<String, Rendered>>,
     schemas: objects::Schemas,
+    /// The minor version of a source and a target that name none.
+    default_minor: u32,
 }
 
 impl Sources {
@@ -186,6 +188,7 @@ impl Sources {
             renderers: Vec::new(),
             rendered: Mutex::default(),
             schemas: objects::Schemas::default(),
+            default_minor: *MINORS.end(),
         }
         .with("manifests", Box::new(files::Files))
         .with("kustomize", Box::new(kustomize::Kustomize))
@@ -195,6 +198,14 @@ impl Sources {
     #[must_use]
     pub fn with(mut self, name: &'static str, renderer: Box<dyn Renderer>) -> Self {
         self.renderers.push((name, renderer));
+        self
+    }
+
+    /// Takes account of the versions that the project adds, such as `v1.37`: the highest version is the default.
+    #[must_use]
+    pub fn with_added_versions(mut self, versions: &[String]) -> Self {
+        let added = versions.iter().filter_map(|it| crate::schema::any_minor(it));
+        self.default_minor = added.fold(self.default_minor, u32::max);
         self
     }
 
@@ -214,7 +225,7 @@ impl Sources {
             stack: call.stack,
             settings: call.settings,
             namespace: namespace.as_ref().and_then(Expr::as_plain).and_then(Json::as_str),
-            minor: minor(call).map_err(|it| vec![it])?,
+            minor: minor(call).map_err(|it| vec![it])?.unwrap_or(self.default_minor),
             directory: &self.directory,
             command: &self.command,
             target_config: call.target_config,
@@ -255,7 +266,7 @@ fn nothing(setting: &str, message: &str) -> Diagnostic {
 }
 
 /// The minor version that a source names, or else its target.
-fn minor(call: &SourceCall<'_>) -> Result<u32, Diagnostic> {
+fn minor(call: &SourceCall<'_>) -> Result<Option<u32>, Diagnostic> {
     let setting =
         |value: &Expr, name: &str| value.at(&Path::of([name]))?.into_plain().filter(|it| !it.is_null());
     let of_target = |name: &str| call.target_config.and_then(|config| setting(config, name));
@@ -265,9 +276,9 @@ fn minor(call: &SourceCall<'_>) -> Result<u32, Diagnostic> {
     }
     let Some(version) = setting(call.settings, "kubernetesVersion").or_else(|| of_target("ApiVersion"))
     else {
-        return Ok(*MINORS.end());
+        return Ok(None);
     };
-    let number = version.as_str().and_then(crate::schema::any_minor);
+    let number = version.as_str().and_then(crate::schema::any_minor).map(Some);
     number.ok_or_else(|| error("kubernetesVersion", format!("{version} is not a version of Kubernetes")))
 }
 

@@ -37,6 +37,19 @@ fn a_target_without_a_version_has_the_highest() {
     has(&run(&home, "validate main.pkl").exits(1).stderr, &["has no schema", "formwork schema add k8s"]);
 }
 
+#[test]
+fn each_built_in_version_has_a_valid_example() {
+    let home = Home::new();
+    run(&home, "project init . --include k8s").ok();
+    let examples =
+        std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/kubernetes/versions");
+    for version in formwork_plugin_kubernetes::schema::versions() {
+        let example = std::fs::read_to_string(examples.join(format!("{version}.pkl"))).expect(&version);
+        home.write("main.pkl", example);
+        has(&run(&home, "eval main.pkl").ok().stdout, &[&version]);
+    }
+}
+
 /// The documents of a 1.30 server stand for those of a version that is not built in.
 #[test]
 fn an_added_version_is_imported_checked_applied_and_extracted() {
@@ -53,6 +66,11 @@ fn an_added_version_is_imported_checked_applied_and_extracted() {
     let version = "kubernetesVersion = \"1.28\"";
     home.write("main.pkl", forma(&["@k8s/v1.34/core/Pod.pkl"], version, &pod("hostnameOverride = \"h\"")));
     has(&run(&home, "plan main.pkl").exits(1).stderr, &["needs v1.34 or later; target `t` uses v1.28"]);
+    // A source's types are not among the imports.
+    home.write("objects/map.yaml", "{apiVersion: v1, kind: ConfigMap, metadata: {name: a, namespace: b}}");
+    let source = "new sources.Manifests { label = \"m\"; path = \"objects\" }";
+    home.write("main.pkl", forma(&["@k8s/v1.34/core/Pod.pkl", "@k8s/sources.pkl"], version, source));
+    run(&home, "validate main.pkl").ok();
     let map =
         "new ConfigMap.ConfigMap { label = \"c\"; metadata { name = \"added\"; namespace = \"default\" } }";
     home.write("main.pkl", forma(&["@k8s/v1.28/core/ConfigMap.pkl"], version, map));
