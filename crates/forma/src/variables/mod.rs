@@ -1,6 +1,7 @@
 //! A forma's input variables: the reasons that they are invalid, and the protection of secret ones.
 
 mod findings;
+mod held;
 mod masks;
 mod replay;
 mod secrecy;

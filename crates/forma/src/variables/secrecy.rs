@@ -5,10 +5,11 @@
 //! secret, a label that differs is an error, and a message that differs is masked.
 
 use super::findings::findings;
+use super::held::Holding;
 use super::masks::Masks;
 use super::replay::{Record, Replaying, Shared};
 use crate::lower::{evaluate, evaluate_partly};
-use crate::{Forma, FormaError, FormaRequest, Invalid};
+use crate::{Expander, Forma, FormaError, FormaRequest, Invalid};
 use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Path};
 use pkl_core::{ErrorCode, Evaluator, EvaluatorBuilder};
 use std::sync::Arc;
@@ -65,10 +66,23 @@ impl Secrecy {
         &self,
         evaluator: &Evaluator,
         request: &FormaRequest<'_>,
-        repeating: impl FnOnce(&mut dyn FnMut()),
+        mut repeating: impl FnMut(&mut dyn FnMut()),
     ) -> Outcome {
+        let holding = request.expander.map(|expander| Holding::new(expander, &self.record));
+        let request = &FormaRequest { expander: holding.as_ref().map(|it| it as &dyn Expander), ..*request };
         self.activate();
-        let real = evaluate(evaluator, request);
+        let mut real = evaluate(evaluator, request);
+        if let Some(holding) = holding.as_ref().filter(|it| it.awaits_stand_ins()) {
+            repeating(&mut || {
+                for stand_in in (0..STAND_INS).take_while(|_| holding.awaits_stand_ins()) {
+                    self.record.lock().rewind(stand_in);
+                    drop(evaluate_partly(evaluator, request));
+                }
+            });
+            holding.release();
+            self.activate();
+            real = evaluate(evaluator, request);
+        }
         if !self.record.lock().has_secrets || is_over_limit(&real) {
             return real;
         }

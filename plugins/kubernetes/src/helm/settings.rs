@@ -37,7 +37,21 @@ pub(super) struct Settings {
 /// A property that must be plain; its type's default if it is not set.
 fn setting<T: DeserializeOwned + Default>(request: &Request<'_>, name: &str) -> Result<T, Diagnostic> {
     let Some(value) = request.settings.child(&Segment::Key(name.into())) else { return Ok(T::default()) };
-    let read = value.into_plain().and_then(|it| serde_json::from_value(it).ok());
+    let Some(plain) = value.into_plain() else {
+        let (reason, hint) = match name {
+            "repoURL" | "chart" => (
+                "formwork.lock and Helm's command line show it",
+                "log in with `helm registry login HOST`, or run `helm repo add REPO URL` and set `chart = \"REPO/NAME\"`",
+            ),
+            _ => {
+                ("it is used in the clear", "write the value itself; only `values` and `rules` take secrets")
+            }
+        };
+        return Err(
+            error(name, format!("`{name}` cannot contain a secret or a reference: {reason}")).hint(hint)
+        );
+    };
+    let read = serde_json::from_value(plain).ok();
     read.ok_or_else(|| error(name, format!("`{}` must be a plain value", Path::of([name]))))
 }
 
@@ -133,4 +147,40 @@ fn origin(request: &Request<'_>, constraint: Option<String>) -> Result<Origin, D
     }
     let plain_http = scheme == "oci" && setting::<bool>(request, "plainHttp")?;
     Ok(Origin::Remote(Remote { chart, repository, constraint, plain_http }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_model::{Expr, ExprLeaf, Secret};
+    use serde_json::json;
+
+    #[test]
+    fn a_secret_setting_is_refused_with_a_way_out() {
+        for (name, advice) in [
+            ("repoURL", "helm repo add"),
+            ("chart", "helm repo add"),
+            ("version", "`values`"),
+            ("releaseName", "`values`"),
+        ] {
+            let mut settings = Expr::from(
+                json!({"repoURL": "https://a.test/canary", "chart": "canary", "version": "canary", "releaseName": "canary"}),
+            );
+            settings.replace_plain(&Path::of([name]), |it| ExprLeaf::Secret(Secret::new(it)));
+            let request = Request {
+                label: "shop",
+                stack: "s",
+                settings: &settings,
+                namespace: None,
+                minor: 34,
+                directory: std::path::Path::new("."),
+                command: "apply",
+                target_config: None,
+            };
+            let Err(refusal) = Settings::of(&request) else { panic!("`{name}` was accepted") };
+            assert!(refusal.message.starts_with(&format!("`{name}` cannot contain a secret")), "{refusal:?}");
+            let shown = format!("{refusal:?}");
+            assert!(shown.contains(advice) && !shown.contains("canary"), "{shown}");
+        }
+    }
 }

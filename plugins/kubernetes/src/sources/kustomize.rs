@@ -5,27 +5,51 @@ use super::program::{self, Failure};
 use super::{Document, Rendered, Renderer, Request, error, problem};
 use crate::manifests;
 use formwork_model::Diagnostic;
+use std::collections::HashSet;
 use std::process::Command;
 
 /// The names that Kustomize accepts for its file.
 const NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 
-/// The words after which Kustomize's messages quote their input, which may be a Secret.
-const BEFORE_INPUT: [&str; 14] = [
-    "literal source",
-    "JSON patch from",
-    "in object",
-    "unknown anchor",
+/// The phrases of Kustomize's messages that are shown. Any other text may quote a Secret.
+const CAUSES: &[&str] = &[
     "cannot unmarshal",
-    "cannot decode",
+    "could not find expected",
+    "cycle detected",
+    "did not find expected",
+    "doc is missing path",
+    "failed to find unique target for patch",
+    "found character that cannot start any token",
+    "invalid Kustomization",
+    "invalid literal source",
     "invalid map key",
     "invalid utf8",
     "is not a valid key name",
-    "node contents",
-    "[patch:",
-    "map[",
-    "{",
-    "\n",
+    "is not in or below",
+    "key name or file path contains '='",
+    "kustomization.yaml is empty",
+    "loading KV pairs",
+    "mapping values are not allowed",
+    "may not add resource",
+    "missing kind",
+    "missing metadata.name",
+    "must specify --enable-helm",
+    "no such file or directory",
+    "permission denied",
+    "unable to find one of 'kustomization.yaml'",
+    "unable to parse SM or JSON patch",
+    "unknown anchor",
+];
+
+/// The phrases that are shown with their next word, which names a file, a line, a field or an object.
+const BEFORE_NAME: &[&str] = &[
+    "already registered id:",
+    "json: unknown field",
+    "lstat",
+    "no matches for Id",
+    "resources from",
+    "trouble configuring builtin",
+    "yaml: line",
 ];
 
 /// The renderer of `sources.Kustomization`.
@@ -38,7 +62,10 @@ impl Renderer for Kustomize {
 }
 
 fn render(request: &Request<'_>) -> Result<Rendered, Diagnostic> {
-    let directory = request.directory.join(request.text("path").unwrap_or_default());
+    let path = request.text("path").ok_or_else(|| {
+        error("path", "`path` cannot contain a secret or a reference").hint("write the folder's path itself")
+    })?;
+    let directory = request.directory.join(path);
     directory.metadata().map_err(|cause| unreadable(&directory, &cause))?;
     let name = shown(&directory);
     if !NAMES.iter().any(|it| directory.join(it).is_file()) {
@@ -63,18 +90,35 @@ fn render(request: &Request<'_>) -> Result<Rendered, Diagnostic> {
     Ok(Rendered { documents, warnings: Vec::new() })
 }
 
-/// Kustomize's error, up to where it quotes its input.
+/// The parts of Kustomize's error that are known not to be its input, in their order.
 fn without_input(stderr: &str) -> String {
-    let lines: Vec<&str> = stderr.lines().skip_while(|line| line.starts_with("# Warning")).collect();
-    let mut message = lines.join("\n");
-    if let Some((start, end)) = message.find(" with config: `\n").zip(message.rfind("\n`"))
-        && start < end
+    let mut parts: Vec<(usize, String)> =
+        CAUSES.iter().filter_map(|&words| Some((stderr.find(words)?, words.to_owned()))).collect();
+    // The missing file of a generator may be a value that was meant for `literals`.
+    for &words in
+        BEFORE_NAME.iter().filter(|words| **words != "lstat" || !stderr.contains("loading KV pairs"))
     {
-        message.replace_range(start..end + "\n`".len(), "");
+        for (at, _) in stderr.match_indices(words) {
+            parts.extend(name_at(&stderr[at + words.len()..]).map(|name| (at, format!("{words} `{name}`"))));
+        }
     }
-    let message = message.trim().trim_start_matches("error: ");
-    let ends = BEFORE_INPUT.iter().filter_map(|words| Some(message.find(words)? + words.len()));
-    ends.min().map_or_else(|| message.to_owned(), |end| format!("{} …", message[..end].trim_end()))
+    if parts.is_empty() {
+        return "its message is not shown, since it may quote a Secret".to_owned();
+    }
+    parts.sort_unstable();
+    let mut seen = HashSet::new();
+    let kept: Vec<&str> =
+        parts.iter().map(|(_, part)| part.as_str()).filter(|part| seen.insert(*part)).collect();
+    kept.join(": ")
+}
+
+/// The word after the space that a text begins with, if it has only the characters of a name.
+fn name_at(text: &str) -> Option<&str> {
+    const QUOTES: [char; 3] = ['\'', '"', '\\'];
+    let word = text.strip_prefix(' ')?.split_whitespace().next()?;
+    let name = word.trim_end_matches([':', ';']).trim_matches(QUOTES);
+    let is_plain = name.chars().all(|it| it.is_alphanumeric() || "._-/[]".contains(it));
+    (is_plain && !name.is_empty()).then_some(name)
 }
 
 #[cfg(test)]
@@ -86,18 +130,33 @@ mod tests {
         for (printed, expected) in [
             (
                 "error: loading KV pairs: literal sources [canary]: invalid literal source canary\n",
-                "loading KV pairs: literal source …",
+                "loading KV pairs: invalid literal source",
             ),
             (
                 "# Warning: old\nerror: trouble configuring builtin PatchTransformer with config: `\npatch: |\n  \
                  a: canary\n`: unable to parse SM or JSON patch from [patch: \"a: canary\"]\n",
-                "trouble configuring builtin PatchTransformer: unable to parse SM or JSON patch from …",
+                "trouble configuring builtin `PatchTransformer`: unable to parse SM or JSON patch",
             ),
             (
-                "error: from 't.yaml': yaml: unknown anchor 'canary'\n",
-                "from 't.yaml': yaml: unknown anchor …",
+                "error: accumulating resources from 't.yaml': yaml: line 4: unknown anchor 'canary'\n",
+                "resources from `t.yaml`: yaml: line `4`: unknown anchor",
             ),
-            ("error: lstat a.yaml: no such file\n", "lstat a.yaml: no such file"),
+            (
+                "error: lstat a.yaml: no such file or directory: lstat a.yaml: no such file or directory\n",
+                "lstat `a.yaml`: no such file or directory",
+            ),
+            (
+                "error: loading KV pairs: file sources: [a=canary]: lstat /app/canary: no such file or directory\n",
+                "loading KV pairs: no such file or directory",
+            ),
+            (
+                "error: accumulating resources from 'https://canary@a.test/b': permission denied\n",
+                "permission denied",
+            ),
+            (
+                "error: a new complaint about canary\n",
+                "its message is not shown, since it may quote a Secret",
+            ),
         ] {
             assert_eq!(without_input(printed), expected);
         }
