@@ -56,7 +56,7 @@ pub fn tier(type_name: &TypeName, properties: TextAt<'_>) -> Option<Tier> {
     })
 }
 
-/// Whether an id names the declared object. A namespace that is a reference is not compared.
+/// Whether an id names the declared object, in any version of its group. A namespace that is a reference is not compared.
 pub fn declares_id(type_name: &TypeName, native_id: &NativeId, properties: TextAt<'_>) -> bool {
     let Ok(identity) = Type::named(type_name).and_then(|of| Identity::parse(of, native_id)) else {
         return false;
@@ -65,7 +65,7 @@ pub fn declares_id(type_name: &TypeName, native_id: &NativeId, properties: TextA
     let [api_version, kind] = ["apiVersion", "kind"].map(|it| properties(&Path::of([it])));
     name.is_some_and(|it| it == identity.name)
         && namespace.is_none_or(|it| it == identity.namespace)
-        && api_version.is_none_or(|it| it == identity.api_version)
+        && api_version.is_none_or(|it| group_of(&it) == group_of(&identity.api_version))
         && kind.is_none_or(|it| it == identity.kind)
 }
 

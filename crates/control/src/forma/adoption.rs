@@ -9,8 +9,8 @@ use crate::deploy::{Clearance, ResourceKey};
 use formwork_forma_model::extract::TerraformInstance;
 use formwork_forma_model::{Forma, stack_id};
 use formwork_model::{
-    Action, Catalog as _, Certainty, Desired, Label, Mode, NativeId, Object, Observation, Plan, ProjectId,
-    ResourceDesired, Row, RowId, Secret, StackId, TypeName, is_target_stack,
+    Action, Catalog as _, Certainty, Desired, Json, Label, Mode, NativeId, Object, Observation, Path, Plan,
+    ProjectId, ResourceDesired, Row, RowId, Secret, StackId, TypeName, is_target_stack,
 };
 use formwork_planner::Move;
 use formwork_plugin::ImportSource;
@@ -55,7 +55,8 @@ impl FormaPlanner {
                 {
                     resource.alias.get_or_insert_with(|| format!("{name}/{}", row.label).as_str().into());
                 }
-                if imports || object.native_id == *id {
+                if imports || object.native_id == *id || self.declares_both(resource, [id, &object.native_id])
+                {
                     resource.import = None;
                 } else {
                     let probe = RowId::from(format!("import/{}", probes.len()));
@@ -72,6 +73,17 @@ impl FormaPlanner {
             }
         }
         if may_move { self.load(p, input).await } else { Ok(()) }
+    }
+
+    /// Whether two ids both name the declared object, as those of a Kubernetes object in two API versions do.
+    fn declares_both(&self, resource: &ResourceDesired, ids: [&NativeId; 2]) -> bool {
+        // A value that is not known yet equals nothing.
+        let text_at = |path: &Path| {
+            let value = resource.properties.at(path)?;
+            Some(value.as_plain().and_then(Json::as_str).unwrap_or_default().to_owned())
+        };
+        let rules = self.catalog.get(&resource.type_name);
+        rules.is_some_and(|rules| ids.iter().all(|id| rules.declares_id(id, &text_at)))
     }
 }
 

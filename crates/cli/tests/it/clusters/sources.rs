@@ -59,6 +59,27 @@ fn a_folder_is_upgraded_while_its_rules_stay_and_is_never_taken_for_empty() {
 }
 
 #[test]
+fn a_secret_variable_may_be_in_a_rule_but_not_say_what_to_render() {
+    let Some(project) = Project::new(34) else { return };
+    project.home.write("app/all.yaml", APP);
+    let rule = r#"rules { new { kind = "Secret"; merge { stringData { key = properties.token } } } }"#;
+    declare(&project, "Manifests", rule);
+    let variable =
+        "class Settings {\n  @formae.Sensitive\n  token: String\n}\n\nproperties: Settings\n\nforma {";
+    let source = std::fs::read_to_string(project.home.path().join("main.pkl")).unwrap();
+    let source = source.replace("amends ", "extends ").replace("forma {", variable);
+    project.home.write("main.pkl", &source);
+    let mut shown = project.run("apply --yes -p token=canary-token").ok().shown();
+    assert_eq!(project.get("secret/login")["data"]["key"], "Y2FuYXJ5LXRva2Vu");
+
+    project.home.write("main.pkl", source.replace("path = \"app\"", "path = \"app/\\(properties.token)\""));
+    let refused = project.run("plan -p token=canary-token").exits(1);
+    assert_shows(&refused, &["`path` depends on a secret variable"]);
+    shown += &refused.shown();
+    assert!(!shown.contains("canary-"), "{shown}");
+}
+
+#[test]
 fn a_kustomization_is_rendered_by_the_clients_kubectl_and_a_saved_plan_needs_neither() {
     let Some(project) = Project::new(34) else { return };
     project.home.write("app/all.yaml", APP);
@@ -96,7 +117,7 @@ fn importing_again_keeps_protect_and_a_source_takes_the_same_objects() {
 }
 
 #[test]
-fn a_cluster_wide_custom_resource_is_not_adopted_under_a_namespace() {
+fn a_custom_resource_is_adopted_only_in_its_scope_and_then_outlives_its_version() {
     let Some(project) = Project::new(34) else { return };
     let definition = "apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -105,7 +126,9 @@ spec:
   group: scope.example
   scope: Cluster
   names: {plural: zones, kind: Zone}
-  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
+  versions:
+    - {name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}
+    - {name: v2, served: true, storage: false, schema: {openAPIV3Schema: {type: object}}}
 ";
     let apply = |file: &str, text: &str| {
         project.home.write(file, text);
@@ -120,4 +143,16 @@ spec:
     assert_shows(&project.apply().exits(1), &["import-refused", "the kind `Zone` has no namespaces"]);
     declare(&project, "Manifests", r#"adopt = true; rules { new { remove { "metadata.namespace" } } }"#);
     project.apply().ok();
+
+    let uid = || project.get("zone.scope.example/east")["metadata"]["uid"].clone();
+    let adopted = uid();
+    project.home.write("app/zone.yaml", "apiVersion: scope.example/v2\nkind: Zone\nmetadata: {name: east}\n");
+    project.apply().ok();
+    project.assert_plans_nothing();
+    assert_eq!(uid(), adopted);
+
+    project.cluster.kubectl(&["delete", "zone.scope.example/east"]).expect("it is deleted");
+    project.apply().exits(3);
+    project.run("apply --yes --force").ok();
+    assert_ne!(uid(), adopted);
 }
