@@ -128,6 +128,7 @@ fn request(plan: Plan) -> BeginRequest {
         decisions: BTreeMap::new(),
         elsewhere: BTreeMap::new(),
         note: None,
+        history: Vec::new(),
     }
 }
 

@@ -389,6 +389,7 @@ async fn begin(
         decisions,
         elsewhere,
         note,
+        history,
     } = request;
     let now = shared.clock.now();
     let context =
@@ -452,6 +453,7 @@ async fn begin(
         requires,
         audit,
         claims,
+        history,
     };
     let asked_at = shared.clock.now();
     let guard = granted(shared.store.begin(begin).await, &plan, &claiming)?;

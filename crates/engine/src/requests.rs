@@ -5,7 +5,7 @@ use formwork_model::{
     ActorId, Catalog, Failure, NativeId, OperationId, OperationKind, Plan, ProjectId, Row, RowId,
     SecretSlots, StepId, Timestamp,
 };
-use formwork_store_core::{AuditRecord, LeaseHolder, ObjectWrite, StoreError};
+use formwork_store_core::{AuditRecord, HistoryEntry, LeaseHolder, ObjectWrite, StoreError};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -43,6 +43,8 @@ pub struct BeginRequest {
     pub elsewhere: BTreeMap<StepId, Vec<RowId>>,
     /// The note of the operation's first event.
     pub note: Option<String>,
+    /// Its history entries.
+    pub history: Vec<HistoryEntry>,
 }
 
 /// Why an operation did not begin. Nothing is stored in that case.

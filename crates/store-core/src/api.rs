@@ -1,6 +1,6 @@
 //! The writing side of a store.
 
-use crate::{DomainFailure, DomainJob, Locks, ObjectWrite, Reader, StoreError};
+use crate::{DomainFailure, DomainJob, HistoryEntry, Locks, ObjectWrite, Reader, StoreError};
 use async_trait::async_trait;
 use formwork_model::{
     ClientToken, Event, Failure, Fence, JournalEntry, Json, NativeId, OperationId, OperationRecord,
@@ -138,6 +138,8 @@ pub struct Begin {
     /// The provider objects that it imports. One that belongs to another row gives
     /// [`StoreError::Owned`](crate::StoreError::Owned). From then on no other row can claim them.
     pub claims: Vec<Claim>,
+    /// Its history entries, each with another key.
+    pub history: Vec<HistoryEntry>,
 }
 
 /// A row's claim on a provider object that it is about to import.

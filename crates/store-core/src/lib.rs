@@ -14,6 +14,7 @@ mod clock;
 pub mod contract;
 mod domain;
 mod error;
+mod history;
 mod instance;
 mod locks;
 mod mem;
@@ -28,6 +29,7 @@ pub use api::{
 pub use clock::{Clock, ManualClock, SystemClock};
 pub use domain::{DomainJob, DomainTx, Link, NewObject, ObjectChange, ObjectWrite, StoredObject, UniqueKey};
 pub use error::{DomainError, DomainFailure, Referrer, StoreError, Unavailable};
+pub use history::{FoundEntry, HistoryEntry, HistoryKey};
 pub use instance::InstanceRecord;
 pub use locks::{Lock, Locks, TargetAccess};
 pub use mem::{Durability, Fault, MemOptions, MemStore};

@@ -2,12 +2,13 @@
 //! so they can't write.
 
 use crate::{
-    AuditRecord, LeaseHolder, Link, Lock, OwnedObject, SavedPlan, StoreError, StoredObject, UniqueKey,
+    AuditRecord, FoundEntry, HistoryKey, LeaseHolder, Link, Lock, OwnedObject, SavedPlan, StoreError,
+    StoredObject, UniqueKey,
 };
 use async_trait::async_trait;
 use formwork_model::{
-    Event, JournalEntry, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Row, RowId, Sealed, SlotId,
-    StackId,
+    Event, JournalEntry, Json, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Row, RowId, Sealed,
+    SlotId, StackId,
 };
 use std::sync::Arc;
 
@@ -80,6 +81,18 @@ pub trait Reader: Send + Sync + 'static {
         before: Option<u64>,
         limit: usize,
     ) -> Result<Vec<(u64, Result<OperationRecord, StoreError>)>, StoreError>;
+
+    /// The history entries with a key, newest first: those of operations before a number, if one is given.
+    async fn history(
+        &self,
+        key: &HistoryKey,
+        before: Option<u64>,
+        limit: usize,
+    ) -> Result<Vec<FoundEntry>, StoreError>;
+
+    /// The history entry of one operation.
+    async fn history_of(&self, operation: &OperationId, key: &HistoryKey)
+    -> Result<Option<Json>, StoreError>;
 
     /// All operations that are not finished. One whose record can't be read is among them, with
     /// the reason in place of the record.

@@ -93,6 +93,7 @@ impl Deployer {
             decisions: decided,
             elsewhere,
             note: prepared.state_edit.map(|edit| edit.command().to_owned()),
+            history: Vec::new(),
         };
         // Planning goes on without its client, and may have taken minutes.
         if principal.via.cutoff.is_set() {

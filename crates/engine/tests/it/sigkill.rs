@@ -269,6 +269,7 @@ impl Host {
             decisions: BTreeMap::new(),
             elsewhere: BTreeMap::new(),
             note: None,
+            history: Vec::new(),
             minted,
             objects: Vec::new(),
             requires: Vec::new(),

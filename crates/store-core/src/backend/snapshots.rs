@@ -2,13 +2,13 @@
 
 use super::Tables;
 use crate::{
-    AuditRecord, LeaseHolder, ListQuery, Lock, OpenOperation, OwnedObject, Page, Reader, SavedPlan,
-    StoreError, StoredObject, UniqueKey, rules,
+    AuditRecord, FoundEntry, HistoryKey, LeaseHolder, ListQuery, Lock, OpenOperation, OwnedObject, Page,
+    Reader, SavedPlan, StoreError, StoredObject, UniqueKey, rules,
 };
 use async_trait::async_trait;
 use formwork_model::{
-    Event, JournalEntry, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Row, RowId, Sealed, SlotId,
-    StackId,
+    Event, JournalEntry, Json, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Row, RowId, Sealed,
+    SlotId, StackId,
 };
 use std::sync::Arc;
 
@@ -66,6 +66,25 @@ impl<S: Snapshots> Reader for S {
     ) -> Result<Vec<(u64, Result<OperationRecord, StoreError>)>, StoreError> {
         let project = project.clone();
         self.read(move |tables| tables.latest_operations(&project, before, limit)).await
+    }
+
+    async fn history(
+        &self,
+        key: &HistoryKey,
+        before: Option<u64>,
+        limit: usize,
+    ) -> Result<Vec<FoundEntry>, StoreError> {
+        let key = key.clone();
+        self.read(move |tables| tables.history(&key, before, limit)).await
+    }
+
+    async fn history_of(
+        &self,
+        operation: &OperationId,
+        key: &HistoryKey,
+    ) -> Result<Option<Json>, StoreError> {
+        let (operation, key) = (operation.clone(), key.clone());
+        self.read(move |tables| tables.history_of(&operation, &key)).await
     }
 
     async fn open_operations(&self) -> Result<Vec<OpenOperation>, StoreError> {

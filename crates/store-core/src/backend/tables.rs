@@ -3,7 +3,8 @@
 //! The rules in `rules/` are written once against these traits. A backend only stores and finds records.
 
 use crate::{
-    AuditRecord, Link, ListQuery, OwnedObject, Page, Referrer, SavedPlan, StoreError, StoredObject, UniqueKey,
+    AuditRecord, FoundEntry, HistoryEntry, HistoryKey, Link, ListQuery, OwnedObject, Page, Referrer,
+    SavedPlan, StoreError, StoredObject, UniqueKey,
 };
 use formwork_model::{
     ClientToken, Event, Fence, IntentKind, JournalEntry, Json, Label, OperationId, OperationRecord, OwnerId,
@@ -129,6 +130,13 @@ pub trait OperationTables {
     fn compactable(&mut self, before: Timestamp, most: usize) -> Stored<Vec<OperationId>>;
     /// Deletes the journal and slots of a finished operation and marks it as compacted.
     fn drop_history(&mut self, operation: &OperationId) -> Stored<()>;
+
+    /// Inserts history entries of a stored operation.
+    fn insert_history(&mut self, operation: &OperationId, entries: &[HistoryEntry]) -> Stored<()>;
+    /// Returns the history entries with a key whose operations are numbered below `before`, newest first.
+    fn history(&mut self, key: &HistoryKey, before: Option<u64>, limit: usize) -> Stored<Vec<FoundEntry>>;
+    /// Returns the history entry of an operation.
+    fn history_of(&mut self, operation: &OperationId, key: &HistoryKey) -> Stored<Option<Json>>;
 
     /// Returns the plan of an operation.
     fn plan(&mut self, operation: &OperationId) -> Stored<Option<Arc<Plan>>>;
@@ -261,7 +269,7 @@ impl<T: LeaseTables + OperationTables + RowTables + ObjectTables + RecordTables>
 /// The tables that the logical digest covers, in order.
 ///
 /// It excludes the index of provider objects (which is derived from the rows), the audit log, saved plans,
-/// the expiry of leases, and the mark on compacted operations.
+/// history entries, the expiry of leases, and the mark on compacted operations.
 pub const DUMPED: [&str; 14] = [
     "lease",
     "operation",

@@ -72,6 +72,7 @@ pub fn begin(id: &str, stacks: &[&str]) -> Begin {
         requires: Vec::new(),
         audit: Vec::new(),
         claims: Vec::new(),
+        history: Vec::new(),
     }
 }
 

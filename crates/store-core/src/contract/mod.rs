@@ -100,6 +100,7 @@ macro_rules! contract_suite {
             reading::events_have_a_cursor_and_a_signal,
             reading::operations_come_in_pages,
             reading::a_project_s_operations_come_newest_first,
+            reading::history_entries_come_by_key_newest_first,
             reading::open_operations_name_their_holders,
             reading::old_journals_go_in_batches_and_plans_stay,
             reading::a_damaged_operation_does_not_hide_the_others,

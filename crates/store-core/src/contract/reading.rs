@@ -4,7 +4,7 @@ use super::World;
 use super::given::{
     LONG, NOON, audit, base, begin, begun, entry, event, id, live, plan, row, sealed, settle, succeeded,
 };
-use crate::{Begin, SavedPlan, Store, StoreError, Unit};
+use crate::{Begin, HistoryEntry, HistoryKey, SavedPlan, Store, StoreError, Unit};
 use formwork_model::{Json, OperationRecord, PlanHash, Timestamp};
 use std::sync::Arc;
 use std::time::Duration;
@@ -259,4 +259,26 @@ pub async fn what_was_stored_is_there_for_another_process(world: &dyn World) {
     assert_eq!(rows.len(), 1);
     settle(&*other, "next", "a", vec![live("r", "a", &[])]).await;
     assert_eq!(store.reader().row(&"r".into()).await.unwrap().unwrap().revision, 2);
+}
+
+/// An entry is found by its key, in pages, and by its operation.
+pub async fn history_entries_come_by_key_newest_first(world: &dyn World) {
+    let store = world.store();
+    let key = HistoryKey::new("test", "proj", &"long\0".repeat(2_000));
+    let body = |name: &str| serde_json::json!({ "of": name, "large": "x".repeat(5_000), "number": 7 });
+    for (name, repeats) in [("z", Some(false)), ("y", None), ("x", Some(true))] {
+        let entry = repeats.map(|repeats| HistoryEntry { key: key.clone(), body: body(name), repeats });
+        let mut asked = Begin { history: Vec::from_iter(entry), ..begin(name, &[name]) };
+        asked.operation.names = vec!["site".into()];
+        begun(&*store, asked).await;
+    }
+    let reader = store.reader();
+    let first = reader.history(&key, None, 1).await.unwrap().remove(0);
+    assert_eq!((first.operation.unwrap().id, first.body), (id("x"), body("x")));
+    let rest = reader.history(&key, Some(first.number), 9).await.unwrap();
+    assert_eq!(rest.into_iter().map(|it| it.body).collect::<Vec<_>>(), [body("z")]);
+    assert_eq!(reader.history_of(&id("x"), &key).await.unwrap(), Some(body("x")));
+    assert_eq!(reader.history_of(&id("y"), &key).await.unwrap(), None);
+    let of_stack = HistoryKey::of_stack(&"proj".into(), "site");
+    assert_eq!(reader.history(&of_stack, None, 9).await.unwrap().len(), 3);
 }

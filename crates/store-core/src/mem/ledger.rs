@@ -5,9 +5,9 @@ use super::state::Numbered;
 use crate::backend::{
     Holder, Lease, LeaseTables, OperationTables, RowHead, RowTables, Standing, Stored, is_going,
 };
-use crate::{OwnedObject, Page, Referrer, SavedPlan, StoreError};
+use crate::{FoundEntry, HistoryEntry, HistoryKey, OwnedObject, Page, Referrer, SavedPlan, StoreError};
 use formwork_model::{
-    JournalEntry, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Row, RowId, Sealed, SlotId,
+    JournalEntry, Json, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Row, RowId, Sealed, SlotId,
     StackId, Timestamp,
 };
 use std::collections::BTreeSet;
@@ -155,6 +155,35 @@ impl OperationTables for MemTables<'_> {
             self.state.ended.remove(&(at, operation.clone()));
         }
         Ok(())
+    }
+
+    fn insert_history(&mut self, operation: &OperationId, entries: &[HistoryEntry]) -> Stored<()> {
+        let Some(number) = self.state.operations.get(operation).map(|known| known.number) else {
+            return Ok(());
+        };
+        for entry in entries {
+            let place = (entry.key.clone(), number);
+            if self.state.history.get(&place).is_some() {
+                return Err(Exists::error(entry.key.as_str()));
+            }
+            self.state.history.insert(place, Arc::new(entry.body.clone()));
+        }
+        Ok(())
+    }
+
+    fn history(&mut self, key: &HistoryKey, before: Option<u64>, limit: usize) -> Stored<Vec<FoundEntry>> {
+        let state = &*self.state;
+        let entries = state.history.range((key.clone(), 0)..(key.clone(), before.unwrap_or(u64::MAX)));
+        let found = entries.rev().take(limit).filter_map(|((_, number), body)| {
+            let known = state.operations.get(state.numbers.get(number)?)?;
+            Some(FoundEntry { number: *number, operation: Ok(known.record.clone()), body: Json::clone(body) })
+        });
+        Ok(found.collect())
+    }
+
+    fn history_of(&mut self, operation: &OperationId, key: &HistoryKey) -> Stored<Option<Json>> {
+        let Some(known) = self.state.operations.get(operation) else { return Ok(None) };
+        Ok(self.state.history.get(&(key.clone(), known.number)).map(|body| Json::clone(body)))
     }
 
     fn plan(&mut self, operation: &OperationId) -> Stored<Option<Arc<Plan>>> {

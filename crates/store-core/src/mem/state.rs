@@ -2,7 +2,7 @@
 
 use super::table::Table;
 use crate::backend::Lease;
-use crate::{AuditRecord, Link, OwnedObject, SavedPlan, StoredObject, UniqueKey};
+use crate::{AuditRecord, HistoryKey, Link, OwnedObject, SavedPlan, StoredObject, UniqueKey};
 use formwork_model::{
     ClientToken, Event, JournalEntry, Json, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Row,
     RowId, Sealed, SlotId, StackId, Timestamp,
@@ -64,6 +64,7 @@ state! {
     stack_operations: Table<(StackId, u64), OperationId>,
     project_operations: Table<(ProjectId, u64), OperationId>,
     plans: Table<OperationId, Arc<Plan>>,
+    history: Table<(HistoryKey, u64), Arc<Json>>,
     saved_plans: Table<PlanHash, Arc<SavedPlan>>,
     journal: Table<(OperationId, u64), Arc<JournalEntry>>,
     slots: Table<(OperationId, SlotId), Sealed>,

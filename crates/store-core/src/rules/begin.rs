@@ -2,7 +2,7 @@
 
 use super::{commit, lease, objects, rows};
 use crate::backend::{RowHead, Stored, Tables};
-use crate::{Begin, Begun, DomainError, Link, Locks, ObjectWrite};
+use crate::{Begin, Begun, DomainError, HistoryEntry, Link, Locks, ObjectWrite};
 use formwork_model::{Plan, RowRef, RowState, StackId, StepId, WireCode};
 use std::collections::BTreeSet;
 
@@ -32,6 +32,9 @@ pub(crate) fn begin(tables: &mut dyn Tables, begin: Begin) -> Stored<Begun> {
     let leases = lease::leases_for(tables, operation, &begin.locks.wanted)?;
     let guard = lease::grant(tables, leases, operation, &begin.owner, begin.ttl_millis)?;
     tables.insert_operation(&begin.operation, &begin.plan)?;
+    let mut history = begin.history;
+    history.extend(HistoryEntry::of_stacks(&begin.operation));
+    tables.insert_history(operation, &history)?;
     for (slot, sealed) in &begin.slots {
         tables.insert_slot(operation, slot, sealed)?;
     }

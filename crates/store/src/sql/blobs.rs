@@ -21,7 +21,7 @@ use std::io::{self, Read as _, Write as _};
 const LARGE: usize = 4 << 10;
 
 /// The tables whose column `body` may be packed.
-pub(super) const PACKED: [&str; 4] = ["rows", "plans", "journal", "events"];
+pub(super) const PACKED: [&str; 5] = ["rows", "plans", "journal", "events", "history"];
 
 /// What of a record goes into blobs.
 #[derive(Clone, Copy, Debug)]

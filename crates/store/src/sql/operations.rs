@@ -1,10 +1,11 @@
 //! Leases and operations in SQL.
 
+use super::blobs::Sharing;
 use super::{SqlRow, SqlTables, decode, encode, params, unseal};
-use crate::{Page, SavedPlan};
+use crate::{FoundEntry, HistoryEntry, HistoryKey, Page, SavedPlan};
 use formwork_model::{
-    Fence, JournalEntry, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Sealed, SlotId, StackId,
-    Timestamp,
+    Fence, JournalEntry, Json, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Sealed, SlotId,
+    StackId, Timestamp,
 };
 use formwork_store_core::backend::{Holder, Lease, LeaseTables, OperationTables, Stored};
 use std::sync::Arc;
@@ -200,6 +201,45 @@ impl OperationTables for SqlTables<'_> {
         self.wipe_slots(operation)?;
         self.execute("UPDATE operations SET compacted = 1 WHERE id = $1", params![id])?;
         Ok(())
+    }
+
+    fn insert_history(&mut self, operation: &OperationId, entries: &[HistoryEntry]) -> Stored<()> {
+        let id = operation.as_str();
+        let number =
+            self.one("SELECT number FROM operations WHERE id = $1", params![id], |row| row.number(0))?;
+        let Some(number) = number else { return Ok(()) };
+        for entry in entries {
+            let sharing = if entry.repeats { Sharing::Whole(id) } else { Sharing::Values };
+            let body = self.pack("history of", id, &entry.body, sharing)?;
+            self.execute(
+                "INSERT INTO history (key, number, body) VALUES ($1, $2, $3)",
+                params![entry.key.as_str(), number, &body],
+            )?;
+        }
+        Ok(())
+    }
+
+    fn history(&mut self, key: &HistoryKey, before: Option<u64>, limit: usize) -> Stored<Vec<FoundEntry>> {
+        let found = self.all(
+            "SELECT o.id, o.body, h.number, h.body FROM history h JOIN operations o ON o.number = h.number \
+             WHERE h.key = $1 AND h.number < $2 ORDER BY h.number DESC LIMIT $3",
+            params![key.as_str(), before.unwrap_or(u64::MAX), limit],
+            |row| Ok((row.text(0)?.to_owned(), record(row), row.number(2)?, row.text(3)?.to_owned())),
+        )?;
+        let unpacked = found.into_iter().map(|(id, operation, number, body)| {
+            Ok(FoundEntry { number, operation, body: self.unpack("history of", &id, &body)? })
+        });
+        unpacked.collect()
+    }
+
+    fn history_of(&mut self, operation: &OperationId, key: &HistoryKey) -> Stored<Option<Json>> {
+        let id = operation.as_str();
+        let body = self.one(
+            "SELECT body FROM history WHERE key = $1 AND number = (SELECT number FROM operations WHERE id = $2)",
+            params![key.as_str(), id],
+            |row| Ok(row.text(0)?.to_owned()),
+        )?;
+        body.map(|body| self.unpack("history of", id, &body)).transpose()
     }
 
     fn plan(&mut self, operation: &OperationId) -> Stored<Option<Arc<Plan>>> {

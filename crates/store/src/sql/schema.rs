@@ -1,9 +1,9 @@
 //! The tables in SQL and their versions.
 
 use super::{SqlTables, SqlTx, decode, params};
-use crate::StoreError;
+use crate::{HistoryEntry, StoreError};
 use formwork_model::Row;
-use formwork_store_core::backend::{RowTables as _, Stored, objects_of};
+use formwork_store_core::backend::{OperationTables as _, RowTables as _, Stored, objects_of};
 
 /// Where the databases spell the same thing differently.
 #[derive(Clone, Copy, Debug)]
@@ -98,9 +98,13 @@ const FORMAT_6: &[&str] = &[];
 /// start the work that a restore has paused.
 const FORMAT_7: &[&str] = &[];
 
-/// The tables stay as they are. An older program would revert the changes that a resource ignores, and could not read the
-/// documents and operations in references.
-const FORMAT_8: &[&str] = &[];
+/// History entries; [`list_operations`] adds those that find an older operation by its stacks. An older program would also
+/// revert the changes that a resource ignores, and could not read the documents and operations in references.
+const FORMAT_8: &[&str] = &[
+    "CREATE TABLE history (key {text}, number BIGINT, body {text} NOT NULL, \
+     PRIMARY KEY (key, number)){clustered}",
+    "CREATE INDEX history_number ON history (number)",
+];
 
 /// The statements that make the empty tables of a format.
 pub(super) fn creation(format: u32, dialect: Dialect) -> impl Iterator<Item = String> {
@@ -123,8 +127,8 @@ pub(crate) fn migrate(tx: &mut dyn SqlTx, dialect: Dialect) -> Stored<()> {
     if found == 1 {
         index_objects(tx)?;
     }
-    if (1..3).contains(&found) {
-        list_operations(tx)?;
+    if (1..8).contains(&found) {
+        list_operations(tx, found)?;
     }
     if found < KNOWN_FORMAT {
         let format = KNOWN_FORMAT.to_string();
@@ -159,8 +163,8 @@ fn index_objects(tx: &mut dyn SqlTx) -> Stored<()> {
     }
 }
 
-/// Notes which project the operations of a store of an older format belong to, those aside that can't be read.
-fn list_operations(tx: &mut dyn SqlTx) -> Stored<()> {
+/// Lists the operations of a store of an older format by project and by stack, except those that can't be read.
+fn list_operations(tx: &mut dyn SqlTx, format: u32) -> Stored<()> {
     let mut tables = SqlTables::new(tx);
     let mut last = String::new();
     loop {
@@ -168,7 +172,10 @@ fn list_operations(tx: &mut dyn SqlTx) -> Stored<()> {
         let Some((end, _)) = found.last() else { return Ok(()) };
         last.clone_from(end);
         for record in found.into_iter().filter_map(|(_, record)| record.ok()) {
-            tables.list_operation(&record)?;
+            if format < 3 {
+                tables.list_operation(&record)?;
+            }
+            tables.insert_history(&record.id, &HistoryEntry::of_stacks(&record))?;
         }
     }
 }

@@ -233,11 +233,12 @@ fn a_ledger_of_format_3_is_backed_up_as_it_is_and_restored_whole() {
 fn a_ledger_of_format_5_keeps_every_record_and_becomes_format_6() {
     let place = Place::new();
     drop(place.filled("store"));
-    let before = contents(&place.path("store"));
+    let mut before = contents(&place.path("store"));
     assert!(before["meta"].contains(&vec![Value::Text("format".into()), Value::Text("8".into())]));
-    let older = "UPDATE meta SET value = '5' WHERE key = 'format'";
-    rusqlite::Connection::open(place.path("store")).unwrap().execute(older, []).unwrap();
+    let older = "DROP TABLE history; UPDATE meta SET value = '5' WHERE key = 'format'";
+    rusqlite::Connection::open(place.path("store")).unwrap().execute_batch(older).unwrap();
     drop(place.open("store"));
+    before.insert("history".to_owned(), Vec::new());
     assert_eq!(contents(&place.path("store")), before);
 }
 
@@ -328,6 +329,9 @@ fn pruning_deletes_history_with_its_blobs_and_no_state() {
         assert_eq!(after[table], before[table], "{table}");
     }
     assert!(state() == kept && used_bytes(&path) < size);
+    let key = formwork_store::HistoryKey::new("test", "", "");
+    let entries = place.runtime.block_on(reader.history(&key, None, 9)).unwrap();
+    assert_eq!((entries.len(), after["history"].len(), &entries[0].body["of"]), (1, 1, &json!("new")));
     assert_eq!(place.runtime.block_on(reader.operations(&"s".into(), 9, 0)).unwrap().total, 1);
     if let Some(server) = TestPostgres::shared() {
         let mut ledger = Ledger::postgres(&server.fresh_database(), Access::Write).unwrap();

@@ -5,7 +5,9 @@ use formwork_model::{
     Entry, Event, EventAction, EventSubject, JournalEntry, Outcome, Plan, Row, StepId, Stored, Timestamp,
 };
 use formwork_store::contract::given;
-use formwork_store::{Begin, MemOptions, MemStore, SqliteOptions, SqliteStore, Store, Unit};
+use formwork_store::{
+    Begin, HistoryEntry, HistoryKey, MemOptions, MemStore, SqliteOptions, SqliteStore, Store, Unit,
+};
 use serde_json::json;
 use std::path::Path;
 use std::sync::Arc;
@@ -26,7 +28,10 @@ pub(crate) async fn apply(store: &dyn Store, id: &str, count: u32, (changed, con
         serde_json::from_value(step).unwrap()
     };
     let plan = Plan { steps: (0..count).map(step).collect(), ..(*given::plan(Vec::new())).clone() };
-    let guard = given::begun(store, Begin { plan: Arc::new(plan), ..given::begin(id, &["s"]) }).await;
+    let body = serde_json::json!({ "of": id, "large": id.repeat(2_000) });
+    let history = vec![HistoryEntry { key: HistoryKey::new("test", "", ""), body, repeats: true }];
+    let guard =
+        given::begun(store, Begin { plan: Arc::new(plan), history, ..given::begin(id, &["s"]) }).await;
     let at = Timestamp(given::NOON.0 + i64::from(changed));
     let mut written: Row = given::live(&row(changed), "s", &[]);
     let object = written.current.as_mut().unwrap();

@@ -122,7 +122,7 @@ async fn rows_of_an_older_store_are_found_by_their_objects() {
     drop(store);
     tamper(
         &path,
-        "DROP TABLE row_objects; DROP TABLE project_operations; DROP TABLE blobs; UPDATE meta SET value = '1' WHERE key = 'format'; \
+        "DROP TABLE row_objects; DROP TABLE project_operations; DROP TABLE blobs; DROP TABLE history; UPDATE meta SET value = '1' WHERE key = 'format'; \
          UPDATE rows SET body = '{half' WHERE id = 'r1'",
     );
     let store = SqliteStore::open(&path, &options).unwrap();
@@ -144,7 +144,7 @@ async fn operations_of_an_older_store_are_listed_by_their_project() {
     drop(store);
     tamper(
         &path,
-        "DROP TABLE project_operations; DROP TABLE blobs; UPDATE meta SET value = '2' WHERE key = 'format'; \
+        "DROP TABLE project_operations; DROP TABLE blobs; DROP TABLE history; UPDATE meta SET value = '2' WHERE key = 'format'; \
          UPDATE operations SET body = '{half' WHERE id = 'half'",
     );
     let store = SqliteStore::open(&path, &options).unwrap();

@@ -179,6 +179,7 @@ impl World {
             requires: Vec::new(),
             audit: Vec::new(),
             claims: Vec::new(),
+            history: Vec::new(),
         };
         let guard = match ready(self.store.begin(begin)) {
             Ok(Begun::Running(guard)) => guard,

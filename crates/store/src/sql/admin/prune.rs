@@ -117,7 +117,8 @@ impl SqlTables<'_> {
         let found =
             self.all(&sql, params![before, OPERATIONS], |row| Ok((row.text(0)?.to_owned(), row.number(1)?)))?;
         let (Some((_, first)), Some((_, last))) = (found.first(), found.last()) else { return Ok(0) };
-        for (id, _) in &found {
+        for (id, number) in &found {
+            self.execute("DELETE FROM history WHERE number = $1", params![*number])?;
             for table in ["plans", "journal", "events", "slots"] {
                 self.execute(&format!("DELETE FROM {table} WHERE operation = $1"), params![id])?;
             }

@@ -3,7 +3,7 @@
 
 use formwork_model::{OperationStatus, StackId};
 use formwork_store::contract::given;
-use formwork_store::{OwnedObject, Store};
+use formwork_store::{HistoryKey, OwnedObject, Store};
 
 const PROJECT: &str = "proj_TOI3AGmOlmoZPVga";
 const FORMATION: &str = "form_paj7LsIUGWhRSCOH";
@@ -33,6 +33,10 @@ pub(crate) async fn assert_whole(store: &dyn Store) {
     assert_eq!(reader.row_slots(&"form_res_9nmxlE8u26GVzZAZ".into()).await.unwrap().len(), 1);
     assert_eq!(reader.object(FORMA).await.unwrap().unwrap().doc["label"], "site");
 
+    for name in ["fixture", "site"] {
+        let listed = reader.history(&HistoryKey::of_stack(&PROJECT.into(), name), None, 9).await.unwrap();
+        assert_eq!(listed.len(), 1, "{name}");
+    }
     let operations = reader.latest_operations(&PROJECT.into(), None, 9).await.unwrap();
     assert_eq!(operations.len(), 2);
     for (_, record) in operations {
