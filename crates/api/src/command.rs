@@ -55,6 +55,9 @@ pub struct CommandDetails {
     /// `state rm` or `state mv`, if the command only edited the state. `Command` is then `destroy` or `apply`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state_edit: Option<String>,
+    /// Who started it, from where, and why; absent for a command of an older release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub provenance: Option<crate::Provenance>,
 }
 
 /// The change to one resource, and its state.

@@ -13,6 +13,7 @@ mod error;
 mod event;
 mod forma;
 mod formation;
+mod history;
 mod inventory;
 pub mod json;
 mod large_answer;
@@ -25,6 +26,7 @@ mod plan_details;
 mod project;
 mod purge;
 mod requests;
+mod review;
 mod revision;
 mod sign_on;
 mod state;
@@ -61,6 +63,9 @@ pub use formation::{
     DeleteResult, Formation, FormationResource, FormationStatus, OperationAccepted, ResourceStatus,
 };
 pub use formwork_http::Proxies;
+pub use history::{
+    Blame, BlamedOperation, BlamedProperty, MAX_SOURCE_TEXT, Provenance, Rollback, SOURCE_HEADER,
+};
 pub use inventory::{InstalledPlugin, PluginSchema, Stats, TargetsReaped};
 pub use large_answer::LargeAnswer;
 pub use lookup::{Lookup, LookupAnswer, LookupRequest, RecordedLookup};
@@ -77,6 +82,7 @@ pub use requests::{
     ApplyPlan, CancelOperation, CreateFormation, CreateProject, CreateToken, GraphFormation, Observe,
     OnFailure, PlanFormation, UpdateFormation, UpdateProject, ValidateFormation,
 };
+pub use review::{ApprovalRequirement, DecideReview, Review, SubmitReview};
 pub use revision::FormationRevision;
 pub use sign_on::{
     ClaimConditions, CreateIdentityProvider, CreateSignOnRule, DeviceAuthorization, DevicePoll,

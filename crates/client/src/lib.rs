@@ -23,3 +23,4 @@ pub mod project;
 mod project_file;
 pub mod session;
 pub mod settings;
+pub mod source_report;

@@ -17,10 +17,12 @@ use crate::finish::Finisher;
 use crate::forma::{FormaPlanner, FormaStacks, Formae, State};
 use crate::formation::{FormationRecords, FormationViews, Formations, Templates};
 use crate::gate::Gatekeeper;
+use crate::history::History;
 use crate::instance::Instance;
 use crate::inventory::{DriftReports, Extractor, FormaGraphs, Inventory, Lookups, Monitoring};
 use crate::objects::{Projects, Resources, default_project};
 use crate::operations::Operations;
+use crate::reviews::Reviews;
 use crate::services::Services;
 use crate::target_type::TargetPlugin;
 use crate::{ControlError, OutsideTypes, PluginTypes, TypeCatalog, instance};
@@ -56,12 +58,14 @@ pub struct Control {
     sign_in: SignIn,
     instance: Arc<Instance>,
     types: ResourceTypes,
-    operations: Operations,
+    operations: Arc<Operations>,
+    history: History,
+    reviews: Reviews,
     templates: Arc<Templates>,
     formation_views: Arc<FormationViews>,
     formations: Arc<Formations>,
     formae: Arc<Formae>,
-    state: State,
+    state: Arc<State>,
     sync: Syncer,
     discovery: Discovery,
     stack_policies: StackPolicies,
@@ -190,6 +194,9 @@ impl Control {
         let watched = Arc::new(WatchedStacks::new(services, &stacks));
         let redeclarer = Arc::new(Redeclarer::new(&planner, deployer));
         let resources = Arc::new(Resources::new(services, &projects, &authoriser, deployer));
+        let operations = Arc::new(Operations::new(services, &authoriser));
+        let state =
+            Arc::new(State::new(services, &authoriser, &formation_names, &stacks, &planner, deployer));
         Self {
             authentication: Authentication::new(services),
             audit_log: AuditLog::new(services, &authoriser),
@@ -197,8 +204,14 @@ impl Control {
             sign_on_rules: SignOnRules::new(services, &authoriser),
             sign_in: SignIn::new(services, &logins),
             types: ResourceTypes::new(services),
-            operations: Operations::new(services, &authoriser),
-            state: State::new(services, &authoriser, &formation_names, &stacks, &planner, deployer),
+            history: History::new(services, &operations, (&stacks, &formation_records), deployer),
+            reviews: Reviews::new(
+                services,
+                &authoriser,
+                (&formae, &state),
+                (&formations, &formation_records),
+                deployer,
+            ),
             sync: Syncer::new(services, &projects, &authoriser, &stacks, &health, &watched, deployer),
             discovery: Discovery::new(services, &projects, &authoriser, &health, deployer),
             stack_policies: StackPolicies::new(
@@ -235,6 +248,8 @@ impl Control {
                 &formations,
                 &resources,
             ),
+            operations,
+            state,
             users,
             tokens,
             logins,
@@ -300,6 +315,16 @@ impl Control {
     /// Lists, follows and cancels operations.
     pub fn operations(&self) -> &Operations {
         &self.operations
+    }
+
+    /// Shows who changed what, and when.
+    pub fn history(&self) -> &History {
+        &self.history
+    }
+
+    /// Submits, decides and applies reviews, and sets the stacks that require them.
+    pub fn reviews(&self) -> &Reviews {
+        &self.reviews
     }
 
     /// Checks and lowers templates, independently of any formation.

@@ -1,13 +1,14 @@
 //! Tells the deploy pipeline how the stacks of formae and of formations differ, and formae which names are formations.
 
 use crate::deploy::StackConventions;
+use crate::forma::policies::users_of;
 use crate::forma::stacks::{StackRecord, all_stacks, stack_ids};
 use crate::formation::{FORMATION, FormationRecord, live_link};
 use crate::services::Services;
-use crate::{ControlError, Principal, access};
+use crate::{ControlError, Principal, SettingChange, access};
 use async_trait::async_trait;
 use formwork_forma_model::{Annotations, is_forma_stack, stack_id};
-use formwork_model::{Json, ProjectId, StackId};
+use formwork_model::{Json, Plan, ProjectId, StackId};
 use formwork_store_core::{ListQuery, Reader};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -48,6 +49,26 @@ impl StackConventions for FrontEndConventions {
 
     fn stack_id(&self, project: &ProjectId, name: &str) -> StackId {
         stack_id(project, name)
+    }
+
+    async fn stacks_with_changed_policies(
+        &self,
+        reader: &dyn Reader,
+        plan: &Plan,
+    ) -> Result<Vec<String>, ControlError> {
+        let mut changed = SettingChange::of_plan(plan);
+        changed.retain(|change| change.stack.is_none());
+        if changed.is_empty() {
+            return Ok(Vec::new());
+        }
+        let stacks = all_stacks(reader, &plan.project).await?;
+        let stacks = stacks.iter().map(StackRecord::read).collect::<Result<Vec<_>, _>>()?;
+        Ok(changed.iter().flat_map(|change| users_of(&change.name, &stacks)).map(str::to_owned).collect())
+    }
+
+    fn renamed_stacks(&self, plan: &Plan) -> Vec<(String, String)> {
+        let renames = SettingChange::of_plan(plan).into_iter().filter(|change| change.kind == "label");
+        renames.filter_map(|it| Some((it.before?.as_str()?.to_owned(), it.stack?))).collect()
     }
 
     /// Omits a forma's record of how it wrote its values, which is encoded.

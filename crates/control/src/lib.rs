@@ -13,6 +13,8 @@
 //! | `forma/` | [`Formae`], [`State`] | `FormaPlanner`, `FormaStacks` |
 //! | `background/` | [`Syncer`], [`Discovery`], [`StackPolicies`], [`Reaper`], [`JobLeases`], [`RestoredWork`] | `HealthMonitor`, `Redeclarer`, `WatchedStacks` |
 //! | `inventory/` | [`Inventory`], [`DriftReports`], [`FormaGraphs`], [`Lookups`], [`Extractor`], [`Monitoring`] | |
+//! | `history/` | [`History`] | |
+//! | `reviews/` | [`Reviews`] | |
 //! | `objects/` | [`Projects`], [`Resources`] | |
 //! | top level | [`Instance`], [`ResourceTypes`], [`Gatekeeper`] | `FormationNames` |
 //!
@@ -45,6 +47,7 @@ mod finish;
 mod forma;
 mod formation;
 mod gate;
+mod history;
 mod host_access;
 mod ids;
 mod input;
@@ -53,6 +56,7 @@ mod inventory;
 mod objects;
 mod operations;
 mod query;
+mod reviews;
 mod services;
 mod state_edit;
 mod tally;
@@ -70,6 +74,8 @@ pub use background::{
     SyncTimers, Syncer, Synchronize, Synchronized, TargetHealth, Verdict, pause_restored,
 };
 pub use control::{Control, ControlOptions};
+pub use deploy::approval::{Decision, Participant, Requirement, ReviewStatus};
+pub use deploy::history::Provenance;
 pub use deploy::{
     ChangeDetails, Decisions, DeniedAction, DriftChange, DriftFound, InnerChange, PlanChange, PlanDiff,
     PropertyChange, ResourceDrift,
@@ -83,7 +89,7 @@ pub use forma::state::{ForgetResources, StateEntry};
 pub use forma::state_move::MoveResource;
 pub use forma::{
     AppliedForma, ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, Formae, Origin, PlannedForma,
-    State,
+    RollBack, State,
 };
 pub use formation::{
     CreateFormation, Deploy, DiscoveryScope, FormationStatus, FormationView, FormationViews, Formations,
@@ -92,6 +98,7 @@ pub use formation::{
     Validation,
 };
 pub use gate::{Gate, Gatekeeper};
+pub use history::{Blame, BlameQuery, BlamedProperty, History, HistoryFilter, PropertySource};
 pub use host_access::HostAccess;
 pub use input::{JsonMap, Parameters, TemplateInput};
 pub use instance::{Instance, key_of_store, with_inheritance};
@@ -106,6 +113,7 @@ pub use operations::{
     CancelSelector, CommandList, CommandQuery, CommandState, CommandView, OperationView, Operations,
     ResourceUpdate, UpdateState,
 };
+pub use reviews::{Proposal, RenderPlan, Review, Reviews, Submission};
 pub use tally::{Census, DriftChecks};
 
 pub(crate) use catalog::TypeCatalog;
@@ -115,8 +123,8 @@ pub use formwork_engine::{Clock, Discovered, Discoveries, Undiscovered};
 pub use formwork_handler::{CustomTypes, RegistrationError, Surroundings};
 pub use formwork_identity::admin_token::{Home, Registration};
 pub use formwork_identity::{
-    Login, LoginRecord, NewToken, NewUser, Principal, Proof, Role, Standing, TokenRecord, UserKind, UserView,
-    Via,
+    ClientReport, Login, LoginRecord, NewToken, NewUser, Principal, Proof, Role, Standing, TokenRecord,
+    UserKind, UserView, Via,
 };
 pub use formwork_oidc::{PublicUrl, RelyingParty};
 pub use formwork_platform::{Made, UpdateMode};

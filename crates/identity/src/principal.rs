@@ -63,6 +63,28 @@ pub struct Via {
     pub is_job: bool,
     /// Set if the credential ends or loses permissions while its request runs.
     pub cutoff: Cutoff,
+    /// The client's own account of the request, for the history.
+    pub report: Option<Arc<ClientReport>>,
+    /// The review that the request applies. It is checked when the operation starts.
+    pub review_id: Option<String>,
+}
+
+/// Where a request comes from, according to its client. None of it is verified, so no decision may depend on it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ClientReport {
+    /// The name of the client's machine.
+    pub host: Option<String>,
+    /// The user's account on that machine.
+    pub account: Option<String>,
+    /// The git commit of the source.
+    pub commit: Option<String>,
+    /// Whether the working tree differed from that commit.
+    pub dirty: Option<bool>,
+    /// The forma or the template.
+    pub file: Option<String>,
+    /// The user's description of the change.
+    pub message: Option<String>,
 }
 
 /// A flag that all copies of one request's principal share.

@@ -145,6 +145,24 @@ macro_rules! with_error_codes {
             /// A forma declares something that it does not list.
             UnlistedDeclaration("unlisted-declaration", 200, 0, "unlisted-declaration.md")
                 refines Diagnostic(DiagnosticCode::UnknownKey);
+            /// A stack can be changed only by an approved review.
+            ApprovalRequired("APPROVAL_REQUIRED", 403, 5, "APPROVAL_REQUIRED.md")
+                refines Wire(WireCode::Forbidden);
+            /// The plan changes a stack that requires approval.
+            NeedsApproval("needs-approval", 200, 0, "needs-approval.md")
+                refines Diagnostic(DiagnosticCode::ProtectedResource);
+            /// A rollback leaves the source as it is.
+            SourceDiffers("source-differs", 200, 0, "source-differs.md")
+                refines Diagnostic(DiagnosticCode::InvalidValue);
+            /// A resource cannot be rolled back.
+            CannotRollBack("cannot-roll-back", 400, 1, "cannot-roll-back.md")
+                refines Diagnostic(DiagnosticCode::InvalidValue);
+            /// A rule rejects a planned change.
+            RuleViolated("rule-violated", 400, 1, "rule-violated.md")
+                refines Diagnostic(DiagnosticCode::InvalidValue);
+            /// A rule cannot judge a planned change.
+            RuleUndecided("rule-undecided", 400, 1, "rule-undecided.md")
+                refines Diagnostic(DiagnosticCode::EvaluationFailed);
         }
     };
 }

@@ -118,6 +118,8 @@ pub(crate) fn table() -> Vec<Endpoint> {
     all.extend(routes::lookups::endpoints());
     all.extend(routes::upkeep::endpoints());
     all.extend(routes::commands::endpoints());
+    all.extend(routes::history::endpoints());
+    all.extend(routes::reviews::endpoints());
     all.extend(routes::revisions::endpoints());
     all.extend(routes::purge::endpoints());
     all.extend(routes::plans::endpoints());

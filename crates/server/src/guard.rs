@@ -69,10 +69,11 @@ pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, n
     // Only `dispatch` in this process can give a request its caller beforehand.
     let is_known = request.extensions().get::<Caller>().is_some();
     if !is_known && needs_token(&app, &request) {
-        let caller = match bearer_or_cookie(&app, request.method(), request.headers()).await {
+        let mut caller = match bearer_or_cookie(&app, request.method(), request.headers()).await {
             Ok(caller) => caller,
             Err(failure) => return failure.into_response(),
         };
+        caller.0.via.report = crate::client_report::read(request.headers()).map(Into::into);
         for extension in app.options.extensions.iter() {
             if let Err(refusal) = extension.admit(&caller.0).await {
                 return ApiFailure::from(refusal).into_response();

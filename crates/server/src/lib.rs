@@ -7,6 +7,7 @@
 //! a use case of [`Control`](formwork_control::Control) and shows the answer.
 
 mod body;
+mod client_report;
 mod context;
 mod cookies;
 mod credential_views;

@@ -204,6 +204,16 @@ fn add_access(all: &mut Map<String, Json>) {
     add::<wire::AuditEntry>(all);
 }
 
+fn add_history(all: &mut Map<String, Json>) {
+    add::<wire::Provenance>(all);
+    add::<wire::Blame>(all);
+    add::<wire::Rollback>(all);
+    add::<wire::SubmitReview>(all);
+    add::<wire::Review>(all);
+    add::<wire::DecideReview>(all);
+    add::<wire::ApprovalRequirement>(all);
+}
+
 fn add_sign_on(all: &mut Map<String, Json>) {
     add::<wire::IdentityProvider>(all);
     add::<wire::CreateIdentityProvider>(all);
@@ -281,6 +291,7 @@ fn schemas() -> Map<String, Json> {
     add::<wire::Project>(&mut all);
     add_access(&mut all);
     add_sign_on(&mut all);
+    add_history(&mut all);
     // Last, because adding a type adds the schemas that it refers to again.
     extend::<wire::PlanDetails>(&mut all, "PlanResult");
     extend::<wire::ChangeDetails>(&mut all, "PlanChange");

@@ -22,6 +22,11 @@ impl HistoryKey {
         Self::new("stack", project.as_str(), name)
     }
 
+    /// The key under which a migration lists the operations that began before the store had history entries.
+    pub fn of_unindexed(project: &ProjectId) -> Self {
+        Self::new("unindexed", project.as_str(), "")
+    }
+
     /// The key as it is stored.
     pub fn as_str(&self) -> &str {
         &self.0

@@ -232,6 +232,9 @@ impl Call<'_> {
         if let Some(traceparent) = &self.client.traceparent {
             request = request.header("traceparent", traceparent);
         }
+        if let Some(source) = self.client.source.as_ref().filter(|_| self.method != HttpMethod::Get) {
+            request = request.header(crate::SOURCE_HEADER, source);
+        }
         if !self.headers.iter().any(|(name, _)| *name == ACCEPT) {
             request = request.header(ACCEPT, "application/json");
         }

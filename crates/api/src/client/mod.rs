@@ -57,6 +57,8 @@ pub struct Client {
     /// Supplies the token in place of `bearer`.
     renewing: Option<std::sync::Arc<dyn Bearer>>,
     traceparent: Option<HeaderValue>,
+    /// The value of [`SOURCE_HEADER`](crate::SOURCE_HEADER).
+    source: Option<String>,
     timeout: Option<Duration>,
     max_answer: usize,
 }
@@ -100,6 +102,7 @@ impl Client {
             bearer: None,
             renewing: None,
             traceparent: None,
+            source: None,
             timeout: Some(TIMEOUT),
             max_answer: MAX_ANSWER,
         }
@@ -118,6 +121,13 @@ impl Client {
     #[must_use]
     pub fn with_traceparent(mut self, traceparent: Option<&str>) -> Self {
         self.traceparent = traceparent.and_then(|value| HeaderValue::from_str(value).ok());
+        self
+    }
+
+    /// The same client, whose writes report where they come from. See [`SOURCE_HEADER`](crate::SOURCE_HEADER).
+    #[must_use]
+    pub fn with_source(mut self, values: &[(&str, &str)]) -> Self {
+        self.source = encode::query(values.iter().copied()).strip_prefix('?').map(str::to_owned);
         self
     }
 

@@ -71,7 +71,7 @@ pub(crate) struct CommandStatus {
     pub(crate) output: FormaOutput,
 }
 
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(crate) struct CommandList {
     /// List only the commands that match this query: `status:Failed client:me stack:site`
     #[arg(long, value_name = "QUERY", allow_hyphen_values = true)]

@@ -47,7 +47,7 @@ pub(crate) struct FormaDecisions {
 }
 
 /// For whom the answer is.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(crate) struct FormaOutput {
     /// Print text for a person, or one document for a program
     #[arg(long, value_enum, default_value_t, value_name = "WHO")]
@@ -109,6 +109,9 @@ pub(crate) struct FormaApply {
     /// Show the plan and save it to a file, for `--plan`
     #[arg(long, value_name = "FILE", conflicts_with_all = ["yes", "adopt", "discard"])]
     pub(crate) plan_out: Option<PathBuf>,
+    /// Show the plan and keep it on the server for approval
+    #[arg(long, conflicts_with_all = ["yes", "adopt", "discard", "plan", "plan_out"])]
+    pub(crate) submit: bool,
     /// Apply exactly the plan in this file
     #[arg(
         long,
@@ -189,7 +192,7 @@ impl FormaApply {
 
     /// Whether the command only plans, and applies nothing.
     pub(crate) fn only_looks(&self) -> bool {
-        self.simulate || self.plan_out.is_some()
+        self.simulate || self.submit || self.plan_out.is_some()
     }
 
     pub(crate) fn on_failure(&self) -> OnFailure {
@@ -206,6 +209,7 @@ impl FormaApply {
 }
 
 #[derive(Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "flags of a command line")]
 pub(crate) struct FormaDestroy {
     #[command(flatten)]
     pub(crate) forma: MaybeForma,
@@ -217,6 +221,9 @@ pub(crate) struct FormaDestroy {
     /// Show the plan without destroying anything
     #[arg(long)]
     pub(crate) simulate: bool,
+    /// Show the plan and keep it on the server for approval
+    #[arg(long, conflicts_with_all = ["yes", "simulate", "adopt", "discard"])]
+    pub(crate) submit: bool,
     /// Do not ask for confirmation
     #[arg(long, short)]
     pub(crate) yes: bool,
@@ -238,7 +245,7 @@ pub(crate) struct FormaDestroy {
 }
 
 #[derive(Clone, Copy, Debug, Default, ValueEnum)]
-enum Dependents {
+pub(crate) enum Dependents {
     /// Stop without changing anything
     #[default]
     Abort,

@@ -1,15 +1,18 @@
-//! `--lock-timeout`, on every command that takes a lock or previews one that does.
+//! `--lock-timeout` and `--message`, on every command that starts an operation or previews one.
 
 use clap::{Arg, ArgMatches, Command};
 use std::time::Duration;
 
 const FLAG: &str = "lock-timeout";
+const MESSAGE: &str = "message";
 
 /// The commands, each by its path.
-const COMMANDS: [&[&str]; 10] = [
+const COMMANDS: [&[&str]; 12] = [
     &["apply"],
     &["plan"],
     &["destroy"],
+    &["rollback"],
+    &["review", "apply"],
     &["state", "mv"],
     &["state", "rm"],
     &["import", "terraform"],
@@ -31,7 +34,13 @@ fn add_below(command: Command, path: &[&str]) -> Command {
             .value_name("DURATION")
             .value_parser(parse)
             .help("Wait this long for other operations to release their locks [default: 0s]");
-        return command.arg(flag);
+        let message = Arg::new(MESSAGE)
+            .long(MESSAGE)
+            .short('m')
+            .value_name("TEXT")
+            .value_parser(parse_message)
+            .help("Describe the change, for the history and for reviewers");
+        return command.arg(flag).arg(message);
     }
     if !COMMANDS.iter().any(|known| known.starts_with(path)) {
         return command;
@@ -46,6 +55,23 @@ fn parse(text: &str) -> Result<Duration, &'static str> {
     let zero = (text == "0").then_some(Duration::ZERO);
     zero.or_else(|| formwork_rules::parse_duration(text))
         .ok_or("expected a duration such as `90s`, `10m` or `2h`")
+}
+
+pub(super) fn parse_message(text: &str) -> Result<String, String> {
+    let limit = formwork_api::MAX_SOURCE_TEXT;
+    if text.chars().count() > limit {
+        Err(format!("it is longer than {limit} characters"))
+    } else {
+        Ok(text.to_owned())
+    }
+}
+
+/// The value of `--message` on a parsed command line.
+pub(super) fn message(matches: &ArgMatches) -> Option<String> {
+    let levels = std::iter::successors(Some(matches), |matches| Some(matches.subcommand()?.1));
+    let path: Vec<&str> = levels.clone().filter_map(ArgMatches::subcommand_name).collect();
+    let has_flag = COMMANDS.contains(&path.as_slice()) || path == ["review", "lift"];
+    levels.last().filter(|_| has_flag)?.try_get_one::<String>(MESSAGE).ok()?.cloned()
 }
 
 /// The flag's value on a parsed command line; zero without it.

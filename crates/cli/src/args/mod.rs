@@ -13,6 +13,7 @@ mod formae_habits;
 mod formation;
 mod graph;
 mod help;
+mod history;
 mod import;
 mod import_terraform;
 mod lock_timeout;
@@ -29,6 +30,7 @@ mod records;
 #[cfg(test)]
 mod reference;
 mod resource;
+mod review;
 mod routed;
 mod scan;
 mod soat_names;
@@ -65,6 +67,7 @@ pub(crate) use formation::{
 pub(crate) use formwork_client::forma::Parameter;
 pub(crate) use formwork_client::settings::Assignment;
 pub(crate) use graph::{Graph, GraphFormat};
+pub(crate) use history::{Blame, History, Rollback};
 #[cfg(feature = "kubernetes")]
 pub(crate) use import::ManifestFiles;
 pub(crate) use import::{Import, ImportManifests, SchemaAdd, SchemaFromCrd};
@@ -91,6 +94,7 @@ pub(crate) use records::{
     UpdateProject,
 };
 pub(crate) use resource::{ResourceAction, ResourceCall};
+pub(crate) use review::{Review, ReviewId, Verdict};
 pub(crate) use routed::RoutedCall;
 pub(crate) use scan::scan_flag;
 pub(crate) use spelling::kebab;
@@ -161,6 +165,9 @@ pub(crate) struct Global {
     pub(crate) eval_limits: formwork_config::EvalLimits,
     #[arg(skip)]
     pub(crate) lock_timeout: std::time::Duration,
+    /// The description of a change, for the history.
+    #[arg(skip)]
+    pub(crate) message: Option<String>,
     /// The name of the command, without its arguments.
     #[arg(skip)]
     pub(crate) command: String,
@@ -212,8 +219,15 @@ pub(crate) enum Static {
     Fmt(Fmt),
     /// Show the changes that apply would make
     Plan(verbs::Plan),
-    /// List past and running operations
-    History(verbs::History),
+    /// List operations, or show one with its plan
+    History(History),
+    /// Show the operation, person and line that set each property of a resource
+    Blame(Blame),
+    /// Return a stack's resources to their declarations after an earlier operation
+    Rollback(Rollback),
+    /// Approve and apply submitted plans, and require that for a stack
+    #[command(subcommand)]
+    Review(Review),
     /// Print the version
     Version,
     /// Create, update or delete resources to match the source
@@ -444,6 +458,7 @@ pub(crate) fn parse(
     let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut tree))?;
     cli.global.eval_limits = eval_limits::parsed(&matches);
     cli.global.lock_timeout = lock_timeout::parsed(&matches);
+    cli.global.message = lock_timeout::message(&matches);
     matches.subcommand_name().unwrap_or_default().clone_into(&mut cli.global.command);
     cli.global.is_environment_hidden = properties::hides_environment(&matches, &parameters);
     properties::take(&mut cli.command, &matches, &parameters);

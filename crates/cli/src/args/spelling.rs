@@ -44,7 +44,7 @@ pub(crate) fn kebab(name: &str) -> String {
 }
 
 /// The commands that take only subcommands, so that the word after them is never a value.
-pub(super) const FAMILIES: [&str; 14] = [
+pub(super) const FAMILIES: [&str; 15] = [
     "admin",
     "agent",
     "chart",
@@ -56,6 +56,7 @@ pub(super) const FAMILIES: [&str; 14] = [
     "plugin",
     "project",
     "provider",
+    "review",
     "schema",
     "state",
     "status",

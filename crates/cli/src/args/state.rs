@@ -15,10 +15,14 @@ pub(crate) struct StateScope {
 
 /// Whether to go ahead with a change to the state.
 #[derive(Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "flags of a command line")]
 pub(crate) struct StateApproval {
     /// Show the plan and change nothing
     #[arg(long)]
     pub(crate) simulate: bool,
+    /// Show the plan and keep it on the server for approval
+    #[arg(long, conflicts_with_all = ["yes", "simulate"])]
+    pub(crate) submit: bool,
     /// Do not ask for confirmation
     #[arg(long, short)]
     pub(crate) yes: bool,

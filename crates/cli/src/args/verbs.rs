@@ -1,7 +1,7 @@
 //! Arguments of the everyday commands, which take a forma or a template, and their defaults.
 
 use super::forma::MaybeForma;
-use super::{CommandList, Commands, FormaApply, FormaOutput, ParameterArgs, Static, program};
+use super::{FormaApply, FormaOutput, ParameterArgs, Static, program};
 use clap::error::ErrorKind;
 use clap::{Args, ValueEnum};
 use std::path::{Path, PathBuf};
@@ -82,19 +82,7 @@ pub(crate) struct Fmt {
     pub(crate) check: bool,
 }
 
-#[derive(Debug, Args)]
-pub(crate) struct History {
-    /// Only the operations of this stack or formation
-    #[arg(value_name = "NAME")]
-    stack: Option<String>,
-    /// The same as NAME
-    #[arg(long, visible_alias = "stack", value_name = "NAME", conflicts_with = "stack")]
-    name: Option<String>,
-    #[command(flatten)]
-    list: CommandList,
-}
-
-/// Fills in the default file, and rewrites `plan` and `history` as the commands that they are short for.
+/// Fills in the default file, and rewrites `plan` as the command that it is short for.
 ///
 /// # Errors
 /// No file is named and there is no [`DEFAULT_FORMA`].
@@ -104,13 +92,6 @@ pub(super) fn complete(command: Static) -> Result<Static, clap::Error> {
             apply.simulate = true;
             apply.output.plan_format = Some(format);
             Static::Apply(apply)
-        }
-        Static::History(History { stack, name, mut list }) => {
-            if let Some(name) = stack.or(name) {
-                let term = format!("stack:\"{}\"", name.replace('\\', r"\\").replace('"', "\\\""));
-                list.query = Some(list.query.into_iter().chain([term]).collect::<Vec<_>>().join(" "));
-            }
-            Static::Command(Commands::List(list))
         }
         other => other,
     };
@@ -159,15 +140,5 @@ mod tests {
         let Static::Apply(apply) = parsed(&["plan", "a.pkl", "--yes"]) else { panic!("not an apply") };
         assert!(apply.only_looks());
         assert_eq!(apply.output.plan_format, Some(PlanFormat::Text));
-    }
-
-    #[test]
-    fn history_takes_a_name_literally() {
-        let Static::Command(Commands::List(list)) =
-            parsed(&["history", r#"a "*\"#, "--query", "status:Failed"])
-        else {
-            panic!("not a list")
-        };
-        assert_eq!(list.query.as_deref(), Some(r#"status:Failed stack:"a \"*\\""#));
     }
 }

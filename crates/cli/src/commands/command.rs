@@ -47,13 +47,13 @@ async fn status(session: &Session, arguments: &CommandStatus) -> Result<Exit, Co
 }
 
 /// Fetches a command with the state of each resource. The response is a one-element list.
-async fn fetch(session: &Session, id: &str) -> Result<Value, CommandError> {
+pub(super) async fn fetch(session: &Session, id: &str) -> Result<Value, CommandError> {
     let path = format!("/commands/{}/status", Client::segment(id));
     send_request(session, HttpMethod::Get, &path, &[], None, &Arc::default()).await
 }
 
 /// Decodes commands for people, who know a state edit by its own name and not as an `apply` or a `destroy`.
-fn as_typed(found: &Value) -> Result<CommandStatuses, CommandError> {
+pub(super) fn as_typed(found: &Value) -> Result<CommandStatuses, CommandError> {
     let mut list: CommandStatuses = decode(found)?;
     for (at, command) in list.commands.iter_mut().enumerate() {
         if let Some(edit) = decode::<CommandDetails>(&found["Commands"][at])?.state_edit {
@@ -64,7 +64,7 @@ fn as_typed(found: &Value) -> Result<CommandStatuses, CommandError> {
 }
 
 /// Decodes the command in a one-element list.
-fn single_command(found: &Value) -> Result<formwork_api::CommandStatus, CommandError> {
+pub(super) fn single_command(found: &Value) -> Result<formwork_api::CommandStatus, CommandError> {
     let command = as_typed(found)?.commands.pop();
     Ok(command.ok_or(TransportError::Unexpected { status: 200, source: None })?)
 }
@@ -86,7 +86,7 @@ async fn last_command_id(session: &Session, project: Option<&str>) -> Result<Str
 }
 
 async fn list(session: &Session, arguments: &CommandList) -> Result<Exit, CommandError> {
-    let mut found = search(session, arguments).await?;
+    let mut found = search(session, arguments, &[]).await?;
     if arguments.output_layout == Layout::Detailed {
         fetch_details(session, &mut found).await?;
     }
@@ -98,7 +98,7 @@ async fn list(session: &Session, arguments: &CommandList) -> Result<Exit, Comman
 /// `status command`: scripts read `ResourceUpdates` from its document, whatever the layout.
 pub(crate) async fn recent(session: &Session, arguments: &RecentCommands) -> Result<Exit, CommandError> {
     let RecentCommands { list, watch } = arguments;
-    let mut found = search(session, list).await?;
+    let mut found = search(session, list, &[]).await?;
     if *watch {
         let commands = decode::<CommandStatuses>(&found)?.commands;
         for running in commands.iter().filter(|it| it.end_ts.is_none()) {
@@ -115,16 +115,21 @@ pub(crate) async fn recent(session: &Session, arguments: &RecentCommands) -> Res
 
 /// Replaces each command of a list with its current, detailed state. It edits the JSON itself, so that
 /// machine output keeps the members that this version does not know.
-async fn fetch_details(session: &Session, found: &mut Value) -> Result<(), CommandError> {
+pub(super) async fn fetch_details(session: &Session, found: &mut Value) -> Result<(), CommandError> {
     for (at, command) in decode::<CommandStatuses>(found)?.commands.iter().enumerate() {
         found["Commands"][at] = fetch(session, &command.command_id).await?["Commands"][0].clone();
     }
     Ok(())
 }
 
-async fn search(session: &Session, arguments: &CommandList) -> Result<Value, CommandError> {
+pub(super) async fn search(
+    session: &Session,
+    arguments: &CommandList,
+    filters: &[(&str, &str)],
+) -> Result<Value, CommandError> {
     let most = arguments.max_results.to_string();
     let mut parameters = vec![("max_results", most.as_str())];
+    parameters.extend_from_slice(filters);
     parameters.extend(arguments.project_id.iter().map(|project| ("project_id", project.as_str())));
     parameters.extend(arguments.query.iter().map(|query| ("query", query.as_str())));
     let source = query_source(arguments.query.as_deref().unwrap_or_default());

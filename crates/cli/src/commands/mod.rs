@@ -19,6 +19,7 @@ mod forma;
 mod formation;
 mod formation_name;
 mod graph;
+mod history;
 mod import;
 mod kubernetes;
 mod language;
@@ -35,6 +36,7 @@ mod provider;
 mod refusals;
 mod request;
 mod resource;
+mod review;
 mod revisions;
 mod routed;
 mod sign_in;
@@ -109,7 +111,8 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
                 sign_in::login(&arguments).await
             }
             command => {
-                let session = Session::connect(&global, need(&command)).await?;
+                let mut session = Session::connect(&global, need(&command)).await?;
+                history::report_source(&mut session, &global, &command);
                 let outcome = dispatch(&session, command).await;
                 session.leave().await;
                 outcome
@@ -155,6 +158,8 @@ fn need(command: &Command) -> Need {
             | Static::Output(_)
             | Static::Extract(_)
             | Static::Command(_)
+            | Static::History(_)
+            | Static::Blame(_)
             | Static::Status(_)
             | Static::PlanFormation(_)
             | Static::ListFormations(_)
@@ -178,10 +183,14 @@ fn need(command: &Command) -> Need {
             | Static::ListAuditEntries(_),
         ) => Need::Read,
         // A saved plan is encrypted with the instance key, which is created with the store.
-        Command::Static(Static::Apply(arguments)) if arguments.plan_out.is_some() => Need::Write,
+        Command::Static(Static::Apply(arguments)) if arguments.plan_out.is_some() || arguments.submit => {
+            Need::Write
+        }
         Command::Static(Static::Apply(arguments)) if arguments.simulate => Need::Read,
         Command::Static(Static::Destroy(arguments)) if arguments.simulate => Need::Read,
         Command::Static(Static::State(command)) if command.only_reads() => Need::Read,
+        Command::Static(Static::Rollback(arguments)) if arguments.approval.simulate => Need::Read,
+        Command::Static(Static::Review(command)) if command.only_reads() => Need::Read,
         Command::Static(Static::Access(command)) if command.only_reads() => Need::Read,
         Command::Static(Static::WatchOperation(_)) => Need::Follow,
         Command::Resource(call)
@@ -216,6 +225,10 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
         Static::Extract(arguments) => forma::extract(session, &arguments).await,
         Static::Command(command) => command::run(session, &command).await,
         Static::Status(Status::Command(arguments)) => command::recent(session, &arguments).await,
+        Static::History(arguments) => history::run(session, &arguments).await,
+        Static::Blame(arguments) => history::blame(session, &arguments).await,
+        Static::Rollback(arguments) => forma::rollback(session, &arguments).await,
+        Static::Review(command) => review::run(session, &command).await,
         Static::Cancel(arguments) => command::cancel(session, &arguments).await,
         Static::ValidateFormation(arguments) => formation::validate(session, &arguments).await,
         Static::FormationSchema => formation::schema(session).await,
@@ -279,6 +292,6 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
         | Static::Fmt(_)
         | Static::Version
         | Static::Pkl(_) => unreachable!("`run` answers these before it connects"),
-        Static::Plan(_) | Static::History(_) => unreachable!("parsing rewrites these"),
+        Static::Plan(_) => unreachable!("parsing rewrites it"),
     }
 }

@@ -37,6 +37,11 @@ impl Session {
         })
     }
 
+    /// Makes the operations that it starts record their source. `file` is the forma or the template.
+    pub(crate) fn report_source(&mut self, global: &Global, file: Option<&std::path::Path>) {
+        self.inner.report_source(&formwork_client::source_report::collect(file, global.message.as_deref()));
+    }
+
     pub(crate) fn client(&self) -> &Client {
         self.inner.client()
     }

@@ -139,6 +139,12 @@ impl Session {
         Self { client, location, address: None, is_projects: false }
     }
 
+    /// Makes its writes report where they come from. See [`collect`](crate::source_report::collect).
+    pub fn report_source(&mut self, values: &[(&str, String)]) {
+        let values: Vec<_> = values.iter().map(|(name, value)| (*name, value.as_str())).collect();
+        self.client = self.client.clone().with_source(&values);
+    }
+
     /// The address of the server or the database; `None` if the state is on this machine.
     pub fn address(&self) -> Option<&str> {
         self.address.as_deref()

@@ -19,6 +19,13 @@ pub(crate) fn may_know(p: &Principal, record: &OperationRecord) -> bool {
     follows(p, record) || super::sees(p, &record.project) && may_plan()
 }
 
+/// Whether a principal may see the values in an operation's plan, which include live ones: it could have planned or
+/// started the operation.
+pub(crate) fn may_see_values(p: &Principal, record: &OperationRecord) -> bool {
+    let may = |asked| access_requests(record, asked).iter().all(|question| super::may(p, question));
+    follows(p, record) && (may(Intent::Plan) || may(Intent::Start))
+}
+
 /// A caller's intended use of an operation.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Intent {

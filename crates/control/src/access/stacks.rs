@@ -12,6 +12,8 @@ pub(crate) const PLAN: &str = "stacks:PlanStack";
 pub(crate) const APPLY: &str = "stacks:ApplyStack";
 /// The action that destroying requires on each stack.
 pub(crate) const DESTROY: &str = "stacks:DestroyStack";
+/// The action that approving a review requires on each stack or formation, by name.
+pub(crate) const APPROVE: &str = "stacks:ApprovePlan";
 /// Grants references to the secrets of a stack.
 pub(crate) const READ_SECRETS: &str = "stack-secrets:ReadStackSecrets";
 /// Grants resources at a target.

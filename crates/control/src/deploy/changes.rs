@@ -1,11 +1,12 @@
 //! Turns the steps of a plan into the changes that users see, one for each resource.
 
-use super::{ChangeDetails, Deployer, PreparedPlan};
+use super::{ChangeDetails, Deployer, PreparedPlan, PropertyChange};
 use formwork_model::{
     Action, Catalog as _, Cause, Condition, DeletionPolicy, Json, NativeId, Observation, Place, Plan, Row,
-    RowRef, StackId, Step, StepId, Stored, TARGET_TYPE, TypeName, Unabsorbed, WriteOnlyRule,
+    RowId, RowRef, StackId, Step, StepId, Stored, TARGET_TYPE, TypeName, Unabsorbed, WriteOnlyRule,
 };
-use std::collections::HashMap;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// The change to one resource.
 #[derive(Clone, Debug)]
@@ -41,43 +42,110 @@ pub struct PlanDiff {
     pub current: Option<Json>,
 }
 
+/// A plan, with as much as is known of the state that it was made from.
+struct Basis<'a> {
+    plan: &'a Plan,
+    rows: &'a [Row],
+    observed: &'a BTreeMap<RowId, Observation>,
+    partial_texts: &'a [formwork_planner::PartialText],
+    /// The steps that create an object again which was deleted outside Formwork.
+    recreated: BTreeSet<StepId>,
+    /// Replaces what the rows would show.
+    settings: Option<&'a StoredSettings>,
+}
+
+/// The changes of resources' settings in a plan: for each step, their names with the old and new values. A plan does not
+/// have the old ones.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct StoredSettings(BTreeMap<StepId, Vec<StoredSetting>>);
+
+type StoredSetting = (String, Option<Json>, Option<Json>);
+
+impl StoredSettings {
+    pub(crate) fn of(conventions: &dyn super::StackConventions, prepared: &PreparedPlan) -> Self {
+        let rows: HashMap<_, _> = prepared.rows.iter().map(|row| (&row.id, row)).collect();
+        let label_of = labels(&prepared.plan, &rows);
+        let of_step = |step: &Step| {
+            let RowRef::Existing(id) = &step.row else { return None };
+            let changes = super::details::settings(
+                conventions,
+                (&prepared.plan, step),
+                rows.get(id).copied(),
+                &label_of,
+            );
+            let plain = |it: PropertyChange| {
+                (it.name.to_string(), it.before.map(|it| it.masked()), it.after.map(|it| it.masked()))
+            };
+            (!changes.is_empty()).then(|| (step.id, changes.into_iter().map(plain).collect()))
+        };
+        Self(prepared.plan.steps.iter().filter_map(of_step).collect())
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    fn of_step(&self, step: StepId) -> Vec<PropertyChange> {
+        let stored = self.0.get(&step).into_iter().flatten().cloned();
+        stored.filter_map(|(name, before, after)| PropertyChange::between(&name, before, after)).collect()
+    }
+}
+
+/// Finds the label of a row that a step refers to.
+fn labels<'a>(plan: &'a Plan, rows: &'a HashMap<&RowId, &Row>) -> impl Fn(&RowRef) -> String + 'a {
+    let new = plan.steps.iter().filter(|step| matches!(step.row, RowRef::New(_)));
+    let new_labels: HashMap<_, _> = new.map(|step| (&step.row, &step.label)).collect();
+    move |row| match row {
+        RowRef::Existing(id) => rows.get(id).map_or_else(|| id.to_string(), |row| row.label.to_string()),
+        RowRef::New(_) => new_labels.get(row).map(ToString::to_string).unwrap_or_default(),
+    }
+}
+
 impl Deployer {
     /// One change per resource, in the order of the plan.
     pub(crate) fn changes(&self, prepared: &PreparedPlan) -> Vec<PlanChange> {
-        let rows: HashMap<_, _> = prepared.rows.iter().map(|row| (&row.id, row)).collect();
-        let mut changes: Vec<PlanChange> = Vec::with_capacity(prepared.plan.steps.len());
-        let new_labels: HashMap<_, _> = (prepared.plan.steps.iter())
-            .filter(|step| matches!(step.row, RowRef::New(_)))
-            .map(|step| (&step.row, &step.label))
-            .collect();
-        let label_of = |row: &RowRef| match row {
-            RowRef::Existing(id) => rows.get(id).map_or_else(|| id.to_string(), |row| row.label.to_string()),
-            RowRef::New(_) => new_labels.get(row).map(ToString::to_string).unwrap_or_default(),
-        };
+        let PreparedPlan { plan, rows, observed, partial_texts, .. } = prepared;
         let recreated = super::safety::recreated(prepared);
+        self.changes_of(&Basis { plan, rows, observed, partial_texts, recreated, settings: None })
+    }
+
+    /// The changes of a plan whose rows have changed since.
+    pub(crate) fn past_changes(&self, plan: &Plan, settings: &StoredSettings) -> Vec<PlanChange> {
+        let (observed, recreated) = (&BTreeMap::new(), BTreeSet::new());
+        let settings = Some(settings);
+        self.changes_of(&Basis { plan, rows: &[], observed, partial_texts: &[], recreated, settings })
+    }
+
+    fn changes_of(&self, basis: &Basis<'_>) -> Vec<PlanChange> {
+        let rows: HashMap<_, _> = basis.rows.iter().map(|row| (&row.id, row)).collect();
+        let mut changes: Vec<PlanChange> = Vec::with_capacity(basis.plan.steps.len());
+        let label_of = labels(basis.plan, &rows);
+        let recreated = &basis.recreated;
         // A fallback step for a name collision is part of the change of the step that collided.
-        for step in prepared.plan.steps.iter().filter(|step| !matches!(step.when, Condition::Collided(_))) {
+        for step in basis.plan.steps.iter().filter(|step| !matches!(step.when, Condition::Collided(_))) {
             let row = match &step.row {
                 RowRef::Existing(id) => rows.get(id).copied(),
                 RowRef::New(_) => None,
             };
-            if let Some(adoption) =
-                changes.last_mut().filter(|last| follows_adoption(&prepared.plan, step, last))
+            if let Some(adoption) = changes.last_mut().filter(|last| follows_adoption(basis.plan, step, last))
             {
                 adoption.follow(step);
-                adoption.details.follow(&prepared.plan, step);
-                adoption.details.add_partial_texts(step, &prepared.partial_texts);
-            } else if let Some(action) = wire_action(&prepared.plan, step) {
-                let observed = row.and_then(|row| prepared.observed.get(&row.id));
+                adoption.details.follow(basis.plan, step);
+                adoption.details.add_partial_texts(step, basis.partial_texts);
+            } else if let Some(action) = wire_action(basis.plan, step) {
+                let observed = row.and_then(|row| basis.observed.get(&row.id));
                 let mut details =
-                    ChangeDetails::of(self.conventions, &prepared.plan, step, (row, observed), &label_of)
+                    ChangeDetails::of(self.conventions, basis.plan, step, (row, observed), &label_of)
                         .with_outputs(step, &*self.catalog);
-                if action == "no-op" && details.settings.is_empty() && follows_move(&prepared.plan, step) {
+                if let (Some(stored), RowRef::Existing(_)) = (basis.settings, &step.row) {
+                    details.settings = stored.of_step(step.id);
+                }
+                if action == "no-op" && details.settings.is_empty() && follows_move(basis.plan, step) {
                     continue;
                 }
-                details.add_partial_texts(step, &prepared.partial_texts);
+                details.add_partial_texts(step, basis.partial_texts);
                 // Settings that are recorded ahead of an update are shown once, with the update.
-                let is_same_row = |id: &StepId| prepared.plan.step(*id).is_some_and(|it| it.row == step.row);
+                let is_same_row = |id: &StepId| basis.plan.step(*id).is_some_and(|it| it.row == step.row);
                 if let Some(last) =
                     changes.last_mut().filter(|last| last.details.steps.iter().any(is_same_row))
                     && !details.settings.is_empty()
@@ -113,7 +181,11 @@ impl Deployer {
                 Some(Observation::Present { properties, .. }) => Some(properties),
                 _ => None,
             };
-            object.and_then(|object| self.current(&object.type_name, &object.sent, seen))
+            match (object, &step.before) {
+                (Some(object), _) => self.current(&object.type_name, &object.sent, seen),
+                (None, Some(before)) if row.is_none() => self.current(&step.type_name, before, Some(before)),
+                (None, _) => None,
+            }
         };
         let leftover = match &step.action {
             Action::Cleanup { native_id } => native_id.as_ref(),

@@ -2,7 +2,7 @@
 
 use crate::ControlError;
 use async_trait::async_trait;
-use formwork_model::{Json, ProjectId, StackId};
+use formwork_model::{Json, Plan, ProjectId, StackId};
 use formwork_store_core::Reader;
 use std::collections::BTreeMap;
 
@@ -28,6 +28,16 @@ pub(crate) trait StackConventions: Sync {
 
     /// The id of the stack that a reference from another stack names.
     fn stack_id(&self, project: &ProjectId, name: &str) -> StackId;
+
+    /// The stacks that use a shared policy which a plan changes, by name.
+    async fn stacks_with_changed_policies(
+        &self,
+        reader: &dyn Reader,
+        plan: &Plan,
+    ) -> Result<Vec<String>, ControlError>;
+
+    /// The old and the new name of each stack that a plan renames.
+    fn renamed_stacks(&self, plan: &Plan) -> Vec<(String, String)>;
 
     /// The part of a row's metadata that its author wrote.
     fn shown_metadata(&self, stack: &StackId, metadata: &Json) -> Option<Json>;

@@ -146,8 +146,15 @@ impl Deployer {
         self.describe_drift(row, found, reverted)
     }
 
+    /// The drift of a row's object that the last sync has recorded. No provider is called.
+    pub(crate) fn recorded_drift(&self, row: &Row) -> Option<ResourceDrift> {
+        let object = row.current.as_ref().filter(|object| object.drifted_since.is_some())?;
+        let (seen, _) = object.observed.as_ref()?;
+        self.describe_drift(row, self.changed(row, seen, &[])?, &[])
+    }
+
     /// A finding about a row's object, with the times between which it came about.
-    pub(super) fn describe_drift(
+    pub(crate) fn describe_drift(
         &self,
         row: &Row,
         found: DriftFound,

@@ -13,11 +13,13 @@
 //! | list the changes, with drift and plugin reviews | `changes.rs`, `drift.rs`, `reverted.rs`, `review.rs` |
 //! | authorise every step | `authorise.rs` |
 //! | keep targets off the server's own machine | `host.rs` |
-//! | start the operation | `start.rs`, `locks.rs` |
+//! | require an approved review | `approval/` |
+//! | start the operation, and record it in the history | `start.rs`, `locks.rs`, `history/` |
 //!
 //! **Architecture invariant:** nothing here knows a front end or can reach a use case. Where stacks
 //! differ by front end, the pipeline asks [`StackConventions`].
 
+pub(crate) mod approval;
 mod authorise;
 mod changes;
 mod consult;
@@ -29,6 +31,7 @@ mod drift;
 mod effects;
 mod endpoints;
 mod handler_limits;
+pub(crate) mod history;
 pub(crate) mod host;
 pub(crate) mod import;
 pub(crate) mod import_calls;
@@ -54,6 +57,7 @@ pub(crate) mod target_replacement;
 
 pub use authorise::DeniedAction;
 pub(crate) use authorise::PermittedPlan;
+pub(crate) use changes::StoredSettings;
 pub use changes::{PlanChange, PlanDiff};
 pub(crate) use consult::Consultation;
 pub(crate) use conventions::StackConventions;

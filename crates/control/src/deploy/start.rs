@@ -38,7 +38,7 @@ impl Deployer {
     ///
     /// # Errors
     /// `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`, `SHUTTING_DOWN`; `VALIDATION_FAILED` for a decision that cannot be used;
-    /// `OUTCOME_UNKNOWN` for a module that needs one.
+    /// `OUTCOME_UNKNOWN` for a module that needs one; `APPROVAL_REQUIRED`.
     pub(crate) async fn start(
         &self,
         prepared: PreparedPlan,
@@ -51,6 +51,9 @@ impl Deployer {
         if let Some(refusal) = modules.refusals.into_iter().next() {
             return Err(refusal);
         }
+        let review = self.demand_approval(principal, &prepared, &operation, &mut records).await?;
+        let minted = mint_rows(&prepared.plan);
+        let history = self.history_entries(principal, &prepared, &minted, review.as_ref()).await?;
         let (plan, mut secrets) = (prepared.plan, prepared.secrets);
         for (row, decided) in &modules.decided {
             hand_over_decisions(row, decided, &mut secrets);
@@ -63,14 +66,6 @@ impl Deployer {
         records.extend(
             self.demand_host_to_start(principal, project, &operation, (&plan, &prepared.rows)).await?,
         );
-        let new_rows = plan.steps.iter().filter_map(|step| match step.row {
-            RowRef::New(number) => Some(number + 1),
-            RowRef::Existing(_) => None,
-        });
-        let mut minted: Vec<_> =
-            (0..new_rows.max().unwrap_or(0)).map(|_| ids::mint("form_res").into()).collect();
-        // Rows that are written together are then neighbours in each index, and a commit touches few pages.
-        minted.sort_unstable();
         let mut detail = serde_json::json!({ "operation_id": operation, "plan_hash": prepared.hash });
         if !decisions.is_empty() {
             detail["unknown_outcomes"] = serde_json::json!(decisions);
@@ -93,7 +88,7 @@ impl Deployer {
             decisions: decided,
             elsewhere,
             note: prepared.state_edit.map(|edit| edit.command().to_owned()),
-            history: Vec::new(),
+            history,
         };
         // Planning goes on without its client, and may have taken minutes.
         if principal.via.cutoff.is_set() {
@@ -141,6 +136,18 @@ impl Deployer {
             BeginError::Store(error) => error.into(),
         }
     }
+}
+
+/// The ids of the rows that a plan creates.
+fn mint_rows(plan: &Plan) -> Vec<formwork_model::RowId> {
+    let new_rows = plan.steps.iter().filter_map(|step| match step.row {
+        RowRef::New(number) => Some(number + 1),
+        RowRef::Existing(_) => None,
+    });
+    let mut minted: Vec<_> = (0..new_rows.max().unwrap_or(0)).map(|_| ids::mint("form_res").into()).collect();
+    // Rows that are written together are then neighbours in each index, and a commit touches few pages.
+    minted.sort_unstable();
+    minted
 }
 
 /// Runs `attempt`, which plans and starts, and repeats it while it fails with `PLAN_OUTDATED`, or because another

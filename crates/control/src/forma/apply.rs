@@ -86,7 +86,8 @@ impl Formae {
         demand_asked_for(&made.cascaded, request.cascade)?;
         self.planner.demand_no_concurrent_operation(p, &made).await?;
         demand_no_drift(&request.forma, &made)?;
-        let PreparedForma { prepared, mut records, drift, .. } = made;
+        let PreparedForma { mut prepared, mut records, drift, .. } = made;
+        prepared.notes = self.planner.notes(&request.forma, &prepared.plan);
         self.stacks.sign_policies(p, &project, &mut records).await?;
         let permitted = self.deployer.permit_plan(p, p.permits(), "", &project, &prepared, decisions).await?;
         self.deployer.demand_hash(&prepared, request.plan_hash).await?;

@@ -283,6 +283,7 @@ impl Formae {
                 let run = FormaRun { forma, origin: &request.origin, project_id, destroys: true };
                 let left = self.stacks.left_by_destroy(p, run, &all, &prepared.plan).await?;
                 prepared.warnings.extend(left);
+                prepared.notes = self.planner.notes(forma, &prepared.plan);
             }
             if !settings.is_empty() {
                 super::settings::attach(Arc::make_mut(&mut prepared.plan), settings);

@@ -3,7 +3,7 @@
 //! Each stack has its own record, which is created with its first resource and deleted with its last. Targets
 //! belong to the project: they are the rows of one special stack, which every other stack may refer to.
 
-mod address;
+pub(crate) mod address;
 mod adoption;
 pub(crate) mod api_versions;
 mod apply;
@@ -21,6 +21,7 @@ mod import_secrets;
 mod left_behind;
 pub(crate) mod lookups;
 mod moves;
+mod notes;
 mod origin;
 pub(crate) mod outputs;
 mod patch;
@@ -29,6 +30,7 @@ pub(crate) mod plan;
 mod plan_file;
 pub(crate) mod policies;
 pub(crate) mod reaped;
+mod rollback;
 mod safeguards;
 mod secret_outputs;
 mod secret_settings;
@@ -48,6 +50,7 @@ pub use destroy::{DestroyForma, DestroySelector};
 pub use origin::Origin;
 pub use plan::PlannedForma;
 pub use plan_file::ApplyPlanFile;
+pub use rollback::RollBack;
 pub(crate) use stacks::{STACK, emptied};
 
 use crate::TypeCatalog;

@@ -18,7 +18,7 @@ const MAX_ID: usize = 100;
 const MAX_FILE: usize = 4096;
 
 /// The source of a request to apply or destroy. The default is an unknown source.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
     project: Option<String>,
     file: Option<String>,

@@ -53,6 +53,21 @@ pub struct PlannedForma {
 }
 
 impl PlannedForma {
+    /// A plan that is only shown, without the findings of its time.
+    pub(crate) fn past(plan: Arc<Plan>, hash: PlanHash, changes: Vec<PlanChange>) -> Self {
+        Self {
+            settings: SettingChange::of_plan(&plan),
+            plan,
+            hash,
+            changes,
+            warnings: Vec::new(),
+            drift: Vec::new(),
+            unauthorized: Vec::new(),
+            refusals: Vec::new(),
+            lookups: Vec::new(),
+        }
+    }
+
     /// Whether applying the plan changes a resource or a setting.
     pub fn changes_anything(&self) -> bool {
         let counts = |change: &PlanChange| change.action != "no-op" || !change.details.settings.is_empty();

@@ -12,7 +12,8 @@ use super::plan::PreparedForma;
 use super::stacks::NamedStack;
 use super::start::{StartForma, labels_of, preview_forma, start_forma};
 use crate::access::stacks::APPLY;
-use crate::deploy::{Arrivals, Consent, Effects, FinishedPlan, PreparedPlan, Purpose};
+use crate::deploy::history::Notes;
+use crate::deploy::{Arrivals, Consent, Effects, FinishedPlan, PreparedPlan, Purpose, StoredSettings};
 use crate::{AppliedForma, ApplyForma, ControlError, Decisions, PlannedForma, Principal};
 use formwork_model::{
     ErrorCode, Json, Mode, Observation, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Row, RowId,
@@ -85,6 +86,8 @@ struct SealedPart {
     /// The effects of its request, which are authorised again for whoever applies it.
     #[serde(default)]
     effects: Effects,
+    #[serde(default)]
+    notes: Notes,
 }
 
 /// A plan file after it was authenticated and decrypted.
@@ -110,7 +113,8 @@ impl Formae {
             demand_asked_for(&made.cascaded, request.cascade)?;
             self.deployer.demand_hash(&made.prepared, request.plan_hash).await?;
             demand_no_drift(&request.forma, &made)?;
-            let PreparedForma { prepared, records, drift, .. } = made;
+            let PreparedForma { mut prepared, records, drift, .. } = made;
+            prepared.notes = self.planner.notes(&request.forma, &prepared.plan).saved(p);
             let stacks = self.stacks.stacks_labelled(&project, &labels_of(&prepared.plan)).await?;
             let owners = Owners::of(&request.origin, NamedStack::docs(&stacks)?);
             let text = self.encode_plan_file(request, &project, &prepared, (records, p.effects()), owners)?;
@@ -153,6 +157,7 @@ impl Formae {
             places: prepared.places.arrivals(),
             partial_texts: prepared.partial_texts.clone(),
             effects,
+            notes: prepared.notes.clone(),
         };
         let mut document = serde_json::to_value(public).map_err(|_| unwritable())?;
         let seal =
@@ -211,7 +216,7 @@ impl Formae {
                 FinishedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings: Vec::new() };
             let consent = Consent { places: rest.places.into(), ..Consent::default() };
             let mut prepared = self.deployer.check(p, finished, &consent).await?;
-            prepared.partial_texts = rest.partial_texts;
+            (prepared.partial_texts, prepared.notes) = (rest.partial_texts, rest.notes);
             let mut planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
             planned.lookups = lookups;
             if request.simulate {
@@ -228,6 +233,26 @@ impl Formae {
                 decisions,
             )
             .await
+        })
+    }
+
+    /// Shows a plan file whatever the state is now, without calling a provider.
+    ///
+    /// # Errors
+    /// As [`apply_plan_file`](Self::apply_plan_file), except `PLAN_OUTDATED`.
+    pub fn show_plan_file<'a>(
+        &'a self,
+        p: &'a Principal,
+        text: &'a str,
+    ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
+        Box::pin(async move {
+            let PlanFile { public, rest, .. } = self.decode_plan_file(text)?;
+            let project = crate::access::project_of(p, Some(&public.project_id))?;
+            let stacks = Effects::on_stacks(labels_of(&public.plan));
+            self.deployer.clear(p, &project, Purpose::Plan, stacks).await?.cover(rest.effects).await?;
+            let changes = self.deployer.past_changes(&public.plan, &StoredSettings::default());
+            let planned = PlannedForma::past(public.plan.into(), public.plan_hash, changes);
+            Ok(PlannedForma { lookups: public.lookups, ..planned })
         })
     }
 

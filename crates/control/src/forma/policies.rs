@@ -162,7 +162,7 @@ impl FormaStacks {
 }
 
 /// The labels of the stacks that refer to a named policy, whether or not it exists.
-pub(super) fn users_of<'s>(policy: &str, stacks: &'s [StackRecord]) -> impl Iterator<Item = &'s str> {
+pub(crate) fn users_of<'s>(policy: &str, stacks: &'s [StackRecord]) -> impl Iterator<Item = &'s str> {
     let users = stacks.iter().filter(move |stack| stack.doc.shared_policies().any(|label| label == policy));
     users.map(|stack| stack.doc.label.as_str())
 }

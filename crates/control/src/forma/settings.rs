@@ -121,8 +121,10 @@ impl SettingChange {
     }
 
     /// The changes that a plan carries.
-    pub(super) fn of_plan(plan: &Plan) -> Vec<Self> {
-        let lists = plan.stacks.iter().filter_map(|stack| stack.metadata.as_ref()?.as_plain());
+    pub(crate) fn of_plan(plan: &Plan) -> Vec<Self> {
+        // A formation's metadata is its author's.
+        let stacks = plan.stacks.iter().filter(|stack| formwork_forma_model::is_forma_stack(&stack.id));
+        let lists = stacks.filter_map(|stack| stack.metadata.as_ref()?.as_plain());
         lists.flat_map(|list| Vec::<Self>::deserialize(list).unwrap_or_default()).collect()
     }
 }

@@ -193,7 +193,7 @@ impl Formations {
         let run = Run { decisions: Some(decisions), starts: true };
         let Forecast { warnings: foreseen, mut refusals } =
             self.deployer.forecast_prepared(p, &prepared, run).await?;
-        let PreparedPlan { plan, hash, secrets, mut warnings, places, .. } = prepared;
+        let PreparedPlan { plan, hash, secrets, mut warnings, places, notes, .. } = prepared;
         let without_model = self.missing_model_warnings(&project, &plan).await?;
         refusals
             .extend(without_model.first().map(|it| Failure::new(WireCode::ValidationFailed, &it.message)));
@@ -209,6 +209,7 @@ impl Formations {
                 template: checked.template.raw(),
                 resolved_parameters: resolved_parameters(&checked.template, &supplied),
                 places: places.arrivals(),
+                notes: notes.saved(p),
             };
             self.store_plan(kept).await?;
         }
@@ -305,6 +306,8 @@ impl Formations {
             Diagnostic { severity: Severity::Warning, ..error }
                 .hint("give it a value: this plan leaves it out, and a deploy without it fails")
         }));
+        prepared.notes =
+            super::notes::notes((&checked.template, plan_input.supplied), &desired, &prepared.plan);
         prepared.warnings.splice(..0, checked.warnings.drain(..));
         Ok(prepared)
     }

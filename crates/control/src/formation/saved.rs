@@ -7,6 +7,7 @@ use super::record::{
     FormationDoc, FormationRecord, FormationStatus, PendingDeploy, open_template, seal_template,
 };
 use crate::access::authorise::Permit;
+use crate::deploy::history::Notes;
 use crate::deploy::{Arrivals, Consent, Decisions, FinishedPlan, Purpose, Run, StartOperation};
 use crate::input::check_name;
 use crate::{ControlError, EnvironmentName, Principal, access, ids};
@@ -55,6 +56,8 @@ struct ApplyInputs {
     /// The environment that the formation had at planning time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     base_environment: Option<EnvironmentName>,
+    #[serde(default)]
+    notes: Notes,
 }
 
 /// Inputs for saving a plan.
@@ -66,12 +69,13 @@ pub(crate) struct SavePlan<'a> {
     pub(crate) template: &'a Json,
     pub(super) resolved_parameters: Option<Json>,
     pub(super) places: Arrivals,
+    pub(super) notes: Notes,
 }
 
 impl Formations {
     /// Saves a plan.
     pub(crate) async fn store_plan(&self, kept: SavePlan<'_>) -> Result<(), ControlError> {
-        let SavePlan { hash, secrets, plan, existing, template, resolved_parameters, places } = kept;
+        let SavePlan { hash, secrets, plan, existing, template, resolved_parameters, places, notes } = kept;
         let owner = existing.map_or_else(|| StackId::from(PLACEHOLDER_ID), |record| record.id.clone());
         let request = ApplyInputs {
             formation: existing.map(|record| record.id.clone()),
@@ -79,6 +83,7 @@ impl Formations {
             template: seal_template(&self.key, &owner, template),
             resolved_parameters,
             places,
+            notes,
             environment: self.environment.clone(),
             base_environment: existing.and_then(|record| record.doc.environment.clone()),
         };
@@ -213,6 +218,7 @@ impl Formations {
             let operation = OperationId::from(ids::mint("form_op"));
             let mut plan = Plan::clone(&saved.plan);
             let consent = Consent { places: request.places.clone().into(), ..Consent::default() };
+            let notes = request.notes.clone();
             let onto = match request.formation.clone() {
                 Some(id) => self.onto_existing(p, id, request, &operation).await?,
                 None => self.onto_new(&saved, request, name, &operation, &mut plan)?,
@@ -226,7 +232,8 @@ impl Formations {
                 observed: BTreeMap::new(),
                 warnings: Vec::new(),
             };
-            let prepared = self.deployer.check(p, finished, &consent).await?;
+            let mut prepared = self.deployer.check(p, finished, &consent).await?;
+            prepared.notes = notes;
             let decisions = Decisions::new();
             let permitted = self
                 .deployer

@@ -199,6 +199,7 @@ impl Projects {
                     demand_none(tx, &project, type_name)?;
                 }
                 formwork_identity::tokens::revoke_all_of(tx, &project)?;
+                crate::deploy::approval::delete_all(tx, &project)?;
                 tx.delete(project.as_str())?;
                 tx.audit(record).map(|()| Json::Null)
             });

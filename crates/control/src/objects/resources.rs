@@ -340,6 +340,7 @@ impl Resources {
         let object = self.resource(p, type_name, id).await?;
         let question = access.writing(p, Verb::Update, object.project.as_ref(), Target::Stored(&object))?;
         let permit = self.authoriser.permit(p, &question, id).await?;
+        self.deployer.demand_unguarded(p, object.project.as_ref(), (type_name, id)).await?;
         let accompanied = self.rechecking(permit, Json::Null, p, &object);
         let caller = caller(p);
         let projects = within(&object);
@@ -383,6 +384,7 @@ impl Resources {
         let object = self.resource(p, type_name, id).await?;
         let question = access.writing(p, Verb::Delete, object.project.as_ref(), Target::Stored(&object))?;
         let permit = self.authoriser.permit(p, &question, id).await?;
+        self.deployer.demand_unguarded(p, object.project.as_ref(), (type_name, id)).await?;
         let accompanied = self.rechecking(permit, serde_json::json!({ "force": force }), p, &object);
         let caller = caller(p);
         let within = within(&object);

@@ -223,16 +223,25 @@ impl Operations {
                 }
             };
             found.retain(|record| record.project == project && passes(p, &query, record));
-            let more = found.len() > limit;
-            found.truncate(limit);
-            let mut commands = Vec::with_capacity(found.len());
-            for record in found {
-                let state = self.command_state(&record).await?;
-                let state_edit = state_edit(&self.reader.events(&record.id, 0, 1).await?);
-                commands.push(CommandView { state, state_edit, record, updates: None });
-            }
-            Ok(CommandList { commands, more })
+            self.listed(found, limit).await
         })
+    }
+
+    /// The first `limit` of some operations, as commands.
+    pub(crate) async fn listed(
+        &self,
+        mut found: Vec<OperationRecord>,
+        limit: usize,
+    ) -> Result<CommandList, ControlError> {
+        let more = found.len() > limit;
+        found.truncate(limit);
+        let mut commands = Vec::with_capacity(found.len());
+        for record in found {
+            let state = self.command_state(&record).await?;
+            let state_edit = state_edit(&self.reader.events(&record.id, 0, 1).await?);
+            commands.push(CommandView { state, state_edit, record, updates: None });
+        }
+        Ok(CommandList { commands, more })
     }
 
     /// One command, with the progress of each resource.
@@ -339,7 +348,7 @@ impl Operations {
         Ok(running)
     }
 
-    fn command_query(p: &Principal, asked: &CommandQuery) -> Result<Query, ControlError> {
+    pub(crate) fn command_query(p: &Principal, asked: &CommandQuery) -> Result<Query, ControlError> {
         Ok(Query::maybe(asked.query.as_deref(), &COMMANDS)?.meaning("client", "me", p.actor.as_str()))
     }
 
@@ -379,7 +388,7 @@ impl Operations {
     }
 }
 
-fn passes(p: &Principal, query: &Query, record: &OperationRecord) -> bool {
+pub(crate) fn passes(p: &Principal, query: &Query, record: &OperationRecord) -> bool {
     query.passes(record) && follows(p, record)
 }
 

@@ -6,6 +6,8 @@ pub use commands::{
     CancelSelector, CommandList, CommandQuery, CommandState, CommandView, ResourceUpdate, UpdateState,
 };
 
+pub(crate) use commands::passes;
+
 use crate::access::Authoriser;
 use crate::access::operations::{Intent, access_requests, follows, stacks_of};
 use crate::engine::RunningOperations;

@@ -12,6 +12,8 @@ const FOLDERS: &[(&str, &[&str])] = &[
     ("forma", &["access", "deploy"]),
     ("background", &["access", "deploy", "forma", "formation"]),
     ("inventory", &["access", "deploy", "forma", "formation", "background"]),
+    ("history", &["access", "deploy", "operations", "forma", "formation"]),
+    ("reviews", &["access", "deploy", "forma", "formation"]),
     ("objects", &["access", "deploy", "forma", "formation"]),
 ];
 

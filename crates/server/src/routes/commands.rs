@@ -12,7 +12,7 @@ use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::routing::{get, post};
 use formwork_api as wire;
-use formwork_control::{CancelSelector, CommandQuery, CommandView};
+use formwork_control::{CancelSelector, CommandQuery, CommandView, HistoryFilter, Principal};
 use formwork_model::ProjectId;
 
 const PROJECT: Parameter = Parameter {
@@ -36,6 +36,24 @@ const MAX_RESULTS: Parameter = Parameter {
     doc: "How many at most: 50 if not given, never more than 200; 0 is 200.",
 };
 
+const SINCE: Parameter =
+    Parameter { name: "since", kind: "string", doc: "Only those that began at or after this RFC 3339 time." };
+const UNTIL: Parameter =
+    Parameter { name: "until", kind: "string", doc: "Only those that began before this RFC 3339 time." };
+const STACK: Parameter =
+    Parameter { name: "stack", kind: "string", doc: "Only those on the stack or formation of this name." };
+const RESOURCE: Parameter = Parameter {
+    name: "resource",
+    kind: "string",
+    doc: "Only those that changed this resource: `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.",
+};
+const BEFORE: Parameter = Parameter {
+    name: "before",
+    kind: "string",
+    doc: "For the next page: the id of the last command of this one.",
+};
+const FILTERS: [Parameter; 5] = [SINCE, UNTIL, STACK, RESOURCE, BEFORE];
+
 /// How many commands a list shows, and the most.
 const SHOWN: usize = 50;
 const MOST: usize = 200;
@@ -47,6 +65,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         route(Method::GET, "/commands/status", "listCommands", "List commands, newest first", get(list))
             .query([PROJECT, QUERY, MAX_RESULTS, ID])
+            .query(FILTERS)
             .answers(200, reference("CommandStatuses"))
             .refuses(&[400, 401, 403, 404]),
         route(
@@ -81,21 +100,44 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
         most if most <= MOST => most,
         _ => return Err(ApiFailure::validation(format!("`max_results` must be between 0 and {MOST}"))),
     };
-    let found = app.control.operations().commands(&principal, &asked, most).await?;
-    statuses(&found.commands, found.more)
+    let found = if FILTERS.iter().any(|it| query.text(it.name).is_some()) {
+        app.control.history().commands(&principal, (&asked, &filter(&query)?), most).await?
+    } else {
+        app.control.operations().commands(&principal, &asked, most).await?
+    };
+    statuses(&app, &principal, &found.commands, found.more).await
+}
+
+fn filter(query: &Query) -> Result<HistoryFilter, ApiFailure> {
+    let time = |Parameter { name, .. }| {
+        let parsed =
+            query.text(name).map(|text| serde_json::from_value::<wire::Time>(text.into())).transpose();
+        let invalid =
+            |_| ApiFailure::validation(format!("`{name}` must be a time such as 2026-01-31T09:00:00Z"));
+        parsed.map(|time| time.map(|time| time.0)).map_err(invalid)
+    };
+    Ok(HistoryFilter {
+        since: time(SINCE)?,
+        until: time(UNTIL)?,
+        stack: query.text(STACK.name).map(str::to_owned),
+        resource: query.text(RESOURCE.name).map(str::to_owned),
+        before: query.text(BEFORE.name).map(Into::into),
+    })
 }
 
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
     let command = app.control.operations().command(&principal, &id.into()).await?;
-    statuses(&[command], false)
+    statuses(&app, &principal, &[command], false).await
 }
 
-fn statuses(found: &[CommandView], more: bool) -> Answer {
+async fn statuses(app: &App, principal: &Principal, found: &[CommandView], more: bool) -> Answer {
     let commands = found.iter().map(views::command).collect();
     let mut answer = serde_json::json!(wire::CommandStatuses { commands, more });
     for (at, command) in found.iter().enumerate() {
         let mut details = wire::CommandDetails::default();
         details.state_edit = command.state_edit.map(str::to_owned);
+        let about = app.control.history().provenance(principal, &command.record).await?;
+        details.provenance = about.map(super::history::provenance);
         crate::plan_views::merge(&mut answer["Commands"][at], &details);
     }
     json(StatusCode::OK, &answer)

@@ -99,12 +99,18 @@ pub(super) const TAKE_OVER: Parameter = Parameter {
     doc: "Whether to change stacks that another `source_project` owns.",
 };
 
+const AS_SAVED: Parameter = Parameter {
+    name: "as_saved",
+    kind: "boolean",
+    doc: "With `plan` and `simulate`: show the plan without checking it against the state, so also if it is outdated.",
+};
+
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         Endpoint::new(Method::POST, "/commands", "submitCommand", "Apply or destroy a forma", post(submit))
             .tag("formae")
             .permission("stacks:ApplyStack")
-            .query([UNKNOWN_OUTCOMES, SOURCE_PROJECT, SOURCE_ENVIRONMENT, TAKE_OVER])
+            .query([UNKNOWN_OUTCOMES, SOURCE_PROJECT, SOURCE_ENVIRONMENT, TAKE_OVER, AS_SAVED])
             .body(reference("FormaCommand"))
             .form(command_form::schema())
             .answers(200, reference("FormaAnswer"))
@@ -163,6 +169,10 @@ pub(super) async fn run(app: App, principal: Principal, body: wire::FormaCommand
     match body.command {
         wire::FormaCommandKind::Apply => match (body.forma.is_some(), body.plan.is_some(), &body.query) {
             (true, false, None) => apply(&app, principal, body, decisions, origin).await,
+            (false, true, None) if body.simulate && query.flag(AS_SAVED.name, false)? => {
+                let text = body.plan.unwrap_or_default();
+                answer(None, app.control.formae().show_plan_file(&principal, &text).await?, None)
+            }
             (false, true, None) => apply_plan(&app, principal, body, decisions).await,
             _ => Err(ApiFailure::validation("Apply requires exactly one of `forma` and `plan`")),
         },
@@ -188,17 +198,16 @@ pub(super) fn decisions(query: &Query) -> Result<Decisions, ApiFailure> {
     })
 }
 
-async fn apply(
+pub(super) fn apply_request(
     app: &App,
-    principal: Principal,
+    principal: &Principal,
     body: wire::FormaCommand,
-    decisions: Decisions,
     origin: Origin,
-) -> Answer {
+) -> Result<control::ApplyForma, ApiFailure> {
     let named = body.project_id.map(ProjectId::from);
-    let project = app.control.projects().named(&principal, named.as_ref())?;
+    let project = app.control.projects().named(principal, named.as_ref())?;
     let mode = body.mode.ok_or_else(|| ApiFailure::validation("`mode` is needed: `reconcile` or `patch`"))?;
-    let apply = control::ApplyForma {
+    Ok(control::ApplyForma {
         project_id: named,
         forma: forma(body.forma.unwrap_or_default(), body.places, &project)?,
         mode: match mode {
@@ -213,8 +222,19 @@ async fn apply(
         },
         plan_hash: views::plan_hash(body.plan_hash)?,
         origin,
-    };
-    match (body.simulate, body.plan_out) {
+    })
+}
+
+async fn apply(
+    app: &App,
+    principal: Principal,
+    body: wire::FormaCommand,
+    decisions: Decisions,
+    origin: Origin,
+) -> Answer {
+    let wanted = (body.simulate, body.plan_out);
+    let apply = apply_request(app, &principal, body, origin)?;
+    match wanted {
         (true, true) if !decisions.is_empty() => Err(ApiFailure::validation(
             "A plan file cannot include `unknown_outcomes`: send them with `plan`",
         )),
@@ -350,6 +370,29 @@ async fn apply_plan(
     )
 }
 
+pub(super) fn destroy_request(
+    app: &App,
+    principal: &Principal,
+    body: wire::FormaCommand,
+    origin: Origin,
+) -> Result<control::DestroyForma, ApiFailure> {
+    let named = body.project_id.map(ProjectId::from);
+    let project = app.control.projects().named(principal, named.as_ref())?;
+    let what = match (body.forma, body.query, body.plan) {
+        (Some(json), None, None) => control::DestroySelector::Declared(forma(json, body.places, &project)?),
+        (None, Some(query), None) => control::DestroySelector::Found(query),
+        _ => return Err(ApiFailure::validation("Destroy requires exactly one of `forma` and `query`")),
+    };
+    Ok(control::DestroyForma {
+        project_id: named,
+        what,
+        cascade: body.on_dependents == wire::OnDependents::Cascade,
+        simulate: body.simulate,
+        plan_hash: views::plan_hash(body.plan_hash)?,
+        origin,
+    })
+}
+
 async fn destroy(
     app: &App,
     principal: Principal,
@@ -357,21 +400,7 @@ async fn destroy(
     decisions: Decisions,
     origin: Origin,
 ) -> Answer {
-    let named = body.project_id.map(ProjectId::from);
-    let project = app.control.projects().named(&principal, named.as_ref())?;
-    let what = match (body.forma, body.query, body.plan) {
-        (Some(json), None, None) => control::DestroySelector::Declared(forma(json, body.places, &project)?),
-        (None, Some(query), None) => control::DestroySelector::Found(query),
-        _ => return Err(ApiFailure::validation("Destroy requires exactly one of `forma` and `query`")),
-    };
-    let destroy = control::DestroyForma {
-        project_id: named,
-        what,
-        cascade: body.on_dependents == wire::OnDependents::Cascade,
-        simulate: body.simulate,
-        plan_hash: views::plan_hash(body.plan_hash)?,
-        origin,
-    };
+    let destroy = destroy_request(app, &principal, body, origin)?;
     let control = app.control.clone();
     applied(
         detached(async move { control.formae().destroy_deciding(&principal, &destroy, &decisions).await })
@@ -415,16 +444,24 @@ pub(super) fn applied(applied: control::AppliedForma) -> Answer {
 
 fn answer(command_id: Option<String>, planned: control::PlannedForma, plan_file: Option<String>) -> Answer {
     let status = if command_id.is_some() { StatusCode::ACCEPTED } else { StatusCode::OK };
+    large_answer::of(status, document(command_id, planned, plan_file))
+}
+
+/// A plan that starts nothing, as a `FormaAnswer`.
+pub(super) fn shown(planned: control::PlannedForma) -> Json {
+    document(None, planned, None)
+}
+
+fn document(command_id: Option<String>, planned: control::PlannedForma, plan_file: Option<String>) -> Json {
     let changes_required = planned.changes_anything();
     let drift = planned.drift.clone().into_iter().map(routes::drift::resource).collect();
-    let answer = crate::plan_views::forma(planned, |plan| wire::FormaAnswer {
+    crate::plan_views::forma(planned, |plan| wire::FormaAnswer {
         command_id,
         changes_required,
         plan,
         drift,
         plan_file,
-    });
-    large_answer::of(status, answer)
+    })
 }
 
 pub(super) fn asked(query: &Query) -> control::InventoryQuery {

@@ -126,18 +126,7 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
 async fn remove(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {
     let reading = Reading::in_project(Gate::ApplyForma, app.options.forma_body);
     let body: wire::StateCommand = reading.read(&app, &principal, request).await?;
-    if !(1..=MOST_RESOURCES).contains(&body.resources.len()) {
-        return Err(ApiFailure::validation(format!(
-            "`resources` must name from 1 to {MOST_RESOURCES} resources"
-        )));
-    }
-    let request = control::ForgetResources {
-        project_id: body.project_id.map(ProjectId::from),
-        resources: body.resources,
-        simulate: body.simulate,
-        plan_hash: views::plan_hash(body.plan_hash)?,
-        origin: origin(&query, None)?,
-    };
+    let request = remove_request(body, &query)?;
     let control = app.control.clone();
     applied(detached(async move { control.state().forget_resources(&principal, &request).await }).await?)
 }
@@ -150,16 +139,41 @@ async fn move_resource(
 ) -> Answer {
     let reading = Reading::in_project(Gate::ApplyForma, app.options.forma_body);
     let body: wire::StateMove = reading.read(&app, &principal, request).await?;
-    let request = control::MoveResource {
+    let request = move_request(body, &query)?;
+    let control = app.control.clone();
+    applied(detached(async move { control.state().move_resource(&principal, &request).await }).await?)
+}
+
+pub(super) fn remove_request(
+    body: wire::StateCommand,
+    query: &Query,
+) -> Result<control::ForgetResources, ApiFailure> {
+    if !(1..=MOST_RESOURCES).contains(&body.resources.len()) {
+        return Err(ApiFailure::validation(format!(
+            "`resources` must name from 1 to {MOST_RESOURCES} resources"
+        )));
+    }
+    Ok(control::ForgetResources {
+        project_id: body.project_id.map(ProjectId::from),
+        resources: body.resources,
+        simulate: body.simulate,
+        plan_hash: views::plan_hash(body.plan_hash)?,
+        origin: origin(query, None)?,
+    })
+}
+
+pub(super) fn move_request(
+    body: wire::StateMove,
+    query: &Query,
+) -> Result<control::MoveResource, ApiFailure> {
+    Ok(control::MoveResource {
         project_id: body.project_id.map(ProjectId::from),
         source: body.source,
         destination: body.destination,
         simulate: body.simulate,
         plan_hash: views::plan_hash(body.plan_hash)?,
-        origin: origin(&query, None)?,
-    };
-    let control = app.control.clone();
-    applied(detached(async move { control.state().move_resource(&principal, &request).await }).await?)
+        origin: origin(query, None)?,
+    })
 }
 
 async fn outputs(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {

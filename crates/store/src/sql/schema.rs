@@ -1,7 +1,7 @@
 //! The tables in SQL and their versions.
 
 use super::{SqlTables, SqlTx, decode, params};
-use crate::{HistoryEntry, StoreError};
+use crate::{HistoryEntry, HistoryKey, StoreError};
 use formwork_model::Row;
 use formwork_store_core::backend::{OperationTables as _, RowTables as _, Stored, objects_of};
 
@@ -175,7 +175,9 @@ fn list_operations(tx: &mut dyn SqlTx, format: u32) -> Stored<()> {
             if format < 3 {
                 tables.list_operation(&record)?;
             }
-            tables.insert_history(&record.id, &HistoryEntry::of_stacks(&record))?;
+            let mut entries = HistoryEntry::of_stacks(&record);
+            entries.push(HistoryEntry::mark(HistoryKey::of_unindexed(&record.project)));
+            tables.insert_history(&record.id, &entries)?;
         }
     }
 }

@@ -7,6 +7,7 @@ mod output;
 mod parked;
 mod plan_file;
 mod plan_scope;
+mod rollback;
 mod selection;
 mod state;
 mod template;
@@ -22,6 +23,7 @@ pub(super) use extract::Destination;
 pub(crate) use extract::extract;
 pub(crate) use inventory::{discover, inventory, sync};
 pub(crate) use output::output;
+pub(crate) use rollback::rollback;
 pub(crate) use state::state;
 #[cfg(feature = "terraform")]
 pub(crate) use terraform::import_terraform;
@@ -157,6 +159,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
         route: Route::Commands,
         shown: plan::Options { source: None, all_properties: arguments.all_properties },
         simulate: arguments.only_looks(),
+        submits: arguments.submit,
         plan_out: arguments.plan_out.as_deref(),
         yes: arguments.yes,
         decisions: &arguments.decisions,
@@ -197,6 +200,7 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
         route: Route::Commands,
         shown: plan::Options { source: None, all_properties: arguments.all_properties },
         simulate: arguments.simulate,
+        submits: false,
         plan_out: None,
         yes: arguments.yes,
         decisions: &arguments.decisions,
@@ -208,7 +212,22 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
         // A partly applied plan is outdated, so suggest saving a new one.
         again: Some(format!("{} apply FILE --mode … --plan-out {}", hint::program(), quoted_path(file))),
     };
-    work.run(session, request, Arc::default()).await
+    // With `--detailed-exitcode`, a script asks whether the plan can still be applied.
+    let kept =
+        (arguments.output.plan_format.is_some() && !arguments.detailed_exitcode).then(|| request.clone());
+    match (work.run(session, request, Arc::default()).await, kept) {
+        (Err(CommandError::Refused { error, map }), Some(request))
+            if error.body.code == formwork_model::WireCode::PlanOutdated.as_str() =>
+        {
+            let Ok(shown) =
+                session.client().submit_command_with_query(&request, &[("as_saved", "true")]).await
+            else {
+                return Err(CommandError::Refused { error, map });
+            };
+            work.show_outdated(&request, shown.body.unwrap_or_default(), &error.body)
+        }
+        (outcome, _) => outcome,
+    }
 }
 
 pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Result<Exit, CommandError> {
@@ -258,7 +277,8 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         question: "Destroy these resources?",
         route: Route::Commands,
         shown: plan::Options::default(),
-        simulate: arguments.simulate,
+        simulate: arguments.simulate || arguments.submit,
+        submits: arguments.submit,
         plan_out: None,
         yes: arguments.yes,
         decisions: &arguments.decisions,

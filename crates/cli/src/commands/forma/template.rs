@@ -161,6 +161,7 @@ async fn run_apply(
         route: Route::Formation(change),
         shown: plan::Options { source: None, all_properties: arguments.all_properties },
         simulate: arguments.only_looks(),
+        submits: arguments.submit,
         plan_out: arguments.plan_out.as_deref(),
         yes: arguments.yes,
         decisions: &arguments.decisions,
@@ -190,7 +191,8 @@ pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
             action: Action::Delete(found.id),
         }),
         shown: plan::Options::default(),
-        simulate: arguments.simulate,
+        simulate: arguments.simulate || arguments.submit,
+        submits: arguments.submit,
         plan_out: None,
         yes: arguments.yes,
         decisions: &arguments.decisions,
@@ -354,6 +356,22 @@ impl FormationChange {
         Ok(
             json!({ "command_id": accepted.operation_id, "changes_required": true, "plan": { "changes": [] } }),
         )
+    }
+
+    /// The change as the body of a review, and whether it takes anything over.
+    pub(super) fn proposal(&self) -> (Value, bool) {
+        let body = match &self.action {
+            Action::Delete(id) => json!({ "delete_formation": id }),
+            Action::Deploy(deploy) => {
+                let template = (deploy.body())
+                    .with("project_id", deploy.project_id.as_deref())
+                    .with("formation_id", deploy.existing.as_ref().map(|it| it.id.as_str()));
+                json!({ "template": template.build(), "name": self.name })
+            }
+            // `--plan` excludes `--submit`.
+            Action::ApplySaved(_) => json!({}),
+        };
+        (body, self.take_over)
     }
 
     /// Rejects a plan that would overwrite drift, as the server does for a forma.

@@ -18,7 +18,7 @@ use crate::ui::{error, inventory as shown, plan, plan_report, say};
 use formwork_api::view::{FormaResult, decode};
 use formwork_api::{ErrorDetail, FormaCommand};
 use formwork_client::project::id::Source;
-use formwork_model::{OperationStatus, Severity, SourceMap, WireCode};
+use formwork_model::{ErrorCode, OperationStatus, Severity, SourceMap, WireCode};
 use serde_json::Value;
 use std::io::{IsTerminal as _, Write as _};
 use std::path::Path;
@@ -28,17 +28,18 @@ use std::sync::Arc;
 pub(super) enum Route {
     /// `/commands`, with the request unchanged.
     Commands,
-    /// A path under `/state`. Only the request's `simulate` and `plan_hash` are used.
+    /// `/rollback`, or a path under `/state`. Only the request's `simulate` and `plan_hash` are used.
     State(StateEdit),
     /// The formation routes. Only the request's `simulate`, `plan_out` and `plan_hash` are used.
     Formation(FormationChange),
 }
 
-/// A change to the state alone.
+/// A change that is planned from the state alone.
 #[derive(Clone)]
 pub(super) enum StateEdit {
     Move(formwork_api::StateMove),
     Remove(formwork_api::StateCommand),
+    RollBack(formwork_api::Rollback),
 }
 
 impl StateEdit {
@@ -54,15 +55,31 @@ impl StateEdit {
                 (body.simulate, body.plan_hash) = approval;
                 ("/state/remove", serde_json::json!(body))
             }
+            Self::RollBack(mut body) => {
+                (body.simulate, body.plan_hash) = approval;
+                ("/rollback", serde_json::json!(body))
+            }
+        }
+    }
+
+    /// The edit as the body of a review.
+    fn proposal(&self) -> Value {
+        match self {
+            Self::Move(body) => serde_json::json!({ "state_move": body }),
+            Self::Remove(body) => serde_json::json!({ "state_remove": body }),
+            Self::RollBack(body) => serde_json::json!({ "rollback": body }),
         }
     }
 }
 
 /// The options for planning, confirming and running one request.
+#[expect(clippy::struct_excessive_bools, reason = "flags of a command line")]
 pub(super) struct Work<'a> {
     pub(super) verb: &'static str,
     pub(super) question: &'static str,
     pub(super) simulate: bool,
+    /// Whether the plan is then submitted for review. It implies `simulate`.
+    pub(super) submits: bool,
     /// The file to save the plan to.
     pub(super) plan_out: Option<&'a Path>,
     pub(super) yes: bool,
@@ -102,7 +119,10 @@ impl Work<'_> {
             return self.finish(session, &request, begun).await;
         }
         let mut response = self.submit(session, &request, parked, &drawn).await?;
-        let planned = self.result_of(&mut response)?;
+        let mut planned = self.result_of(&mut response)?;
+        if self.submits {
+            planned.plan.warnings.retain(|it| it.precise_code() != Some(ErrorCode::NeedsApproval.as_str()));
+        }
         check_only_is_supported(&request, &planned)?;
         let changed = self.show(&request, &planned, &drawn)?;
         if !selection::is_forced(&request, &planned)
@@ -131,6 +151,10 @@ impl Work<'_> {
                 hint::program()
             ));
         }
+        if self.submits && changed && refused.is_none() {
+            Box::pin(self.request_review(session, (request, parked), &planned, &drawn)).await?;
+            return Ok(Exit::Changes);
+        }
         if self.simulate {
             if self.is_machine() {
                 print(&response, self.output.output_schema)?;
@@ -156,6 +180,51 @@ impl Work<'_> {
         drop((planned.plan.changes, response));
         let begun = self.submit(session, &request, parked, &drawn).await?;
         self.finish(session, &request, begun).await
+    }
+
+    /// Submits the plan that was just shown.
+    async fn request_review(
+        &self,
+        session: &Session,
+        (mut request, parked): (FormaCommand, Option<&Parked>),
+        planned: &FormaResult,
+        drawn: &Arc<SourceMap>,
+    ) -> Result<(), CommandError> {
+        let (mut body, take_over) = match &self.route {
+            Route::Formation(change) => {
+                change.reject_drift(planned)?;
+                change.proposal()
+            }
+            Route::State(edit) => (edit.proposal(), self.take_over),
+            Route::Commands => {
+                if let Some(parked) = parked {
+                    let read = parked.put_back(request.forma.get_or_insert_default());
+                    read.map_err(|source| CommandError::Read { path: std::env::temp_dir(), source })?;
+                }
+                (serde_json::json!({ "command": request }), self.take_over)
+            }
+        };
+        body["plan_hash"] = planned.plan.plan_hash.clone().into();
+        let mut query = Vec::from_iter(take_over.then_some(("take_over", "true")));
+        query.extend(self.source.project.as_deref().map(|project| ("source_project", project)));
+        crate::commands::review::submit(session, &body, &session.in_environment(&query), (self.output, drawn))
+            .await
+    }
+
+    /// Prints a saved plan that can no longer be applied, with the reason.
+    pub(super) fn show_outdated(
+        &self,
+        request: &FormaCommand,
+        mut response: Value,
+        reason: &ErrorDetail,
+    ) -> Result<Exit, CommandError> {
+        response["plan"]["refusals"] = serde_json::json!([reason]);
+        self.show(request, &decode(&response)?, &Arc::default())?;
+        if self.is_machine() {
+            print(&response, self.output.output_schema)?;
+        }
+        crate::ui::notice::warn(&format!("this plan is outdated, and cannot be applied: {}", reason.message));
+        Ok(Exit::Done)
     }
 
     /// Plans and starts with one request, so that each object is read once, and shows the plan that was started.
@@ -220,6 +289,11 @@ impl Work<'_> {
             None => plan::print(&planned.plan, self.shown),
         };
         shown::print_drift(&planned.drift);
+        if self.simulate && self.verb == "rollback" && !request.force && !planned.drift.is_empty() {
+            say(format_args!(
+                "rollback: would fail with exit code 3 because of drift: pass `--force` to overwrite it"
+            ));
+        }
         if self.simulate && self.verb == "apply" && selection::is_stopped_by_drift(request, planned) {
             let labels: Vec<&str> = planned.drift.iter().map(|it| it.logical_id.as_str()).collect();
             say(format_args!(

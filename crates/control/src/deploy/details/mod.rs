@@ -111,7 +111,7 @@ fn moved_from(step: &Step) -> BTreeMap<&'static str, String> {
 }
 
 /// The settings of a resource that a step changes.
-fn settings(
+pub(super) fn settings(
     conventions: &dyn StackConventions,
     (plan, step): (&Plan, &Step),
     row: Option<&Row>,

@@ -29,7 +29,7 @@ pub struct PropertyChange {
 
 impl PropertyChange {
     /// The change from one plain value to another; `None` if they are the same.
-    pub(super) fn between(name: &str, before: Option<Json>, after: Option<Json>) -> Option<Self> {
+    pub(crate) fn between(name: &str, before: Option<Json>, after: Option<Json>) -> Option<Self> {
         let is_same = match (&before, &after) {
             (Some(before), Some(after)) => same(before, after),
             (before, after) => before == after,

@@ -71,6 +71,8 @@ pub(crate) struct PreparedPlan {
     pub(crate) state_edit: Option<StateEdit>,
     /// Where its targets lead.
     pub(crate) places: Places,
+    /// The facts about its source that the history keeps.
+    pub(crate) notes: super::history::Notes,
     _checked: (),
 }
 
@@ -113,6 +115,7 @@ impl Deployer {
             partial_texts: Vec::new(),
             state_edit: None,
             places: Places::default(),
+            notes: super::history::Notes::default(),
             _checked: (),
         };
         // The place comes first: at the wrong one, the facts of the other laws describe other objects.

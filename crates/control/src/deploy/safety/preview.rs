@@ -64,6 +64,7 @@ impl Deployer {
             }
         }
         forecast.refusals.extend(super::place::unverified_calls(prepared));
+        forecast.warnings.extend(self.approval_warning(p, &prepared.plan).await?);
         Ok(forecast)
     }
 

@@ -10,7 +10,8 @@ use formwork_store_core::backend::{LeaseTables as _, Stored};
 use serde_json::json;
 
 /// The tables that hold users' values and no sealed ones. Text in them that looks sealed is data, and must stay.
-const NEVER_SEALED: [&str; 7] = ["audit", "blobs", "events", "journal", "operations", "plans", "rows"];
+const NEVER_SEALED: [&str; 8] =
+    ["audit", "blobs", "events", "history", "journal", "operations", "plans", "rows"];
 
 /// How a sealed value begins. Its key's id and a dot follow, and then base64url.
 const SEALED: &str = "v1.";

@@ -64,7 +64,8 @@ pub(crate) async fn import_terraform(
     if let Some(root) = root.as_mut().filter(|_| main.symlink_metadata().is_err()) {
         Box::pin(root.install(arguments, &input, &mut providers)).await?;
     }
-    let session = Session::connect(global, Need::Write).await?;
+    let mut session = Session::connect(global, Need::Write).await?;
+    session.report_source(global, None);
     let import = Import { session: &session, arguments, main, input, providers, root };
     let outcome = Box::pin(import.run()).await;
     session.leave().await;
@@ -214,6 +215,7 @@ impl Import<'_> {
             plan_format: None,
         };
         Ok(Work {
+            submits: false,
             verb: VERB,
             question: "Adopt these objects?",
             route: Route::Commands,

@@ -1,0 +1,146 @@
+//! The circumstances of operations, the origin of properties, and rollbacks.
+
+#![allow(unused_qualifications, reason = "the schema derive names types by their full paths")]
+
+use crate::{OnDependents, ResourceDrift, Time};
+use formwork_model::Json;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use utoipa::ToSchema;
+
+/// The request header in which a client reports where a change comes from. Its value is a query string with any of
+/// `host`, `account`, `commit`, `dirty`, `file` and `message`.
+pub const SOURCE_HEADER: &str = "formwork-source";
+
+/// The most characters of each value in [`SOURCE_HEADER`]. A server cuts longer ones.
+pub const MAX_SOURCE_TEXT: usize = 500;
+
+/// Who started an operation, from where, and why. The client reports `host`, `commit`, `dirty`, `file` and `message`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Provenance {
+    /// The user who owns the credential. For a data directory's own token, the account on the client's machine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub person: Option<String>,
+    /// The client's machine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
+    /// The git commit of the source.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub commit: Option<String>,
+    /// Whether the working tree differed from that commit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dirty: Option<bool>,
+    /// The forma or the template.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file: Option<String>,
+    /// The user's description of the change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
+    /// The variables. Secrets read `{"no_echo": true}`. Empty unless the caller may see the plan.
+    #[serde(default)]
+    #[schema(value_type = Object)]
+    pub variables: BTreeMap<String, Json>,
+    /// The review that it applies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub review_id: Option<String>,
+    /// The person who approved that review.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub approved_by: Option<String>,
+    /// The operation that it rolls back to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollback_to: Option<String>,
+    /// The number of planned changes of resources, by action.
+    #[serde(default)]
+    pub changes: BTreeMap<String, u64>,
+}
+
+/// The origin of each property of a resource.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Blame {
+    /// `STACK/TYPE/LABEL`.
+    pub address: String,
+    /// The applied properties. The members of objects are listed singly, down to three levels.
+    #[serde(default)]
+    pub properties: Vec<BlamedProperty>,
+    /// The operations that they name, newest first.
+    #[serde(default)]
+    pub operations: Vec<BlamedOperation>,
+    /// The drift since; absent if there is none, or the caller may not plan the stack.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drift: Option<ResourceDrift>,
+    /// Whether the object was read for this request. If not, `drift` is that of the last sync.
+    #[serde(default)]
+    pub live: bool,
+}
+
+/// One applied property. Secrets read `{"no_echo": true}`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct BlamedProperty {
+    /// Its path.
+    pub path: String,
+    /// Its value.
+    #[schema(value_type = Value)]
+    pub value: Json,
+    /// The operation that set it; absent if that was pruned, or the caller may not see it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operation_id: Option<String>,
+    /// The value that it replaced; absent if there was none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Value)]
+    pub before: Option<Json>,
+    /// Whether that value was drift.
+    #[serde(default)]
+    pub reverted_drift: bool,
+    /// The file that declared it then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file: Option<String>,
+    /// The line in that file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub line: Option<u32>,
+}
+
+/// An operation that set a property.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct BlamedOperation {
+    /// Its id.
+    pub id: String,
+    /// The credential that started it.
+    pub actor: String,
+    /// When it began.
+    pub started_at: Time,
+    /// Its circumstances; absent for an operation of an older release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub provenance: Option<Provenance>,
+}
+
+/// A request to return a stack's resources to their declarations after an earlier operation.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Rollback {
+    /// The project; the default one if not given.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub project_id: Option<String>,
+    /// The stack's label.
+    pub stack: String,
+    /// The id of an operation on that stack.
+    pub to: String,
+    /// The resources to leave as they are now.
+    #[serde(default)]
+    pub exclude: Vec<String>,
+    /// Whether to overwrite drift.
+    #[serde(default)]
+    pub force: bool,
+    /// How dependents in other stacks are handled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub on_dependents: Option<OnDependents>,
+    /// Whether to only plan.
+    #[serde(default)]
+    pub simulate: bool,
+    /// The approved plan. Any other is rejected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plan_hash: Option<String>,
+}

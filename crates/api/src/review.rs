@@ -1,0 +1,128 @@
+//! Reviews, and the stacks that require them.
+
+#![allow(unused_qualifications, reason = "the schema derive names types by their full paths")]
+
+use crate::{FormaCommand, PlanFormation, Rollback, StateCommand, StateMove, Time};
+use formwork_model::Json;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use utoipa::ToSchema;
+
+/// A request for a review. It has exactly one change; the `simulate` and `plan_hash` in that are ignored.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct SubmitReview {
+    /// The apply of a forma, or a destroy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub command: Option<FormaCommand>,
+    /// A move in the state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state_move: Option<StateMove>,
+    /// A removal from the state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state_remove: Option<StateCommand>,
+    /// A rollback.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollback: Option<Rollback>,
+    /// The deploy of a template.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub template: Option<PlanFormation>,
+    /// With `template`: the name of a new formation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// The id of a formation to delete.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delete_formation: Option<String>,
+    /// The requirement to lift. With `allow_self`, it stays and allows self-approval.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lift: Option<ApprovalRequirement>,
+    /// The plan that the submitter saw. Any other is rejected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plan_hash: Option<String>,
+}
+
+/// A plan that is kept on the server for approval.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Review {
+    /// Its id.
+    pub id: String,
+    /// Its project.
+    pub project_id: String,
+    /// `pending`, `approved`, `rejected`, `applied` or `outdated`.
+    pub status: String,
+    /// Why it is outdated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+    /// `apply`, `destroy`, `state mv`, `state rm`, `rollback` or `review lift`.
+    pub command: String,
+    /// The one plan that an approval covers.
+    pub plan_hash: String,
+    /// The stacks and formations that it affects, by name.
+    #[serde(default)]
+    pub stacks: Vec<String>,
+    /// The number of changes of resources, by action.
+    #[serde(default)]
+    pub changes: BTreeMap<String, u64>,
+    /// The name of the submitting credential's owner.
+    pub submitted_by: String,
+    /// When it was submitted.
+    pub submitted_at: Time,
+    /// The git commit that the submitter's client reported.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub commit: Option<String>,
+    /// Whether its working tree differed from that commit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dirty: Option<bool>,
+    /// The submitter's description of the change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
+    /// Who approved or rejected it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub decided_by: Option<String>,
+    /// When.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub decided_at: Option<Time>,
+    /// Their comment.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub comment: Option<String>,
+    /// The operation that applied it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operation_id: Option<String>,
+    /// Why the caller may not approve it, if it is pending.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cannot_approve: Option<String>,
+    /// Its page in the console, if the server knows its public address.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub url: Option<String>,
+    /// The plan as a `FormaAnswer`, as it was at submission; absent in lists.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Value)]
+    pub answer: Option<Json>,
+}
+
+/// The approval or rejection of a review.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct DecideReview {
+    /// A comment of up to 2,000 characters.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub comment: Option<String>,
+    /// To approve: the plan that the approver saw. Any other is rejected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plan_hash: Option<String>,
+}
+
+/// A stack or formation that only an approved review can change.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct ApprovalRequirement {
+    /// The project; the default one if not given.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub project_id: Option<String>,
+    /// Its name.
+    pub stack: String,
+    /// Whether the owner of the submitting credential may approve.
+    #[serde(default)]
+    pub allow_self: bool,
+}

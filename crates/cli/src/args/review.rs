@@ -1,0 +1,99 @@
+//! Arguments of `review`.
+
+use super::{FormaDecisions, FormaOutput, StateScope};
+use clap::{Args, Subcommand};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Review {
+    /// List reviews, newest first
+    List {
+        /// Only those with this status
+        #[arg(long, value_parser = ["pending", "approved", "rejected", "applied", "outdated"])]
+        status: Option<String>,
+        #[command(flatten)]
+        page: super::Page,
+        #[command(flatten)]
+        scope: StateScope,
+    },
+    /// Show a review with its plan
+    Show {
+        #[command(flatten)]
+        review: ReviewId,
+        /// Show long values in full, and the properties of more than 50 new resources
+        #[arg(long)]
+        all_properties: bool,
+    },
+    /// Approve a review; this needs a person's login
+    Approve(Verdict),
+    /// Reject a review, or withdraw your own
+    Reject(Verdict),
+    /// Apply exactly the plan of an approved review
+    Apply {
+        #[command(flatten)]
+        review: ReviewId,
+        #[command(flatten)]
+        decisions: FormaDecisions,
+    },
+    /// Make a stack or formation require approval; without a name, list those that do
+    Require {
+        /// The stack or formation
+        #[arg(value_name = "NAME")]
+        stack: Option<String>,
+        /// Let the person who submitted a review approve it
+        #[arg(long, requires = "stack")]
+        allow_self: bool,
+        #[command(flatten)]
+        scope: StateScope,
+    },
+    /// Submit a review that lifts a requirement
+    Lift {
+        /// The stack or formation
+        #[arg(value_name = "NAME")]
+        stack: String,
+        /// Keep the requirement, and only allow self-approval
+        #[arg(long)]
+        allow_self: bool,
+        /// The reason, for reviewers
+        #[arg(long, short, value_name = "TEXT", value_parser = super::lock_timeout::parse_message)]
+        message: Option<String>,
+        #[command(flatten)]
+        scope: StateScope,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ReviewId {
+    /// The review's id
+    #[arg(value_name = "REVIEW_ID")]
+    pub(crate) id: String,
+    #[command(flatten)]
+    pub(crate) output: FormaOutput,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Verdict {
+    #[command(flatten)]
+    pub(crate) review: ReviewId,
+    /// A comment for the submitter
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) comment: Option<String>,
+}
+
+impl Review {
+    pub(crate) fn output(&self) -> &FormaOutput {
+        match self {
+            Self::List { scope, .. } | Self::Require { scope, .. } | Self::Lift { scope, .. } => {
+                &scope.output
+            }
+            Self::Show { review, .. }
+            | Self::Apply { review, .. }
+            | Self::Approve(Verdict { review, .. })
+            | Self::Reject(Verdict { review, .. }) => &review.output,
+        }
+    }
+
+    /// Whether the command changes nothing.
+    pub(crate) fn only_reads(&self) -> bool {
+        matches!(self, Self::List { .. } | Self::Show { .. } | Self::Require { stack: None, .. })
+    }
+}

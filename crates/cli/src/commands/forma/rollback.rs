@@ -1,0 +1,40 @@
+//! `rollback`.
+
+use super::work::{Route, StateEdit, Work};
+use crate::args::{Layout, Rollback};
+use crate::error::CommandError;
+use crate::exit::Exit;
+use crate::session::Session;
+use crate::ui::plan;
+use formwork_api::{FormaCommand, FormaCommandKind};
+use formwork_client::forma::request;
+use formwork_client::project::id::Source;
+use std::sync::Arc;
+
+pub(crate) async fn rollback(session: &Session, arguments: &Rollback) -> Result<Exit, CommandError> {
+    let Rollback { approval, scope, .. } = arguments;
+    let mut body = formwork_api::Rollback::default();
+    (body.stack, body.to, body.force) = (arguments.stack.clone(), arguments.to.clone(), arguments.force);
+    (body.project_id, body.exclude) = (scope.project_id.clone(), arguments.exclude.clone());
+    body.on_dependents = Some(arguments.on_dependents.into());
+    let work = Work {
+        verb: "rollback",
+        question: "Apply this plan?",
+        route: Route::State(StateEdit::RollBack(body)),
+        shown: plan::Options::default(),
+        simulate: approval.simulate || approval.submit,
+        submits: approval.submit,
+        plan_out: None,
+        yes: approval.yes,
+        decisions: &arguments.decisions,
+        output: &scope.output,
+        layout: Layout::Summary,
+        source: Source::of_working_directory()?,
+        take_over: approval.take_over,
+        confirm: None,
+        again: None,
+    };
+    let request = FormaCommand { force: arguments.force, ..request(FormaCommandKind::Apply, None) };
+    let exit = work.run(session, request, Arc::default()).await?;
+    Ok(if exit == Exit::Changes { Exit::Done } else { exit })
+}

@@ -1,0 +1,113 @@
+//! `history` and `blame`, and the source that other commands report for them.
+
+use super::answer::{print_decoded, print_output, send_request};
+use super::command::{as_typed, fetch, fetch_details, search, single_command};
+use crate::args::{Blame, Command, Global, History, Layout, Review, Static};
+use crate::error::CommandError;
+use crate::exit::Exit;
+use crate::session::Session;
+use crate::ui::{command as shown, history as ui, json, notice, plan};
+use formwork_api::view::{FormaResult, decode};
+use formwork_api::{Client, CommandDetails, HttpMethod, Provenance};
+use formwork_model::WireCode;
+use serde_json::Value;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+/// Makes a command that starts an operation, or saves a plan, report its source.
+pub(super) fn report_source(session: &mut Session, global: &Global, command: &Command) {
+    let Command::Static(command) = command else { return };
+    let file = match command {
+        Static::Apply(it) if !it.simulate || it.submit || it.plan_out.is_some() => it.forma.file.as_deref(),
+        Static::Destroy(it) if !it.simulate => it.forma.file.as_deref(),
+        Static::State(it) if !it.only_reads() => None,
+        Static::PlanFormation(it) if it.save => it.template.file().map(PathBuf::as_path),
+        Static::CreateFormation(it) => it.template.file().map(PathBuf::as_path),
+        Static::UpdateFormation(it) => it.template.file().map(PathBuf::as_path),
+        Static::Rollback(_)
+        | Static::DeleteFormation(_)
+        | Static::ApplyPlan(_)
+        | Static::Review(Review::Apply { .. } | Review::Lift { .. }) => None,
+        _ => return,
+    };
+    session.report_source(global, file);
+}
+
+pub(super) async fn run(session: &Session, arguments: &History) -> Result<Exit, CommandError> {
+    if let Some(id) = arguments.id() {
+        return show(session, arguments, id).await;
+    }
+    let [since, until] = [arguments.since, arguments.until].map(|time| time.map(|time| time.to_string()));
+    let filters = [
+        ("stack", arguments.stack()),
+        ("resource", arguments.resource.as_deref()),
+        ("since", since.as_deref()),
+        ("until", until.as_deref()),
+        ("before", arguments.before.as_deref()),
+    ];
+    let filters: Vec<_> = filters.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+    let list = &arguments.list;
+    let mut found = match (search(session, list, &filters).await, filters.as_slice()) {
+        // An older agent finds a stack only by a query.
+        (Err(CommandError::Refused { error, .. }), [("stack", name)])
+            if error.body.known_meta().unknown_fields.is_some() =>
+        {
+            let term = format!("stack:\"{}\"", name.replace('\\', r"\\").replace('"', "\\\""));
+            let query = list.query.iter().cloned().chain([term]).collect::<Vec<_>>().join(" ");
+            search(session, &crate::args::CommandList { query: Some(query), ..list.clone() }, &[]).await?
+        }
+        (found, _) => found?,
+    };
+    if list.output_layout == Layout::Detailed {
+        fetch_details(session, &mut found).await?;
+    }
+    let (commands, about) = (as_typed(&found)?, provenances(&found)?);
+    print_output(&list.output, &found, || match list.output_layout {
+        Layout::Detailed => shown::print_all(&commands, Layout::Detailed),
+        Layout::Summary => json::print_text(&ui::list(&commands, &about)),
+    })?;
+    Ok(Exit::Done)
+}
+
+/// The circumstances of each command of a list.
+fn provenances(found: &Value) -> Result<Vec<Provenance>, CommandError> {
+    let commands = found["Commands"].as_array().into_iter().flatten();
+    commands.map(|it| Ok(decode::<CommandDetails>(it)?.provenance.unwrap_or_default())).collect()
+}
+
+/// Prints an operation with the plan that it applied.
+async fn show(session: &Session, arguments: &History, id: &str) -> Result<Exit, CommandError> {
+    let mut found = fetch(session, id).await?;
+    let path = format!("/commands/{}/plan", Client::segment(id));
+    let answer = match send_request(session, HttpMethod::Get, &path, &[], None, &Arc::default()).await {
+        Err(CommandError::Refused { error, .. }) if error.body.code == WireCode::Forbidden.as_str() => {
+            notice::warn("the plan is not shown: that needs the permission to plan its stacks");
+            None
+        }
+        answer => Some(answer?),
+    };
+    let planned = answer.as_ref().map(decode::<FormaResult>).transpose()?;
+    let (command, about) = (single_command(&found)?, provenances(&found)?.pop().unwrap_or_default());
+    if let Some(mut answer) = answer {
+        found["Commands"][0]["Plan"] = answer["plan"].take();
+    }
+    print_output(&arguments.list.output, &found, || {
+        json::print_text(&ui::heading(&command, &about))?;
+        if let Some(planned) = &planned {
+            json::print_text("\n")?;
+            let options = plan::Options { source: None, all_properties: arguments.all_properties };
+            crate::ui::plan_report::print(planned, options, crate::args::PlanFormat::Text)?;
+        }
+        json::print_text(&ui::unfinished(&command))
+    })?;
+    Ok(Exit::Done)
+}
+
+pub(super) async fn blame(session: &Session, arguments: &Blame) -> Result<Exit, CommandError> {
+    let mut query = vec![("address", arguments.resource.as_str())];
+    query.extend((!arguments.no_refresh).then_some(("live", "true")));
+    query.extend(arguments.scope.project_id.as_deref().map(|id| ("project_id", id)));
+    let found = send_request(session, HttpMethod::Get, "/blame", &query, None, &Arc::default()).await?;
+    print_decoded(&arguments.scope.output, &found, |blame| json::print_text(&ui::blame(&blame)))?;
+    Ok(Exit::Done)
+}

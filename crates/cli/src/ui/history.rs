@@ -1,0 +1,177 @@
+//! Operations with their circumstances, and the origin of properties, as text.
+
+use super::{literal, table, text};
+use formwork_api::{Blame, BlamedProperty, CommandStatus, CommandStatuses, DriftStatus, Provenance};
+use formwork_diagnostics::clean;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+
+/// The most columns of a value, and of a message in a list.
+const VALUE_WIDTH: usize = 100;
+const MESSAGE_WIDTH: usize = 50;
+
+/// A table of commands. `about` has the circumstances of each.
+pub(crate) fn list(found: &CommandStatuses, about: &[Provenance]) -> String {
+    let columns = ["Id", "Command", "State", "Stacks", "Started", "By", "Changes", "Commit", "Message"];
+    let row = |(it, about): (&CommandStatus, &Provenance)| {
+        [
+            it.command_id.clone(),
+            command(it, about).to_owned(),
+            it.state.clone(),
+            it.stacks.join(", "),
+            it.start_ts.to_string(),
+            about.person.clone().unwrap_or_else(|| it.subject.clone()),
+            counts(&about.changes),
+            commit(about.commit.as_deref(), about.dirty),
+            text::fitted(about.message.as_deref().unwrap_or_default(), MESSAGE_WIDTH),
+        ]
+    };
+    let mut shown = table::of(columns, found.commands.iter().zip(about).map(row), "no commands");
+    if let Some(last) = found.commands.last().filter(|_| found.more) {
+        let _ = writeln!(shown, "there are more: add `--before {}`", clean(&last.command_id));
+    }
+    shown
+}
+
+fn command<'a>(command: &'a CommandStatus, about: &Provenance) -> &'a str {
+    if about.rollback_to.is_some() { "rollback" } else { &command.command }
+}
+
+/// The numbers of changes, each after its symbol in a plan.
+pub(super) fn counts(changes: &BTreeMap<String, u64>) -> String {
+    let symbols = [("create", "+"), ("adopt", "«"), ("update", "~"), ("replace", "±"), ("rename", ">")];
+    let mut parts: Vec<String> = symbols
+        .iter()
+        .filter_map(|(action, symbol)| Some(format!("{symbol}{}", changes.get(*action)?)))
+        .collect();
+    let gone: u64 = ["delete", "forget"].iter().filter_map(|action| changes.get(*action)).sum();
+    parts.extend((gone > 0).then(|| format!("-{gone}")));
+    parts.join(" ")
+}
+
+/// The start of a commit's hash, as `git describe --dirty` marks it.
+pub(super) fn commit(hash: Option<&str>, dirty: Option<bool>) -> String {
+    let suffix = if dirty == Some(true) { "-dirty" } else { "" };
+    hash.map(|hash| hash.chars().take(8).chain(suffix.chars()).collect()).unwrap_or_default()
+}
+
+/// Lines of names and values. Those without a value are left out.
+pub(super) fn fields(fields: &[(&str, Option<String>)]) -> String {
+    let line =
+        |(name, value): &(&str, Option<String>)| Some(format!("{name:<9}  {}\n", clean(value.as_ref()?)));
+    fields.iter().filter_map(line).collect()
+}
+
+/// A full commit hash, and whether the tree differed from it.
+pub(super) fn full_commit(hash: Option<&str>, dirty: Option<bool>) -> Option<String> {
+    Some(format!("{}{}", hash?, if dirty == Some(true) { ", with uncommitted changes" } else { "" }))
+}
+
+/// The facts about one operation.
+pub(crate) fn heading(it: &CommandStatus, about: &Provenance) -> String {
+    let person =
+        about.person.as_ref().map_or_else(|| it.subject.clone(), |name| format!("{name} ({})", it.subject));
+    let variable = |(name, given): (&String, &Value)| format!("{name} = {}", value(given));
+    let variables: Vec<String> = about.variables.iter().map(variable).collect();
+    let review = about.review_id.as_ref().zip(about.approved_by.as_ref());
+    fields(&[
+        ("operation", Some(format!("{}  {}, {}", it.command_id, command(it, about), it.state))),
+        ("back to", about.rollback_to.clone()),
+        ("message", about.message.clone()),
+        ("by", Some(person)),
+        ("host", about.host.clone()),
+        ("review", review.map(|(id, person)| format!("{id}, approved by {person}"))),
+        ("commit", full_commit(about.commit.as_deref(), about.dirty)),
+        ("file", about.file.clone()),
+        ("variables", (!variables.is_empty()).then(|| variables.join(", "))),
+        ("began", Some(it.start_ts.to_string())),
+        ("ended", it.end_ts.map(|end| end.to_string())),
+        ("error", it.error.as_ref().map(|error| format!("{}: {}", error.code, error.message))),
+    ])
+}
+
+/// The changes of an operation that did not take effect as planned; empty if there are none.
+pub(crate) fn unfinished(command: &CommandStatus) -> String {
+    let updates = command.resource_updates.iter().flatten();
+    let rows: Vec<_> = (updates.filter(|it| it.state != "Success" || it.state_message.is_some()))
+        .map(|it| {
+            let reason = it.error_message.clone().or_else(|| it.state_message.clone()).unwrap_or_default();
+            [it.operation.clone(), it.resource_label.clone(), it.stack_name.clone(), it.state.clone(), reason]
+        })
+        .collect();
+    if rows.is_empty() {
+        return String::new();
+    }
+    format!("\nNot applied:\n{}", table::of(["Operation", "Label", "Stack", "State", "Reason"], rows, ""))
+}
+
+fn value(value: &Value) -> String {
+    text::fitted(&literal::inline(&literal::with_secrets(value)), VALUE_WIDTH)
+}
+
+/// Each property of a resource with its origin and its drift.
+pub(crate) fn blame(blame: &Blame) -> String {
+    let mut shown = format!("{}\n", clean(&blame.address));
+    let mut drift: Vec<_> = blame.drift.iter().flat_map(|it| &it.changes).collect();
+    let drifted = |change: &formwork_api::DriftChange| {
+        let is = change.is.as_ref().map_or_else(|| "not set".to_owned(), value);
+        format!("  drift   {} is now {is}\n", clean(&change.path))
+    };
+    for property in &blame.properties {
+        let _ = writeln!(shown, "\n{} = {}", clean(&property.path), value(&property.value));
+        shown += &origin(blame, property);
+        let is_within = |path: &str| {
+            path.strip_prefix(&property.path).is_some_and(|it| it.is_empty() || it.starts_with(['.', '[']))
+        };
+        shown.extend(drift.extract_if(.., |change| is_within(&change.path)).map(drifted));
+    }
+    if !drift.is_empty() {
+        shown += "\nOther properties\n";
+        shown.extend(drift.into_iter().map(drifted));
+    }
+    match &blame.drift {
+        Some(drift) if drift.status == DriftStatus::Gone => {
+            shown += "\nThe object was deleted outside Formwork.\n"
+        }
+        Some(drift) if drift.changes.is_empty() => {
+            let _ =
+                writeln!(shown, "\nDrift is unknown: {}", clean(drift.reason.as_deref().unwrap_or_default()));
+        }
+        _ if !blame.live => {
+            shown += "\nThe object was not read, so it may have drifted since the last sync.\n"
+        }
+        _ => {}
+    }
+    shown
+}
+
+fn origin(blame: &Blame, property: &BlamedProperty) -> String {
+    let Some(operation) = blame.operations.iter().find(|it| Some(&it.id) == property.operation_id.as_ref())
+    else {
+        return "  set by  an operation that was pruned, or that you may not see\n".to_owned();
+    };
+    let about = operation.provenance.clone().unwrap_or_default();
+    let parts = [
+        operation.id.clone(),
+        operation.started_at.to_string(),
+        about.person.unwrap_or_else(|| operation.actor.clone()),
+        commit(about.commit.as_deref(), about.dirty),
+        property
+            .file
+            .as_ref()
+            .zip(property.line)
+            .map(|(file, line)| format!("{file}:{line}"))
+            .unwrap_or_default(),
+        about.rollback_to.map(|id| format!("rollback to {id}")).unwrap_or_default(),
+        about.message.map(|it| literal::quoted(&text::fitted(&it, MESSAGE_WIDTH))).unwrap_or_default(),
+    ];
+    let parts: Vec<String> = parts.into_iter().filter(|part| !part.is_empty()).collect();
+    let mut shown = format!("  set by  {}\n", clean(&parts.join("  ")));
+    if property.before.is_some() || property.reverted_drift {
+        let before = property.before.as_ref().map_or_else(|| "not set".to_owned(), value);
+        let _ =
+            writeln!(shown, "  before  {before}{}", if property.reverted_drift { " (drift)" } else { "" });
+    }
+    shown
+}

@@ -1,0 +1,45 @@
+//! Reviews, as text.
+
+use super::history::{commit, counts, fields, full_commit};
+use super::{table, text};
+use formwork_api::{Page, Review};
+
+/// The most columns of a message in a list.
+const MESSAGE_WIDTH: usize = 50;
+
+pub(crate) fn list(page: Page<Review>) -> String {
+    let columns = ["Id", "Status", "Command", "Stacks", "Changes", "Submitted", "By", "Commit", "Message"];
+    let next = page.offset + page.data.len() as u64;
+    let row = |it: Review| {
+        [
+            it.id,
+            it.status,
+            it.command,
+            it.stacks.join(", "),
+            counts(&it.changes),
+            it.submitted_at.to_string(),
+            it.submitted_by,
+            commit(it.commit.as_deref(), it.dirty),
+            text::fitted(&it.message.unwrap_or_default(), MESSAGE_WIDTH),
+        ]
+    };
+    let more =
+        if next < page.total { format!("there are more: add `--offset {next}`\n") } else { String::new() };
+    table::of(columns, page.data.into_iter().map(row), "no reviews") + &more
+}
+
+/// The facts about one review.
+pub(crate) fn heading(it: &Review) -> String {
+    let decision = it.decided_by.as_ref().zip(it.decided_at).map(|(person, at)| format!("{at} by {person}"));
+    fields(&[
+        ("review", Some(format!("{}  {}, {}", it.id, it.command, it.status))),
+        ("reason", it.reason.clone()),
+        ("message", it.message.clone()),
+        ("stacks", (!it.stacks.is_empty()).then(|| it.stacks.join(", "))),
+        ("submitted", Some(format!("{} by {}", it.submitted_at, it.submitted_by))),
+        ("commit", full_commit(it.commit.as_deref(), it.dirty)),
+        (if it.status == "rejected" { "rejected" } else { "approved" }, decision),
+        ("comment", it.comment.clone()),
+        ("operation", it.operation_id.clone()),
+    ])
+}

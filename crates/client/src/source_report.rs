@@ -1,0 +1,51 @@
+//! Where a change comes from, for the history: the machine, the account and the git commit.
+
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+/// The values of the header [`SOURCE_HEADER`](formwork_api::SOURCE_HEADER). `file` is the forma or the template; without
+/// one, the commit is that of the working directory.
+pub fn collect(file: Option<&Path>, message: Option<&str>) -> Vec<(&'static str, String)> {
+    let mut values = vec![("host", rustix::system::uname().nodename().to_string_lossy().into_owned())];
+    let account = ["USER", "LOGNAME"].into_iter().find_map(|name| std::env::var(name).ok());
+    values
+        .push(("account", account.unwrap_or_else(|| format!("uid {}", rustix::process::getuid().as_raw()))));
+    let directory = file.and_then(Path::parent).filter(|it| !it.as_os_str().is_empty());
+    if let Some((commit, is_dirty)) =
+        git_status(directory.unwrap_or(Path::new("."))).as_deref().and_then(commit_of)
+    {
+        values.extend([("commit", commit.to_owned()), ("dirty", is_dirty.to_string())]);
+    }
+    values.extend(file.map(|file| ("file", file.display().to_string())));
+    values.extend(message.map(|message| ("message", message.to_owned())));
+    values
+}
+
+/// `None` outside a repository, and without git.
+fn git_status(directory: &Path) -> Option<String> {
+    directory.canonicalize().ok()?.ancestors().find(|it| it.join(".git").exists())?;
+    let mut git = Command::new("git");
+    // A repository's configuration can name a program as its monitor.
+    git.args(["--no-optional-locks", "-c", "core.fsmonitor=false", "status", "--porcelain=v2", "--branch"]);
+    let output = git.arg("--no-ahead-behind").current_dir(directory).stdin(Stdio::null()).output().ok()?;
+    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// The commit, and whether any file differs from it. An untracked file counts, since it may be part of the source.
+fn commit_of(status: &str) -> Option<(&str, bool)> {
+    let commit = status.lines().find_map(|line| line.strip_prefix("# branch.oid "))?;
+    (commit != "(initial)").then(|| (commit, status.lines().any(|line| !line.starts_with('#'))))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_changed_or_untracked_file_makes_the_tree_dirty() {
+        let clean = "# branch.oid 1a2b\n# branch.head main\n";
+        assert_eq!(commit_of(clean), Some(("1a2b", false)));
+        assert_eq!(commit_of(&format!("{clean}? new.pkl\n")), Some(("1a2b", true)));
+        assert_eq!(commit_of("# branch.oid (initial)\n? main.pkl\n"), None);
+    }
+}

@@ -1,0 +1,194 @@
+//! The stored record of a review. Its plan and its encrypted request are objects of their own, since they can be large.
+
+use super::Requirement;
+use crate::{ClientReport, ControlError};
+use formwork_model::{ActorId, OperationId, PlanHash, ProjectId, StackId, Timestamp, WireCode};
+use formwork_store_core::{ListQuery, ObjectChange, ObjectWrite, Reader, StoredObject};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The object type of the records.
+pub(crate) const REVIEW: &str = "review";
+
+/// The state of a review.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ReviewStatus {
+    /// It waits for a decision.
+    Pending,
+    /// It may be applied.
+    Approved,
+    /// It will not be applied.
+    Rejected,
+    /// Its operation has begun.
+    Applied,
+    /// Its plan no longer fits the state.
+    Outdated,
+}
+
+impl ReviewStatus {
+    /// Its name in the API.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Pending => "pending",
+            Self::Approved => "approved",
+            Self::Rejected => "rejected",
+            Self::Applied => "applied",
+            Self::Outdated => "outdated",
+        }
+    }
+
+    pub(crate) fn is_open(self) -> bool {
+        matches!(self, Self::Pending | Self::Approved)
+    }
+}
+
+/// Someone who submits or decides a review.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Participant {
+    /// The credential.
+    pub actor: ActorId,
+    /// The owner of the credential.
+    pub owner: ActorId,
+    /// The owner's name.
+    pub name: String,
+}
+
+/// The approval or rejection of a review.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Decision {
+    /// Who decided.
+    pub by: Participant,
+    /// When.
+    pub at: Timestamp,
+    /// Their comment.
+    pub comment: Option<String>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ReviewDoc {
+    pub(crate) status: ReviewStatus,
+    /// The command that it stands for, such as `apply`.
+    pub(crate) command: String,
+    pub(crate) plan_hash: PlanHash,
+    /// The stacks that the plan shows, by name.
+    pub(crate) stacks: BTreeSet<String>,
+    /// For a template: its formation, or `*` for a new one.
+    pub(crate) formation: Option<StackId>,
+    /// The stacks that it changes, each with its last operation at the time of submission.
+    pub(crate) after: BTreeMap<String, Option<OperationId>>,
+    /// The stacks on which an approver needs the permission.
+    pub(crate) affected: BTreeSet<String>,
+    /// The number of changes, by action.
+    pub(crate) changes: BTreeMap<String, usize>,
+    pub(crate) submitter: Participant,
+    pub(crate) report: ClientReport,
+    pub(crate) decision: Option<Decision>,
+    pub(crate) operation: Option<OperationId>,
+    /// Why it is outdated.
+    pub(crate) reason: Option<String>,
+}
+
+impl ReviewDoc {
+    /// Whether its decision meets a stack's requirement.
+    pub(crate) fn satisfies(&self, stack: &str, requirement: Requirement) -> bool {
+        let is_by_another = |it: &Decision| it.by.owner != self.submitter.owner;
+        self.affected.contains(stack)
+            && self.decision.as_ref().is_some_and(|it| requirement.allow_self || is_by_another(it))
+    }
+}
+
+pub(crate) struct ReviewRecord {
+    pub(crate) id: String,
+    pub(crate) project: ProjectId,
+    pub(crate) version: u64,
+    pub(crate) created_at: Timestamp,
+    pub(crate) doc: ReviewDoc,
+}
+
+impl ReviewRecord {
+    pub(crate) async fn load(reader: &dyn Reader, id: &str) -> Result<Option<Self>, ControlError> {
+        reader.object(id).await?.filter(|it| it.type_name == REVIEW).map(Self::read).transpose()
+    }
+
+    pub(crate) fn read(object: StoredObject) -> Result<Self, ControlError> {
+        let StoredObject { id, project, doc, version, created_at, .. } = object;
+        let Some((project, doc)) = project.zip(serde_json::from_value(doc).ok()) else {
+            return Err(ControlError::new(
+                WireCode::InternalError,
+                format!("The review '{id}' cannot be read."),
+            ));
+        };
+        Ok(Self { id, project, version, created_at, doc })
+    }
+
+    /// Selects the reviews of a project, oldest first.
+    pub(crate) fn all_of(project: &ProjectId) -> ListQuery {
+        let (type_name, projects) = (REVIEW.to_owned(), vec![project.clone()]);
+        ListQuery { type_name, projects, linked: None, limit: usize::MAX, offset: 0 }
+    }
+
+    /// The ids of all objects of a review.
+    pub(crate) fn object_ids(id: &str) -> [String; 3] {
+        [id.to_owned(), Self::plan_id(id), Self::request_id(id)]
+    }
+
+    /// The id of the object with the plan as it is shown.
+    pub(crate) fn plan_id(id: &str) -> String {
+        format!("{id}_plan")
+    }
+
+    /// The id of the object with the encrypted request.
+    pub(crate) fn request_id(id: &str) -> String {
+        format!("{id}_request")
+    }
+
+    /// The writes that store a changed record, unless another request was first. A closed review keeps no secrets.
+    pub(crate) fn writes(&self) -> Vec<ObjectWrite> {
+        let (id, doc) = (self.id.clone(), serde_json::json!(self.doc));
+        let change = ObjectChange {
+            id,
+            expected_version: Some(self.version),
+            doc,
+            keys: Vec::new(),
+            links: Vec::new(),
+        };
+        let request =
+            (!self.doc.status.is_open()).then(|| ObjectWrite::Delete { id: Self::request_id(&self.id) });
+        [ObjectWrite::Update(change)].into_iter().chain(request).collect()
+    }
+
+    /// Fails unless it may be applied.
+    pub(crate) fn demand_approved(&self) -> Result<(), ControlError> {
+        if self.doc.status == ReviewStatus::Approved { Ok(()) } else { Err(self.wrong_status()) }
+    }
+
+    /// The error for a request that its status does not allow.
+    pub(crate) fn wrong_status(&self) -> ControlError {
+        let (id, doc) = (&self.id, &self.doc);
+        let by = doc.decision.as_ref().map(|it| format!(" by {}", it.by.name)).unwrap_or_default();
+        match doc.status {
+            ReviewStatus::Pending => ControlError::of(
+                formwork_model::ErrorCode::ApprovalRequired,
+                format!(
+                    "The review is not approved yet. An approver can run `formwork review approve {id}`."
+                ),
+            ),
+            ReviewStatus::Approved => ControlError::validation(format!(
+                "The review is already approved{by}. To apply it, run `formwork review apply {id}`."
+            )),
+            ReviewStatus::Rejected => {
+                ControlError::validation(format!("The review was rejected{by}. Submit a new plan."))
+            }
+            ReviewStatus::Applied => {
+                let operation = doc.operation.as_ref().map(|it| format!(", as `{it}`")).unwrap_or_default();
+                let message = format!("The review was already applied{operation}. Submit a new plan.");
+                ControlError::new(WireCode::PlanOutdated, message)
+            }
+            ReviewStatus::Outdated => {
+                let reason = doc.reason.as_deref().unwrap_or_default();
+                ControlError::new(WireCode::PlanOutdated, format!("The review is outdated. {reason}"))
+            }
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! Who started an operation, from where, and why.
+
+use crate::deploy::PreparedPlan;
+use crate::deploy::approval::ReviewDoc;
+use crate::{ClientReport, ControlError, Principal};
+use formwork_model::{Action, Condition, Json, OperationId, is_target_stack};
+use formwork_store_core::Reader;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The circumstances of an operation.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Provenance {
+    /// The name of the user who owns the credential. For a data directory's own token, the client's account.
+    pub person: Option<String>,
+    /// The client's report. For a plan that was saved, the source is that of the client which planned it.
+    pub report: ClientReport,
+    /// The variables of the forma or the template, with secrets masked.
+    pub variables: BTreeMap<String, Json>,
+    /// The review that it applies.
+    pub review_id: Option<String>,
+    /// The person who approved that review.
+    pub approved_by: Option<String>,
+    /// The operation that it rolls back to.
+    pub rollback_to: Option<OperationId>,
+    /// The number of planned changes of resources, by action.
+    pub changes: BTreeMap<String, usize>,
+}
+
+impl Provenance {
+    pub(super) fn of(
+        person: Option<String>,
+        p: &Principal,
+        prepared: &PreparedPlan,
+        review: Option<&ReviewDoc>,
+    ) -> Self {
+        let notes = &prepared.notes;
+        let mut report = p.via.report.as_deref().cloned().unwrap_or_default();
+        if let Some(source) = review.map(|it| &it.report).or(notes.planned_from.as_ref()) {
+            let (host, account) = (report.host, report.account);
+            let message = report.message.or_else(|| source.message.clone());
+            report = ClientReport { host, account, message, ..source.clone() };
+        }
+        Self {
+            person,
+            report,
+            variables: notes.variables.clone(),
+            review_id: p.via.review_id.clone(),
+            approved_by: review.and_then(|it| Some(it.decision.as_ref()?.by.name.clone())),
+            rollback_to: notes.rollback_to.clone(),
+            changes: Self::count(&prepared.plan),
+        }
+    }
+
+    /// The number of changes of resources in a plan, by action.
+    pub(crate) fn count(plan: &formwork_model::Plan) -> BTreeMap<String, usize> {
+        let mut counts = BTreeMap::new();
+        for step in &plan.steps {
+            let is_part = matches!(step.when, Condition::Collided(_))
+                || matches!(
+                    step.action,
+                    Action::Delete { replacing: true }
+                        | Action::Cleanup { .. }
+                        | Action::Read
+                        | Action::Record
+                        | Action::Resolve
+                        | Action::NoOp
+                );
+            if !is_part && !is_target_stack(&step.stack) {
+                *counts.entry(step.action.name()).or_insert(0) += 1;
+            }
+        }
+        counts.into_iter().map(|(action, count)| (action.to_owned(), count)).collect()
+    }
+}
+
+/// The name of the person, service account or sign-on rule behind a request.
+pub(crate) async fn person_of(reader: &dyn Reader, p: &Principal) -> Result<Option<String>, ControlError> {
+    let doc = reader.object(p.owner.as_str()).await?.map(|it| it.doc).unwrap_or_default();
+    let name = if p.via.is_job {
+        doc["username"].as_str().or(doc["name"].as_str())
+    } else {
+        doc["username"].as_str()
+    };
+    Ok(name.map(str::to_owned).or_else(|| p.via.report.as_ref()?.account.clone()))
+}

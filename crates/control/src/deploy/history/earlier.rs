@@ -1,0 +1,51 @@
+//! The rows of a stack as they were before an operation. Undoing later operations gives the stack at any time.
+
+use super::Touched;
+use formwork_model::{Action, Plan, Row, RowId, StackId, Step, Stored};
+use serde::{Deserialize, Serialize};
+
+/// The rows that an operation may change in one stack, or move into or out of it.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct EarlierRows {
+    /// Those that had an object, without the provider's responses.
+    pub(crate) rows: Vec<Row>,
+    /// Those that had none.
+    pub(crate) absent: Vec<RowId>,
+    /// Those that adopt an existing object.
+    pub(crate) adopted: Vec<RowId>,
+    /// Those that give up their object without deleting it.
+    pub(crate) forgotten: Vec<RowId>,
+}
+
+impl EarlierRows {
+    pub(super) fn of(plan: &Plan, stack: &StackId, touched: &[Touched<'_>]) -> Self {
+        let mut earlier = Self::default();
+        for Touched { id, row, steps } in touched {
+            if row.is_none_or(|row| row.stack != *stack) && steps.iter().all(|step| step.stack != *stack) {
+                continue;
+            }
+            match row.filter(|row| row.current.is_some()) {
+                Some(row) => earlier.rows.push(declared(row)),
+                None => earlier.absent.push((*id).clone()),
+            }
+            if steps.iter().any(|step| matches!(step.action, Action::Adopt { .. })) {
+                earlier.adopted.push((*id).clone());
+            }
+            let is_data =
+                |step: &Step| plan.types.get(&step.type_name).is_some_and(|it| it.abilities().data_source);
+            if steps.iter().any(|step| step.action == Action::Forget && !is_data(step)) {
+                earlier.forgotten.push((*id).clone());
+            }
+        }
+        earlier
+    }
+}
+
+fn declared(row: &Row) -> Row {
+    let mut row = Row { deposed: Vec::new(), intent: None, failure: None, ..row.clone() };
+    if let Some(object) = &mut row.current {
+        (object.echo, object.observed) = (Stored::empty_object(), None);
+    }
+    row
+}

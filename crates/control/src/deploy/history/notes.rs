@@ -1,0 +1,59 @@
+//! The facts about a plan's source that the history keeps, and the plan itself does not have.
+
+use super::leaves;
+use crate::{ClientReport, Principal};
+use formwork_model::{Json, OperationId, Path, Place, Plan, SourceMap, Step, StepId};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// A file and a line.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Line(pub(crate) Arc<str>, pub(crate) u32);
+
+impl From<&Place> for Line {
+    fn from(place: &Place) -> Self {
+        Self(Arc::clone(&place.file), place.line)
+    }
+}
+
+/// A front end's notes on a plan. A saved plan keeps them.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Notes {
+    /// The variables, with secrets masked.
+    pub(crate) variables: BTreeMap<String, Json>,
+    /// For each step, the lines of its properties by their JSON pointers. A property without one is on its parent's line.
+    pub(crate) lines: BTreeMap<StepId, BTreeMap<String, Line>>,
+    /// The report of the client that made a saved plan.
+    pub(crate) planned_from: Option<ClientReport>,
+    pub(crate) rollback_to: Option<OperationId>,
+}
+
+impl Notes {
+    /// Finds the lines of the properties that a plan sets. `path_of` gives the path of a step's properties in the source.
+    pub(crate) fn locate(
+        &mut self,
+        plan: &Plan,
+        source: &SourceMap,
+        path_of: &dyn Fn(&Step) -> Option<Path>,
+    ) {
+        for step in plan.steps.iter().filter(|step| crate::deploy::approval::changes_state(step)) {
+            let Some((after, base)) = step.after.as_ref().zip(path_of(step)) else { continue };
+            let own = step.place.as_ref().map(Line::from);
+            let line = |path: Path| {
+                let line = Line::from(&source.key_place(&base.join(&path))?);
+                (Some(&line) != own.as_ref()).then(|| (path.pointer(), line))
+            };
+            let lines: BTreeMap<_, _> = leaves(after).into_iter().filter_map(line).collect();
+            if !lines.is_empty() {
+                self.lines.insert(step.id, lines);
+            }
+        }
+    }
+
+    /// The notes of a plan that is saved, and may be applied from another checkout.
+    pub(crate) fn saved(&self, p: &Principal) -> Self {
+        Self { planned_from: Some(p.via.report.as_deref().cloned().unwrap_or_default()), ..self.clone() }
+    }
+}

@@ -1,0 +1,158 @@
+//! The entries by which the operation that set a property is found without reading any plan.
+
+use super::{Line, Notes, Subject, Touched};
+use formwork_model::{Action, Json, Leaf, Patch, Path, Step, StepId, Stored, StoredLeaf, Tree, same};
+use formwork_store_core::HistoryEntry;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The number of levels of nested objects whose members count as properties. A list counts as one.
+const DEPTH: usize = 3;
+
+/// The creation or adoption of an object, which sets all of its properties.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Creation {
+    pub(crate) step: StepId,
+    /// The line of the resource.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) line: Option<Line>,
+    /// The lines of its properties, by their JSON pointers, where they are others.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) lines: BTreeMap<String, Line>,
+}
+
+/// A planned change of one property.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct PropertyEntry {
+    pub(crate) step: StepId,
+    /// The value that was last applied.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) before: Option<Stored>,
+    /// Whether the step overwrites drift of the property.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) reverts: bool,
+    /// The drifted value that it overwrites.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) live: Option<Stored>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) line: Option<Line>,
+}
+
+/// The paths of the properties in a resource's value.
+pub(crate) fn leaves<L: Leaf>(value: &Tree<L>) -> Vec<Path> {
+    fn of_plain(value: &Json, path: Path, found: &mut Vec<Path>) {
+        match value.as_object().filter(|it| !it.is_empty() && path.segments().len() < DEPTH) {
+            Some(members) => members.iter().for_each(|(key, it)| of_plain(it, path.key(key.as_str()), found)),
+            None => found.push(path),
+        }
+    }
+    fn of_tree<L: Leaf>(value: &Tree<L>, path: Path, found: &mut Vec<Path>) {
+        match value {
+            Tree::Plain(value) => of_plain(value, path, found),
+            Tree::Object(members) if path.segments().len() < DEPTH => {
+                members.iter().for_each(|(key, it)| of_tree(it, path.key(key.clone()), found));
+            }
+            _ => found.push(path),
+        }
+    }
+    let mut found = Vec::new();
+    of_tree(value, Path::root(), &mut found);
+    found.retain(|path| !path.is_root());
+    found
+}
+
+impl PropertyEntry {
+    /// The entry for a property as far as a step alone shows it, which has the live value and not the applied one.
+    pub(crate) fn of_patch(step: &Step, path: &Path) -> Option<Self> {
+        let mut entry = Self::of(step, step.before.as_ref(), path)?;
+        if let Patch::Final(patch) = &step.patch {
+            let change = patch.iter().find(|it| it.path.contains(path) || path.contains(&it.path))?;
+            entry.line = change.place.as_ref().map(Line::from).or(entry.line);
+        }
+        Some(entry)
+    }
+
+    /// The entry for a property that a step sets; `None` if it certainly stays as it was `sent`.
+    fn of(step: &Step, sent: Option<&Stored>, path: &Path) -> Option<Self> {
+        let before = sent.and_then(|sent| member(sent, path));
+        let after = step.after.as_ref()?.at(path).and_then(|after| after.comparable());
+        let patch = if let Patch::Final(patch) = &step.patch { &patch[..] } else { &[] };
+        let reverts = patch.iter().any(|it| it.drift && (it.path.contains(path) || path.contains(&it.path)));
+        let live = step.before.as_ref().filter(|_| reverts).and_then(|live| member(live, path));
+        let is_after = |value: &Option<Stored>| {
+            value.as_ref().zip(after.as_ref()).is_some_and(|(value, after)| same(&value.comparable(), after))
+        };
+        // A patch of a whole object does not mean that each member has drifted.
+        let reverts = reverts && !is_after(&live);
+        (reverts || !is_after(&before)).then(|| Self {
+            step: step.id,
+            before,
+            reverts,
+            live: live.filter(|_| reverts),
+            line: step.place.as_ref().map(Line::from),
+        })
+    }
+}
+
+/// The value at a path, also within the result of a reference.
+pub(crate) fn member(value: &Stored, path: &Path) -> Option<Stored> {
+    if let Some(found) = value.at(path) {
+        return Some(found);
+    }
+    let mut found = None;
+    value.for_each_leaf(&mut |at, leaf| {
+        if let (StoredLeaf::Resolved { sent, .. }, Some(rest)) =
+            (leaf, path.segments().strip_prefix(at.segments()))
+        {
+            found = rest.iter().cloned().collect::<Path>().get(sent).cloned().map(Stored::Plain);
+        }
+    });
+    found
+}
+
+/// Adds the entries for a row. `is_recreated` means that its object was deleted outside Formwork.
+pub(super) fn add_entries(
+    row: &Touched<'_>,
+    is_recreated: bool,
+    notes: &Notes,
+    entries: &mut Vec<HistoryEntry>,
+) {
+    let sent = row.row.and_then(|row| row.current.as_ref()).map(|object| &object.sent);
+    let lines_of = |step: &Step| notes.lines.get(&step.id);
+    let declaring = row.steps.iter().rev().find(|step| step.after.is_some());
+    let creates = |step: &&&Step| {
+        matches!(step.action, Action::Create | Action::Adopt { .. })
+            || step.action == Action::Replace && (is_recreated || sent.is_none())
+    };
+    if let Some(step) = row.steps.iter().find(creates) {
+        let declaring = declaring.unwrap_or(step);
+        let line = declaring.place.as_ref().map(Line::from);
+        let lines = lines_of(declaring).cloned().unwrap_or_default();
+        entries.push(Subject::Created(row.id).entry(&Creation { step: step.id, line, lines }));
+        return;
+    }
+    entries.push(HistoryEntry::mark(Subject::Changed(row.id).key()));
+    // A later step of the row can be a fallback, which the first one makes unnecessary.
+    let acting = row.steps.iter().find(|step| step.after.is_some() && step.action.has_effect());
+    let Some(step) = acting.or(declaring) else { return };
+    for path in step.after.iter().flat_map(leaves) {
+        if let Some(mut entry) = PropertyEntry::of(step, sent, &path) {
+            entry.line = lines_of(step).and_then(|it| it.get(&path.pointer()).cloned()).or(entry.line);
+            entries.push(Subject::Property(row.id, &path).entry(&entry));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn members_of_objects_are_properties_down_to_three_levels() {
+        let value = json!({ "a": 1, "b": { "c": [{ "d": 1 }], "e": {}, "f": { "g": { "h": 1 } } } });
+        let paths: Vec<String> = leaves(&Stored::Plain(value)).iter().map(ToString::to_string).collect();
+        assert_eq!(paths, ["a", "b.c", "b.e", "b.f.g"]);
+        assert_eq!(leaves(&Stored::Plain(json!({}))), []);
+    }
+}

@@ -1,0 +1,120 @@
+//! Decides which variables the history shows.
+//!
+//! A variable can reach a secret in a form that cannot be recognised, such as base64. So where a source has any secret, a
+//! variable is shown only if it is in none, and is plainly visible in a label or a public value.
+
+use formwork_model::{Desired, Expr, ExprLeaf, Json, Part, as_text, mask};
+use std::collections::BTreeMap;
+
+/// The length from which a value counts as found within a longer text.
+const SHORTEST_PART: usize = 4;
+/// The most bytes of a variable's JSON that are kept.
+const MAX_BYTES: usize = 4096;
+
+/// The variables as the history shows them. A secret one is given as `None`. `more` has the values that the declarations
+/// lack, such as outputs.
+pub(crate) fn shown_variables(
+    variables: Vec<(String, Option<Json>)>,
+    desired: &Desired,
+    more: &[&Expr],
+) -> BTreeMap<String, Json> {
+    let resources = || desired.stacks.iter().flat_map(|stack| &stack.resources);
+    let outputs = desired.stacks.iter().flat_map(|stack| stack.outputs.values());
+    let values: Vec<&Expr> =
+        resources().map(|it| &it.properties).chain(outputs).chain(more.iter().copied()).collect();
+    let labels = desired.stacks.iter().map(|it| &*it.key.name).chain(resources().map(|it| it.label.as_str()));
+    shown(variables, &values, &labels.collect::<Vec<_>>())
+}
+
+fn shown(
+    variables: Vec<(String, Option<Json>)>,
+    values: &[&Expr],
+    labels: &[&str],
+) -> BTreeMap<String, Json> {
+    let mut secrets = Vec::new();
+    for value in values {
+        add_secrets(value, &mut secrets);
+    }
+    let is_harmless = |text: &str| {
+        let is_found = |within: &str| within == text || text.len() >= SHORTEST_PART && within.contains(text);
+        let is_visible = || {
+            labels.iter().any(|label| label.contains(text))
+                || values.iter().any(|it| is_public(it, &is_found))
+        };
+        !secrets.iter().any(|secret| any_text(secret, &is_found))
+            && (secrets.is_empty() || matches!(text, "" | "true" | "false") || is_visible())
+    };
+    let show = |value: Option<Json>| match value.filter(|it| !any_scalar(it, &|text| !is_harmless(text))) {
+        Some(value) if value.to_string().len() > MAX_BYTES => format!("(over {MAX_BYTES} bytes)").into(),
+        Some(value) => value,
+        None => mask(),
+    };
+    variables.into_iter().map(|(name, value)| (name, show(value))).collect()
+}
+
+fn add_secrets(value: &Expr, found: &mut Vec<Json>) {
+    value.for_each_leaf(&mut |_, leaf| match leaf {
+        ExprLeaf::Secret(secret) => found.push(secret.expose().clone()),
+        ExprLeaf::Once(inner) => add_secrets(inner, found),
+        ExprLeaf::Template(parts) => found.extend(parts.iter().filter_map(|part| match part {
+            Part::Secret(secret) => Some(secret.expose().clone()),
+            Part::Text(_) | Part::Ref(_) => None,
+        })),
+        ExprLeaf::Ref(_) | ExprLeaf::KeepPrevious => {}
+    });
+}
+
+fn is_public(value: &Expr, test: &dyn Fn(&str) -> bool) -> bool {
+    match value {
+        Expr::Plain(value) => any_text(value, test),
+        Expr::Array(items) => items.iter().any(|it| is_public(it, test)),
+        Expr::Object(members) => members.values().any(|it| is_public(it, test)),
+        Expr::Leaf(_) => false,
+    }
+}
+
+/// Whether a key or a scalar passes a test.
+fn any_text(value: &Json, test: &dyn Fn(&str) -> bool) -> bool {
+    match value {
+        Json::Object(members) => members.iter().any(|(key, it)| test(key) || any_text(it, test)),
+        Json::Array(items) => items.iter().any(|it| any_text(it, test)),
+        scalar => any_scalar(scalar, test),
+    }
+}
+
+fn any_scalar(value: &Json, test: &dyn Fn(&str) -> bool) -> bool {
+    match value {
+        Json::Null => false,
+        Json::String(text) => test(text),
+        Json::Array(items) => items.iter().any(|it| any_scalar(it, test)),
+        Json::Object(members) => members.values().any(|it| any_scalar(it, test)),
+        scalar => test(&as_text(scalar)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_model::Secret;
+    use serde_json::json;
+
+    fn masked(values: &[&Expr]) -> Vec<String> {
+        let given = json!({
+            "env": "prod", "size": 3, "debug": true, "host": "db.example", "direct": "hunter2", "encoded": "swordfish",
+            "both": { "user": "prod", "password": "hunter2" },
+        });
+        let mut variables: Vec<_> =
+            given.as_object().unwrap().iter().map(|(k, v)| (k.clone(), Some(v.clone()))).collect();
+        variables.push(("declared".to_owned(), None));
+        let all = shown(variables, values, &["site-prod"]);
+        all.into_iter().filter(|(_, value)| *value == mask()).map(|(name, _)| name).collect()
+    }
+
+    #[test]
+    fn beside_a_secret_only_variables_that_are_public_anyway_are_shown() {
+        let public = Expr::Plain(json!({ "replicas": 3, "url": "https://db.example/" }));
+        assert_eq!(masked(&[&public]), ["declared"]);
+        let secret = Expr::Leaf(ExprLeaf::Secret(Secret::new(json!(["pg://a:hunter2@h", "c3dvcmRmaXNo"]))));
+        assert_eq!(masked(&[&public, &secret]), ["both", "declared", "direct", "encoded"]);
+    }
+}

@@ -1,0 +1,143 @@
+//! Finds the resources of a stack that have changed since an operation, and what they were then.
+
+use crate::ControlError;
+use crate::deploy::history::{EarlierRows, Subject, read_entry};
+use crate::forma::stacks::NamedStack;
+use formwork_model::{OperationId, ProjectId, Row, RowId, Stored, StoredLeaf, WireCode};
+use formwork_store_core::{HistoryKey, Reader};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+/// The number of entries that one query reads.
+const BATCH: usize = 100;
+
+/// A resource that a later operation has changed. It has at least one of its two rows.
+pub(super) struct Undone {
+    /// Its row after the operation, if it had an object in the stack.
+    pub(super) then: Option<Row>,
+    /// Its row now, if that is live and in the stack.
+    pub(super) now: Option<Row>,
+    /// Why it cannot be rolled back, as the end of a sentence.
+    pub(super) obstacle: Option<String>,
+}
+
+impl Undone {
+    /// The row that names it.
+    pub(super) fn row(&self) -> &Row {
+        self.now.as_ref().or(self.then.as_ref()).unwrap_or_else(|| unreachable!("it has one of the two"))
+    }
+}
+
+/// The changes of all later operations, with each row as the earliest of them found it.
+#[derive(Default)]
+struct Since {
+    rows: BTreeMap<RowId, Option<Row>>,
+    adopted: BTreeSet<RowId>,
+    forgotten: BTreeSet<RowId>,
+}
+
+/// The resources of a stack that differ between its rows `now` and after the operation `to`.
+///
+/// # Errors
+/// `RESOURCE_NOT_FOUND` if the operation is not of the stack; `VALIDATION_FAILED` if a later one has no history entries.
+pub(super) async fn undone(
+    reader: &dyn Reader,
+    project: &ProjectId,
+    stack: &NamedStack,
+    (now, to): (&[Row], &OperationId),
+) -> Result<Vec<Undone>, ControlError> {
+    let Since { rows, adopted, forgotten } = since(reader, project, stack, to).await?;
+    let live: HashMap<&RowId, &Row> =
+        now.iter().filter(|row| row.is_live()).map(|row| (&row.id, row)).collect();
+    // A resource that was deleted and declared again can have another row.
+    let is_new = |row: &&&Row| matches!(rows.get(&row.id), Some(None));
+    let mut new: HashMap<_, &Row> =
+        live.values().filter(is_new).map(|row| ((&row.type_name, &row.label, row.target()), *row)).collect();
+    let mut all = Vec::new();
+    for (id, earlier) in rows.iter().filter_map(|(id, row)| Some((id, row.as_ref()?))) {
+        let was_here = earlier.stack == stack.id;
+        let own = live.get(id).copied();
+        let key = (&earlier.type_name, &earlier.label, earlier.target());
+        let now = own.or_else(|| new.remove(&key).filter(|_| was_here));
+        let obstacle = match (was_here, now) {
+            (false, None) => continue,
+            (false, Some(_)) => Some("it was moved here from another stack since".to_owned()),
+            (true, None) if reader.row(id).await?.is_some_and(|row| row.is_live()) => {
+                Some("it was moved to another stack since".to_owned())
+            }
+            (true, None) if forgotten.contains(id) => {
+                Some("it was removed from the state since, and its object may still exist".to_owned())
+            }
+            (true, now) => lost_secret(earlier, now),
+        };
+        all.push(Undone { then: was_here.then(|| earlier.clone()), now: now.cloned(), obstacle });
+    }
+    let paired: BTreeSet<RowId> = all.iter().filter_map(|it| Some(it.now.as_ref()?.id.clone())).collect();
+    for row in
+        now.iter().filter(|row| row.is_live() && rows.contains_key(&row.id) && !paired.contains(&row.id))
+    {
+        let obstacle = "it was adopted since, and a rollback would delete an object that may be older";
+        let obstacle = adopted.contains(&row.id).then(|| obstacle.to_owned());
+        all.push(Undone { then: None, now: Some(row.clone()), obstacle });
+    }
+    Ok(all)
+}
+
+/// Why a secret of the earlier row cannot be sent again. The history keeps only the digests of secrets.
+fn lost_secret(then: &Row, now: Option<&Row>) -> Option<String> {
+    let sent_now = now.and_then(|row| row.current.as_ref()).map(|object| &object.sent);
+    let mut lost = None;
+    then.current.as_ref()?.sent.for_each_leaf(&mut |path, leaf| {
+        let is_own = matches!(leaf, StoredLeaf::Sealed { .. } | StoredLeaf::Digest(_));
+        let is_kept = matches!(sent_now.and_then(|it| it.at(path)), Some(Stored::Leaf(it)) if it.digest() == leaf.digest());
+        if is_own && !is_kept {
+            lost.get_or_insert_with(|| format!("the earlier value of its secret `{path}` is not stored"));
+        }
+    });
+    lost
+}
+
+async fn since(
+    reader: &dyn Reader,
+    project: &ProjectId,
+    stack: &NamedStack,
+    to: &OperationId,
+) -> Result<Since, ControlError> {
+    let is_own = |record: &formwork_model::OperationRecord| record.stacks.contains(&stack.id);
+    if !reader.operation(to).await?.is_some_and(|record| is_own(&record)) {
+        let message = format!(
+            "The stack `{0}` has no operation `{to}`. `formwork history {1}` lists its operations. A formation is rolled \
+             back with `update-formation --revision`.",
+            stack.label,
+            formwork_rules::shell_word(&stack.label)
+        );
+        return Err(ControlError::new(WireCode::ResourceNotFound, message));
+    }
+    let (key, mut before, mut since) = (HistoryKey::of_stack(project, &stack.label), None, Since::default());
+    loop {
+        let batch = reader.history(&key, before, BATCH).await?;
+        let Some(last) = batch.last() else { return Err(unrecorded(to)) };
+        before = Some(last.number);
+        for entry in batch {
+            let record = entry.operation?;
+            if record.id == *to {
+                return Ok(since);
+            }
+            if !is_own(&record) {
+                continue;
+            }
+            let body = reader.history_of(&record.id, &Subject::Earlier(&stack.id).key()).await?;
+            let earlier: EarlierRows = read_entry(body.ok_or_else(|| unrecorded(to))?)?;
+            since.rows.extend(earlier.rows.into_iter().map(|row| (row.id.clone(), Some(row))));
+            since.rows.extend(earlier.absent.into_iter().map(|id| (id, None)));
+            since.adopted.extend(earlier.adopted);
+            since.forgotten.extend(earlier.forgotten);
+        }
+    }
+}
+
+fn unrecorded(to: &OperationId) -> ControlError {
+    ControlError::validation(format!(
+        "Cannot roll back to `{to}`: an older release of Formwork changed the stack after it, and did not record what \
+         it replaced. Apply the source of that operation instead."
+    ))
+}

@@ -1,0 +1,341 @@
+//! Finds the operation that set each property of a resource.
+//!
+//! That is the newest one which changed the applied value, or overwrote its drift, or else the one that created the
+//! object. A step that failed or was skipped does not count.
+
+use super::History;
+use crate::access::operations::{follows, may_see_values};
+use crate::access::stacks::{PLAN, stack_request};
+use crate::deploy::history::{Creation, Line, PropertyEntry, Subject, leaves, member, read_entry};
+use crate::deploy::{Effect, Purpose};
+use crate::forma::state::{entry, find_row};
+use crate::formation::Formations;
+use crate::{ControlError, DriftFound, Principal, Provenance, ResourceDrift, StateEntry, access};
+use formwork_forma_model::is_forma_stack;
+use formwork_model::{
+    Action, EventAction, EventStatus, Json, Observation, OperationId, OperationRecord, OperationStatus, Path,
+    ProjectId, Row, StepId, Stored, same, target_stack,
+};
+use formwork_store_core::{FoundEntry, HistoryKey};
+use futures_util::future::BoxFuture;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The number of entries that one query reads. The first one usually decides.
+const BATCH: usize = 8;
+
+/// Selects the resource to explain.
+#[derive(Clone, Debug, Default)]
+pub struct BlameQuery {
+    /// The project.
+    pub project_id: Option<ProjectId>,
+    /// `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`. A formation's name stands for a stack's.
+    pub address: String,
+    /// Whether to read the object now, instead of using the last sync's result.
+    pub live: bool,
+}
+
+/// The origin of each property of a resource.
+#[derive(Clone, Debug)]
+pub struct Blame {
+    /// The resource.
+    pub resource: StateEntry,
+    /// Its applied properties.
+    pub properties: Vec<BlamedProperty>,
+    /// The operations that they name.
+    pub operations: Vec<(OperationRecord, Option<Provenance>)>,
+    /// Its drift. `None` if there is none, or the caller may not plan the stack.
+    pub drift: Option<ResourceDrift>,
+    /// Whether the object was read for this request.
+    pub is_live: bool,
+}
+
+/// One applied property.
+#[derive(Clone, Debug)]
+pub struct BlamedProperty {
+    /// Its path.
+    pub path: Path,
+    /// Its value, with secrets masked.
+    pub value: Json,
+    /// `None` if its operation was pruned, or the caller may not follow it.
+    pub source: Option<PropertySource>,
+}
+
+/// The change that gave a property its value.
+#[derive(Clone, Debug)]
+pub struct PropertySource {
+    /// The operation.
+    pub operation: OperationId,
+    /// The value that it replaced, with secrets masked.
+    pub before: Option<Json>,
+    /// Whether that value was drift.
+    pub reverted_drift: bool,
+    /// The file and the line of the declaration.
+    pub line: Option<(String, u32)>,
+}
+
+/// A change that took effect.
+#[derive(Clone)]
+struct Cause {
+    number: u64,
+    record: OperationRecord,
+    before: Option<Stored>,
+    reverts: bool,
+    line: Option<Line>,
+}
+
+/// The search in the history of one row.
+struct Search<'a> {
+    history: &'a History,
+    row: &'a Row,
+    sent: &'a Stored,
+    /// The steps that succeeded, for operations that did not as a whole.
+    outcomes: BTreeMap<OperationId, BTreeSet<StepId>>,
+}
+
+impl History {
+    /// Explains a resource's properties.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` for an address that does not match exactly one visible resource; `FORBIDDEN` for a
+    /// formation that the caller may not plan.
+    pub fn blame<'a>(
+        &'a self,
+        p: &'a Principal,
+        asked: &'a BlameQuery,
+    ) -> BoxFuture<'a, Result<Blame, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, asked.project_id.as_ref())?;
+            let mut rows = self.rows_like(p, &project, None, &asked.address).await?;
+            rows.retain(|(_, row)| row.is_live());
+            let listed @ (stack, row) = find_row(&asked.address, &rows)?;
+            let effect = if is_forma_stack(&row.stack) {
+                access::may(p, &stack_request(PLAN, &project, stack)).then(|| Effect::Stack(stack.clone()))
+            } else {
+                // As in the state, a formation's properties need the permission to plan it.
+                let record = self.formation_records.get(p, &row.stack).await?;
+                access::demand(p, &Formations::planning(&record.project, Some(&record.id)))?;
+                Some(Effect::Formation(Some(record.id)))
+            };
+            let (mut properties, mut operations) = (Vec::new(), BTreeMap::new());
+            let empty = Stored::empty_object();
+            let sent = row.current.as_ref().map_or(&empty, |object| &object.sent);
+            let search = Search { history: self, row, sent, outcomes: BTreeMap::new() };
+            for (path, cause) in search.causes(&project).await? {
+                let value = sent.at(&path).map(|it| it.masked()).unwrap_or_default();
+                let source = cause.filter(|it| follows(p, &it.record)).map(|cause| {
+                    let before = cause.before.filter(|_| !cause.reverts || may_see_values(p, &cause.record));
+                    let source = PropertySource {
+                        operation: cause.record.id.clone(),
+                        before: before.map(|it| it.masked()),
+                        reverted_drift: cause.reverts,
+                        line: cause.line.map(|Line(file, line)| (file.to_string(), line)),
+                    };
+                    operations.insert(cause.number, cause.record);
+                    source
+                });
+                properties.push(BlamedProperty { path, value, source });
+            }
+            let mut named = Vec::new();
+            for record in operations.into_values().rev() {
+                let provenance = self.provenance(p, &record).await?;
+                // A template is sent without its name.
+                let file = provenance
+                    .as_ref()
+                    .and_then(|it| it.report.file.as_ref())
+                    .filter(|_| !is_forma_stack(&row.stack));
+                let sources = properties.iter_mut().filter_map(|it| it.source.as_mut());
+                for (line, file) in
+                    sources.filter(|it| it.operation == record.id).filter_map(|it| it.line.as_mut().zip(file))
+                {
+                    line.0.clone_from(file);
+                }
+                named.push((record, provenance));
+            }
+            let is_live = asked.live && effect.is_some();
+            let drift = match effect {
+                Some(effect) if asked.live => self.live_drift(p, &project, effect, row, &rows).await?,
+                Some(_) => self.deployer.recorded_drift(row),
+                None => None,
+            };
+            Ok(Blame { resource: entry(listed), properties, operations: named, drift, is_live })
+        })
+    }
+
+    async fn live_drift(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        effect: Effect,
+        row: &Row,
+        listed: &[(String, Row)],
+    ) -> Result<Option<ResourceDrift>, ControlError> {
+        let p = &self.deployer.clear(p, project, Purpose::Plan, effect.into()).await?;
+        let unread =
+            |reason: &str| self.deployer.describe_drift(row, DriftFound::Unreadable(reason.to_owned()), &[]);
+        if self.reader.lease(&row.stack).await?.is_some() {
+            return Ok(unread("an operation is changing its stack"));
+        }
+        if self.stacks.reaped(project).await?.hides(row) {
+            return Ok(unread("its target was reaped"));
+        }
+        let mut all: Vec<Row> =
+            listed.iter().map(|(_, it)| it).filter(|it| it.stack == row.stack).cloned().collect();
+        if is_forma_stack(&row.stack) {
+            all.extend(self.reader.rows(&target_stack(project)).await?);
+        }
+        let rows = std::slice::from_ref(row);
+        let observed: BTreeMap<_, Observation> = self.deployer.observe(p, project, rows, &all).await?;
+        let share = formwork_engine::Share::Whole;
+        Ok(self.deployer.drift_of_rows(p, project, (rows, &all), &observed, share).await?.remove(&row.id))
+    }
+}
+
+impl Search<'_> {
+    /// Each property with its cause.
+    async fn causes(mut self, project: &ProjectId) -> Result<Vec<(Path, Option<Cause>)>, ControlError> {
+        let created = self.creation().await?;
+        let floor = created.as_ref().map(|(cause, _)| cause.number);
+        let (mut all, mut unused) = (Vec::new(), BTreeSet::new());
+        for path in leaves(self.sent) {
+            let mut cause: Option<Cause> = None;
+            // An entry is at an outer path if the value there was not known when it was planned.
+            let depths = (1..=path.segments().len()).rev();
+            for at in depths.map(|depth| path.segments()[..depth].iter().cloned().collect::<Path>()) {
+                let floor = cause.as_ref().map(|it| it.number).or(floor);
+                if !unused.contains(&at.pointer()) {
+                    cause = self.change((&at, &path), floor, &mut unused).await?.or(cause);
+                }
+            }
+            let of_creation = |(cause, lines): &(Cause, BTreeMap<String, Line>)| Cause {
+                line: lines.get(&path.pointer()).or(cause.line.as_ref()).cloned(),
+                ..cause.clone()
+            };
+            let cause = cause.or_else(|| created.as_ref().map(of_creation));
+            all.push((path, cause));
+        }
+        self.add_unindexed(project, &mut all).await?;
+        Ok(all)
+    }
+
+    /// The newest creation that took effect, with the lines of its properties.
+    async fn creation(&mut self) -> Result<Option<(Cause, BTreeMap<String, Line>)>, ControlError> {
+        let (key, mut before) = (Subject::Created(&self.row.id).key(), None);
+        while let Some(batch) = self.next(&key, &mut before).await? {
+            for FoundEntry { number, operation, body } in batch {
+                let (record, Creation { step, line, lines }) = (operation?, read_entry(body)?);
+                if self.took_effect(&record, step).await? {
+                    return Ok(Some((Cause { number, record, before: None, reverts: false, line }, lines)));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// The newest change of `path` after the operation `floor`, among the entries at `at`. A path without any entry is
+    /// added to `unused`.
+    async fn change(
+        &mut self,
+        (at, path): (&Path, &Path),
+        floor: Option<u64>,
+        unused: &mut BTreeSet<String>,
+    ) -> Result<Option<Cause>, ControlError> {
+        let (key, mut before) = (Subject::Property(&self.row.id, at).key(), None);
+        let within: Path = path.segments()[at.segments().len()..].iter().cloned().collect();
+        while let Some(batch) = self.next(&key, &mut before).await? {
+            for FoundEntry { number, operation, body } in batch {
+                if floor.is_some_and(|floor| number <= floor) {
+                    return Ok(None);
+                }
+                let mut entry: PropertyEntry = read_entry(body)?;
+                entry.before = entry.before.and_then(|it| member(&it, &within));
+                entry.live = entry.live.and_then(|it| member(&it, &within));
+                if let Some(cause) = self.judge(path, entry, (number, operation?)).await? {
+                    return Ok(Some(cause));
+                }
+            }
+        }
+        if before.is_none() {
+            unused.insert(at.pointer());
+        }
+        Ok(None)
+    }
+
+    /// The cause that an entry describes, if it took effect. No later one has, so it did if the value differs now.
+    async fn judge(
+        &mut self,
+        path: &Path,
+        entry: PropertyEntry,
+        (number, record): (u64, OperationRecord),
+    ) -> Result<Option<Cause>, ControlError> {
+        let [was, is] = [entry.before.clone(), self.sent.at(path)].map(|it| it.map(|it| it.comparable()));
+        let is_changed = !was.zip(is).is_some_and(|(was, is)| same(&was, &is));
+        if !(is_changed || entry.reverts && self.took_effect(&record, entry.step).await?) {
+            return Ok(None);
+        }
+        let before = if entry.reverts { entry.live } else { entry.before };
+        Ok(Some(Cause { number, record, before, reverts: entry.reverts, line: entry.line }))
+    }
+
+    /// Looks for the missing causes in the plans of older releases.
+    async fn add_unindexed(
+        &mut self,
+        project: &ProjectId,
+        all: &mut [(Path, Option<Cause>)],
+    ) -> Result<(), ControlError> {
+        let mut before = None;
+        while all.iter().any(|(_, cause)| cause.is_none()) {
+            let rows = std::slice::from_ref(self.row);
+            let Some(change) = self.history.unindexed_changes(project, rows, before, 1).await?.pop() else {
+                break;
+            };
+            before = Some(change.number);
+            for step in change.steps.iter().rev() {
+                if !self.took_effect(&change.record, step.id).await? {
+                    continue;
+                }
+                let creates = matches!(step.action, Action::Create | Action::Adopt { .. });
+                for (path, cause) in all.iter_mut().filter(|(_, cause)| cause.is_none()) {
+                    let (number, record) = (change.number, change.record.clone());
+                    if creates {
+                        let line = step.place.as_ref().map(Line::from);
+                        *cause = Some(Cause { number, record, before: None, reverts: false, line });
+                    } else if let Some(entry) = PropertyEntry::of_patch(step, path) {
+                        *cause = self.judge(path, entry, (number, record)).await?;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn next(
+        &self,
+        key: &HistoryKey,
+        before: &mut Option<u64>,
+    ) -> Result<Option<Vec<FoundEntry>>, ControlError> {
+        let batch = self.history.reader.history(key, *before, BATCH).await?;
+        *before = batch.last().map(|last| last.number).or(*before);
+        Ok(Some(batch).filter(|batch| !batch.is_empty()))
+    }
+
+    async fn took_effect(&mut self, record: &OperationRecord, step: StepId) -> Result<bool, ControlError> {
+        if record.status == OperationStatus::Succeeded {
+            return Ok(true);
+        }
+        if !self.outcomes.contains_key(&record.id) {
+            let mut succeeded = BTreeSet::new();
+            for event in self.history.reader.events(&record.id, 0, usize::MAX).await? {
+                let Some(subject) = event.subject.filter(|it| it.row == self.row.id) else { continue };
+                // A create that fails later, such as while it waits, still leaves its object.
+                let has_object = event.native_id.is_some() && event.action == EventAction::Create;
+                if event.status == EventStatus::Succeeded && event.action == EventAction::Rollback {
+                    succeeded.remove(&subject.step);
+                } else if event.status == EventStatus::Succeeded || has_object {
+                    succeeded.insert(subject.step);
+                }
+            }
+            self.outcomes.insert(record.id.clone(), succeeded);
+        }
+        Ok(self.outcomes[&record.id].contains(&step))
+    }
+}

@@ -1,0 +1,179 @@
+//! Lists operations by time, stack and resource.
+
+use super::History;
+use crate::access::stacks::{LIST, stack_request};
+use crate::deploy::history::Subject;
+use crate::forma::address::{Address, find};
+use crate::forma::state::Listed;
+use crate::operations::{CommandList, CommandQuery};
+use crate::query::Query;
+use crate::{ControlError, Principal, access};
+use formwork_forma_model::stack_id;
+use formwork_model::{OperationId, OperationRecord, ProjectId, Row, StackId, Timestamp};
+use formwork_store_core::{HistoryKey, StoreError};
+use futures_util::future::BoxFuture;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The number of operations that one query reads.
+const BATCH: usize = 200;
+
+/// Narrows a list of operations.
+#[derive(Clone, Debug, Default)]
+pub struct HistoryFilter {
+    /// Only those that began at or after this time.
+    pub since: Option<Timestamp>,
+    /// Only those that began before this time.
+    pub until: Option<Timestamp>,
+    /// Only those on the stack or formation of this name.
+    pub stack: Option<String>,
+    /// Only those that changed this resource: `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.
+    pub resource: Option<String>,
+    /// Only those that are listed after this one, for the next page.
+    pub before: Option<OperationId>,
+}
+
+type Numbered = (u64, Result<OperationRecord, StoreError>);
+
+impl History {
+    /// The newest commands of a project that the principal may follow, and that pass a query and a filter.
+    ///
+    /// # Errors
+    /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an invalid query, or a name that is not that of one resource.
+    pub fn commands<'a>(
+        &'a self,
+        p: &'a Principal,
+        (asked, filter): (&'a CommandQuery, &'a HistoryFilter),
+        limit: usize,
+    ) -> BoxFuture<'a, Result<CommandList, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, asked.project_id.as_ref())?;
+            let query = crate::operations::Operations::command_query(p, asked)?;
+            let stack = filter.stack.as_deref();
+            let rows = match &filter.resource {
+                Some(name) => self.rows_named(p, &project, stack, name).await?,
+                None => Vec::new(),
+            };
+            let keys: Vec<HistoryKey> = match stack.filter(|_| rows.is_empty()) {
+                Some(name) => vec![HistoryKey::of_stack(&project, name)],
+                None => rows
+                    .iter()
+                    .flat_map(|it| [Subject::Created(&it.id).key(), Subject::Changed(&it.id).key()])
+                    .collect(),
+            };
+            let (mut found, mut before, mut is_skipping) = (Vec::new(), None, filter.before.is_some());
+            'pages: loop {
+                let batch = self.batch(&project, (&keys, &rows), before).await?;
+                let Some((last, _)) = batch.last() else { break };
+                before = Some(*last);
+                // A damaged record fails a request for that record, but must not break the list.
+                for record in batch.into_iter().filter_map(|(_, record)| record.ok()) {
+                    if filter.since.is_some_and(|since| record.started_at < since) || found.len() > limit {
+                        break 'pages;
+                    }
+                    if !crate::operations::passes(p, &query, &record) {
+                        continue;
+                    }
+                    if is_skipping {
+                        is_skipping = filter.before.as_ref() != Some(&record.id);
+                    } else if filter.until.is_none_or(|until| record.started_at < until) {
+                        found.push(record);
+                    }
+                }
+            }
+            self.operations.listed(found, limit).await
+        })
+    }
+
+    /// The next operations that have one of the keys, or any without keys. `rows` are those of the keys.
+    async fn batch(
+        &self,
+        project: &ProjectId,
+        (keys, rows): (&[HistoryKey], &[Row]),
+        before: Option<u64>,
+    ) -> Result<Vec<Numbered>, ControlError> {
+        if keys.is_empty() {
+            return Ok(self.reader.latest_operations(project, before, BATCH).await?);
+        }
+        let mut merged = BTreeMap::new();
+        for key in keys {
+            merged.extend(
+                self.reader
+                    .history(key, before, BATCH)
+                    .await?
+                    .into_iter()
+                    .map(|it| (it.number, it.operation)),
+            );
+        }
+        if merged.is_empty() && !rows.is_empty() {
+            let earlier = self.unindexed_changes(project, rows, before, BATCH).await?;
+            return Ok(earlier.into_iter().map(|it| (it.number, Ok(it.record))).collect());
+        }
+        Ok(merged.into_iter().rev().take(BATCH).collect())
+    }
+
+    /// The rows that have had the one address that a name matches, deleted ones included.
+    async fn rows_named(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        stack: Option<&str>,
+        name: &str,
+    ) -> Result<Vec<Row>, ControlError> {
+        let mut rows = self.rows_like(p, project, stack, name).await?;
+        let address =
+            |(stack, row): &Listed| (stack.clone(), row.type_name.to_string(), row.label.to_string());
+        let distinct: Vec<_> = rows.iter().map(address).collect::<BTreeSet<_>>().into_iter().collect();
+        let addresses: Vec<_> =
+            distinct.iter().map(|(stack, type_name, label)| Address { stack, type_name, label }).collect();
+        let wanted = &distinct[find(name, &addresses, "in the state")?];
+        rows.retain(|listed| address(listed) == *wanted);
+        Ok(rows.into_iter().map(|(_, row)| row).collect())
+    }
+
+    /// The rows of the visible stacks and formations in which a name may be, or of the one that is given.
+    pub(super) async fn rows_like(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        stack: Option<&str>,
+        name: &str,
+    ) -> Result<Vec<Listed>, ControlError> {
+        let visible = self.stacks.visible_stacks(p, project, &Query::default(), "stack").await?;
+        let mut stacks: BTreeMap<StackId, String> =
+            visible.into_iter().map(|it| (it.id, it.doc.label)).collect();
+        // A destroyed stack has no record, but its rows remain.
+        if let Some(label) = stack.filter(|label| access::may(p, &stack_request(LIST, project, label))) {
+            stacks.insert(stack_id(project, label), label.to_owned());
+        }
+        let query = formwork_store_core::ListQuery {
+            type_name: crate::formation::FORMATION.to_owned(),
+            projects: vec![project.clone()],
+            linked: Some(crate::formation::live_link()),
+            limit: usize::MAX,
+            offset: 0,
+        };
+        for object in self.reader.objects(&query).await?.items {
+            let record = crate::formation::FormationRecord::from_object(object)?;
+            if access::may(p, &record.question("formations:GetFormation")) {
+                stacks.insert(record.id, record.doc.name);
+            }
+        }
+        stacks.retain(|_, label| stack.is_none_or(|stack| stack == label));
+        let is_named =
+            |label: &String| name.strip_prefix(label.as_str()).is_some_and(|rest| rest.starts_with('/'));
+        let (named, others): (Vec<_>, Vec<_>) = stacks.into_iter().partition(|(_, label)| is_named(label));
+        let mut all: Vec<Listed> = Vec::new();
+        for group in [named, others] {
+            for (id, label) in group {
+                all.extend(self.reader.rows(&id).await?.into_iter().map(|row| (label.clone(), row)));
+            }
+            if all
+                .iter()
+                .any(|(_, row)| name.strip_suffix(row.label.as_str()).is_some_and(|it| it.ends_with('/')))
+            {
+                break;
+            }
+        }
+        Ok(all)
+    }
+}

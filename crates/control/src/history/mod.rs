@@ -1,0 +1,94 @@
+//! The history: operations with their circumstances and their plans, and the origin of each property.
+
+mod blame;
+mod filter;
+mod unindexed;
+
+pub use blame::{Blame, BlameQuery, BlamedProperty, PropertySource};
+pub use filter::HistoryFilter;
+
+use crate::access::operations::may_see_values;
+use crate::deploy::history::{Subject, read_entry};
+use crate::deploy::{Deployer, StoredSettings};
+use crate::forma::FormaStacks;
+use crate::formation::FormationRecords;
+use crate::operations::Operations;
+use crate::services::Services;
+use crate::{ControlError, PlannedForma, Principal, Provenance};
+use formwork_model::{OperationId, OperationRecord, WireCode};
+use formwork_store_core::Reader;
+use futures_util::future::BoxFuture;
+use std::sync::Arc;
+
+/// Shows who changed what, and when.
+pub struct History {
+    reader: Arc<dyn Reader>,
+    operations: Arc<Operations>,
+    stacks: Arc<FormaStacks>,
+    formation_records: Arc<FormationRecords>,
+    deployer: Arc<Deployer>,
+}
+
+impl History {
+    pub(crate) fn new(
+        services: &Services,
+        operations: &Arc<Operations>,
+        (stacks, formation_records): (&Arc<FormaStacks>, &Arc<FormationRecords>),
+        deployer: &Arc<Deployer>,
+    ) -> Self {
+        Self {
+            reader: services.reader.clone(),
+            operations: operations.clone(),
+            stacks: stacks.clone(),
+            formation_records: formation_records.clone(),
+            deployer: deployer.clone(),
+        }
+    }
+
+    /// The circumstances of an operation that the principal may follow; `None` for one of an older release. The
+    /// variables are left out unless it may see the plan.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn provenance<'a>(
+        &'a self,
+        p: &'a Principal,
+        record: &'a OperationRecord,
+    ) -> BoxFuture<'a, Result<Option<Provenance>, ControlError>> {
+        Box::pin(async move {
+            let body = self.reader.history_of(&record.id, &Subject::About(&record.project).key()).await?;
+            let mut found: Option<Provenance> = body.map(read_entry).transpose()?;
+            if let Some(found) = found.as_mut().filter(|_| !may_see_values(p, record)) {
+                found.variables.clear();
+            }
+            Ok(found)
+        })
+    }
+
+    /// The plan of an operation, as it was applied.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, also where the principal may not follow the operation; `FORBIDDEN` unless it could have
+    /// planned or started it.
+    pub fn plan<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a OperationId,
+    ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
+        Box::pin(async move {
+            let record = self.operations.record(p, id).await?;
+            if !may_see_values(p, &record) {
+                let message = "Forbidden: the values in a plan need the permission to plan its stacks.";
+                return Err(ControlError::new(WireCode::Forbidden, message));
+            }
+            let plan =
+                self.reader.plan(id).await?.ok_or_else(|| ControlError::not_found("Plan", id.as_str()))?;
+            let settings = self.reader.history_of(id, &Subject::Settings(&record.project).key()).await?;
+            let settings: StoredSettings = settings.map(read_entry).transpose()?.unwrap_or_default();
+            let mut changes = self.deployer.past_changes(&plan, &settings);
+            // The plan does not have the properties of an unchanged resource.
+            changes.iter_mut().filter(|it| it.action == "no-op").for_each(|it| it.diff = None);
+            Ok(PlannedForma::past(plan, record.plan_hash, changes))
+        })
+    }
+}

@@ -1,0 +1,249 @@
+//! Reviews: plans that are kept on the server, approved by a person, and applied once.
+//!
+//! This module submits, lists and decides them. The rule that a stack is changed only by an approved review is enforced
+//! where operations start, in `deploy/approval/`.
+
+mod decide;
+mod proposal;
+mod requirements;
+mod submit;
+
+pub use proposal::Proposal;
+pub use submit::{RenderPlan, Submission};
+
+use crate::access::Authoriser;
+use crate::access::stacks::{APPLY, APPROVE, PLAN, stack_request};
+use crate::deploy::Deployer;
+use crate::deploy::approval::{Decision, Participant, Requirements, ReviewRecord, ReviewStatus, may_name};
+use crate::forma::{Formae, State};
+use crate::formation::{FormationRecords, Formations};
+use crate::services::Services;
+use crate::{ClientReport, ControlError, Principal, access};
+use formwork_engine::Clock;
+use formwork_model::{InstanceKey, Json, OperationId, PlanHash, ProjectId, Timestamp};
+use formwork_store_core::{AuditRecord, DomainError, DomainTx, HistoryKey, ObjectWrite, Page, Reader, Store};
+use futures_util::future::BoxFuture;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The number of days after which a review is outdated.
+const LIFETIME_DAYS: u64 = 30;
+
+/// A review, as one caller sees it.
+#[derive(Clone, Debug)]
+pub struct Review {
+    /// Its id.
+    pub id: String,
+    /// Its project.
+    pub project: ProjectId,
+    /// Its state.
+    pub status: ReviewStatus,
+    /// Why it is outdated.
+    pub reason: Option<String>,
+    /// The command that it stands for, such as `apply`.
+    pub command: String,
+    /// The hash of the one plan that an approval covers.
+    pub plan_hash: PlanHash,
+    /// The stacks and formations that it affects, by name.
+    pub stacks: Vec<String>,
+    /// The number of changes, by action.
+    pub changes: BTreeMap<String, usize>,
+    /// Who submitted it.
+    pub submitter: Participant,
+    /// When.
+    pub submitted_at: Timestamp,
+    /// The source, as the submitter's client reported it.
+    pub report: ClientReport,
+    /// Its approval or rejection.
+    pub decision: Option<Decision>,
+    /// The operation that applied it.
+    pub operation: Option<OperationId>,
+    /// Why the caller may not approve it, if it is pending.
+    pub cannot_approve: Option<String>,
+    /// The plan as it was shown at submission. Only for a single review.
+    pub plan: Option<Json>,
+}
+
+/// Submits, decides and applies reviews, and sets the stacks that require them.
+pub struct Reviews {
+    authoriser: Arc<Authoriser>,
+    formae: Arc<Formae>,
+    state: Arc<State>,
+    formations: Arc<Formations>,
+    formation_records: Arc<FormationRecords>,
+    deployer: Arc<Deployer>,
+    store: Arc<dyn Store>,
+    reader: Arc<dyn Reader>,
+    key: InstanceKey,
+    clock: Arc<dyn Clock>,
+}
+
+impl Reviews {
+    pub(crate) fn new(
+        services: &Services,
+        authoriser: &Arc<Authoriser>,
+        (formae, state): (&Arc<Formae>, &Arc<State>),
+        (formations, formation_records): (&Arc<Formations>, &Arc<FormationRecords>),
+        deployer: &Arc<Deployer>,
+    ) -> Self {
+        Self {
+            authoriser: authoriser.clone(),
+            formae: formae.clone(),
+            state: state.clone(),
+            formations: formations.clone(),
+            formation_records: formation_records.clone(),
+            deployer: deployer.clone(),
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            key: services.key.clone(),
+            clock: services.clock.clone(),
+        }
+    }
+
+    /// A page of the reviews that the principal may see, newest first.
+    ///
+    /// # Errors
+    /// `API_KEY_PROJECT_SCOPE`.
+    pub fn list<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+        status: Option<ReviewStatus>,
+        (limit, offset): (usize, usize),
+    ) -> BoxFuture<'a, Result<Page<Review>, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, project)?;
+            let required = Requirements::load(&*self.reader, &project).await?;
+            let mut found = self.all(&project).await?;
+            found.retain(|it| sees(p, it) && status.is_none_or(|status| it.doc.status == status));
+            let total = found.len();
+            let page = found.into_iter().rev().skip(offset).take(limit);
+            Ok(Page { items: page.map(|record| view(p, record, &required)).collect(), total })
+        })
+    }
+
+    /// One review, with its plan.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
+    pub fn get<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<Review, ControlError>> {
+        Box::pin(async move {
+            let record = self.record(p, id).await?;
+            let required = Requirements::load(&*self.reader, &record.project).await?;
+            let plan = self.reader.object(&ReviewRecord::plan_id(id)).await?.map(|it| it.doc);
+            Ok(Review { plan, ..view(p, record, &required) })
+        })
+    }
+
+    /// A visible review, with its present status.
+    async fn record(&self, p: &Principal, id: &str) -> Result<ReviewRecord, ControlError> {
+        let found = ReviewRecord::load(&*self.reader, id).await?.filter(|it| sees(p, it));
+        self.refreshed(found.ok_or_else(|| ControlError::not_found("Review", id))?).await
+    }
+
+    /// The reviews of a project, oldest first, with their present status.
+    async fn all(&self, project: &ProjectId) -> Result<Vec<ReviewRecord>, ControlError> {
+        let mut all = Vec::new();
+        for object in self.reader.objects(&ReviewRecord::all_of(project)).await?.items {
+            all.push(self.refreshed(ReviewRecord::read(object)?).await?);
+        }
+        Ok(all)
+    }
+
+    /// Marks an open review as outdated if it is too old, or another operation has changed one of its stacks. Nothing is
+    /// written.
+    async fn refreshed(&self, mut record: ReviewRecord) -> Result<ReviewRecord, ControlError> {
+        if !record.doc.status.is_open() {
+            return Ok(record);
+        }
+        let is_old = self.clock.now().since(record.created_at) > LIFETIME_DAYS * 86_400_000;
+        let mut reason =
+            is_old.then(|| format!("It is over {LIFETIME_DAYS} days old. Submit the plan again."));
+        for (stack, operation) in &record.doc.after {
+            if self.last_operation(&record.project, stack).await? != *operation {
+                reason =
+                    Some(format!("`{stack}` has changed since it was submitted. Submit the plan again."));
+            }
+        }
+        if reason.is_some() {
+            (record.doc.status, record.doc.reason) = (ReviewStatus::Outdated, reason);
+        }
+        Ok(record)
+    }
+
+    async fn last_operation(
+        &self,
+        project: &ProjectId,
+        stack: &str,
+    ) -> Result<Option<OperationId>, ControlError> {
+        let last = self.reader.history(&HistoryKey::of_stack(project, stack), None, 1).await?.pop();
+        Ok(last.map(|entry| entry.operation).transpose()?.map(|record| record.id))
+    }
+
+    async fn participant(&self, p: &Principal) -> Result<Participant, ControlError> {
+        let name = crate::deploy::history::person_of(&*self.reader, p).await?;
+        Ok(Participant {
+            actor: p.actor.clone(),
+            owner: p.owner.clone(),
+            name: name.unwrap_or_else(|| p.owner.to_string()),
+        })
+    }
+
+    /// Stores objects and audit records in one transaction.
+    async fn commit(&self, writes: Vec<ObjectWrite>, audit: Vec<AuditRecord>) -> Result<(), ControlError> {
+        let job = Box::new(move |tx: &mut dyn DomainTx| {
+            write_all(tx, writes)?;
+            audit.into_iter().try_for_each(|record| tx.audit(record)).map(|()| Json::Null)
+        });
+        self.store.domain(None, None, job).await?;
+        Ok(())
+    }
+}
+
+fn write_all(tx: &mut dyn DomainTx, writes: Vec<ObjectWrite>) -> Result<(), DomainError> {
+    writes.into_iter().try_for_each(|write| match write {
+        ObjectWrite::Insert(object) => tx.insert(object).map(drop),
+        ObjectWrite::Update(change) => tx.update(change).map(drop),
+        ObjectWrite::Delete { id } => tx.delete(&id).map(drop),
+    })
+}
+
+/// Whether a principal may see a review: it may plan, apply or approve each stack that the plan shows.
+fn sees(p: &Principal, record: &ReviewRecord) -> bool {
+    let project = &record.project;
+    let may_see = |name: &str| {
+        let may = |action| access::may(p, &stack_request(action, project, name));
+        may(APPROVE)
+            || match &record.doc.formation {
+                Some(id) => access::may(p, &Formations::planning(project, Some(id))),
+                None => may(PLAN) || may(APPLY),
+            }
+    };
+    access::sees(p, project)
+        && (p.actor == record.doc.submitter.actor || record.doc.stacks.iter().all(|it| may_see(it)))
+}
+
+fn view(p: &Principal, record: ReviewRecord, required: &Requirements) -> Review {
+    let is_pending = record.doc.status == ReviewStatus::Pending;
+    let cannot_approve =
+        decide::may_approve(p, &record, required).err().filter(|_| is_pending).map(|it| it.message);
+    let ReviewRecord { id, project, created_at, doc, .. } = record;
+    let is_shown = |name: &String| name != "*" && (doc.stacks.contains(name) || may_name(p, &project, name));
+    Review {
+        stacks: doc.affected.iter().filter(|name| is_shown(name)).cloned().collect(),
+        id,
+        project,
+        status: doc.status,
+        reason: doc.reason,
+        command: doc.command,
+        plan_hash: doc.plan_hash,
+        changes: doc.changes,
+        submitter: doc.submitter,
+        submitted_at: created_at,
+        report: doc.report,
+        decision: doc.decision,
+        operation: doc.operation,
+        cannot_approve,
+        plan: None,
+    }
+}

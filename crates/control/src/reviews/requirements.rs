@@ -1,0 +1,129 @@
+//! Makes a stack require approval, and lifts that. Only the second needs a review.
+
+use super::Reviews;
+use super::proposal::Request;
+use crate::access::stacks::{APPLY, APPROVE, PLAN, stack_request};
+use crate::deploy::approval::{Requirement, Requirements, ReviewRecord, ReviewStatus, may_name};
+use crate::{ControlError, PlannedForma, Principal, SettingChange, access};
+use formwork_model::{ErrorCode, Json, OperationKind, PLAN_FORMAT, Plan, ProjectId, WireCode};
+use futures_util::future::BoxFuture;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+impl Reviews {
+    /// The stacks and formations that require approval, by name.
+    ///
+    /// # Errors
+    /// `API_KEY_PROJECT_SCOPE`.
+    pub fn requirements<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+    ) -> BoxFuture<'a, Result<BTreeMap<String, Requirement>, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, project)?;
+            let mut stacks = Requirements::load(&*self.reader, &project).await?.stacks;
+            stacks.retain(|name, _| may_name(p, &project, name));
+            Ok(stacks)
+        })
+    }
+
+    /// Makes an existing stack or formation require approval, or tightens its requirement.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`; `APPROVAL_REQUIRED` if that would weaken its requirement.
+    pub fn require<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+        stack: &'a str,
+        requirement: Requirement,
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            let project = self.authoriser.project_to_write(p, project, APPROVE).await?;
+            let permit = self.authoriser.permit(p, &stack_request(APPROVE, &project, stack), stack).await?;
+            let mut required = Requirements::load(&*self.reader, &project).await?;
+            match required.stacks.insert(stack.to_owned(), requirement) {
+                Some(old) if requirement.allow_self && !old.allow_self => {
+                    let message = format!(
+                        "Allowing self-approval needs approval. Run `formwork review lift {} --allow-self`.",
+                        formwork_rules::shell_word(stack)
+                    );
+                    return Err(ControlError::of(ErrorCode::ApprovalRequired, message));
+                }
+                // A misspelled name would protect nothing.
+                None if !self.deployer.has_stack(&project, stack).await? => {
+                    return Err(ControlError::not_found("Stack or formation", stack));
+                }
+                _ => {}
+            }
+            let audit = permit.record(stack, serde_json::json!({ "requires_approval": requirement }));
+            self.commit(vec![required.write()], vec![audit]).await
+        })
+    }
+
+    pub(super) async fn propose_lift(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        stack: String,
+        to: Option<Requirement>,
+    ) -> Result<(PlannedForma, Request), ControlError> {
+        if !access::may(p, &stack_request(APPROVE, project, &stack)) {
+            access::demand(p, &stack_request(PLAN, project, &stack))?;
+        }
+        let required = Requirements::load(&*self.reader, project).await?;
+        let Some(from) = required.stacks.get(&stack).copied() else {
+            return Err(ControlError::validation(format!("`{stack}` does not require approval.")));
+        };
+        let in_words =
+            |it: Requirement| Json::from(if it.allow_self { "by a person" } else { "by another person" });
+        let effect =
+            if to.is_some() { "allows self-approval for" } else { "allows changes without approval to" };
+        let setting = SettingChange {
+            kind: "approval".to_owned(),
+            stack: Some(stack.clone()),
+            name: String::new(),
+            before: Some(in_words(from)),
+            after: to.map(in_words),
+            effect: Some(format!("{effect} {stack}")),
+            place: None,
+        };
+        let plan = Plan {
+            format: PLAN_FORMAT,
+            kind: OperationKind::Update,
+            project: project.clone(),
+            stacks: Vec::new(),
+            steps: Vec::new(),
+            bases: Vec::new(),
+            types: BTreeMap::new(),
+        };
+        let hash = plan.hash();
+        let settings = Vec::from_iter((to != Some(from)).then_some(setting));
+        let planned = PlannedForma { settings, ..PlannedForma::past(Arc::new(plan), hash, Vec::new()) };
+        Ok((planned, Request::Lift { stack, from, to }))
+    }
+
+    /// Applies the approved review that lifts a requirement.
+    pub(super) async fn lift(
+        &self,
+        p: &Principal,
+        mut record: ReviewRecord,
+        stack: &str,
+        (from, to): (Requirement, Option<Requirement>),
+    ) -> Result<(), ControlError> {
+        let may_approve = access::may(p, &stack_request(APPROVE, &record.project, stack));
+        let action = if may_approve { APPROVE } else { APPLY };
+        let permit = self.authoriser.permit(p, &stack_request(action, &record.project, stack), stack).await?;
+        let mut required = Requirements::load(&*self.reader, &record.project).await?;
+        if required.stacks.remove(stack) != Some(from) || !record.doc.satisfies(stack, from) {
+            let message = "The requirement has changed since it was submitted. Submit it again.";
+            return Err(ControlError::new(WireCode::PlanOutdated, message));
+        }
+        required.stacks.extend(to.map(|to| (stack.to_owned(), to)));
+        record.doc.status = ReviewStatus::Applied;
+        let audit =
+            permit.record(stack, serde_json::json!({ "requires_approval": to, "review_id": record.id }));
+        self.commit([record.writes(), vec![required.write()]].concat(), vec![audit]).await
+    }
+}

@@ -1,0 +1,41 @@
+//! Reads a client's account of where its request comes from.
+
+use crate::query::Query;
+use axum::http::{HeaderMap, Uri};
+use formwork_api::{MAX_SOURCE_TEXT, SOURCE_HEADER};
+use formwork_control::ClientReport;
+
+/// The report in a request's headers. A malformed one counts as none, since nothing depends on it.
+pub(crate) fn read(headers: &HeaderMap) -> Option<ClientReport> {
+    let uri: Uri = format!("/?{}", headers.get(SOURCE_HEADER)?.to_str().ok()?).parse().ok()?;
+    let values = Query::parse_any(&uri).ok()?;
+    let text =
+        |name: &str| values.text(name).map(|text| text.chars().take(MAX_SOURCE_TEXT).collect::<String>());
+    Some(ClientReport {
+        host: text("host"),
+        account: text("account"),
+        commit: text("commit").filter(|it| it.len() <= 64 && it.bytes().all(|byte| byte.is_ascii_hexdigit())),
+        dirty: values.text("dirty").and_then(|it| it.parse().ok()),
+        file: text("file"),
+        message: text("message"),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_report_is_bounded_and_its_commit_is_a_hash() {
+        let of = |value: &str| {
+            let mut headers = HeaderMap::new();
+            headers.insert(SOURCE_HEADER, value.parse().expect("a header"));
+            read(&headers)
+        };
+        let report =
+            of(&format!("commit=main&dirty=true&later=1&message=%C3%A9{}", "a".repeat(900))).expect("valid");
+        assert_eq!((report.commit, report.dirty), (None, Some(true)));
+        assert_eq!(report.message.map(|it| it.chars().count()), Some(MAX_SOURCE_TEXT));
+        assert_eq!(of("message=%00"), None);
+    }
+}

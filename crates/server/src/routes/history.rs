@@ -1,0 +1,148 @@
+//! The plan of a past command, `/blame` and `/rollback`.
+
+use super::formae::{
+    PROJECT, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, UNKNOWN_OUTCOMES, applied, decisions, origin,
+    shown,
+};
+use super::{Answer, Id, Reading, detached, json, large_answer};
+use crate::endpoint::{Endpoint, Parameter};
+use crate::failure::ApiFailure;
+use crate::guard::Caller;
+use crate::openapi::reference;
+use crate::query::Query;
+use crate::router::App;
+use crate::views;
+use axum::extract::{Request, State};
+use axum::http::{Method, StatusCode};
+use axum::routing::{get, post};
+use formwork_api as wire;
+use formwork_control as control;
+use formwork_control::Gate;
+use formwork_model::ProjectId;
+use std::collections::BTreeMap;
+
+const ADDRESS: Parameter = Parameter {
+    name: "address",
+    kind: "string",
+    doc: "`LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`; a formation's name stands for a stack's. Required.",
+};
+
+const LIVE: Parameter = Parameter {
+    name: "live",
+    kind: "boolean",
+    doc: "Whether to read the object for its drift. If not, no provider is called and the last sync's result is used.",
+};
+
+pub(crate) fn endpoints() -> Vec<Endpoint> {
+    let path = "/commands/{command_id}/plan";
+    vec![
+        Endpoint::new(Method::GET, path, "getCommandPlan", "Get the plan that a command applied", get(plan))
+            .tag("formae")
+            .permission("stacks:PlanStack")
+            .answers(200, reference("FormaAnswer"))
+            .refuses(&[401, 403, 404]),
+        Endpoint::new(
+            Method::GET,
+            "/blame",
+            "blameResource",
+            "Find the operation that set each property",
+            get(blame),
+        )
+        .tag("formae")
+        .permission("stacks:ListStacks")
+        .query([PROJECT, ADDRESS, LIVE])
+        .answers(200, reference("Blame"))
+        .refuses(&[400, 401, 403])
+        .patient(),
+        Endpoint::new(
+            Method::POST,
+            "/rollback",
+            "rollBackStack",
+            "Return a stack to an earlier operation",
+            post(roll_back),
+        )
+        .tag("formae")
+        .permission("stacks:ApplyStack")
+        .query([UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
+        .body(reference("Rollback"))
+        .answers(200, reference("FormaAnswer"))
+        .answers(202, reference("FormaAnswer"))
+        .refuses(&[400, 401, 403, 404, 409, 413])
+        .patient(),
+    ]
+}
+
+async fn plan(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+    large_answer::of(StatusCode::OK, shown(app.control.history().plan(&principal, &id.into()).await?))
+}
+
+async fn blame(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+    let address = query.text(ADDRESS.name).ok_or_else(|| ApiFailure::validation("`address` is required"))?;
+    let asked = control::BlameQuery {
+        project_id: query.text(PROJECT.name).map(ProjectId::from),
+        address: address.to_owned(),
+        live: query.flag(LIVE.name, false)?,
+    };
+    let found = app.control.history().blame(&principal, &asked).await?;
+    let mut answer = wire::Blame::default();
+    (answer.address, answer.live) = (found.resource.address, found.is_live);
+    answer.drift = found.drift.map(super::drift::resource);
+    for property in found.properties {
+        let mut view = wire::BlamedProperty::default();
+        (view.path, view.value) = (property.path.to_string(), property.value);
+        if let Some(source) = property.source {
+            view.operation_id = Some(source.operation.to_string());
+            (view.before, view.reverted_drift) = (source.before, source.reverted_drift);
+            (view.file, view.line) = source.line.unzip();
+        }
+        answer.properties.push(view);
+    }
+    for (record, about) in found.operations {
+        let mut view = wire::BlamedOperation::default();
+        (view.id, view.actor) = (record.id.to_string(), record.actor.to_string());
+        (view.started_at, view.provenance) = (record.started_at.into(), about.map(provenance));
+        answer.operations.push(view);
+    }
+    json(StatusCode::OK, &answer)
+}
+
+async fn roll_back(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    query: Query,
+    request: Request,
+) -> Answer {
+    let body = Reading::in_project(Gate::PlanForma, app.options.body).read(&app, &principal, request).await?;
+    let (request, decisions, control) = (rollback(body, &query)?, decisions(&query)?, app.control.clone());
+    applied(
+        detached(async move { control.formae().roll_back(&principal, &request, &decisions).await }).await?,
+    )
+}
+
+pub(super) fn rollback(body: wire::Rollback, query: &Query) -> Result<control::RollBack, ApiFailure> {
+    Ok(control::RollBack {
+        project_id: body.project_id.map(ProjectId::from),
+        stack: body.stack,
+        to: body.to.into(),
+        exclude: body.exclude,
+        force: body.force,
+        cascade: body.on_dependents == Some(wire::OnDependents::Cascade),
+        simulate: body.simulate,
+        plan_hash: views::plan_hash(body.plan_hash)?,
+        origin: origin(query, None)?,
+    })
+}
+
+pub(super) fn provenance(about: control::Provenance) -> wire::Provenance {
+    let control::ClientReport { host, commit, dirty, file, message, .. } = about.report;
+    let mut view = wire::Provenance::default();
+    (view.host, view.commit, view.dirty, view.file, view.message) = (host, commit, dirty, file, message);
+    (view.person, view.variables, view.changes) = (about.person, about.variables, counts(about.changes));
+    (view.review_id, view.approved_by) = (about.review_id, about.approved_by);
+    view.rollback_to = about.rollback_to.map(|id| id.to_string());
+    view
+}
+
+pub(super) fn counts(counts: BTreeMap<String, usize>) -> BTreeMap<String, u64> {
+    counts.into_iter().map(|(action, count)| (action, count as u64)).collect()
+}

@@ -1,0 +1,246 @@
+//! `/reviews` and `/approval-requirements`.
+
+use super::formae::{
+    self, PROJECT, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, UNKNOWN_OUTCOMES, environment,
+};
+use super::{Answer, Id, Reading, detached, history, json, large_answer, page, state};
+use crate::endpoint::{Endpoint, PAGING, Parameter};
+use crate::failure::ApiFailure;
+use crate::guard::Caller;
+use crate::openapi::{list_of, page_of, reference};
+use crate::query::Query;
+use crate::router::App;
+use crate::views;
+use axum::extract::{Request, State};
+use axum::http::{Method, StatusCode};
+use axum::routing::{get, post};
+use formwork_api as wire;
+use formwork_control as control;
+use formwork_control::{Principal, Proposal, Requirement};
+use formwork_model::ProjectId;
+
+const STATUS: Parameter = Parameter {
+    name: "status",
+    kind: "string",
+    doc: "Only those that are `pending`, `approved`, `rejected`, `applied` or `outdated`.",
+};
+
+const APPROVE: &str = "stacks:ApprovePlan";
+
+pub(crate) fn endpoints() -> Vec<Endpoint> {
+    let route = |method, path: &str, id: &str, summary: &str, handler| {
+        Endpoint::new(method, path, id, summary, handler).tag("reviews")
+    };
+    let decision = |verb: &str, summary: &str, handler| {
+        route(
+            Method::POST,
+            &format!("/reviews/{{review_id}}/{verb}"),
+            &format!("{verb}Review"),
+            summary,
+            handler,
+        )
+        .permission(APPROVE)
+        .optional_body(reference("DecideReview"))
+        .answers(200, reference("Review"))
+        .refuses(&[400, 401, 403, 404, 409, 413])
+    };
+    let requirements = "/approval-requirements";
+    vec![
+        route(
+            Method::POST,
+            "/reviews",
+            "submitReview",
+            "Plan a change and keep it for approval",
+            post(submit),
+        )
+        .permission("stacks:PlanStack")
+        .query([SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
+        .body(reference("SubmitReview"))
+        .answers(201, reference("Review"))
+        .refuses(&[400, 401, 403, 404, 409, 413, 429])
+        .patient(),
+        route(Method::GET, "/reviews", "listReviews", "List reviews, newest first", get(list))
+            .query([PROJECT, STATUS])
+            .query(PAGING)
+            .answers(200, page_of("Review"))
+            .refuses(&[400, 401, 403]),
+        route(Method::GET, "/reviews/{review_id}", "getReview", "Get a review with its plan", get(show))
+            .answers(200, reference("Review"))
+            .refuses(&[401, 404]),
+        decision("approve", "Approve a review", post(approve)),
+        decision("reject", "Reject or withdraw a review", post(reject)),
+        route(
+            Method::POST,
+            "/reviews/{review_id}/apply",
+            "applyReview",
+            "Start the plan of an approved review",
+            post(apply),
+        )
+        .permission("stacks:ApplyStack")
+        .query([UNKNOWN_OUTCOMES])
+        .answers(202, reference("Review"))
+        .refuses(&[400, 401, 403, 404, 409])
+        .patient(),
+        route(
+            Method::GET,
+            requirements,
+            "listApprovalRequirements",
+            "List the stacks that require approval",
+            get(required),
+        )
+        .query([PROJECT])
+        .answers(200, list_of("ApprovalRequirement"))
+        .refuses(&[400, 401, 403]),
+        route(Method::POST, requirements, "requireApproval", "Make a stack require approval", post(require))
+            .permission(APPROVE)
+            .body(reference("ApprovalRequirement"))
+            .answers_nothing()
+            .refuses(&[400, 401, 403, 404, 409, 413]),
+    ]
+}
+
+async fn submit(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {
+    let mut body: wire::SubmitReview =
+        Reading::open(app.options.forma_body).read(&app, &principal, request).await?;
+    let plan_hash = views::plan_hash(body.plan_hash.take())?;
+    let submission = control::Submission { proposal: proposal(&app, &principal, body, &query)?, plan_hash };
+    let control = app.control.clone();
+    let review =
+        detached(async move { control.reviews().submit(&principal, submission, formae::shown).await })
+            .await?;
+    answer(&app, StatusCode::CREATED, review)
+}
+
+fn proposal(
+    app: &App,
+    principal: &Principal,
+    body: wire::SubmitReview,
+    query: &Query,
+) -> Result<Proposal, ApiFailure> {
+    let (take_over, environment) = (query.flag(TAKE_OVER.name, false)?, environment(query)?);
+    let command = |command: wire::FormaCommand| {
+        let command = wire::FormaCommand { plan_hash: None, ..command };
+        let origin = formae::origin(query, command.forma.as_ref())?;
+        match command.command {
+            wire::FormaCommandKind::Apply if command.forma.is_none() || command.plan.is_some() => {
+                Err(ApiFailure::validation("To submit an apply, `command` must have `forma` and no `plan`"))
+            }
+            wire::FormaCommandKind::Apply => {
+                formae::apply_request(app, principal, command, origin).map(Proposal::Apply)
+            }
+            wire::FormaCommandKind::Destroy => {
+                formae::destroy_request(app, principal, command, origin).map(Proposal::Destroy)
+            }
+        }
+    };
+    let changes = [
+        body.command.map(command),
+        body.state_move.map(|it| state::move_request(it, query).map(Proposal::Move)),
+        body.state_remove.map(|it| state::remove_request(it, query).map(Proposal::Forget)),
+        body.rollback.map(|it| history::rollback(it, query).map(Proposal::RollBack)),
+        body.template.map(|it| {
+            Ok(Proposal::Deploy {
+                plan: views::plan(it, take_over),
+                name: body.name,
+                environment: environment.clone(),
+            })
+        }),
+        body.delete_formation
+            .map(|id| Ok(Proposal::DeleteFormation { id: id.into(), take_over, environment })),
+        body.lift.map(|it| {
+            let remaining = it.allow_self.then_some(Requirement { allow_self: true });
+            Ok(Proposal::Lift { project_id: it.project_id.map(ProjectId::from), stack: it.stack, remaining })
+        }),
+    ];
+    let mut given = changes.into_iter().flatten();
+    given.next().filter(|_| given.next().is_none()).ok_or_else(|| {
+        ApiFailure::validation(
+            "A review needs exactly one of `command`, `state_move`, `state_remove`, `rollback`, `template`, \
+             `delete_formation` and `lift`",
+        )
+    })?
+}
+
+async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+    let status =
+        query.text(STATUS.name).map(|it| serde_json::from_value(it.into())).transpose().map_err(|_| {
+            ApiFailure::validation(
+                "`status` must be `pending`, `approved`, `rejected`, `applied` or `outdated`",
+            )
+        })?;
+    let (project, slice) = (query.text(PROJECT.name).map(ProjectId::from), query.slice()?);
+    let found =
+        app.control.reviews().list(&principal, project.as_ref(), status, (slice.limit, slice.offset)).await?;
+    page(found.items, found.total, slice, |review| view(&app, review))
+}
+
+async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+    answer(&app, StatusCode::OK, app.control.reviews().get(&principal, &id).await?)
+}
+
+async fn approve(State(app): State<App>, Caller(principal): Caller, Id(id): Id, request: Request) -> Answer {
+    let body: wire::DecideReview =
+        Reading::open(app.options.body).or_empty().read(&app, &principal, request).await?;
+    let hash = views::plan_hash(body.plan_hash)?;
+    answer(&app, StatusCode::OK, app.control.reviews().approve(&principal, &id, body.comment, hash).await?)
+}
+
+async fn reject(State(app): State<App>, Caller(principal): Caller, Id(id): Id, request: Request) -> Answer {
+    let body: wire::DecideReview =
+        Reading::open(app.options.body).or_empty().read(&app, &principal, request).await?;
+    answer(&app, StatusCode::OK, app.control.reviews().reject(&principal, &id, body.comment).await?)
+}
+
+async fn apply(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> Answer {
+    let (control, decisions) = (app.control.clone(), formae::decisions(&query)?);
+    let review = detached(async move { control.reviews().apply(&principal, &id, &decisions).await }).await?;
+    answer(&app, StatusCode::ACCEPTED, review)
+}
+
+async fn required(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+    let project = query.text(PROJECT.name).map(ProjectId::from);
+    let view = |(stack, requirement): (String, Requirement)| {
+        let mut view = wire::ApprovalRequirement::default();
+        (view.stack, view.allow_self) = (stack, requirement.allow_self);
+        view
+    };
+    let found = app.control.reviews().requirements(&principal, project.as_ref()).await?;
+    json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
+}
+
+async fn require(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
+    let body: wire::ApprovalRequirement =
+        Reading::open(app.options.body).read(&app, &principal, request).await?;
+    let (project, requirement) =
+        (body.project_id.map(ProjectId::from), Requirement { allow_self: body.allow_self });
+    app.control.reviews().require(&principal, project.as_ref(), &body.stack, requirement).await?;
+    Ok(axum::response::IntoResponse::into_response(StatusCode::NO_CONTENT))
+}
+
+fn answer(app: &App, status: StatusCode, mut review: control::Review) -> Answer {
+    // The plan may be large, and converting would copy it.
+    let plan = review.plan.take();
+    let mut answer = serde_json::json!(view(app, review));
+    answer["answer"] = plan.unwrap_or_default();
+    large_answer::of(status, answer)
+}
+
+fn view(app: &App, review: control::Review) -> wire::Review {
+    let mut view = wire::Review::default();
+    let site = app.options.sign_on.as_ref().map(|party| party.public_url());
+    view.url = site.map(|site| format!("{}{}/ui/reviews/{}", site.origin(), site.prefix(), review.id));
+    (view.id, view.project_id) = (review.id, review.project.to_string());
+    (view.status, view.reason) = (review.status.as_str().to_owned(), review.reason);
+    (view.command, view.plan_hash) = (review.command, review.plan_hash.to_string());
+    (view.stacks, view.changes) = (review.stacks, history::counts(review.changes));
+    (view.submitted_by, view.submitted_at) = (review.submitter.name, review.submitted_at.into());
+    (view.commit, view.dirty, view.message) =
+        (review.report.commit, review.report.dirty, review.report.message);
+    if let Some(decision) = review.decision {
+        (view.decided_by, view.decided_at, view.comment) =
+            (Some(decision.by.name), Some(decision.at.into()), decision.comment);
+    }
+    (view.operation_id, view.cannot_approve) =
+        (review.operation.map(|id| id.to_string()), review.cannot_approve);
+    view
+}
