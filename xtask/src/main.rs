@@ -5,7 +5,8 @@
 //! - `cargo xtask check` fails if they are out of date, or if the workspace breaks its rules or conventions;
 //! - `cargo xtask test [FILTER…]` runs the tests of `cargo test --workspace`, several programs at a time;
 //! - `cargo xtask quick [REVISION]` formats, lints and tests the crates that differ from a revision (`HEAD`);
-//! - `cargo xtask rig [all | terraform | moto | sign-on | kubernetes-1.NN…]` installs the providers and servers that tests use;
+//! - `cargo xtask rig [all | terraform | moto | sign-on | console | kubernetes-1.NN…]` installs the providers and servers that tests use;
+//! - `cargo xtask console [--bin DIRECTORY] [--only TEXT] [--scale] [--screenshots DIR]` tests the web console in Chromium;
 //! - `cargo xtask kubernetes-table 1.NN [SWAGGER.json]` adds a version to the K8S plugin's table of kinds and fields;
 //! - `cargo xtask dist [--bin PATH] [--out DIR]` builds the release archive, or packs an existing binary into one;
 //! - `cargo xtask bench` measures the figures of `docs/performance.md` (`--write` puts them there), `cargo xtask
@@ -57,6 +58,7 @@ mod blackbox;
 mod bridge_sweep;
 mod campaign_options;
 mod cargo;
+mod console;
 mod conventions;
 mod dist;
 mod docs;
@@ -115,7 +117,7 @@ enum TaskError {
     #[error(transparent)]
     Corpus(#[from] pkl_corpus::CommandError),
     #[error(
-        "usage: cargo xtask test [FILTER…] | docs | check | quick | rig [PART…] | kubernetes-table 1.NN [FILE] | dist [--bin PATH] [--out DIR] | bench [pkl | providers | kubernetes | agents] [--write] | bench pkl-growth --bin DIR | bench pkl-compare BEFORE AFTER | smoke-model --model FILE | webapp [--migrate] | modules DIR | import-examples DIR | operators DIR | blackbox | edits --sources DIR | edits [--backend local|postgres|kubernetes|aws] [--without one-owner|contents|place|unread] | tenants [--seeds N] [--without effects] | fleet | pg-sweep | bridge-sweep | k8s-sweep | work-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
+        "usage: cargo xtask test [FILTER…] | docs | check | quick | rig [PART…] | console [--scale] [--screenshots DIR] | kubernetes-table 1.NN [FILE] | dist [--bin PATH] [--out DIR] | bench [pkl | providers | kubernetes | agents] [--write] | bench pkl-growth --bin DIR | bench pkl-compare BEFORE AFTER | smoke-model --model FILE | webapp [--migrate] | modules DIR | import-examples DIR | operators DIR | blackbox | edits --sources DIR | edits [--backend local|postgres|kubernetes|aws] [--without one-owner|contents|place|unread] | tenants [--seeds N] [--without effects] | fleet | pg-sweep | bridge-sweep | k8s-sweep | work-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
     )]
     Usage,
 }
@@ -127,6 +129,7 @@ fn main() -> ExitCode {
         ["docs"] => docs::write(),
         ["check"] => docs::check().and_then(|()| workspace::check()).and_then(|()| conventions::check()),
         ["dist", rest @ ..] => dist::run(rest),
+        ["console", rest @ ..] => console::run(rest),
         ["rig", rest @ ..] => rig::run(rest),
         ["kubernetes-table", rest @ ..] => kubernetes_table::run(rest),
         ["test", rest @ ..] => test::run(rest),

@@ -4,6 +4,7 @@
 //! a SIGKILL. A test passes the result of a constructor to [`or_skip`].
 
 mod cluster;
+mod console;
 mod environment;
 mod forward;
 mod moto;
@@ -15,6 +16,7 @@ mod sweep;
 mod terraform;
 
 pub use cluster::Cluster;
+pub use console::console_tests;
 pub use environment::close_environment;
 pub use forward::forward_to;
 pub use moto::Moto;

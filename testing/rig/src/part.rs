@@ -22,6 +22,8 @@ const HELM_4: &str = "kubernetes-helm=4.2.0";
 const MOTO: &str = "moto[server]==5.2.7";
 const SIGN_ON_PACKAGES: [&str; 4] =
     ["oidc-provider@9.16.1", "playwright-core@1.66.1", "@actions/core@3.0.1", "oxlint@1.99.0"];
+const CONSOLE_PACKAGES: [&str; 4] =
+    ["playwright-core@1.66.1", "axe-core@4.14.1", "typescript@7.1.2", "@types/node@20.19.43"];
 /// Written last, so that an interrupted installation is repeated. It lists the packages, so that a new pin is installed.
 const MARKER: &str = ".installed";
 
@@ -34,6 +36,8 @@ pub enum Part {
     Moto,
     /// An OpenID provider, a driver of browsers, GitHub's client of its runner, and the linter of the scripts that use them.
     SignOn,
+    /// A driver of browsers, a checker of accessibility, and the type checker of the console.
+    Console,
     /// etcd, the control plane and kubectl of a minor version, such as 34.
     Kubernetes(u8),
     /// Helm of a major version: 3 or 4.
@@ -42,10 +46,11 @@ pub enum Part {
 
 impl Part {
     /// What the tests need.
-    pub const FOR_TESTS: [Self; 7] = [
+    pub const FOR_TESTS: [Self; 8] = [
         Self::Terraform,
         Self::Moto,
         Self::SignOn,
+        Self::Console,
         Self::Kubernetes(30),
         Self::Kubernetes(34),
         Self::Helm(3),
@@ -54,7 +59,7 @@ impl Part {
 
     /// Every part.
     pub fn all() -> impl Iterator<Item = Self> {
-        [Self::Terraform, Self::Moto, Self::SignOn, Self::Helm(3), Self::Helm(4)]
+        [Self::Terraform, Self::Moto, Self::SignOn, Self::Console, Self::Helm(3), Self::Helm(4)]
             .into_iter()
             .chain(KUBERNETES_MINORS.map(Self::Kubernetes))
     }
@@ -70,7 +75,7 @@ impl Part {
         }
     }
 
-    /// Installs it unless it is there. The emulator needs `python3`, sign-on `npm` with Node 20 or later, the others `micromamba`.
+    /// Installs it unless it is there. The emulator needs `python3`, sign-on and the console `npm` with Node 20 or later, the others `micromamba`.
     pub fn install(self) -> Result<PathBuf, RigError> {
         if let Ok(prefix) = self.locate() {
             return Ok(prefix);
@@ -84,7 +89,7 @@ impl Part {
             output_of(
                 Command::new(prefix.join("bin/pip")).args(["install", "--no-compile"]).args(&packages),
             )?;
-        } else if self == Self::SignOn {
+        } else if matches!(self, Self::SignOn | Self::Console) {
             std::fs::create_dir_all(prefix.join("bin"))?;
             let install = ["install", "--no-audit", "--no-fund", "--ignore-scripts", "--prefix"];
             output_of(Command::new("npm").args(install).arg(&prefix).args(&packages))?;
@@ -110,6 +115,7 @@ impl Part {
             Self::Terraform => TERRAFORM_PACKAGES.map(str::to_owned).to_vec(),
             Self::Helm(major) => vec![if major == 3 { HELM_3 } else { HELM_4 }.to_owned()],
             Self::Moto => vec![MOTO.to_owned()],
+            Self::Console => CONSOLE_PACKAGES.map(str::to_owned).to_vec(),
             Self::SignOn => SIGN_ON_PACKAGES.map(str::to_owned).to_vec(),
             Self::Kubernetes(minor) => {
                 let series = format!("1.{minor}.");
@@ -128,6 +134,7 @@ impl fmt::Display for Part {
         match self {
             Self::Terraform => formatter.write_str("terraform"),
             Self::Moto => formatter.write_str("moto"),
+            Self::Console => formatter.write_str("console"),
             Self::SignOn => formatter.write_str("sign-on"),
             Self::Helm(major) => write!(formatter, "helm-{major}"),
             Self::Kubernetes(minor) => write!(formatter, "kubernetes-1.{minor}"),

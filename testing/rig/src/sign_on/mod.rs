@@ -12,7 +12,7 @@ const SCRIPTS: [(&str, &str); 3] = [
     ("job_token.mjs", include_str!("job_token.mjs")),
 ];
 /// Where Debian installs it.
-const CHROMIUM: &str = "/usr/bin/chromium";
+pub(crate) const CHROMIUM: &str = "/usr/bin/chromium";
 
 /// A provider at which any name signs in with any password. It stops when this is dropped.
 #[derive(Debug)]

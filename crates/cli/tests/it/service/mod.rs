@@ -1,5 +1,6 @@
 //! The agent as a team's service: TLS, remote commands, metrics and traces.
 
+mod console_browser;
 mod metrics;
 mod project_state;
 mod remote;

@@ -1,0 +1,122 @@
+// The list of operations, and the audit log.
+
+import { html, nothing } from "./vendor/lit-html.js";
+import { getInProject } from "./api.js";
+import { clean, date, words } from "./format.js";
+import { here, href, offset, param, to } from "./location.js";
+import {
+  PAGE,
+  ago,
+  changeCounts,
+  choice,
+  commit,
+  empty,
+  field,
+  filters,
+  heading,
+  none,
+  pager,
+  stackChoice,
+  status,
+  table,
+  tabs,
+} from "./parts.js";
+import { loadStacks } from "./stacks.js";
+
+/** @import { Command, Page, Screen } from "./types.js" */
+
+/** @param {Command} command */
+export const isRunning = (command) => ["NotStarted", "InProgress", "Canceling"].includes(command.State);
+
+/** @param {Command} command */
+const verbOf = (command) => (command.Provenance?.rollback_to ? "rollback" : (command.StateEdit ?? command.Command));
+
+/** @param {Command} command */
+const stacksOf = (command) => command.Stacks.filter((it) => !it.startsWith("$")).join(", ");
+
+/** @param {Command} command */
+export const titleOf = (command) =>
+  clean(command.Provenance?.message || `${words(verbOf(command))} ${stacksOf(command)}`);
+
+/** @param {Command} command */
+export const personOf = (command) =>
+  clean(command.Source === "user" ? (command.Provenance?.person ?? command.Subject) : words(command.Source));
+
+const commandRow = (/** @type {Command} */ it) => [
+  html`<a class="name" href=${isRunning(it) ? to.progress(it.CommandId) : to.operation(it.CommandId)}>${titleOf(it)}</a>
+    <div class="quiet">${verbOf(it)} · ${clean(stacksOf(it))}</div>`,
+  status(it.State),
+  changeCounts(it.Provenance?.changes),
+  html`${personOf(it)}${it.Provenance?.approved_by ? html`<div class="quiet">approved by ${clean(it.Provenance.approved_by)}</div>` : nothing}`,
+  html`${ago(it.StartTs)}<div class="quiet unbroken">${date(it.StartTs)}</div>`,
+  commit(it.Provenance) || none,
+];
+
+/** @param {Command[]} commands */
+export function commandTable(commands) {
+  return commands.length
+    ? table("Operations", ["Operation", "State", "Changes", "By", "Started", "Commit"], commands.map(commandRow))
+    : empty("No operations");
+}
+
+/** @param {boolean} isAudit */
+const top = (isAudit) => html`
+  ${heading("History", { about: "Who changed what, and when." })}
+  ${tabs("History", [
+    ["Operations", href("history"), !isAudit],
+    ["Audit log", href("audit"), isAudit],
+  ])}`;
+
+/** The start of a day in the user's time zone. Any other text is left for the server to judge. @param {string} day @param {number} later */
+function startOf(day, later) {
+  const time = new Date(`${day}T00:00`);
+  time.setDate(time.getDate() + later);
+  return Number.isNaN(time.getTime()) ? day : time.toISOString();
+}
+
+/** @returns {Promise<Screen>} */
+export async function historyScreen() {
+  const query = {
+    stack: param("stack"),
+    resource: param("resource"),
+    since: startOf(param("since"), 0),
+    until: startOf(param("until"), 1),
+    query: param("state") && `status:${param("state")}`,
+    before: param("before"),
+    max_results: PAGE,
+  };
+  const [{ Commands: commands, More: more }, stacks] = await Promise.all([
+    getInProject("commands/status", query),
+    loadStacks(),
+  ]);
+  const states = choice(
+    "State",
+    "state",
+    ["", "InProgress", "Success", "Failed", "Canceled"].map((it) => [it, words(it || "any")]),
+  );
+  const view = () => html`
+    ${top(false)}
+    ${filters([field("Resource", "resource", "search", "Label or address"), stackChoice(stacks), states, field("From", "since", "date"), field("To", "until", "date")])}
+    ${commandTable(commands)}
+    <div class="pager">
+      ${query.before ? html`<a class="button" href=${here({})}>Newest</a>` : nothing}
+      ${more && commands.length ? html`<a class="button" href=${here({ before: commands.at(-1).CommandId })}>Older</a>` : nothing}
+    </div>`;
+  return { title: "History", view };
+}
+
+/** @returns {Promise<Screen>} */
+export async function auditScreen() {
+  /** @type {Page<{at: string, actor: string, action: string, subject: string, allowed: boolean}>} */
+  const page = await getInProject("audit", { limit: PAGE, offset: offset() });
+  const rows = page.data.map((it) => [
+    html`<span class="unbroken">${date(it.at)}</span>`,
+    clean(it.actor),
+    html`<code class="unbroken">${clean(it.action)}</code>`,
+    html`<code>${clean(it.subject)}</code>`,
+    status(it.allowed ? "allowed" : "denied"),
+  ]);
+  const view = () =>
+    html`${top(true)}${rows.length ? table("Audit log", ["Time", "Caller", "Action", "Subject", "Decision"], rows) : empty("No entries")}${pager(page)}`;
+  return { title: "Audit log", view };
+}

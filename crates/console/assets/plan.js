@@ -1,0 +1,148 @@
+// A plan: what it destroys, then its changes. Only one page of them is compared and drawn.
+
+import { html, nothing } from "./vendor/lit-html.js";
+import { clean, number, plural } from "./format.js";
+import { here, offset, param } from "./location.js";
+import { PAGE, actionBadge, empty, field, filters, notice, pager, place, prose, tabs } from "./parts.js";
+import { byDanger, readPlan, styleOf } from "./plan_model.js";
+import { DRIFT_LEGEND, driftValues, members, rows } from "./values.js";
+
+/** @import { Answer, Drift } from "./types.js" */
+/** @import { Inner, Item } from "./plan_model.js" */
+
+/** The most entries of a list in a notice. */
+const LISTED = 8;
+
+/** @template T @param {T[]} all @param {(item: T) => unknown} view */
+function shortList(all, view) {
+  const item = (/** @type {T} */ it) => html`<li>${view(it)}</li>`;
+  const rest = all.slice(LISTED);
+  return html`<ul>${all.slice(0, LISTED).map(item)}</ul>
+    ${rest.length ? html`<details><summary>${number(rest.length)} more</summary><ul>${rest.map(item)}</ul></details>` : nothing}`;
+}
+
+/** @param {Inner} inner */
+const innerView = ({ action, label, from, rows: all }) => html`
+  <div class="inner">
+    <div class="change-title">${actionBadge(action)}<code>${clean(label)}</code>${from ? html`<span class="quiet">from ${clean(from)}</span>` : nothing}</div>
+    ${rows(all)}
+  </div>`;
+
+/** @param {Item} item @param {boolean} namesStack */
+function itemView(item, namesStack) {
+  const details = item.details();
+  const where = [
+    item.label && item.type,
+    namesStack && item.stack && `in stack ${item.stack}`,
+    item.target && `at target ${item.target}`,
+  ];
+  return html`
+    <article class="card change ${styleOf(item.action).tone}" data-action=${item.action}>
+      <div class="change-title">
+        ${actionBadge(item.action)}<h3>${clean(item.label || item.type)}</h3>
+        <span class="quiet">${clean(where.filter(Boolean).join(" · "))}</span>${place(item.place)}
+      </div>
+      ${details.notes.map((it) => html`<p class="cause">${prose(it)}</p>`)}
+      ${details.warnings.map((it) => html`<p class="cause warning"><strong>Warning:</strong> ${prose(it)}</p>`)}
+      ${rows(details.rows)}
+      ${details.outputs?.length ? html`<p class="cause">Known after apply: <code>${details.outputs.join(", ")}</code></p>` : nothing}
+      ${details.inner.map(innerView)}
+    </article>`;
+}
+
+/** @param {Drift} drift */
+const driftView = (drift) =>
+  html`<code>${clean(drift.logical_id)}</code> ${clean(drift.resource_type)}${driftValues(drift)}`;
+
+/** @param {{action: string, type: string, label: string}} object */
+const destroyedView = ({ action, type, label }) =>
+  html`<li>${actionBadge(action)}<code>${clean(label)}</code><span>${clean(type)}</span></li>`;
+
+export class PlanView {
+  /** @param {Answer} answer */
+  constructor(answer) {
+    this.answer = answer;
+    this.model = readPlan(answer.plan);
+    this.namesStacks = new Set(this.model.items.map((it) => it.stack).filter(Boolean)).size > 1;
+  }
+
+  /** The objects that the plan destroys. No filter hides it. */
+  destruction() {
+    const { destroyed } = this.model;
+    if (destroyed.length === 0) return nothing;
+    const replaced = destroyed.filter((it) => it.action === "replace").length;
+    const deleted = destroyed.length - replaced;
+    const parts = [
+      deleted && `deletes ${plural(deleted, "resource")}`,
+      replaced && `replaces ${plural(replaced, "resource")}`,
+    ];
+    return html`
+      <div class="notice red destruction">
+        <strong>This plan ${parts.filter(Boolean).join(" and ")}</strong>
+        <ul>${destroyed.slice(0, LISTED).map(destroyedView)}</ul>
+        ${destroyed.length > LISTED ? html`<p>The other ${number(destroyed.length - LISTED)} are at the top of the changes.</p>` : nothing}
+      </div>`;
+  }
+
+  notices() {
+    const { refusals = [], warnings = [], unauthorized_actions: denied = [] } = this.answer.plan;
+    const drift = this.answer.drift ?? [];
+    return [
+      refusals.length &&
+        notice(
+          "red",
+          "This plan cannot be applied",
+          shortList(refusals, (it) => prose(it.message)),
+        ),
+      denied.length &&
+        notice(
+          "orange",
+          "The submitter may not make these changes",
+          shortList(denied, (it) => clean(`${it.logical_id} (${it.action})`)),
+        ),
+      warnings.length &&
+        notice(
+          "orange",
+          plural(warnings.length, "warning"),
+          shortList(warnings, (it) => html`${prose(it.message)} ${place(it)}`),
+        ),
+      drift.length &&
+        notice(
+          "orange",
+          html`This plan overwrites the drift of ${plural(drift.length, "resource")} ${DRIFT_LEGEND}`,
+          shortList(drift, driftView),
+        ),
+    ].filter(Boolean);
+  }
+
+  changes() {
+    const { items, counts, unchanged } = this.model;
+    if (items.length === 0)
+      return empty("No resource changes", unchanged ? `${plural(unchanged, "resource")} unchanged.` : "");
+    const [action, search] = [param("action"), param("search").toLowerCase()];
+    const found = items.filter(
+      (it) =>
+        (!action || it.groups.includes(action)) &&
+        (!search || `${it.stack}/${it.type}/${it.label}`.toLowerCase().includes(search)),
+    );
+    /** @param {string} it @returns {[unknown, string, boolean]} */
+    const tab = (it) => [
+      html`<span class="count ${styleOf(it).tone}">${number(counts[it])}</span> to ${styleOf(it).verb}`,
+      here({ action: it }),
+      action === it,
+    ];
+    const page = { total: found.length, offset: offset(), limit: PAGE };
+    return html`
+      <div class="section-title"><h2>Changes</h2>${unchanged ? html`<span class="quiet">${number(unchanged)} unchanged</span>` : nothing}</div>
+      ${tabs("Actions", [["All", here({ action: "" }), !action], ...Object.keys(counts).toSorted(byDanger).map(tab)])}
+      ${items.length > 10 || search ? filters(field("Search", "search", "search", "Label, type or stack")) : nothing}
+      ${found.length ? found.slice(page.offset, page.offset + PAGE).map((it) => itemView(it, this.namesStacks)) : empty("No change matches")}
+      ${pager(page)}`;
+  }
+
+  view() {
+    const lookups = (this.answer.plan.lookups ?? []).map((it) => members({ [it.name]: it.values }));
+    return html`${this.destruction()}${this.notices()}${this.changes()}
+      ${lookups.length ? html`<h2>Lookups</h2><div class="card">${lookups}</div>` : nothing}`;
+  }
+}

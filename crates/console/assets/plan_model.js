@@ -1,0 +1,208 @@
+// Reads a plan as the CLI does (`crates/cli/src/ui/plan.rs`). It uses nothing of the browser.
+
+import { encoded, isObject, name, same } from "./literal.js";
+import { changedLines, valueLines } from "./value_diff.js";
+
+/** @import { Change, Json, Place, Plan, Property, Setting } from "./types.js" */
+/** @import { Line } from "./value_diff.js" */
+/** @typedef {{name: string, lines: Line[], forces: string, place?: Place}} Row */
+/** @typedef {{action: string, label: string, from?: string, rows: Row[]}} Inner */
+/** @typedef {{notes: string[], rows: Row[], outputs?: string[], warnings: string[], inner: Inner[]}} Details */
+/**
+ * @typedef {object} Item One entry of a plan.
+ * @property {string} action The action that it shows.
+ * @property {string[]} groups The actions that it is counted under, those of a module's objects included.
+ * @property {string} type
+ * @property {string} label
+ * @property {string} [stack]
+ * @property {string} [target]
+ * @property {Place} [place]
+ * @property {() => Details} details Computed only for the entries on the page.
+ */
+
+/** The actions, most destructive first. @type {Record<string, {symbol: string, verb: string, tone: string}>} */
+export const ACTIONS = {
+  delete: { symbol: "−", verb: "delete", tone: "red" },
+  replace: { symbol: "±", verb: "replace", tone: "orange" },
+  "replace-cleanup": { symbol: "−", verb: "clean up", tone: "red" },
+  forget: { symbol: "−", verb: "forget", tone: "violet" },
+  "replace-retained": { symbol: "−", verb: "let go", tone: "violet" },
+  update: { symbol: "~", verb: "update", tone: "blue" },
+  move: { symbol: ">", verb: "move", tone: "violet" },
+  adopt: { symbol: "«", verb: "adopt", tone: "violet" },
+  create: { symbol: "+", verb: "create", tone: "green" },
+  setting: { symbol: "~", verb: "configure", tone: "grey" },
+};
+const ORDER = Object.keys(ACTIONS);
+/** The actions that destroy an object. */
+export const DESTRUCTIVE = ["delete", "replace", "replace-cleanup"];
+
+/** @param {string} action */
+export const styleOf = (action) => ACTIONS[action] ?? { symbol: "?", verb: action, tone: "grey" };
+
+/** Sorts actions; those of a newer agent come first. @param {string} one @param {string} other */
+export const byDanger = (one, other) => ORDER.indexOf(one) - ORDER.indexOf(other);
+
+/** @param {Change} change */
+function actionOf({ action, settings, moved_from, keeps_object }) {
+  if (action === "no-op" && settings?.length) return "update";
+  if (action === "update" && Object.keys(moved_from ?? {}).length) return "move";
+  return action === "delete" && keeps_object ? "forget" : action;
+}
+
+/** @param {Json} value @param {Json} part @returns {boolean} */
+const has = (value, part) =>
+  same(value, part) || (typeof value === "object" && Object.values(value ?? {}).some((it) => has(it, part)));
+
+/** A property with its partly known strings in the place of their placeholders. @param {Property} property */
+function merged(property) {
+  if (!property.partial_texts) return property;
+  const copy = structuredClone(property);
+  for (const [pointer, parts] of Object.entries(property.partial_texts)) {
+    const keys = `after${pointer}`.split("/").map((it) => it.replaceAll("~1", "/").replaceAll("~0", "~"));
+    const last = keys.pop() ?? "";
+    const parent = keys.reduce(
+      (/** @type {Json} */ value, it) => (value && Object.hasOwn(value, it) ? value[it] : undefined),
+      copy,
+    );
+    const placeholder = parent && Object.hasOwn(parent, last) ? parent[last] : undefined;
+    // An unchanged secret must stay equal to its old value.
+    if (!isObject(placeholder) || has(property.before, placeholder)) continue;
+    if (parts.length > 1) parent[last] = { $parts: parts };
+    else if (parts[0]?.unknown !== undefined) parent[last] = { $unknown: [parts[0].unknown] };
+    else if (placeholder.$unknown && parts[0]?.secret !== undefined) placeholder.$will_be_secret = true;
+  }
+  return copy;
+}
+
+/** The properties that a change sets. A create without placeholders has only `diff`. @param {Change} change @returns {Property[]} */
+function propertiesOf({ properties, diff, action }) {
+  if (properties) return properties.map(merged);
+  if (action === "no-op" || !isObject(diff?.desired)) return [];
+  const current = new Map(Object.entries(diff?.current ?? {}));
+  return Object.entries(diff?.desired)
+    .filter(([it, value]) => !same(current.get(it), value))
+    .map(([it, value]) => ({ name: it, before: encoded(current.get(it), false), after: encoded(value, false) }));
+}
+
+/** The reasons for a change that its properties do not give. @param {Change} change @param {Property[]} properties */
+function causes(change, properties) {
+  const prefix = `\`${change.logical_id}`;
+  const isShown = (/** @type {string} */ text) => {
+    if (!text.startsWith(prefix)) return change.action === "no-op";
+    const rest = text.slice(prefix.length);
+    if (rest === "` must be replaced") return properties.some((it) => it.forces_replacement?.length);
+    return (
+      rest === "` is new" || (properties.length > 0 && /^\..*` (changed|is new|is no longer declared)$/s.test(rest))
+    );
+  };
+  return (change.cause ?? []).map((link) => link.text).filter((text) => !isShown(text));
+}
+
+/** @param {Property} property @param {string} action @returns {Row} */
+function row(property, action, shownName = name(property.name)) {
+  const { before, after, unordered, place, forces_replacement: paths = [] } = property;
+  const inside = paths.length === 1 && paths[0] === property.name ? "" : `: ${paths.join(", ")}`;
+  const lines = action === "create" && after !== undefined ? valueLines(after) : changedLines(before, after, unordered);
+  return { name: shownName, lines, forces: paths.length ? `forces replacement${inside}` : "", place };
+}
+
+/** @param {Change} change @param {string} action @returns {Details} */
+function detailsOf(change, action) {
+  if (action === "move") {
+    const from = change.moved_from ?? {};
+    const origin = ["stack", "label", "target"]
+      .filter((it) => it in from)
+      .map((it) => `${it} ${from[it]}`)
+      .join(", ");
+    const destination = from.target && change.target ? ` to ${change.target}` : "";
+    return {
+      notes: [`from ${origin}${destination}; nothing changes at the provider`],
+      rows: [],
+      warnings: [],
+      inner: [],
+    };
+  }
+  const isElsewhere = (/** @type {Place | undefined} */ it) =>
+    it?.line !== change.place?.line || it?.file !== change.place?.file;
+  const properties = propertiesOf(change).map((it) => ({ ...it, place: isElsewhere(it.place) ? it.place : undefined }));
+  // The label refers to the replacement, so the old object is identified by its id.
+  const old = action.startsWith("replace-") && change.physical_resource_id ? [change.physical_resource_id] : [];
+  const inner = (change.inner_changes ?? []).toSorted((one, other) => byDanger(one.action, other.action));
+  return {
+    notes: [...old, ...causes(change, properties)],
+    rows: [
+      ...properties.map((it) => row(it, action)),
+      ...(change.settings ?? []).map((it) => row(it, action, `(${it.name})`)),
+    ],
+    outputs: change.outputs?.map(name),
+    warnings: change.warnings ?? [],
+    inner: inner.map((it) => ({
+      action: it.action,
+      label: it.address,
+      from: it.moved_from,
+      rows: (it.properties ?? []).map((property) => row(property, it.action)),
+    })),
+  };
+}
+
+/** @param {Setting} setting @returns {Item} */
+function settingItem(setting) {
+  const { before, after, effect } = setting;
+  const action = before === undefined ? "create" : after === undefined ? "delete" : "update";
+  // For a policy that is added or removed, the effect makes the value redundant.
+  const rows = () => (effect && action !== "update" ? [] : [row({ ...setting, place: undefined }, action, "value")]);
+  const details = () => ({ notes: effect ? [effect] : [], rows: rows(), warnings: [], inner: [] });
+  return {
+    action,
+    groups: ["setting"],
+    type: setting.kind,
+    label: setting.name,
+    stack: setting.stack,
+    place: setting.place,
+    details,
+  };
+}
+
+/** The entries of a plan, most destructive first, and their numbers by action. @param {Plan} plan */
+export function readPlan(plan) {
+  /** @type {Item[]} */
+  const items = [];
+  /** @type {Record<string, number>} */
+  const counts = {};
+  /** The objects that are destroyed. @type {{action: string, type: string, label: string}[]} */
+  const destroyed = [];
+  let unchanged = 0;
+  for (const change of plan.changes) {
+    const action = actionOf(change);
+    if (action === "no-op") {
+      unchanged++;
+      continue;
+    }
+    const { logical_id: label, resource_type: type, place } = change;
+    const inner = (change.inner_changes ?? []).map((it) => ({
+      action: it.action,
+      type: `in module ${label}`,
+      label: it.address,
+    }));
+    const all = [{ action, type, label }, ...inner];
+    for (const it of all) {
+      counts[it.action] = (counts[it.action] ?? 0) + 1;
+      if (DESTRUCTIVE.includes(it.action)) destroyed.push(it);
+    }
+    const stack = change.stack === "$targets" ? undefined : change.stack;
+    const target = ["create", "update", "move"].includes(action) ? undefined : change.target;
+    const groups = all.map((it) => it.action).toSorted(byDanger);
+    items.push({ action, groups, type, label, stack, target, place, details: () => detailsOf(change, action) });
+  }
+  if (plan.settings?.length) counts.setting = plan.settings.length;
+  return {
+    items: [
+      ...items.toSorted((one, other) => byDanger(one.groups[0], other.groups[0])),
+      ...(plan.settings ?? []).map(settingItem),
+    ],
+    destroyed: destroyed.toSorted((one, other) => byDanger(one.action, other.action)),
+    counts,
+    unchanged,
+  };
+}

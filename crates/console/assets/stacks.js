@@ -1,0 +1,121 @@
+// The list of stacks, and one stack.
+
+import { html, nothing } from "./vendor/lit-html.js";
+import { ApiError, get, getInProject, ifVisible, route } from "./api.js";
+import { clean, number, plural } from "./format.js";
+import { commandTable } from "./history.js";
+import { href, offset, param, to } from "./location.js";
+import { PAGE, ago, badge, empty, facts, field, filters, heading, none, pager, prose, status, table } from "./parts.js";
+import { members } from "./values.js";
+
+/** @import { Outputs, Screen, Stack, Visit } from "./types.js" */
+
+/** The stacks and formations that the user may see. @returns {Promise<Stack[]>} */
+export const loadStacks = async () => (await ifVisible(getInProject("overview")))?.stacks ?? [];
+
+/** @param {Stack} stack */
+const marks = (stack) =>
+  html`${stack.formation_id ? badge("grey", "Formation") : nothing}${stack.requires_approval ? badge("violet", "Requires approval") : nothing}`;
+
+/** @param {Stack} stack */
+const drift = ({ name, drifted }) =>
+  drifted
+    ? html`<a class="badge orange" href=${href("drift", { stack: name })}>${number(drifted)} drifted</a>`
+    : drifted === 0
+      ? html`<span class="quiet">None known</span>`
+      : none;
+
+/** @param {Stack} stack */
+const lastOperation = ({ last_operation: last }) =>
+  last
+    ? html`<span class="badges">${status(last.state)}<a href=${to.progress(last.id)}>${last.command}</a><span class="quiet">${ago(last.started_at)}</span></span>`
+    : none;
+
+/** @param {Stack} stack */
+const size = (stack) =>
+  html`<a href=${href("resources", { stack: stack.name })}>${plural(stack.resources, "resource")}</a>`;
+
+/** @param {string} label @param {number} count @param {string} url @param {string} [tone] Its colour unless it is zero. */
+const figure = (label, count, url, tone = "") =>
+  html`<a class="card figure" href=${url}><span class="quiet">${label}</span><strong class=${count ? tone : ""}>${number(count)}</strong></a>`;
+
+const stackRow = (/** @type {Stack} */ it) => [
+  html`<span class="badges"><a class="name" href=${to.stack(it.name)}>${clean(it.name)}</a>${marks(it)}</span><div class="quiet">${clean(it.description ?? "")}</div>`,
+  size(it),
+  lastOperation(it),
+  drift(it),
+  it.expires_at ? ago(it.expires_at) : none,
+];
+
+/** @returns {Promise<Screen>} */
+export async function stacksScreen() {
+  const [stacks, pending] = await Promise.all([
+    loadStacks(),
+    ifVisible(getInProject("reviews", { status: "pending", limit: 1 })),
+  ]);
+  const sum = (/** @type {"resources" | "drifted"} */ name) => stacks.reduce((total, it) => total + (it[name] ?? 0), 0);
+  const view = () => {
+    const search = param("search").toLowerCase();
+    const found = stacks.filter((it) => it.name.toLowerCase().includes(search));
+    const shown = found.slice(offset(), offset() + PAGE);
+    return html`
+      ${heading("Stacks")}
+      <div class="figures">
+        ${figure("Stacks", stacks.length, href(""))}${figure("Resources", sum("resources"), href("resources"))}
+        ${figure("Drifted", sum("drifted"), href("drift"), "orange")}
+        ${figure("Pending reviews", pending?.total ?? 0, href("reviews", { status: "pending" }), "blue")}
+      </div>
+      ${stacks.length > 10 || search ? filters(field("Search", "search", "search", "Name")) : nothing}
+      ${
+        shown.length
+          ? table("Stacks", ["Stack", "Size", "Last operation", "Drift", "Expires"], shown.map(stackRow))
+          : empty(
+              "No stacks",
+              search
+                ? "No name matches."
+                : prose("Create one with `formwork apply`, or ask an admin for permission to see one."),
+            )
+      }
+      ${pager({ total: found.length, offset: offset(), limit: PAGE })}`;
+  };
+  return { title: "Stacks", view, filtersLocally: true };
+}
+
+/** @param {Stack} stack @returns {Promise<Outputs | undefined>} */
+async function loadOutputs({ name, formation_id }) {
+  if (formation_id)
+    return { stack: name, outputs: (await ifVisible(get(route`formations/${formation_id}`)))?.outputs ?? {} };
+  return (await ifVisible(getInProject("outputs")))?.find((/** @type {Outputs} */ it) => it.stack === name);
+}
+
+/** @param {Visit} visit @returns {Promise<Screen>} */
+export async function stackScreen({ id: name }) {
+  const stack = (await loadStacks()).find((it) => it.name === name);
+  if (!stack) throw new ApiError(404, `There is no stack \`${name}\` that you may see.`);
+  const [outputs, history] = await Promise.all([
+    loadOutputs(stack),
+    ifVisible(getInProject("commands/status", { stack: name, max_results: 10 })),
+  ]);
+  const values = {
+    ...outputs?.outputs,
+    ...Object.fromEntries((outputs?.secret ?? []).map((it) => [it, { no_echo: true }])),
+  };
+  const link = (/** @type {string} */ text) =>
+    html`<a class="button" href=${href(text.toLowerCase(), { stack: name })}>${text}</a>`;
+  const view = () => html`
+    ${heading(clean(name), { parent: ["Stacks", href("")], beside: marks(stack), about: clean(stack.description ?? ""), actions: ["Resources", "Graph", "Drift", "History"].map(link) })}
+    <div class="card padded across">
+      ${facts([
+        ["Size", size(stack)],
+        ["Last operation", lastOperation(stack)],
+        ["Drift", drift(stack)],
+        ["Expires", stack.expires_at && ago(stack.expires_at)],
+        ["Source", outputs?.source_file && html`<code>${clean(outputs.source_file)}</code>`],
+        ["Outputs without a value", outputs?.unavailable?.map(clean).join(", ")],
+      ])}
+    </div>
+    ${Object.keys(values).length ? html`<h2>Outputs</h2><div class="card">${members(values)}</div>` : nothing}
+    <h2>Recent operations</h2>
+    ${commandTable(history?.Commands ?? [])}`;
+  return { title: name, view };
+}

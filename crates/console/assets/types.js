@@ -1,0 +1,99 @@
+// The responses of the API, as far as the console reads them. Only the type checker loads this file.
+
+/** @typedef {any} Json */
+/** @typedef {import("./vendor/lit-html.js").TemplateResult} Html */
+/** @template T @typedef {{data: T[], total: number, limit: number, offset: number}} Page */
+/** @typedef {{file?: string, line?: number}} Place */
+/** @typedef {{code: string, message: string, meta?: Json}} ErrorDetail */
+
+/**
+ * @typedef {object} Visit What a screen is given.
+ * @property {string} id The variable part of its path.
+ * @property {AbortSignal} signal Aborted when the user leaves.
+ * @property {() => void} redraw Draws the screen again from the data that it has.
+ */
+/**
+ * @typedef {object} Screen
+ * @property {string} title
+ * @property {() => Html} view
+ * @property {boolean} [filtersLocally] Whether a change of the URL's query needs no request.
+ */
+
+/** @typedef {{actor: string, role: string, project_id?: string, user?: {username: string}}} Identity */
+/** @typedef {{id: string, name: string}} Named */
+
+/**
+ * @typedef {{name: string, formation_id?: string, description?: string, resources: number, drifted?: number,
+ *   expires_at?: string, requires_approval: boolean,
+ *   last_operation?: {id: string, command: string, state: string, started_at: string}}} Stack
+ */
+/** @typedef {{stack: string, outputs: Record<string, Json>, unavailable?: string[], secret?: string[], source_file?: string}} Outputs */
+/**
+ * @typedef {{logical_id: string, resource_type: string, status: string, reason?: string, place?: Place,
+ *   changes?: {path: string, was?: Json, is?: Json}[], changed_after?: string, first_seen_at?: string}} Drift
+ */
+/**
+ * @typedef {{address: string, stack: string, type: string, label: string, target: string, id?: string, status: string,
+ *   deletion_policy: string, properties?: Json, attributes?: Json, drift?: Drift}} StateEntry
+ */
+/** @typedef {{id: string, stack?: string, logical_id: string, resource_type: string, count?: number}} GraphNode */
+/** @typedef {{nodes: GraphNode[], edges: {from: string, to: string}[], omitted?: number}} Graph */
+
+/**
+ * @typedef {{name: string, before?: Json, after?: Json, partial_texts?: Record<string, Json[]>,
+ *   forces_replacement?: string[], unordered?: boolean, place?: Place}} Property
+ */
+/** @typedef {{address: string, action: string, moved_from?: string, properties?: Property[]}} InnerChange */
+/**
+ * @typedef {{stack?: string, logical_id: string, resource_type: string, action: string, physical_resource_id?: string,
+ *   diff?: {desired: Json, current?: Json}, cause?: {text: string}[], place?: Place, target?: string,
+ *   properties?: Property[], settings?: Property[], outputs?: string[], keeps_object?: boolean,
+ *   moved_from?: Record<string, string>, warnings?: string[], inner_changes?: InnerChange[]}} Change
+ */
+/** @typedef {Property & {kind: string, stack?: string, effect?: string}} Setting */
+/**
+ * @typedef {{changes: Change[], settings?: Setting[], refusals?: ErrorDetail[], warnings?: (Place & {message: string})[],
+ *   lookups?: {name: string, values: Json}[], unauthorized_actions?: {logical_id: string, action: string}[]}} Plan
+ */
+/** @typedef {{plan: Plan, drift?: Drift[]}} Answer */
+
+/**
+ * @typedef {{id: string, project_id: string, status: string, reason?: string, command: string, plan_hash: string,
+ *   stacks: string[], changes: Record<string, number>, submitted_by: string, submitted_at: string, commit?: string,
+ *   dirty?: boolean, message?: string, decided_by?: string, decided_at?: string, comment?: string,
+ *   operation_id?: string, cannot_approve?: string, answer?: Answer}} Review
+ */
+/**
+ * @typedef {{person?: string, host?: string, commit?: string, dirty?: boolean, file?: string, message?: string,
+ *   variables?: Record<string, Json>, review_id?: string, approved_by?: string, rollback_to?: string,
+ *   changes?: Record<string, number>}} Provenance
+ */
+/**
+ * @typedef {{StackName: string, ResourceType: string, ResourceLabel: string, Operation: string, State: string,
+ *   ErrorMessage?: string, StateMessage?: string, CurrentAttempt?: number, Duration?: number}} Update
+ */
+/**
+ * @typedef {{CommandId: string, Command: string, StateEdit?: string, Source: string, Subject: string, State: string,
+ *   StartTs: string, EndTs?: string, Stacks: string[], Error?: ErrorDetail, ResourceUpdates?: Update[],
+ *   Provenance?: Provenance}} Command
+ */
+/**
+ * @typedef {{sequence: number, timestamp: string, logical_id?: string, resource_type?: string, action: string,
+ *   status: string, error?: ErrorDetail, attempt?: number, note?: string}} OperationEvent
+ */
+/** @typedef {{id: string, actor: string, started_at: string, provenance?: Provenance}} BlamedOperation */
+/** @typedef {Place & {path: string, value: Json, operation_id?: string, before?: Json, reverted_drift: boolean}} BlamedProperty */
+/** @typedef {{address: string, properties: BlamedProperty[], operations: BlamedOperation[], drift?: Drift, live: boolean}} Blame */
+
+/** @typedef {{id: string, agent_id: string, trace_id?: string, status: string, stop_reason?: string, input?: Json, created_at: string}} Generation */
+/**
+ * @typedef {{id: string, agent_id: string, status: string, reasoning?: string, expires_at: string, generation_id?: string,
+ *   proposed_action: {tool_name: string, arguments: Json}}} Approval
+ */
+/**
+ * @typedef {{model?: string, text?: string, tool_calls?: {id: string, tool_name: string, args: Json}[],
+ *   tool_results?: Json[], usage?: {total_tokens: number}}} Step
+ */
+
+/** Makes this file a module. */
+export const TYPES_ONLY = true;

@@ -1,0 +1,53 @@
+// Tests the console in Chromium, against a real agent on loopback. `cargo xtask console` supplies the paths.
+//
+// Usage: node run.mjs --binary FORMWORK --packages DIR [--chromium PATH] [--only TEXT] [--scale] [--screenshots DIR]
+//
+// --packages     the directory whose node_modules has playwright-core and axe-core
+// --only         runs the tests whose names contain this
+// --scale        measures each screen with 10,000 resources, instead of the other tests
+// --screenshots  saves every screen, light and dark
+//
+// With FORMWORK_CONSOLE_DIR set, the agent serves the console from that directory.
+import { parseArgs } from "node:util";
+import { Browser } from "./browser.mjs";
+import { TESTS as PLANS } from "./plans.mjs";
+import { TESTS as PROGRESS } from "./progress.mjs";
+import { TESTS as REVIEWS } from "./reviews.mjs";
+import { TESTS as SCALE } from "./scale.mjs";
+import { TESTS as SCREENS } from "./screens.mjs";
+import { World } from "./world.mjs";
+
+const { values: options } = parseArgs({
+  options: {
+    binary: { type: "string" },
+    packages: { type: "string" },
+    chromium: { type: "string", default: "/usr/bin/chromium" },
+    only: { type: "string", default: "" },
+    scale: { type: "boolean" },
+    screenshots: { type: "string" },
+  },
+});
+if (!options.binary || !options.packages) throw new Error("Pass --binary and --packages");
+const all = Object.entries(options.scale ? SCALE : { ...REVIEWS, ...PLANS, ...PROGRESS, ...SCREENS });
+const tests = all.filter(([name]) => name.includes(options.only));
+if (tests.length === 0) throw new Error(`No test's name contains "${options.only}"`);
+
+const world = new World(options.binary);
+const browser = new Browser(world, options.packages, options.screenshots);
+process.on("exit", () => world.remove());
+for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(1));
+await Promise.all([world.open(), browser.launch(options.chromium)]);
+let failures = 0;
+for (const [name, test] of tests) {
+  const started = performance.now();
+  try {
+    await test(world, browser);
+    await browser.checkResponses();
+    console.log(`ok      ${name} (${((performance.now() - started) / 1000).toFixed(1)} s)`);
+  } catch (error) {
+    failures++;
+    console.log(`FAILED  ${name}\n`, error, await browser.describe());
+  }
+}
+await browser.close();
+process.exit(failures ? 1 : 0);

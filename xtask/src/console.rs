@@ -1,0 +1,15 @@
+//! `cargo xtask console`: runs the console's browser tests, with any of their options.
+
+use crate::{TaskError, cargo};
+use formwork_rig::{Part, console_tests, output_of};
+
+pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
+    let (directory, options) = match arguments {
+        ["--bin", directory, options @ ..] => (Some(*directory), options),
+        options => (None, options),
+    };
+    let binary = cargo::formwork(directory, if options.contains(&"--scale") { "release" } else { "dev" })?;
+    Part::Console.install()?;
+    print!("{}", output_of(console_tests(&binary)?.args(options))?);
+    Ok(())
+}
