@@ -7,6 +7,7 @@
 
 mod client;
 mod command;
+mod console;
 mod credentials;
 mod drift;
 mod error;
@@ -20,6 +21,7 @@ mod large_answer;
 mod lookup;
 mod managed;
 mod operation;
+mod overview;
 mod page;
 mod plan;
 mod plan_details;
@@ -28,6 +30,7 @@ mod purge;
 mod requests;
 mod review;
 mod revision;
+mod rule;
 mod sign_on;
 mod state;
 mod terraform;
@@ -44,6 +47,7 @@ pub use client::{
 pub use command::{
     CancelCommands, CanceledCommands, CommandDetails, CommandStatus, CommandStatuses, CommandUpdate,
 };
+pub use console::{ConsoleLink, ConsoleLogin, ConsoleOptions, ConsoleProvider};
 pub use credentials::{
     ChangePassword, CreateServiceAccount, Identity, IssueToken, LoginEntry, TokenDetails, UpdateUser,
     UserDetails,
@@ -71,6 +75,7 @@ pub use large_answer::LargeAnswer;
 pub use lookup::{Lookup, LookupAnswer, LookupRequest, RecordedLookup};
 pub use managed::{MANAGED_BY, ManagedBy, WARNING};
 pub use operation::{FormationEvent, FormationOperation, Operation, OperationPlan, PlannedStep, SavedPlan};
+pub use overview::{LastOperation, Overview, ResourceOverview, StackOverview, StateGraph, StateGraphNode};
 pub use page::Page;
 pub use plan::{
     CauseLink, Graph, GraphEdge, GraphNode, PlanChange, PlanDiff, PlanResult, UnauthorizedAction,
@@ -84,6 +89,7 @@ pub use requests::{
 };
 pub use review::{ApprovalRequirement, DecideReview, Review, SubmitReview};
 pub use revision::FormationRevision;
+pub use rule::{PROJECT_RULES, Rule, RuleTest, StoreRule, TestRule, TestedOperation, accepts_project_rules};
 pub use sign_on::{
     ClaimConditions, CreateIdentityProvider, CreateSignOnRule, DeviceAuthorization, DevicePoll,
     IdentityProvider, IssuedLogin, OAuthError, SignOnRule, TokenRequest, UpdateIdentityProvider,

@@ -22,6 +22,8 @@ pub struct OutsideTypes {
     /// The parts of this machine that their targets may reach; `None` checks nothing, which suits only plugins that
     /// cannot reach it.
     pub host: Option<crate::HostAccess>,
+    /// The evaluator of rules. Without one, a rule stops every plan.
+    pub rules: Option<Arc<dyn crate::rule_engine::RuleEngine>>,
 }
 
 impl From<CustomTypes> for OutsideTypes {

@@ -22,10 +22,12 @@ use crate::instance::Instance;
 use crate::inventory::{DriftReports, Extractor, FormaGraphs, Inventory, Lookups, Monitoring};
 use crate::objects::{Projects, Resources, default_project};
 use crate::operations::Operations;
+use crate::overview::Overview;
 use crate::reviews::Reviews;
+use crate::rules::Rules;
 use crate::services::Services;
 use crate::target_type::TargetPlugin;
-use crate::{ControlError, OutsideTypes, PluginTypes, TypeCatalog, instance};
+use crate::{ControlError, Notifier, OutsideTypes, PluginTypes, TypeCatalog, instance};
 use formwork_engine::{Clock, Engine, EngineOptions, Registry};
 use formwork_formation::Limits;
 use formwork_handler::CustomTypes;
@@ -60,7 +62,10 @@ pub struct Control {
     types: ResourceTypes,
     operations: Arc<Operations>,
     history: History,
+    overview: Overview,
+    notifier: Arc<Notifier>,
     reviews: Reviews,
+    rules: Rules,
     templates: Arc<Templates>,
     formation_views: Arc<FormationViews>,
     formations: Arc<Formations>,
@@ -110,7 +115,7 @@ impl Control {
         outside: OutsideTypes,
     ) -> BoxFuture<'static, Result<Arc<Self>, ControlError>> {
         Box::pin(async move {
-            let OutsideTypes { custom, plugins, host } = outside;
+            let OutsideTypes { custom, plugins, host, rules } = outside;
             let host = host.map(Arc::new);
             instance::claim(&*store, &key).await?;
             store.bind_to_key(key.id().to_string());
@@ -131,7 +136,10 @@ impl Control {
             for plugin in &namespaces {
                 registry.register_namespace(plugin.clone());
             }
-            let hooks = Arc::new(Finisher { reader: reader.clone() });
+            let directory = Arc::new(PlatformDirectory(platform.clone()));
+            let authenticator = Arc::new(Authenticator::new(reader.clone(), key.clone(), directory));
+            let notifier = Arc::new(Notifier::new(reader.clone(), key.clone(), authenticator.clone()));
+            let hooks = Arc::new(Finisher { reader: reader.clone(), notifier: notifier.clone() });
             let engine = Engine::new(
                 store.clone(),
                 registry.clone(),
@@ -140,10 +148,10 @@ impl Control {
                 hooks,
                 options.engine,
             );
-            let directory = Arc::new(PlatformDirectory(platform.clone()));
             let default_project = default_project(&*store).await?.id;
             let services = Services {
-                authenticator: Arc::new(Authenticator::new(reader.clone(), key.clone(), directory)),
+                authenticator,
+                notifier,
                 catalog: Arc::new(TypeCatalog::new(Platform::catalog(), custom, declared, namespaces)),
                 runs: RunningOperations::new(engine.clone()),
                 providers: ProviderReads::new(engine.clone()),
@@ -157,6 +165,7 @@ impl Control {
                 writer,
                 installed,
                 host,
+                rules,
                 key,
                 clock,
                 default_project,
@@ -205,6 +214,8 @@ impl Control {
             sign_in: SignIn::new(services, &logins),
             types: ResourceTypes::new(services),
             history: History::new(services, &operations, (&stacks, &formation_records), deployer),
+            notifier: services.notifier.clone(),
+            overview: Overview::new(services, &stacks, &operations, deployer),
             reviews: Reviews::new(
                 services,
                 &authoriser,
@@ -212,6 +223,7 @@ impl Control {
                 (&formations, &formation_records),
                 deployer,
             ),
+            rules: Rules::new(services, &authoriser, deployer),
             sync: Syncer::new(services, &projects, &authoriser, &stacks, &health, &watched, deployer),
             discovery: Discovery::new(services, &projects, &authoriser, &health, deployer),
             stack_policies: StackPolicies::new(
@@ -322,9 +334,24 @@ impl Control {
         &self.history
     }
 
+    /// Prepares the webhook deliveries of the events about stacks.
+    pub fn notifier(&self) -> &Notifier {
+        &self.notifier
+    }
+
+    /// Summarises the stacks, the resources and the references of a project.
+    pub fn overview(&self) -> &Overview {
+        &self.overview
+    }
+
     /// Submits, decides and applies reviews, and sets the stacks that require them.
     pub fn reviews(&self) -> &Reviews {
         &self.reviews
+    }
+
+    /// Stores and tests the rules that judge plans.
+    pub fn rules(&self) -> &Rules {
+        &self.rules
     }
 
     /// Checks and lowers templates, independently of any formation.

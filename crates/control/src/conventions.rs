@@ -22,6 +22,10 @@ impl StackConventions for FrontEndConventions {
         is_forma_stack(stack)
     }
 
+    fn is_unnamed(&self, stack: &StackId) -> bool {
+        stack.as_str() == crate::formation::PLACEHOLDER_ID
+    }
+
     async fn stacks_sharing_targets(
         &self,
         reader: &dyn Reader,

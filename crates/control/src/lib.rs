@@ -14,7 +14,9 @@
 //! | `background/` | [`Syncer`], [`Discovery`], [`StackPolicies`], [`Reaper`], [`JobLeases`], [`RestoredWork`] | `HealthMonitor`, `Redeclarer`, `WatchedStacks` |
 //! | `inventory/` | [`Inventory`], [`DriftReports`], [`FormaGraphs`], [`Lookups`], [`Extractor`], [`Monitoring`] | |
 //! | `history/` | [`History`] | |
+//! | `overview/` | [`Overview`] | |
 //! | `reviews/` | [`Reviews`] | |
+//! | `rules/` | [`Rules`] | |
 //! | `objects/` | [`Projects`], [`Resources`] | |
 //! | top level | [`Instance`], [`ResourceTypes`], [`Gatekeeper`] | `FormationNames` |
 //!
@@ -55,14 +57,19 @@ mod instance;
 mod inventory;
 mod objects;
 mod operations;
+mod overview;
 mod query;
 mod reviews;
+pub mod rule_engine;
+mod rules;
 mod services;
 mod state_edit;
 mod tally;
 mod target_config;
 mod target_type;
+mod writes;
 
+pub use access::notifier::Notifier;
 pub use access::sign_on;
 pub use access::{
     AuditEntry, AuditLog, Authentication, Identity, Logins, PlatformDirectory, Project, Tokens, UserChange,
@@ -76,6 +83,7 @@ pub use background::{
 pub use control::{Control, ControlOptions};
 pub use deploy::approval::{Decision, Participant, Requirement, ReviewStatus};
 pub use deploy::history::Provenance;
+pub use deploy::rules::{REFUSAL_DIAGNOSTICS, StoredRule};
 pub use deploy::{
     ChangeDetails, Decisions, DeniedAction, DriftChange, DriftFound, InnerChange, PlanChange, PlanDiff,
     PropertyChange, ResourceDrift,
@@ -113,7 +121,9 @@ pub use operations::{
     CancelSelector, CommandList, CommandQuery, CommandState, CommandView, OperationView, Operations,
     ResourceUpdate, UpdateState,
 };
+pub use overview::{Overview, ResourceFilter, StackSummary, StateGraph, StateNode};
 pub use reviews::{Proposal, RenderPlan, Review, Reviews, Submission};
+pub use rules::{Replay, ReplayedOperation, Rules};
 pub use tally::{Census, DriftChecks};
 
 pub(crate) use catalog::TypeCatalog;

@@ -2,7 +2,7 @@
 
 use crate::engine::{ProviderReads, RunningOperations};
 use crate::tally::Tally;
-use crate::{InstalledPlugin, TypeCatalog};
+use crate::{InstalledPlugin, Notifier, TypeCatalog};
 use formwork_engine::{Clock, Registry};
 use formwork_forma_model::Schemas;
 use formwork_forma_model::extract::ExtractWriter;
@@ -29,11 +29,13 @@ pub(crate) struct Services {
     pub(crate) writer: Option<Arc<dyn ExtractWriter>>,
     pub(crate) installed: Vec<InstalledPlugin>,
     pub(crate) host: Option<Arc<crate::HostAccess>>,
+    pub(crate) rules: Option<Arc<dyn crate::rule_engine::RuleEngine>>,
     pub(crate) key: InstanceKey,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) limits: Limits,
     /// The project of a request that names none.
     pub(crate) default_project: ProjectId,
     pub(crate) authenticator: Arc<Authenticator>,
+    pub(crate) notifier: Arc<Notifier>,
     pub(crate) tally: Arc<Tally>,
 }

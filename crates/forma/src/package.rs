@@ -44,6 +44,7 @@ static FILES: &[(&str, &str)] = files! {
     "lookup.pkl"
     "platform.pkl"
     "plugin-manifest.pkl"
+    "rule.pkl"
     "terraform.pkl"
     "writer.pkl"
 };

@@ -73,6 +73,7 @@ const CATALOGUE: &[(&str, &str)] = &[
         "ListProjects CreateProject GetProject UpdateProject DeleteProject GetProjectPrices ManageProjectPrices",
     ),
     ("quotas", "ListQuotas CreateQuota GetQuota UpdateQuota DeleteQuota"),
+    ("rules", "ListRules StoreRule DeleteRule TestRule"),
     ("secrets", "ListSecrets CreateSecret GetSecret UpdateSecret DeleteSecret"),
     ("sign-on-rules", "ListSignOnRules CreateSignOnRule GetSignOnRule UpdateSignOnRule DeleteSignOnRule"),
     // These two and `targets` are not part of `stacks`, so that a policy with `stacks:*` does not grant them.

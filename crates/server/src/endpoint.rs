@@ -120,6 +120,8 @@ pub(crate) fn table() -> Vec<Endpoint> {
     all.extend(routes::commands::endpoints());
     all.extend(routes::history::endpoints());
     all.extend(routes::reviews::endpoints());
+    all.extend(routes::rules::endpoints());
+    all.extend(routes::overview::endpoints());
     all.extend(routes::revisions::endpoints());
     all.extend(routes::purge::endpoints());
     all.extend(routes::plans::endpoints());
@@ -129,12 +131,18 @@ pub(crate) fn table() -> Vec<Endpoint> {
     all.extend(routes::users::endpoints());
     all.extend(routes::logins::endpoints());
     all.extend(routes::sign_on::endpoints());
+    all.extend(routes::console::endpoints());
     all.extend(routes::audit::endpoints());
     all.extend(routes::prices::endpoints());
     all.extend(routes::orchestrations::endpoints());
     all.extend(routes::files::endpoints());
     all.extend(routes::resources::endpoints());
     all.extend(routes::system::endpoints());
+    for endpoint in
+        all.iter_mut().filter(|it| formwork_api::accepts_project_rules(it.method.as_str(), &it.path))
+    {
+        endpoint.query.push(crate::project_rules::PARAMETER);
+    }
     all
 }
 

@@ -207,10 +207,17 @@ fn add_access(all: &mut Map<String, Json>) {
 fn add_history(all: &mut Map<String, Json>) {
     add::<wire::Provenance>(all);
     add::<wire::Blame>(all);
+    add::<wire::Overview>(all);
+    add::<wire::ResourceOverview>(all);
+    add::<wire::StateGraph>(all);
     add::<wire::Rollback>(all);
     add::<wire::SubmitReview>(all);
     add::<wire::Review>(all);
     add::<wire::DecideReview>(all);
+    add::<wire::StoreRule>(all);
+    add::<wire::Rule>(all);
+    add::<wire::TestRule>(all);
+    add::<wire::RuleTest>(all);
     add::<wire::ApprovalRequirement>(all);
 }
 
@@ -225,6 +232,9 @@ fn add_sign_on(all: &mut Map<String, Json>) {
     add::<wire::TokenRequest>(all);
     add::<wire::IssuedLogin>(all);
     add::<wire::OAuthError>(all);
+    add::<wire::ConsoleOptions>(all);
+    add::<wire::ConsoleLogin>(all);
+    add::<wire::ConsoleLink>(all);
 }
 
 fn schemas() -> Map<String, Json> {

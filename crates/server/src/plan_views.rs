@@ -24,8 +24,20 @@ pub(crate) fn saved(saved: &control::SavedPlanView) -> Json {
 
 fn refusing(refusals: &[Failure]) -> wire::PlanDetails {
     let mut further = wire::PlanDetails::default();
-    further.refusals = refusals.iter().cloned().map(Into::into).collect();
+    further.refusals = refusals.iter().cloned().map(with_details).map(Into::into).collect();
     further
+}
+
+/// Gives the diagnostics of a refusal the form that they have in an error.
+fn with_details(mut refusal: Failure) -> Failure {
+    if let Some(meta) = refusal.meta.as_mut().and_then(Json::as_object_mut)
+        && let Some(found) = meta.shift_remove(control::REFUSAL_DIAGNOSTICS)
+    {
+        let found: Vec<formwork_model::Diagnostic> = serde_json::from_value(found).unwrap_or_default();
+        let details: Vec<wire::Detail> = found.iter().map(Into::into).collect();
+        meta.insert("details".to_owned(), serde_json::json!(details));
+    }
+    refusal
 }
 
 /// The answer to a command on a forma.

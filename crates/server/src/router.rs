@@ -2,7 +2,7 @@
 
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::{ServerOptions, context, guard, monitor, peer};
+use crate::{ServerOptions, context, guard, monitor, peer, project_rules};
 use axum::Router;
 use axum::extract::Request;
 use axum::http::{Method, StatusCode, Uri};
@@ -34,7 +34,10 @@ pub fn local_router(control: Arc<Control>, options: ServerOptions) -> Router {
 
 /// The whole API for sockets. A request of which no socket says where it comes from is nobody's.
 pub fn router(control: Arc<Control>, options: ServerOptions) -> Router {
-    let table = options.extensions.table();
+    let mut table = options.extensions.table();
+    if options.console.is_some() {
+        table.extend(crate::routes::console::files::endpoints());
+    }
     let guarded = table.iter().filter(|endpoint| endpoint.unversioned && !endpoint.open);
     let open = table.iter().filter(|endpoint| endpoint.open);
     let app = App {
@@ -51,12 +54,16 @@ pub fn router(control: Arc<Control>, options: ServerOptions) -> Router {
     for endpoint in table {
         let path = endpoint.full_path();
         let known: Vec<_> = endpoint.query.iter().map(|parameter| parameter.name).collect();
+        let mut handler = endpoint.handler;
+        if endpoint.query.contains(&project_rules::PARAMETER) {
+            handler = handler.layer(from_fn_with_state(app.clone(), project_rules::take));
+        }
         let known = (!endpoint.any_query).then_some(known);
         let (app, pace) = (app.clone(), endpoint.pace);
         let admit = from_fn(move |request: Request, next: Next| {
             guard::admit(app.clone(), known.clone(), pace, request, next)
         });
-        router = router.route(&path, endpoint.handler.layer(admit));
+        router = router.route(&path, handler.layer(admit));
     }
     router = router
         .fallback(no_such_route)

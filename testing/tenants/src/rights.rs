@@ -15,7 +15,7 @@ pub(crate) enum Caller {
     /// May do everything with the stacks `*-dev`, and with all formations but production's. May use the targets
     /// `*-shared`.
     DevKey,
-    /// May list and plan those.
+    /// May list and plan those, and test rules.
     DevPlanKey,
     /// The key for pull requests of `docs/how-to/run-in-ci.md`. It may list and plan production too.
     PlanKey,
@@ -108,7 +108,13 @@ impl Caller {
                 ])
             }
             Self::DevPlanKey => {
-                json!([allow(json!(plan_stacks), dev), allow(json!(plan_formations), "*"), not_production])
+                let rules = allow(json!(["rules:TestRule"]), "*");
+                json!([
+                    allow(json!(plan_stacks), dev),
+                    allow(json!(plan_formations), "*"),
+                    rules,
+                    not_production
+                ])
             }
             Self::PlanKey => json!([allow(json!(plan_stacks), "*"), allow(json!(plan_formations), "*")]),
             Self::Nobody => json!([]),

@@ -1,7 +1,7 @@
 //! One request and its answer.
 
 use super::{AnswerBody, ApiError, Client, ClientError, TransportError, encode};
-use crate::{ErrorBody, LargeAnswer, WARNING, json};
+use crate::{ErrorBody, LargeAnswer, PROJECT_RULES, WARNING, json};
 use bytes::{Bytes, BytesMut};
 use formwork_model::Json;
 use http_body_util::{BodyExt, Full};
@@ -218,7 +218,25 @@ impl Call<'_> {
         }
     }
 
-    fn into_request(self) -> Result<Request<Full<Bytes>>, hyper::http::Error> {
+    /// Adds the client's rules, if the route runs them.
+    fn add_project_rules(&mut self) {
+        let Some(rules) = &self.client.project_rules else { return };
+        if !crate::accepts_project_rules(Method::from(self.method).as_str(), &self.path) {
+            return;
+        }
+        self.query.push(if self.query.is_empty() { '?' } else { '&' });
+        self.query.extend([PROJECT_RULES, "=true"]);
+        // The body may be large, so it is not parsed again. The server rejects one that is not an object.
+        if let Ok(body) = self.body.get_or_insert_with(|| Ok(b"{}".to_vec()))
+            && body.pop_if(|last| *last == b'}').is_some()
+        {
+            let comma = if body.len() > 1 { "," } else { "" };
+            body.extend(format!("{comma}\"{PROJECT_RULES}\":{rules}}}").bytes());
+        }
+    }
+
+    fn into_request(mut self) -> Result<Request<Full<Bytes>>, hyper::http::Error> {
+        self.add_project_rules();
         let base = if self.path == "/health" { "" } else { BASE };
         let uri = format!("{}{base}{}{}", self.client.prefix, self.path, self.query);
         let mut request = Request::builder()

@@ -59,6 +59,8 @@ pub struct Client {
     traceparent: Option<HeaderValue>,
     /// The value of [`SOURCE_HEADER`](crate::SOURCE_HEADER).
     source: Option<String>,
+    /// The value of [`PROJECT_RULES`](crate::PROJECT_RULES), as JSON.
+    project_rules: Option<std::sync::Arc<str>>,
     timeout: Option<Duration>,
     max_answer: usize,
 }
@@ -103,6 +105,7 @@ impl Client {
             renewing: None,
             traceparent: None,
             source: None,
+            project_rules: None,
             timeout: Some(TIMEOUT),
             max_answer: MAX_ANSWER,
         }
@@ -128,6 +131,14 @@ impl Client {
     #[must_use]
     pub fn with_source(mut self, values: &[(&str, &str)]) -> Self {
         self.source = encode::query(values.iter().copied()).strip_prefix('?').map(str::to_owned);
+        self
+    }
+
+    /// The same client, whose plans and operations must also pass these rules, given as texts by name. See
+    /// [`PROJECT_RULES`](crate::PROJECT_RULES).
+    #[must_use]
+    pub fn with_project_rules(mut self, rules: &std::collections::BTreeMap<String, String>) -> Self {
+        self.project_rules = (!rules.is_empty()).then(|| serde_json::json!(rules).to_string().into());
         self
     }
 

@@ -4,6 +4,7 @@ mod access;
 mod chart;
 mod chat;
 mod command;
+mod console;
 mod drift;
 mod eval_limits;
 mod family;
@@ -32,6 +33,7 @@ mod reference;
 mod resource;
 mod review;
 mod routed;
+mod rules;
 mod scan;
 mod soat_names;
 mod spelling;
@@ -51,6 +53,7 @@ pub(crate) use chat::Chat;
 pub(crate) use command::{
     Cancel, CommandList, CommandStatus, Commands, Layout, RecentCommands, Status, Watch,
 };
+pub(crate) use console::Console;
 pub(crate) use drift::Drift;
 pub(crate) use eval_limits::scan_eval_limits;
 pub(crate) use family::called_as_soat;
@@ -96,6 +99,7 @@ pub(crate) use records::{
 pub(crate) use resource::{ResourceAction, ResourceCall};
 pub(crate) use review::{Review, ReviewId, Verdict};
 pub(crate) use routed::RoutedCall;
+pub(crate) use rules::Rules;
 pub(crate) use scan::scan_flag;
 pub(crate) use spelling::kebab;
 pub(crate) use state::{ShowOutput, State, StateApproval, StateScope};
@@ -228,6 +232,11 @@ pub(crate) enum Static {
     /// Approve and apply submitted plans, and require that for a stack
     #[command(subcommand)]
     Review(Review),
+    /// Open the web console; if no agent runs, serve it until Ctrl-C
+    Console(Console),
+    /// Store and test the rules that warn of or reject plans
+    #[command(subcommand)]
+    Rules(Rules),
     /// Print the version
     Version,
     /// Create, update or delete resources to match the source

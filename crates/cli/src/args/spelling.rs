@@ -44,7 +44,7 @@ pub(crate) fn kebab(name: &str) -> String {
 }
 
 /// The commands that take only subcommands, so that the word after them is never a value.
-pub(super) const FAMILIES: [&str; 15] = [
+pub(super) const FAMILIES: [&str; 16] = [
     "admin",
     "agent",
     "chart",
@@ -57,6 +57,7 @@ pub(super) const FAMILIES: [&str; 15] = [
     "project",
     "provider",
     "review",
+    "rules",
     "schema",
     "state",
     "status",

@@ -66,6 +66,8 @@ const SUBJECTS: &[Subject] = &[
             "blame",
             "rollback",
             "review",
+            "console",
+            "rules",
             "command",
             "cancel",
         ],

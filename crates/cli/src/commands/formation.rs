@@ -56,7 +56,8 @@ pub(crate) async fn plan(session: &Session, arguments: &PlanFormation) -> Result
     let changed = plan::print(&planned, options);
     super::unread::reject_blind_plan(&planned.warnings)?;
     // Scripts for `soat` rely on the result of a plan being only in its output.
-    if let Some(exit) = super::refusals::report(&planned.refusals).filter(|_| !crate::args::called_as_soat())
+    if let Some(exit) = super::refusals::report(&planned.refusals, &std::sync::Arc::default())
+        .filter(|_| !crate::args::called_as_soat())
     {
         return Ok(exit);
     }

@@ -9,6 +9,7 @@ mod chat;
 mod command;
 mod completions;
 mod configure;
+mod console;
 mod deploy;
 mod drift;
 mod environment;
@@ -39,6 +40,7 @@ mod resource;
 mod review;
 mod revisions;
 mod routed;
+mod rules;
 mod sign_in;
 mod template_values;
 mod unread;
@@ -82,11 +84,12 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
         command => command,
     };
     let runtime = runtime(&command)?;
-    let is_agent = matches!(command, Command::Static(Static::Agent(Agent::Start(_))));
+    let is_agent = matches!(command, Command::Static(Static::Agent(Agent::Start(_)) | Static::Console(_)));
     let finish_telemetry = telemetry::start((!is_agent).then_some(global.command.as_str()), notice::warn);
     let outcome = runtime.block_on(async {
         match command {
             Command::Static(Static::Agent(command)) => agent::run(&global, command).await,
+            Command::Static(Static::Console(arguments)) => console::run(&global, &arguments).await,
             Command::Static(Static::Plugin(command)) => plugin::run(command).await,
             #[cfg(feature = "terraform")]
             Command::Static(Static::Provider(command)) => provider::run(&global, command).await,
@@ -111,9 +114,11 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
                 sign_in::login(&arguments).await
             }
             command => {
+                let rules = rules::to_send(&command)?;
                 let mut session = Session::connect(&global, need(&command)).await?;
+                session.send_rules(&rules);
                 history::report_source(&mut session, &global, &command);
-                let outcome = dispatch(&session, command).await;
+                let outcome = Box::pin(dispatch(&session, command)).await.map_err(rules::explain_old_agent);
                 session.leave().await;
                 outcome
             }
@@ -191,6 +196,7 @@ fn need(command: &Command) -> Need {
         Command::Static(Static::State(command)) if command.only_reads() => Need::Read,
         Command::Static(Static::Rollback(arguments)) if arguments.approval.simulate => Need::Read,
         Command::Static(Static::Review(command)) if command.only_reads() => Need::Read,
+        Command::Static(Static::Rules(command)) if command.only_reads() => Need::Read,
         Command::Static(Static::Access(command)) if command.only_reads() => Need::Read,
         Command::Static(Static::WatchOperation(_)) => Need::Follow,
         Command::Resource(call)
@@ -229,6 +235,7 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
         Static::Blame(arguments) => history::blame(session, &arguments).await,
         Static::Rollback(arguments) => forma::rollback(session, &arguments).await,
         Static::Review(command) => review::run(session, &command).await,
+        Static::Rules(command) => rules::run(session, &command).await,
         Static::Cancel(arguments) => command::cancel(session, &arguments).await,
         Static::ValidateFormation(arguments) => formation::validate(session, &arguments).await,
         Static::FormationSchema => formation::schema(session).await,
@@ -274,6 +281,7 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
         Static::Chat(arguments) => chat::run(session, &arguments).await,
         Static::Graph(arguments) => graph::run(session, &arguments).await,
         Static::Agent(_)
+        | Static::Console(_)
         | Static::Status(Status::Agent(_))
         | Static::Plugin(_)
         | Static::Provider(_)

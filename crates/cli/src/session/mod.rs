@@ -42,6 +42,11 @@ impl Session {
         self.inner.report_source(&formwork_client::source_report::collect(file, global.message.as_deref()));
     }
 
+    /// Makes its plans and operations pass the rules of a project.
+    pub(crate) fn send_rules(&mut self, rules: &std::collections::BTreeMap<String, String>) {
+        self.inner.send_rules(rules);
+    }
+
     pub(crate) fn client(&self) -> &Client {
         self.inner.client()
     }

@@ -50,6 +50,7 @@ fn output(command: &Command) -> Option<&FormaOutput> {
         Static::Blame(arguments) => Some(&arguments.scope.output),
         Static::Rollback(arguments) => Some(&arguments.scope.output),
         Static::Review(command) => Some(command.output()),
+        Static::Rules(command) => Some(&command.scope().output),
         Static::Cancel(arguments) => Some(&arguments.output),
         Static::Discover(arguments) => Some(&arguments.output),
         Static::Sync(arguments) => Some(&arguments.of.output),

@@ -6,6 +6,7 @@ pub mod definition;
 pub mod id;
 pub mod lock;
 pub mod modules;
+pub mod rules;
 pub mod schemas;
 pub mod served;
 

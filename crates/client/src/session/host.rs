@@ -12,7 +12,7 @@ use crate::context::{BoxFuture, Context, Notice};
 use crate::error::SessionError;
 use formwork_api::Client;
 use formwork_config::{Database, Environment, Settings};
-use formwork_control::{Control, ControlOptions, CustomTypes, OutsideTypes, RelyingParty, Surroundings};
+use formwork_control::{Control, ControlOptions, CustomTypes, OutsideTypes, Surroundings};
 use formwork_engine::{EngineOptions, SystemClock};
 use formwork_model::{Catalog as _, InstanceKey, OperationId, OwnerId, Secret, Timestamp, WireCode};
 use formwork_platform::Platform;
@@ -169,8 +169,8 @@ impl Host {
         if let Some((address, tls)) = listen {
             listeners.tcp_with(address, sign_on::exposure(&control, settings).await?, tls).await?;
         }
-        let server =
-            Mutex::new(Some(Serving::start(&control, &agents, &plugins, listeners, settings, sign_on)));
+        let options = ServerOptions { sign_on, console: context.console, ..agents.server_options() };
+        let server = Mutex::new(Some(Serving::start(&control, &plugins, listeners, settings, options)));
         let client = in_process(&control, &agents, token.clone());
         Ok(Some(Self {
             context: context.clone(),
@@ -328,7 +328,7 @@ impl Host {
     }
 
     /// Stops the server, the agent runtime and the plugins. Work in flight gets a grace period.
-    pub(super) fn stop(&self) -> BoxFuture<'_, ()> {
+    pub fn stop(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.shut_down())
     }
 
@@ -348,11 +348,10 @@ impl Host {
 impl Serving {
     fn start(
         control: &Arc<Control>,
-        agents: &Agents,
         plugins: &Arc<Plugins>,
         listeners: Listeners,
         settings: &Settings,
-        sign_on: Option<Arc<RelyingParty>>,
+        options: ServerOptions,
     ) -> Self {
         let shutdown = Shutdown::new();
         let options = ServerOptions {
@@ -360,8 +359,7 @@ impl Serving {
             monitor: telemetry::for_server(),
             schemas: Some(Arc::new(InstalledSchemas(Arc::clone(plugins)))),
             trusted_proxies: settings.trusted_proxies.clone(),
-            sign_on,
-            ..agents.server_options()
+            ..options
         };
         let url = listeners.url();
         let task = tokio::spawn(formwork_server::run(control.clone(), listeners, options, GRACE));
@@ -413,7 +411,9 @@ async fn outside_types(
 ) -> Result<(Arc<Plugins>, OutsideTypes), SessionError> {
     let host = plugins::host_access(settings);
     let plugins = plugins::load_on_host(context, &settings.data_dir, Some(&host.paths)).await?;
-    let types = OutsideTypes { custom, plugins: plugins::types(&plugins), host: Some(host) };
+    let rules = Arc::new(crate::pkl::rules::PklRules::default());
+    let types =
+        OutsideTypes { custom, plugins: plugins::types(&plugins), host: Some(host), rules: Some(rules) };
     Ok((plugins, types))
 }
 

@@ -145,6 +145,11 @@ impl Session {
         self.client = self.client.clone().with_source(&values);
     }
 
+    /// Makes its plans and operations pass the [rules of a project](crate::project::rules).
+    pub fn send_rules(&mut self, rules: &std::collections::BTreeMap<String, String>) {
+        self.client = self.client.clone().with_project_rules(rules);
+    }
+
     /// The address of the server or the database; `None` if the state is on this machine.
     pub fn address(&self) -> Option<&str> {
         self.address.as_deref()

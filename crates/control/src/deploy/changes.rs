@@ -279,7 +279,7 @@ fn desired(step: &Step, row: Option<&Row>) -> Json {
 }
 
 /// The action that the API shows for a step. A step that is part of another change has none.
-fn wire_action(plan: &Plan, step: &Step) -> Option<&'static str> {
+pub(super) fn wire_action(plan: &Plan, step: &Step) -> Option<&'static str> {
     match &step.action {
         Action::Create => Some("create"),
         Action::Update | Action::Rename { .. } => Some("update"),

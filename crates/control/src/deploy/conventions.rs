@@ -12,6 +12,9 @@ pub(crate) trait StackConventions: Sync {
     /// Whether a stack uses the shared targets of its project instead of declaring its own.
     fn shares_targets(&self, stack: &StackId) -> bool;
 
+    /// Whether a planned stack gets its name only when its plan is applied.
+    fn is_unnamed(&self, stack: &StackId) -> bool;
+
     /// The stacks of a project that use its shared targets.
     async fn stacks_sharing_targets(
         &self,

@@ -13,6 +13,7 @@
 //! | list the changes, with drift and plugin reviews | `changes.rs`, `drift.rs`, `reverted.rs`, `review.rs` |
 //! | authorise every step | `authorise.rs` |
 //! | keep targets off the server's own machine | `host.rs` |
+//! | run the stored rules and those of the request | `rules/` |
 //! | require an approved review | `approval/` |
 //! | start the operation, and record it in the history | `start.rs`, `locks.rs`, `history/` |
 //!
@@ -49,6 +50,7 @@ pub(crate) mod relocation;
 mod reveal;
 mod reverted;
 mod review;
+pub(crate) mod rules;
 mod safety;
 pub(crate) mod scopes;
 mod shown_reads;
@@ -73,7 +75,8 @@ pub(crate) use lookups::LookupPlace;
 pub(crate) use place_records::scope_records;
 pub(crate) use places::{Arrivals, Places};
 pub(crate) use safety::{
-    Consent, FinishedPlan, Forecast, ModuleDecisions, Overwrite, PreparedPlan, ResourceKey, Run, key_of,
+    Consent, FinishedPlan, Forecast, ModuleDecisions, Overwrite, PreparedPlan, ResourceKey, Run,
+    check_declared_protection, key_of,
 };
 pub(crate) use start::{StartOperation, outdated, retry_if_outdated};
 
@@ -104,6 +107,7 @@ pub(crate) struct Deployer {
     handler_limits: Arc<HandlerLimits>,
     shown_reads: Arc<shown_reads::ShownReads>,
     host: Option<Arc<crate::HostAccess>>,
+    rules: rules::RuleRunner,
 }
 
 impl Deployer {
@@ -126,6 +130,7 @@ impl Deployer {
             handler_limits: Arc::default(),
             shown_reads: Arc::default(),
             host: services.host.clone(),
+            rules: rules::RuleRunner::new(services.rules.clone()),
         }
     }
 }

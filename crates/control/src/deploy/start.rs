@@ -31,26 +31,33 @@ pub(crate) struct StartOperation<'a> {
 
 impl Deployer {
     /// Starts an operation. Once this returns, the operation is durable and continues without the caller.
+    /// Returns the warnings of rules.
     ///
     /// Every operation starts here, so a check that must cover all of them belongs here.
     ///
     /// `on_conflict` builds the error for a write in `start.records` that the store rejects.
     ///
     /// # Errors
-    /// `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`, `SHUTTING_DOWN`; `VALIDATION_FAILED` for a decision that cannot be used;
+    /// `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`, `SHUTTING_DOWN`; `VALIDATION_FAILED` for a decision that cannot be used,
+    /// or a plan that a rule rejects;
     /// `OUTCOME_UNKNOWN` for a module that needs one; `APPROVAL_REQUIRED`.
     pub(crate) async fn start(
         &self,
         prepared: PreparedPlan,
         start: StartOperation<'_>,
         on_conflict: fn(DomainError) -> ControlError,
-    ) -> Result<(), ControlError> {
+    ) -> Result<Vec<formwork_model::Diagnostic>, ControlError> {
         let StartOperation { principal, project, stack, operation, kind, mut records, permitted, decisions } =
             start;
         let modules = ModuleDecisions::of(&prepared, decisions)?;
         if let Some(refusal) = modules.refusals.into_iter().next() {
             return Err(refusal);
         }
+        let judgement = self.judge_by_rules(principal, &prepared).await?;
+        if let Some(rejection) = judgement.rejection() {
+            return Err(rejection);
+        }
+        let warnings = judgement.warnings();
         let review = self.demand_approval(principal, &prepared, &operation, &mut records).await?;
         let minted = mint_rows(&prepared.plan);
         let history = self.history_entries(principal, &prepared, &minted, review.as_ref()).await?;
@@ -69,6 +76,9 @@ impl Deployer {
         let mut detail = serde_json::json!({ "operation_id": operation, "plan_hash": prepared.hash });
         if !decisions.is_empty() {
             detail["unknown_outcomes"] = serde_json::json!(decisions);
+        }
+        if !warnings.is_empty() {
+            detail["rule_warnings"] = warnings.iter().map(|it| it.message.as_str()).collect();
         }
         let elsewhere = self.owners_elsewhere(principal, &plan, &minted, &decided).await?;
         records.extend(self.place_writes((&plan, &prepared.rows), &prepared.places, &minted).await?);
@@ -97,7 +107,7 @@ impl Deployer {
             return Err(ControlError::new(WireCode::Unauthorized, message));
         }
         match self.engine.begin(request).await {
-            Ok(_) => Ok(()),
+            Ok(_) => Ok(warnings),
             // The project was deleted since planning, which is allowed while it is empty.
             Err(BeginError::Store(StoreError::Object(DomainError::NotFound { id })))
                 if id == project.as_str() =>

@@ -9,7 +9,12 @@ use std::collections::{BTreeMap, HashMap};
 impl FormaPlanner {
     /// `forma` must be the whole one: a variable may reach a secret of a resource that the plan leaves out.
     pub(super) fn notes(&self, forma: &Forma, plan: &Plan) -> Notes {
-        let mut notes = Notes { variables: self.variables(forma, plan), ..Notes::default() };
+        Notes { variables: self.variables(forma, plan), ..Self::lines(forma, plan) }
+    }
+
+    /// Only the lines of the properties, which rules need in a preview too.
+    pub(super) fn lines(forma: &Forma, plan: &Plan) -> Notes {
+        let mut notes = Notes::default();
         let mut stacks = HashMap::new();
         let mut resources = HashMap::new();
         for resource in &forma.resources {

@@ -166,9 +166,10 @@ impl Formae {
         decisions: &'a Decisions,
     ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
         Box::pin(async move {
-            let (project, ref p, PreparedForma { prepared, drift, .. }) =
+            let (project, ref p, PreparedForma { mut prepared, drift, .. }) =
                 self.authorise_and_plan(p, request).await?;
             self.deployer.demand_hash(&prepared, request.plan_hash).await?;
+            prepared.notes = FormaPlanner::lines(&request.forma, &prepared.plan);
             let mut planned = self.planner.shown(p, &project, &prepared, drift).await?;
             planned.lookups.clone_from(&request.forma.lookups);
             preview_forma(&self.deployer, p, (&prepared, planned), Some(decisions)).await

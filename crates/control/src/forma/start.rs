@@ -32,7 +32,7 @@ pub(crate) async fn start_forma(
     work: StartForma<'_>,
     decisions: &Decisions,
 ) -> Result<AppliedForma, ControlError> {
-    let StartForma { project, kind, prepared, planned, records, permitted } = work;
+    let StartForma { project, kind, prepared, mut planned, records, permitted } = work;
     check_decisions(&prepared.plan, &ModuleDecisions::of(&prepared, decisions)?.others)?;
     if is_idle(&prepared.plan) && records.is_empty() {
         deployer.record_places(&prepared).await?;
@@ -51,7 +51,7 @@ pub(crate) async fn start_forma(
         permitted,
         decisions,
     };
-    deployer.start(prepared, start, record_conflict).await?;
+    planned.warnings.extend(deployer.start(prepared, start, record_conflict).await?);
     Ok(AppliedForma { operation: Some(operation), planned })
 }
 

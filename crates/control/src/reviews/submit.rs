@@ -1,11 +1,13 @@
 //! Plans a proposal and stores it as a pending review.
 
 use super::proposal::{Proposed, Request};
-use super::{Proposal, Review, Reviews, view};
+use super::{Proposal, Review, Reviews, sees, view};
+use crate::access::notifier::described;
 use crate::access::stacks::{PLAN, stack_request};
 use crate::deploy::approval::{REVIEW, Requirements, ReviewDoc, ReviewRecord, ReviewStatus};
 use crate::{ControlError, PlannedForma, Principal, Provenance, ids};
 use formwork_model::{ErrorCode, Json, PlanHash, ProjectId, TARGET_STACK, WireCode};
+use formwork_platform::work::Event;
 use formwork_store_core::{NewObject, ObjectWrite};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,6 +48,7 @@ impl Reviews {
                     "The plan has just changed. Submit it again.",
                 ));
             }
+            crate::deploy::rules::demand_none_rejects(&planned.refusals)?;
             if formation.is_none() && !planned.changes_anything() {
                 return Err(ControlError::validation(
                     "The plan changes nothing, so there is nothing to review.",
@@ -80,10 +83,39 @@ impl Reviews {
             let judged = self.authoriser.judged(p, &stack_request(PLAN, &project, stack), &id);
             let detail = serde_json::json!({ "review": "submitted", "plan_hash": doc.plan_hash });
             let audit = crate::access::authorise::Permit::implied(judged).record(&id, detail);
-            self.commit(writes, vec![audit]).await?;
             let record = ReviewRecord { id, project, version: 1, created_at: self.clock.now(), doc };
+            writes.extend(self.announce(&record, &required).await?);
+            self.commit(writes, vec![audit]).await?;
             Ok(Review { plan: Some(plan), ..view(p, record, &required) })
         })
+    }
+
+    /// The writes that queue the webhook deliveries of a new review.
+    async fn announce(
+        &self,
+        record: &ReviewRecord,
+        required: &Requirements,
+    ) -> Result<Vec<ObjectWrite>, ControlError> {
+        let event = Event {
+            project: &record.project,
+            name: "stacks.review.submitted",
+            resource_type: "review",
+            resource_id: &record.id,
+            data: &Json::Null,
+        };
+        let audience = self.notifier.audience(event, record.created_at).await?;
+        Ok(audience.writes(|p| {
+            let Review { command, stacks, changes, submitter, .. } =
+                sees(p, record).then(|| view(p, record.clone(), required))?;
+            let (plan, person) = (described(&command, &stacks, &changes), submitter.name);
+            Some(serde_json::json!({
+                "summary": format!("Waiting for approval: {plan}, by {person}"),
+                "command": command,
+                "stacks": stacks,
+                "changes": changes,
+                "person": person,
+            }))
+        }))
     }
 
     async fn new_doc(

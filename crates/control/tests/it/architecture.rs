@@ -13,7 +13,9 @@ const FOLDERS: &[(&str, &[&str])] = &[
     ("background", &["access", "deploy", "forma", "formation"]),
     ("inventory", &["access", "deploy", "forma", "formation", "background"]),
     ("history", &["access", "deploy", "operations", "forma", "formation"]),
+    ("overview", &["access", "deploy", "operations", "forma", "formation", "background"]),
     ("reviews", &["access", "deploy", "forma", "formation"]),
+    ("rules", &["access", "deploy"]),
     ("objects", &["access", "deploy", "forma", "formation"]),
 ];
 

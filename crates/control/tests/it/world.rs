@@ -2,6 +2,7 @@
 
 #![allow(dead_code, reason = "the tests and the bench each use their own part")]
 
+use formwork_control::rule_engine::{Finding, FindingKind, LoadedRule, RuleChange, RuleEngine, RuleSettings};
 use formwork_control::{
     ApplyForma, Clock, Control, ControlError, ControlOptions, OutsideTypes, PluginTypes, Principal, Role,
     Synchronize, Synchronized,
@@ -17,6 +18,7 @@ pub(crate) use formwork_scripted_plugin::Cloud;
 use formwork_scripted_plugin::ScriptedPlugin;
 use formwork_store::Store;
 use serde_json::json;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, MutexGuard};
 
 const THING: &str = "MEM::Test::Thing";
@@ -60,6 +62,34 @@ impl Catalog for Types {
 
     fn names(&self) -> Vec<TypeName> {
         vec![THING.into()]
+    }
+}
+
+/// Whether the rule with the text `fragile` can be loaded.
+pub(crate) static FRAGILE_RULE_LOADS: AtomicBool = AtomicBool::new(true);
+
+/// A rule, and the engine of such rules. It rejects each change whose declared properties, as JSON, contain its text.
+#[derive(Default)]
+struct Forbid(String, RuleSettings);
+
+impl RuleEngine for Forbid {
+    fn load(&self, source: &str) -> Result<Box<dyn LoadedRule>, String> {
+        if source == "fragile" && !FRAGILE_RULE_LOADS.load(Ordering::SeqCst) {
+            return Err("it broke".to_owned());
+        }
+        Ok(Box::new(Self(source.to_owned(), RuleSettings { rejects: true, ..RuleSettings::default() })))
+    }
+}
+
+impl LoadedRule for Forbid {
+    fn settings(&self) -> &RuleSettings {
+        &self.1
+    }
+
+    fn judge(&self, changes: &[&RuleChange]) -> Vec<Finding> {
+        let found = changes.iter().filter(|it| it.after.to_string().contains(&self.0));
+        let kind = || FindingKind::Problem("forbidden".to_owned());
+        found.map(|it| Finding { change: Some(it.index), path: None, kind: kind() }).collect()
     }
 }
 
@@ -160,7 +190,12 @@ impl World {
             served: vec![(provider.clone(), vec![THING.into()])],
             ..PluginTypes::default()
         };
-        let outside = OutsideTypes { plugins, host, ..OutsideTypes::default() };
+        let outside = OutsideTypes {
+            plugins,
+            host,
+            rules: Some(Arc::new(Forbid::default())),
+            ..OutsideTypes::default()
+        };
         let (control, admin, project) = open_over(name, store, clock, outside).await;
         Self { control, admin, project, provider }
     }

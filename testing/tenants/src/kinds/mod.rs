@@ -6,9 +6,11 @@
 mod commands;
 mod features;
 mod formae;
+mod history;
 mod lookups;
 mod neighbours;
 mod reads;
+mod rules;
 mod state;
 mod templates;
 
@@ -67,15 +69,25 @@ pub(crate) const KINDS: &[Kind] = &[
         6,
         "a read of a stack",
         reads::of_stack,
-        "getStackDrift getStackChanges getStackResource extractForma getCommandStatus getOperation listOperationEvents",
+        "getStackDrift getStackChanges getStackGraph getStackResource extractForma getCommandStatus getOperation \
+         listOperationEvents",
     ),
     kind(
         5,
         "a list",
         reads::list,
         "listStacks listStackPolicies listStackResources summarizeStackResources listState listStackOutputs listCommands \
-         listFormations listTargets getStats getProjectDrift",
+         listFormations getOverview searchResources listTargets getStats getProjectDrift",
     ),
+    kind(3, "a read of the history", history::read, "getCommandPlan blameResource"),
+    kind(1, "a rollback", history::rollback, "rollBackStack"),
+    kind(
+        3,
+        "a review",
+        history::review,
+        "submitReview listReviews getReview approveReview rejectReview applyReview listApprovalRequirements requireApproval",
+    ),
+    kind(2, "a rule", rules::any, "listRules storeRule deleteRule testRule"),
     kind(2, "a secret output", reads::secret_output, "getSecretOutput"),
     kind(5, "any route that reads", reads::any, ""),
 ];

@@ -68,6 +68,9 @@ fn checksum(content: &Value) -> String {
 pub(super) fn of_deploy(mut plan: Value, name: &str, deploy: &Deploy) -> Value {
     let file = deploy.template.name.as_str();
     locate_details(&mut plan, "warnings", file);
+    for meta in items(&mut plan, "refusals").filter_map(|refusal| refusal.get_mut("meta")) {
+        locate_details(meta, "details", file);
+    }
     for change in items(&mut plan, "changes") {
         locate(change.get_mut("place"), file);
         for list in ["properties", "settings", "cause"] {

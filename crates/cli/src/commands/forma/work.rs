@@ -132,7 +132,7 @@ impl Work<'_> {
         }
         // With `--yes`, the run reports them itself. Some of them stop only one step, so the user may still go on.
         let refused =
-            (self.simulate || !self.yes).then(|| refusals::report(&planned.plan.refusals)).flatten();
+            (self.simulate || !self.yes).then(|| refusals::report(&planned.plan.refusals, &drawn)).flatten();
         if let Some(members) = response.as_object_mut() {
             members.shift_remove("plan_file");
         }

@@ -2,7 +2,7 @@
 
 mod inner;
 mod properties;
-mod provider;
+pub(super) mod provider;
 
 pub use inner::InnerChange;
 pub use properties::PropertyChange;

@@ -51,7 +51,7 @@ pub(super) fn is_computed(after: Option<&Tree<PlannedLeaf>>) -> bool {
     matches!(after, Some(Tree::Leaf(PlannedLeaf::Unknown { from, .. })) if from.is_empty())
 }
 
-fn planned(stored: &Stored) -> Option<Tree<PlannedLeaf>> {
+pub(in crate::deploy) fn planned(stored: &Stored) -> Option<Tree<PlannedLeaf>> {
     let Ok(planned) = stored.try_map::<_, Infallible>(&mut |_, leaf| {
         Ok(match leaf {
             StoredLeaf::Resolved { sent, .. } => Some(Tree::Plain(sent.clone())),
@@ -62,7 +62,7 @@ fn planned(stored: &Stored) -> Option<Tree<PlannedLeaf>> {
 }
 
 /// A tree with a value set, or removed, at a path.
-pub(super) fn put<L: Clone>(
+pub(in crate::deploy) fn put<L: Clone>(
     tree: Option<Tree<L>>,
     path: &[Segment],
     value: Option<Tree<L>>,

@@ -5,6 +5,7 @@
 //! - another operation holds one of the locks;
 //! - a create of unknown outcome, also inside a module, needs a decision, or a decision cannot be used;
 //! - a type of the platform rejects a change;
+//! - a rule rejects a change;
 //! - a target does not say where it leads.
 //!
 //! A lack of permission is not a reason, because another principal may run the plan. Neither are drift and dependents
@@ -65,6 +66,9 @@ impl Deployer {
         }
         forecast.refusals.extend(super::place::unverified_calls(prepared));
         forecast.warnings.extend(self.approval_warning(p, &prepared.plan).await?);
+        let judgement = self.judge_by_rules(p, prepared).await?;
+        forecast.warnings.extend(judgement.warnings());
+        forecast.refusals.extend(judgement.refusal());
         Ok(forecast)
     }
 

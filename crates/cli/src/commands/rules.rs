@@ -1,0 +1,193 @@
+//! `rules`, and the project's rules that other commands send with their requests.
+
+use super::answer::{print_output, send_request};
+use crate::args::{Command, Review, Rules, StateScope, Static};
+use crate::context::context;
+use crate::error::CommandError;
+use crate::exit::Exit;
+use crate::session::Session;
+use crate::ui::text::lines;
+use crate::ui::{json, table};
+use formwork_api::view::decode;
+use formwork_api::{Client, HttpMethod, PROJECT_RULES, Rule, RuleTest};
+use formwork_client::project::rules as project_rules;
+use formwork_diagnostics::clean;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// The project's rules, if a command plans or starts an operation.
+pub(super) fn to_send(command: &Command) -> Result<BTreeMap<String, String>, CommandError> {
+    let Command::Static(command) = command else { return Ok(BTreeMap::new()) };
+    let file = match command {
+        Static::Apply(it) => it.forma.file.as_deref(),
+        Static::Destroy(it) => it.forma.file.as_deref(),
+        Static::PlanFormation(it) => it.template.file().map(PathBuf::as_path),
+        Static::CreateFormation(it) => it.template.file().map(PathBuf::as_path),
+        Static::UpdateFormation(it) => it.template.file().map(PathBuf::as_path),
+        Static::State(it) if !it.only_reads() => None,
+        Static::Rollback(_)
+        | Static::DeleteFormation(_)
+        | Static::ApplyPlan(_)
+        | Static::Review(Review::Apply { .. }) => None,
+        _ => return Ok(BTreeMap::new()),
+    };
+    of_project(file)
+}
+
+fn of_project(file: Option<&Path>) -> Result<BTreeMap<String, String>, CommandError> {
+    Ok(project_rules::of_command(context().project()?, file)?)
+}
+
+/// Explains the error of an agent that does not know rules.
+pub(super) fn explain_old_agent(error: CommandError) -> CommandError {
+    let (CommandError::Api { error: refused, .. } | CommandError::Refused { error: refused, .. }) = &error
+    else {
+        return error;
+    };
+    if !refused.body.known_meta().unknown_fields.is_some_and(|it| it.iter().any(|name| name == PROJECT_RULES))
+    {
+        return error;
+    }
+    CommandError::Agent(
+        "the agent is too old to check the project's rules; upgrade and restart it".to_owned(),
+    )
+}
+
+pub(super) async fn run(session: &Session, command: &Rules) -> Result<Exit, CommandError> {
+    let scope = command.scope();
+    match command {
+        Rules::List { .. } => list(session, scope).await?,
+        Rules::Show { name, .. } => {
+            let found = stored(session, scope).await?.into_iter().find(|rule| rule.name == *name);
+            let rule = found.ok_or_else(|| {
+                CommandError::Nothing(format!(
+                    "there is no stored rule `{name}`. To list them, run `formwork rules list`"
+                ))
+            })?;
+            print_output(&scope.output, &json!(rule), || {
+                json::print_text(&(lines(rule.source.trim_end()) + "\n"))
+            })?;
+        }
+        Rules::Add { file, .. } => {
+            let (name, source) = project_rules::read(file)?;
+            let body = json!({ "project_id": scope.project_id, "name": name, "source": source });
+            let response = post(session, "/rules", &body).await?;
+            let rule: Rule = decode(&response)?;
+            let text = format!("Stored the rule {} ({}): {}\n", rule.name, rule.level, rule.description);
+            print_output(&scope.output, &response, || json::print_text(&lines(&text)))?;
+        }
+        Rules::Remove { name, .. } => {
+            let path = format!("/rules/{}", Client::segment(name));
+            send_request(session, HttpMethod::Delete, &path, &in_project(scope), None, &Arc::default())
+                .await?;
+            let text = format!("Removed the rule {}\n", clean(name));
+            print_output(&scope.output, &json!({ "name": name }), || json::print_text(&text))?;
+        }
+        Rules::Test { files, limit, .. } => test(session, scope, files, *limit).await?,
+    }
+    Ok(Exit::Done)
+}
+
+async fn list(session: &Session, scope: &StateScope) -> Result<(), CommandError> {
+    let (stored, own) = (stored(session, scope).await?, of_project(None)?);
+    let row = |rule: &Rule| {
+        let place = match own.get(&rule.name) {
+            Some(source) if *source == rule.source => "server and project",
+            _ => "server",
+        };
+        [rule.name.clone(), place.to_owned(), rule.level.clone(), rule.description.clone()]
+    };
+    let unstored = own
+        .iter()
+        .filter(|(name, source)| !stored.iter().any(|it| it.name == **name && it.source == **source));
+    let unstored =
+        unstored.map(|(name, _)| [name.clone(), "project".to_owned(), String::new(), String::new()]);
+    let document = json!({ "stored": stored, "project": own.keys().collect::<Vec<_>>() });
+    let shown = table::of(
+        ["Name", "From", "Level", "Description"],
+        stored.iter().map(row).chain(unstored),
+        "no rules",
+    );
+    print_output(&scope.output, &document, || json::print_text(&shown))
+}
+
+async fn test(
+    session: &Session,
+    scope: &StateScope,
+    files: &[PathBuf],
+    limit: u32,
+) -> Result<(), CommandError> {
+    let mut rules: Vec<_> = files.iter().map(|file| project_rules::read(file)).collect::<Result<_, _>>()?;
+    if files.is_empty() {
+        rules.extend(of_project(None)?);
+    }
+    if rules.is_empty() {
+        let message =
+            "there is no rule to test. Pass a rule's file, or put it into the project's `rules` folder";
+        return Err(CommandError::Argument(message.to_owned()));
+    }
+    let (mut responses, mut text) = (Vec::new(), String::new());
+    for (name, source) in rules {
+        let body = json!({ "project_id": scope.project_id, "name": name, "source": source, "limit": limit });
+        let response = post(session, "/rule-tests", &body).await?;
+        text += &report(&decode(&response)?);
+        responses.push(response);
+    }
+    print_output(&scope.output, &responses.into(), || json::print_text(&text))
+}
+
+/// The result of a test as text.
+fn report(test: &RuleTest) -> String {
+    let RuleTest { operations, stopped, warned, skipped, .. } = test;
+    let noun = if *operations == 1 { "operation" } else { "operations" };
+    let mut text = format!("{}: would have stopped {stopped} of {operations} {noun}", clean(&test.name));
+    if *warned > 0 {
+        let _ = write!(text, ", and warned of {warned}");
+    }
+    text.push('\n');
+    for operation in &test.found {
+        let verdict = if operation.stopped { "stopped" } else { "warned" };
+        let heading =
+            [&operation.operation_id, &operation.started_at.to_string(), &operation.stacks.join(", ")];
+        let _ = writeln!(text, "  {verdict}  {}", clean(&heading.map(String::as_str).join("  ")));
+        for detail in &operation.details {
+            let file = detail.file.as_deref().unwrap_or("template");
+            let place = detail.line.map(|line| format!("{file}:{line}: ")).unwrap_or_default();
+            let _ = writeln!(text, "    {}", clean(&(place + &detail.message)));
+        }
+    }
+    let unlisted = (stopped + warned).saturating_sub(test.found.len());
+    let notes = [
+        (unlisted > 0, format!("{unlisted} more are not listed")),
+        (*skipped > 0, format!("{skipped} more could not be tested: their plans are no longer stored")),
+        (
+            test.more,
+            "older operations were not tested: a test ends at `--limit`, or after a minute".to_owned(),
+        ),
+        (
+            *operations > 0 && test.changes == 0,
+            "no change had one of the rule's `types` and `actions`".to_owned(),
+        ),
+    ];
+    for (_, note) in notes.into_iter().filter(|(applies, _)| *applies) {
+        let _ = writeln!(text, "  note: {note}");
+    }
+    text
+}
+
+async fn stored(session: &Session, scope: &StateScope) -> Result<Vec<Rule>, CommandError> {
+    Ok(decode(
+        &send_request(session, HttpMethod::Get, "/rules", &in_project(scope), None, &Arc::default()).await?,
+    )?)
+}
+
+async fn post(session: &Session, path: &str, body: &Value) -> Result<Value, CommandError> {
+    send_request(session, HttpMethod::Post, path, &[], Some(body), &Arc::default()).await
+}
+
+fn in_project(scope: &StateScope) -> Vec<(&'static str, &str)> {
+    Vec::from_iter(scope.project_id.as_deref().map(|id| ("project_id", id)))
+}

@@ -1,0 +1,150 @@
+//! Evaluates rules: modules that amend `@formae/rule.pkl`.
+
+mod sandbox;
+#[cfg(test)]
+mod tests;
+
+use formwork_control::rule_engine::{Finding, FindingKind, LoadedRule, RuleChange, RuleEngine, RuleSettings};
+use pkl_core::{Error, ErrorCode, Evaluator, Handle, Limits, Session, from_tree};
+use serde::Deserialize;
+use std::time::Duration;
+
+/// The beginning of the message that `rule.pkl` throws for a value that cannot be read.
+const HIDDEN: &str = "formwork-hidden ";
+
+/// The most characters of a text that comes from a rule.
+const MAX_TEXT: usize = 500;
+
+/// The evaluator of rules. Its limits hold for one rule and one plan.
+#[derive(Clone, Debug)]
+pub struct PklRules {
+    /// The time limit.
+    pub time: Duration,
+    /// The memory limit, in bytes.
+    pub memory: usize,
+}
+
+impl Default for PklRules {
+    fn default() -> Self {
+        Self { time: Duration::from_secs(10), memory: 256 << 20 }
+    }
+}
+
+impl RuleEngine for PklRules {
+    fn load(&self, source: &str) -> Result<Box<dyn LoadedRule>, String> {
+        let limits =
+            Limits { time: Some(self.time), memory: self.memory, output: 16 << 20, ..Limits::default() };
+        let evaluator = sandbox::evaluator(source, limits);
+        let tree =
+            evaluator.evaluate_expression(&sandbox::entry(), "settings").map_err(|it| describe(&it))?;
+        let checks: Checks = from_tree(&tree).map_err(|error| error.to_string())?;
+        if !checks.checks_changes && !checks.checks_plan {
+            return Err("A rule must set `check` or `checkPlan`.".to_owned());
+        }
+        let mut settings: RuleSettings = from_tree(&tree).map_err(|error| error.to_string())?;
+        settings.description = shortened(&settings.description);
+        Ok(Box::new(Rule { evaluator, settings, checks }))
+    }
+}
+
+/// The checks that a rule sets.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Checks {
+    checks_changes: bool,
+    checks_plan: bool,
+}
+
+#[derive(Deserialize)]
+struct Problem {
+    change: Option<usize>,
+    path: Option<String>,
+    message: String,
+}
+
+struct Rule {
+    evaluator: Evaluator,
+    settings: RuleSettings,
+    checks: Checks,
+}
+
+impl LoadedRule for Rule {
+    fn settings(&self) -> &RuleSettings {
+        &self.settings
+    }
+
+    fn judge(&self, changes: &[&RuleChange]) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        let ended = self.evaluator.session(&sandbox::entry(), |session| {
+            let mut parsed = Vec::with_capacity(changes.len());
+            for change in changes {
+                let text = session.string(&serde_json::to_string(change).unwrap_or_default());
+                let value = session.call_method(session.module(), "parse", &[text])?;
+                if self.checks.checks_changes {
+                    findings.extend(run(session, "judgeChange", value, Some(change.index))?);
+                }
+                parsed.push(value);
+            }
+            if self.checks.checks_plan {
+                let all = session.list(&parsed);
+                findings.extend(run(session, "judgePlan", all, None)?);
+            }
+            Ok(())
+        });
+        findings.extend(ended.err().map(|error| failure(None, describe(&error))));
+        findings
+    }
+}
+
+/// Runs one check. Only a limit ends the evaluation: after any other error, the remaining changes are still judged.
+fn run(
+    session: &mut Session<'_, '_>,
+    method: &str,
+    argument: Handle,
+    change: Option<usize>,
+) -> Result<Vec<Finding>, Error> {
+    let result = session.call_method(session.module(), method, &[argument]).and_then(|it| session.export(it));
+    let finding = |problem: Problem| Finding {
+        change: problem.change.or(change),
+        path: problem.path.as_deref().map(shortened),
+        kind: FindingKind::Problem(shortened(&problem.message)),
+    };
+    Ok(match result.map(|tree| from_tree::<Vec<Problem>>(&tree)) {
+        Ok(Ok(problems)) => problems.into_iter().map(finding).collect(),
+        Ok(Err(error)) => vec![failure(change, error.to_string())],
+        Err(error) if error.code == ErrorCode::LimitExceeded => return Err(error),
+        Err(error) => vec![hidden(&error).unwrap_or_else(|| failure(change, describe(&error)))],
+    })
+}
+
+fn failure(change: Option<usize>, message: String) -> Finding {
+    Finding { change, path: None, kind: FindingKind::Failed(message) }
+}
+
+/// The finding for the read of a hidden value, whose message has the reason, the change and the path.
+fn hidden(error: &Error) -> Option<Finding> {
+    let (reason, rest) = error.message.strip_prefix(HIDDEN)?.split_once(' ')?;
+    let (index, path) = rest.split_once(' ')?;
+    let kind = match reason {
+        "unnamed" => FindingKind::Unnamed,
+        "secret" => FindingKind::Secret(shortened(path)),
+        _ => FindingKind::Unknown(shortened(path)),
+    };
+    Some(Finding { change: index.parse().ok(), path: path.strip_prefix("after.").map(shortened), kind })
+}
+
+/// An error on one line, with its line in the rule.
+fn describe(error: &Error) -> String {
+    let message = shortened(&error.message.split_whitespace().collect::<Vec<_>>().join(" "));
+    match error.trace.iter().find(|frame| &*frame.place.uri == sandbox::RULE) {
+        Some(frame) => format!("line {}: {message}", frame.place.line),
+        None => message,
+    }
+}
+
+fn shortened(text: &str) -> String {
+    match text.char_indices().nth(MAX_TEXT) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
+}

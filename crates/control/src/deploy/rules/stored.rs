@@ -1,0 +1,90 @@
+//! The rules that an admin has stored for a project. They are one record, so a project without any costs one read.
+
+use crate::ControlError;
+use formwork_model::{ProjectId, Timestamp, WireCode};
+use formwork_store_core::{DomainError, DomainTx, NewObject, ObjectChange, Reader};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+const TYPE: &str = "plan_rules";
+
+/// The most rules of a project, and of a request.
+pub(crate) const MAX_RULES: usize = 50;
+
+/// The most bytes of a rule's text.
+const MAX_SOURCE: usize = 64 << 10;
+
+const MAX_NAME: usize = 64;
+
+/// A stored rule.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredRule {
+    /// Its text.
+    pub source: String,
+    /// Its description when it was stored.
+    pub description: String,
+    /// Whether it rejects, or only warns.
+    pub rejects: bool,
+    /// The actor that stored it.
+    pub stored_by: String,
+    /// When.
+    pub stored_at: Timestamp,
+}
+
+/// The one record of a project's rules.
+pub(crate) struct StoredRules {
+    project: ProjectId,
+    /// `None` until it is first written.
+    version: Option<u64>,
+    pub(crate) rules: BTreeMap<String, StoredRule>,
+}
+
+impl StoredRules {
+    pub(crate) fn id(project: &ProjectId) -> String {
+        format!("rules_{project}")
+    }
+
+    pub(crate) async fn load(reader: &dyn Reader, project: &ProjectId) -> Result<Self, ControlError> {
+        let Some(mut object) = reader.object(&Self::id(project)).await? else {
+            return Ok(Self { project: project.clone(), version: None, rules: BTreeMap::new() });
+        };
+        let damaged = |_| ControlError::new(WireCode::InternalError, "The stored rules cannot be read.");
+        let rules = serde_json::from_value(object.doc["rules"].take()).map_err(damaged)?;
+        Ok(Self { project: project.clone(), version: Some(object.version), rules })
+    }
+
+    /// Stores them. It fails if they have changed since they were read, or the project is gone.
+    pub(crate) fn write(self, tx: &mut dyn DomainTx) -> Result<(), DomainError> {
+        crate::access::authorise::demand_project(tx, &self.project)?;
+        let (id, doc) = (Self::id(&self.project), serde_json::json!({ "rules": self.rules }));
+        let (keys, links) = (Vec::new(), Vec::new());
+        if self.version.is_some() {
+            return tx
+                .update(ObjectChange { id, expected_version: self.version, doc, keys, links })
+                .map(drop);
+        }
+        let (type_name, project) = (TYPE.to_owned(), Some(self.project));
+        tx.insert(NewObject { id, type_name, project, doc, keys, links }).map(drop)
+    }
+}
+
+/// Checks the name and the size of a rule.
+pub(crate) fn check_rule(name: &str, source: &str) -> Result<(), ControlError> {
+    let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
+    if !is_plain || name.len() > MAX_NAME || !name.starts_with(|it: char| it.is_ascii_alphanumeric()) {
+        let shown: String = name.chars().take(MAX_NAME).collect();
+        return Err(ControlError::validation(format!(
+            "`{shown}` cannot be the name of a rule. Use up to {MAX_NAME} letters, digits, `-`, `_` and `.`, beginning \
+             with a letter or a digit."
+        )));
+    }
+    if source.len() > MAX_SOURCE {
+        return Err(ControlError::validation(format!(
+            "The rule `{name}` is larger than the limit of {MAX_SOURCE} bytes."
+        )));
+    }
+    if source.contains('\0') {
+        return Err(ControlError::validation(format!("The rule `{name}` contains the character U+0000.")));
+    }
+    Ok(())
+}

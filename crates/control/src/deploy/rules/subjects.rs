@@ -1,0 +1,258 @@
+//! The changes of a plan as rules see them. They come from the plan alone, so a past plan is judged as a new one is.
+
+use crate::deploy::StackConventions;
+use crate::deploy::changes::wire_action;
+use crate::deploy::details::provider::{planned, put};
+use crate::rule_engine::{RuleChange, RuleSettings};
+use formwork_model::module_call::{self, InnerAction, RESOURCES, inner_path, is_module, type_in};
+use formwork_model::{
+    Action, Condition, Json, PatchOp, Path, Plan, Planned, PlannedLeaf, Segment, Step, StepId, TARGET_TYPE,
+    Tree,
+};
+use formwork_rules::Wildcards;
+use serde_json::json;
+use std::collections::HashMap;
+
+/// The actions of a rule that names none.
+const DECLARING: [&str; 4] = ["create", "update", "replace", "adopt"];
+
+/// A change, with its step.
+pub(super) struct Subject<'a> {
+    pub(super) step: &'a Step,
+    pub(super) change: RuleChange,
+    /// Whether it is an object of a module, whose properties have no lines of their own.
+    pub(super) is_inner: bool,
+}
+
+impl Subject<'_> {
+    pub(super) fn is_judged_by(&self, rule: &RuleSettings) -> bool {
+        let RuleChange { action, type_name, .. } = &self.change;
+        let has_type = rule.types.iter().any(|pattern| Wildcards::Star.matches(pattern, type_name));
+        judges_action(rule, action) && (has_type || rule.types.is_empty() && type_name != TARGET_TYPE)
+    }
+
+    /// Whether it creates a module whose objects are not known yet, and the rule might judge one of them.
+    pub(super) fn hides_objects_from(&self, rule: &RuleSettings) -> bool {
+        // The types of a module's objects are Terraform's, which have no `::`.
+        let has_type =
+            rule.types.is_empty() || rule.types.iter().any(|it| !it.contains("::") && it != TARGET_TYPE);
+        !self.is_inner && has_type && judges_action(rule, "create") && module_call::is_unplanned(self.step)
+    }
+}
+
+fn judges_action(rule: &RuleSettings, action: &str) -> bool {
+    if rule.actions.is_empty() {
+        DECLARING.contains(&action)
+    } else {
+        rule.actions.iter().any(|it| it == action)
+    }
+}
+
+/// The changes of a plan, numbered from 0.
+pub(super) fn subjects<'a>(conventions: &dyn StackConventions, plan: &'a Plan) -> Vec<Subject<'a>> {
+    let named = plan.stacks.iter().filter(|stack| !conventions.is_unnamed(&stack.id));
+    let names: HashMap<_, _> = named.map(|stack| (&stack.id, &*stack.key.name)).collect();
+    let mut all = Vec::new();
+    // A fallback step for a name collision is part of the change of the step that collided.
+    for step in plan.steps.iter().filter(|step| !matches!(step.when, Condition::Collided(_))) {
+        let Some(action) = action_of(plan, step) else { continue };
+        let existing = step.before.as_ref().and_then(planned);
+        let before = if action == "create" { nothing() } else { readable(plan, step, existing.as_ref()) };
+        let after = match (action, declared(plan, step)) {
+            ("delete" | "forget", _) => nothing(),
+            (_, Some(after)) => encode(after),
+            ("adopt" | "move", None) => before.clone(),
+            (_, None) => hidden("unknown"),
+        };
+        let of_step = || RuleChange {
+            stack: names.get(&step.stack).map(|name| (*name).to_owned()),
+            target: Some(step.target.name.to_string()).filter(|name| !name.is_empty()),
+            ..RuleChange::default()
+        };
+        let change = RuleChange {
+            action,
+            type_name: step.type_name.to_string(),
+            label: step.label.to_string(),
+            former_stack: step.move_source().and_then(|source| source.stack).map(str::to_owned),
+            after,
+            before,
+            ..of_step()
+        };
+        all.push(Subject { step, change, is_inner: false });
+        for (address, action, [before, after]) in objects(step, action, existing.as_ref()) {
+            let (type_name, label) = (type_in(&address).to_owned(), format!("{}/{address}", step.label));
+            let change = RuleChange { action, type_name, label, after, before, ..of_step() };
+            all.push(Subject { step, change, is_inner: true });
+        }
+    }
+    for (index, subject) in all.iter_mut().enumerate() {
+        subject.change.index = index;
+    }
+    all
+}
+
+fn action_of(plan: &Plan, step: &Step) -> Option<&'static str> {
+    match (wire_action(plan, step)?, &step.action) {
+        ("no-op" | "replace-retained", _) => None,
+        ("replace-cleanup", _) => Some("delete"),
+        (_, Action::Forget) => Some("forget"),
+        (_, Action::Rename { .. }) => Some("move"),
+        (action, _) => Some(action),
+    }
+}
+
+/// The declared properties of a step. Those of an import are in the step that follows it.
+fn declared<'a>(plan: &'a Plan, step: &'a Step) -> Option<&'a Planned> {
+    let is_import = matches!(step.action, Action::Adopt { .. });
+    let next = plan.step(StepId(step.id.0 + 1)).filter(|next| is_import && next.row == step.row);
+    next.and_then(|next| next.after.as_ref()).or(step.after.as_ref())
+}
+
+/// The existing properties that a rule may read: as in a plan, those of the schema, and no write-only value.
+fn readable(plan: &Plan, step: &Step, existing: Option<&Planned>) -> Json {
+    let Some(existing) = existing else { return hidden("unknown") };
+    let pinned = plan.types.get(&step.type_name).filter(|_| step.type_name.as_str() != TARGET_TYPE);
+    let (Some(pinned), Some(members)) = (pinned, existing.members()) else { return encode(existing) };
+    let member = |(name, value): (std::sync::Arc<str>, Planned)| {
+        let is_secret = pinned.schema.properties.get(&name)?.hint.write_only;
+        Some((name.to_string(), if is_secret { hidden("secret") } else { encode(&value) }))
+    };
+    json!({ "o": members.into_iter().filter_map(member).collect::<serde_json::Map<_, _>>() })
+}
+
+/// The address, the action and the attributes before and after of each object that a step changes inside a module.
+fn objects(
+    step: &Step,
+    action: &'static str,
+    existing: Option<&Planned>,
+) -> Vec<(String, &'static str, [Json; 2])> {
+    if !is_module(&step.type_name) {
+        return Vec::new();
+    }
+    let objects = existing.and_then(|it| it.at(&Path::of([RESOURCES]))?.members()).unwrap_or_default();
+    let mut all = Vec::new();
+    if matches!(action, "delete" | "forget" | "replace") {
+        let action = if action == "forget" { action } else { "delete" };
+        all.extend(
+            objects.iter().map(|(address, it)| (address.to_string(), action, [encode(it), nothing()])),
+        );
+    }
+    let objects: HashMap<&str, &Planned> = objects.iter().map(|(address, it)| (&**address, it)).collect();
+    let mut patches: HashMap<&str, Vec<(&[Segment], &PatchOp)>> = HashMap::new();
+    for operation in module_call::changes(step) {
+        if let Some((address, within)) = inner_path(&operation.path) {
+            patches.entry(address).or_default().push((within, operation));
+        }
+    }
+    for (address, inner) in module_call::inner_actions(step) {
+        let patch = patches.remove(address).unwrap_or_default();
+        let moved_from = patch.iter().find(|(within, _)| is_key(within, module_call::MOVED_FROM));
+        let moved_from = moved_from.and_then(|(_, it)| it.after.as_ref()?.as_plain()?.as_str());
+        let old = objects.get(moved_from.unwrap_or(address)).copied();
+        let before = old.map_or_else(|| hidden("unknown"), encode);
+        let changed = || old.map_or_else(|| hidden("unknown"), |old| patched(old.clone(), patch.clone()));
+        let (action, values) = match inner {
+            InnerAction::Create => ("create", [nothing(), patched(Tree::empty_object(), patch.clone())]),
+            InnerAction::Delete => ("delete", [before, nothing()]),
+            InnerAction::Forget => ("forget", [before, nothing()]),
+            InnerAction::Replace => ("replace", [before, changed()]),
+            InnerAction::Move => ("move", [before, changed()]),
+            _ => ("update", [before, changed()]),
+        };
+        all.push((address.to_owned(), action, values));
+    }
+    all
+}
+
+fn is_key(path: &[Segment], name: &str) -> bool {
+    matches!(path, [Segment::Key(key)] if &**key == name)
+}
+
+/// The attributes of a module's object after its changes.
+fn patched(old: Planned, mut patch: Vec<(&[Segment], &PatchOp)>) -> Json {
+    patch.retain(|(within, _)| !matches!(within.first(), Some(Segment::Key(key)) if key.starts_with('$')));
+    // Remove elements last and from the end, so that the other indices stay valid.
+    patch.sort_by_key(|(within, it)| it.after.is_none().then_some(std::cmp::Reverse(*within)));
+    let new = patch.into_iter().try_fold(old, |tree, (within, it)| put(Some(tree), within, it.after.clone()));
+    new.as_ref().map_or_else(|| hidden("unknown"), encode)
+}
+
+fn encode(value: &Planned) -> Json {
+    match value {
+        Tree::Plain(plain) => json!({ "p": plain }),
+        Tree::Leaf(PlannedLeaf::Unknown { secret: false, .. }) => hidden("unknown"),
+        Tree::Leaf(_) => hidden("secret"),
+        Tree::Array(items) => node("a", items.iter().map(encode).collect()),
+        Tree::Object(members) => {
+            node("o", members.iter().map(|(key, member)| (key.to_string(), encode(member))).collect())
+        }
+    }
+}
+
+/// Unlike `json!`, this does not copy the content.
+fn node(kind: &str, content: Json) -> Json {
+    [(kind, content)].into_iter().collect()
+}
+
+fn hidden(reason: &str) -> Json {
+    json!({ "h": reason })
+}
+
+fn nothing() -> Json {
+    json!({ "p": {} })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_model::{Patch, TargetRev};
+
+    fn call(action: &Action, patch: Vec<(&[&str], Planned)>) -> Step {
+        let step = json!({
+            "id": 0, "row": { "new": 0 }, "stack": "s", "label": "call", "type_name": module_call::MODULE_TYPE,
+            "action": action, "target": TargetRev::default(), "cause": [],
+        });
+        let operation = |(keys, after): (&[&str], Planned)| {
+            let path = keys.iter().fold(Path::of([RESOURCES]), |path, key| path.key(*key));
+            PatchOp { path, before: None, after: Some(after), drift: false, immutable: false, place: None }
+        };
+        let patch = Patch::Final(patch.into_iter().map(operation).collect());
+        Step { patch, ..serde_json::from_value(step).expect("a step") }
+    }
+
+    #[test]
+    fn an_object_of_a_module_has_its_unchanged_attributes_too() {
+        let old = json!({ "acl": "private", "id": "1" });
+        let existing = Planned::Plain(json!({ RESOURCES: { "a.old": old } }));
+        let unknown = Tree::Leaf(PlannedLeaf::Unknown { from: Vec::new(), secret: false });
+        let step = call(
+            &Action::Update,
+            vec![
+                (&["a.old", "acl"], json!("public").into()),
+                (&["a.old", "$action"], json!("update").into()),
+                (&["a.new", "id"], unknown),
+                (&["a.new", "$action"], json!("create").into()),
+            ],
+        );
+        let (old, new) = (json!({ "p": old }), json!({ "p": { "acl": "public", "id": "1" } }));
+        let expected = [
+            ("a.old".to_owned(), "update", [old.clone(), new]),
+            ("a.new".to_owned(), "create", [nothing(), json!({ "o": { "id": { "h": "unknown" } } })]),
+        ];
+        assert_eq!(objects(&step, "update", Some(&existing)), expected);
+        let step = call(&Action::Delete { replacing: false }, Vec::new());
+        assert_eq!(
+            objects(&step, "delete", Some(&existing)),
+            [("a.old".to_owned(), "delete", [old, nothing()])]
+        );
+    }
+
+    #[test]
+    fn an_unplanned_module_hides_objects_from_rules_that_could_judge_them() {
+        let step = call(&Action::Create, Vec::new());
+        let subject = Subject { step: &step, change: RuleChange::default(), is_inner: false };
+        let of = |pattern: &str| RuleSettings { types: vec![pattern.to_owned()], ..RuleSettings::default() };
+        let hides = ["aws_*", "*", "LOCAL::FS::File"].map(|pattern| subject.hides_objects_from(&of(pattern)));
+        assert_eq!(hides, [true, true, false]);
+    }
+}

@@ -1,0 +1,129 @@
+//! Stores, lists and removes the rules that the server enforces, and tests a rule on past plans.
+
+mod replay;
+
+pub use replay::{Replay, ReplayedOperation};
+
+use crate::access::Authoriser;
+use crate::access::authorise::AccessRequest;
+use crate::deploy::Deployer;
+use crate::deploy::rules::{MAX_RULES, StoredRule, StoredRules};
+use crate::services::Services;
+use crate::{Clock, ControlError, Principal, access};
+use formwork_iam::Srn;
+use formwork_model::{Json, ProjectId, sha256_hex};
+use formwork_store_core::{AuditRecord, DomainTx, Reader, Store};
+use futures_util::future::BoxFuture;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+const LIST: &str = "rules:ListRules";
+const STORE: &str = "rules:StoreRule";
+const DELETE: &str = "rules:DeleteRule";
+const TEST: &str = "rules:TestRule";
+
+/// Manages and tests rules.
+pub struct Rules {
+    store: Arc<dyn Store>,
+    reader: Arc<dyn Reader>,
+    clock: Arc<dyn Clock>,
+    authoriser: Arc<Authoriser>,
+    deployer: Arc<Deployer>,
+}
+
+impl Rules {
+    pub(crate) fn new(services: &Services, authoriser: &Arc<Authoriser>, deployer: &Arc<Deployer>) -> Self {
+        Self {
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            clock: services.clock.clone(),
+            authoriser: authoriser.clone(),
+            deployer: deployer.clone(),
+        }
+    }
+
+    /// The stored rules of a project, by name. None is evaluated.
+    ///
+    /// # Errors
+    /// `API_KEY_PROJECT_SCOPE`, `FORBIDDEN`.
+    pub fn list<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+    ) -> BoxFuture<'a, Result<BTreeMap<String, StoredRule>, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, project)?;
+            access::demand(p, &request(LIST, &project, "*"))?;
+            Ok(StoredRules::load(&*self.reader, &project).await?.rules)
+        })
+    }
+
+    /// Stores a rule, in place of any with its name. Only an admin may.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`; `VALIDATION_FAILED` for a text that is not a rule, or one rule too many.
+    pub fn store<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+        (name, source): (&'a str, String),
+    ) -> BoxFuture<'a, Result<StoredRule, ControlError>> {
+        Box::pin(async move {
+            let project = self.authoriser.project_to_write(p, project, STORE).await?;
+            let permit =
+                self.authoriser.permit(p, &request(STORE, &project, name).for_admins(), name).await?;
+            let settings = self.deployer.load_rule(name, &source).await?.settings().clone();
+            let detail =
+                serde_json::json!({ "sha256": sha256_hex(source.as_bytes()), "rejects": settings.rejects });
+            let rule = StoredRule {
+                source,
+                description: settings.description,
+                rejects: settings.rejects,
+                stored_by: p.actor.to_string(),
+                stored_at: self.clock.now(),
+            };
+            let mut stored = StoredRules::load(&*self.reader, &project).await?;
+            stored.rules.insert(name.to_owned(), rule.clone());
+            if stored.rules.len() > MAX_RULES {
+                return Err(ControlError::validation(format!(
+                    "The project has {MAX_RULES} stored rules, which is the limit. Run `formwork rules remove NAME`."
+                )));
+            }
+            self.commit(stored, permit.record(name, detail)).await.map(|()| rule)
+        })
+    }
+
+    /// Removes a stored rule, whether or not it can still be evaluated. Only an admin may.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`.
+    pub fn remove<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            let project = self.authoriser.project_to_write(p, project, DELETE).await?;
+            let permit =
+                self.authoriser.permit(p, &request(DELETE, &project, name).for_admins(), name).await?;
+            let mut stored = StoredRules::load(&*self.reader, &project).await?;
+            let old = stored.rules.remove(name).ok_or_else(|| ControlError::not_found("Rule", name))?;
+            let detail = serde_json::json!({ "sha256": sha256_hex(old.source.as_bytes()) });
+            self.commit(stored, permit.record(name, detail)).await
+        })
+    }
+
+    async fn commit(&self, rules: StoredRules, audit: AuditRecord) -> Result<(), ControlError> {
+        let job = Box::new(move |tx: &mut dyn DomainTx| {
+            rules.write(tx)?;
+            tx.audit(audit).map(|()| Json::Null)
+        });
+        self.store.domain(None, None, job).await?;
+        Ok(())
+    }
+}
+
+fn request<'a>(action: &'a str, project: &'a ProjectId, name: &str) -> AccessRequest<'a> {
+    AccessRequest::new(action, project, Srn::new(project, "rule", name))
+}

@@ -1,0 +1,122 @@
+//! Runs a rule over the plans of past operations.
+
+use super::{Rules, TEST, request};
+use crate::access::operations::{may_see_values, stacks_of};
+use crate::{ControlError, Principal, access};
+use formwork_model::{Diagnostic, OperationId, OperationRecord, ProjectId, Severity, Timestamp};
+use futures_util::future::BoxFuture;
+use std::time::{Duration, Instant};
+
+/// The most operations of one replay.
+const MAX_REPLAYED: usize = 10_000;
+
+/// The number of operations that one query reads.
+const BATCH: usize = 200;
+
+/// The most operations that are listed, and the most diagnostics of each.
+const MAX_LISTED: usize = 100;
+const MAX_DIAGNOSTICS: usize = 5;
+
+/// The time after which no further plan is judged.
+const TIME_LIMIT: Duration = Duration::from_secs(60);
+
+/// The effect that a rule would have had. It counts only operations whose plans the caller may see.
+#[derive(Clone, Debug, Default)]
+pub struct Replay {
+    /// The number of operations that were judged.
+    pub operations: usize,
+    /// The number of their changes that have one of the rule's types and actions.
+    pub changes: usize,
+    /// The number of operations that it would have stopped.
+    pub stopped: usize,
+    /// The number of other operations that it would have warned of.
+    pub warned: usize,
+    /// The number of further operations whose plans are no longer stored.
+    pub skipped: usize,
+    /// Whether older operations were left out, because of the limit on their number or on time.
+    pub more: bool,
+    /// The newest of the operations that it would have stopped or warned of.
+    pub found: Vec<ReplayedOperation>,
+}
+
+/// An operation that a rule would have stopped or warned of.
+#[derive(Clone, Debug)]
+pub struct ReplayedOperation {
+    /// Its id.
+    pub id: OperationId,
+    /// When it began.
+    pub started_at: Timestamp,
+    /// Its stacks, or its formation.
+    pub stacks: Vec<String>,
+    /// Whether it would have been stopped.
+    pub is_stopped: bool,
+    /// The first errors, or else the first warnings.
+    pub diagnostics: Vec<Diagnostic>,
+}
+
+impl Rules {
+    /// Runs a rule over the newest operations of a project, at most `limit`. Nothing is changed.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`; `VALIDATION_FAILED` for a text that is not a rule, or a limit that is out of range.
+    pub fn replay<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+        (name, source): (&'a str, &'a str),
+        limit: usize,
+    ) -> BoxFuture<'a, Result<Replay, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, project)?;
+            access::demand(p, &request(TEST, &project, "*"))?;
+            if !(1..=MAX_REPLAYED).contains(&limit) {
+                return Err(ControlError::validation(format!("`limit` must be from 1 to {MAX_REPLAYED}")));
+            }
+            let rule = self.deployer.load_rule(name, source).await?;
+            let (mut replay, mut before, mut spent) = (Replay::default(), None, Duration::ZERO);
+            loop {
+                let batch = self.reader.latest_operations(&project, before, BATCH).await?;
+                let Some((last, _)) = batch.last() else { return Ok(replay) };
+                before = Some(*last);
+                // A damaged record does not say who may see it.
+                let records = batch.into_iter().filter_map(|(_, record)| record.ok());
+                for record in records.filter(|record| may_see_values(p, record)) {
+                    if replay.operations + replay.skipped == limit || spent > TIME_LIMIT {
+                        return Ok(Replay { more: true, ..replay });
+                    }
+                    let began = Instant::now();
+                    match self.reader.plan(&record.id).await? {
+                        Some(plan) => {
+                            replay.add(&record, self.deployer.replay_rule((name, &*rule), &plan).await);
+                        }
+                        None => replay.skipped += 1,
+                    }
+                    spent += began.elapsed();
+                }
+            }
+        })
+    }
+}
+
+impl Replay {
+    fn add(&mut self, record: &OperationRecord, (changes, mut diagnostics): (usize, Vec<Diagnostic>)) {
+        self.operations += 1;
+        self.changes += changes;
+        if diagnostics.is_empty() {
+            return;
+        }
+        let is_stopped = diagnostics.iter().any(|it| it.severity == Severity::Error);
+        *(if is_stopped { &mut self.stopped } else { &mut self.warned }) += 1;
+        if self.found.len() < MAX_LISTED {
+            diagnostics.retain(|it| !is_stopped || it.severity == Severity::Error);
+            diagnostics.truncate(MAX_DIAGNOSTICS);
+            self.found.push(ReplayedOperation {
+                id: record.id.clone(),
+                started_at: record.started_at,
+                stacks: stacks_of(record).map(str::to_owned).collect(),
+                is_stopped,
+                diagnostics,
+            });
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! Rules judge every plan before it starts. The evaluator is a stand-in, so these tests are about the paths of plans.
+
+use crate::effects::{allow, site, with};
+use crate::world::{Cloud, FRAGILE_RULE_LOADS, World, forma};
+use formwork_control::{ApplyPlanFile, ControlError, Decisions, Principal, Proposal, Submission};
+use formwork_model::{ErrorCode, Json, WireCode};
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+
+fn valued(stack: &str, value: &str) -> Json {
+    with(site(stack), "/Resources/0/Properties/value", value.into())
+}
+
+fn code<T: std::fmt::Debug>(result: Result<T, ControlError>) -> Option<ErrorCode> {
+    result.unwrap_err().diagnostics[0].precise_code()
+}
+
+impl World {
+    async fn store_rule(&self, name: &str, source: &str) {
+        self.control.rules().store(&self.admin, None, (name, source.to_owned())).await.unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stored_rule_stops_an_apply_an_earlier_plan_file_and_a_review() {
+    let world = World::with(Cloud::default(), site("a")).await;
+    let (formae, admin, none) = (world.control.formae(), &world.admin, &Decisions::new());
+    let request = world.request(valued("a", "public"));
+    let (_, text) = formae.seal_plan(admin, &request).await.unwrap();
+    world.store_rule("private", "public").await;
+
+    let violated = Some(ErrorCode::RuleViolated);
+    let planned = formae.plan_deciding(admin, &request, none).await.unwrap();
+    assert!(planned.refusals[0].message.contains("`private` rejects `a0`"), "{:?}", planned.refusals);
+    assert_eq!(code(formae.apply(admin, request.clone()).await), violated);
+    let file = ApplyPlanFile { project_id: None, text, simulate: false };
+    assert_eq!(code(formae.apply_plan_file(admin, file, none).await), violated);
+    let submission = Submission { proposal: Proposal::Apply(request), plan_hash: None };
+    assert_eq!(code(world.control.reviews().submit(admin, submission, |_| Json::Null).await), violated);
+    assert_eq!(world.cloud().objects.values().next().unwrap()["value"], "declared");
+
+    world.apply(valued("a", "other")).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_adds_rules_and_cannot_replace_a_stored_one() {
+    let world = World::with(Cloud::default(), site("a")).await;
+    world.store_rule("same", "one").await;
+    let mut caller: Principal = world.admin.clone();
+    caller.via.project_rules = Some(BTreeMap::from([("same".to_owned(), "two".to_owned())]).into());
+    for value in ["one", "two"] {
+        assert_eq!(code(world.apply_for(&caller, valued("a", value)).await), Some(ErrorCode::RuleViolated));
+    }
+    world.apply(valued("a", "two")).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rule_gets_a_mark_for_an_unknown_value_and_for_a_secret() {
+    let world = World::with(Cloud::default(), site("a")).await;
+    let secret = json!({ "$value": "hush-hush", "$visibility": "Opaque", "$strategy": "Update" });
+    let mut declared = with(forma("b", 2), "/Resources/0/Properties/value", secret);
+    declared["Resources"][1]["Properties"]["uses"]["$property"] = "computed".into();
+    for mark in [r#""value":{"h":"secret"}"#, r#""uses":{"h":"unknown"}"#] {
+        world.store_rule("marks", mark).await;
+        assert_eq!(code(world.apply(declared.clone()).await), Some(ErrorCode::RuleViolated), "{mark}");
+    }
+    world.store_rule("marks", "hush").await;
+    let planned =
+        world.control.formae().plan_deciding(&world.admin, &world.request(declared), &Decisions::new()).await;
+    assert!(planned.unwrap().refusals.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rule_that_no_longer_loads_stops_plans_until_an_admin_removes_it() {
+    let world = World::with(Cloud::default(), site("a")).await;
+    world.store_rule("old", "fragile").await;
+    FRAGILE_RULE_LOADS.store(false, Ordering::SeqCst);
+    assert_eq!(code(world.apply(valued("a", "new")).await), Some(ErrorCode::RuleUndecided));
+
+    let (rules, user) = (world.control.rules(), world.developer(&[allow("rules:*", "rule:*")]));
+    assert_eq!(rules.list(&user, None).await.unwrap().len(), 1);
+    assert_eq!(rules.remove(&user, None, "old").await.unwrap_err().code, WireCode::Forbidden);
+    assert_eq!(
+        rules.store(&user, None, ("old", "x".to_owned())).await.unwrap_err().code,
+        WireCode::Forbidden
+    );
+    rules.remove(&world.admin, None, "old").await.unwrap();
+    world.apply(valued("a", "new")).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replay_counts_only_the_operations_whose_plans_the_caller_may_see() {
+    let world = World::with(Cloud::default(), site("a-dev")).await;
+    for (stack, value) in [("a-dev", "public"), ("prod", "public"), ("prod", "other")] {
+        world.apply(valued(stack, value)).await.unwrap();
+    }
+    let replay = async |p: &Principal, limit| {
+        let found = world.control.rules().replay(p, None, ("private", "public"), limit).await?;
+        let stacks = found.found.into_iter().flat_map(|it| it.stacks).collect::<Vec<_>>();
+        Ok::<_, ControlError>((found.stopped, found.operations, found.more, stacks.join(" ")))
+    };
+    assert_eq!(replay(&world.admin, 9).await.unwrap(), (2, 4, false, "prod a-dev".to_owned()));
+    assert_eq!(replay(&world.admin, 2).await.unwrap(), (1, 2, true, "prod".to_owned()));
+    let user = world.developer(&[allow("rules:TestRule", "rule:*"), allow("stacks:ListStacks", "stack:*")]);
+    assert_eq!(replay(&user, 2).await.unwrap(), (1, 2, false, "a-dev".to_owned()));
+    assert_eq!(replay(&world.developer(&[]), 9).await.unwrap_err().code, WireCode::Forbidden);
+}
+
+#[tokio::test(start_paused = true)]
+async fn rules_belong_to_their_project_and_are_deleted_with_it() {
+    let world = World::with(Cloud::default(), site("a")).await;
+    let (rules, admin) = (world.control.rules(), &world.admin);
+    let other = world.control.projects().create(admin, "other").await.unwrap().id;
+    let store = async |name| rules.store(admin, Some(&other), (name, "public".to_owned())).await;
+    assert_eq!(store("a b").await.unwrap_err().code, WireCode::ValidationFailed);
+    store("private").await.unwrap();
+    world.apply(valued("a", "public")).await.unwrap();
+    world.control.projects().delete(admin, &other).await.unwrap();
+    assert!(rules.list(admin, Some(&other)).await.unwrap().is_empty());
+    assert_eq!(store("private").await.unwrap_err().code, WireCode::ResourceNotFound);
+}

@@ -1,0 +1,44 @@
+//! Moves the rules that a request brings from its body to its principal, for all routes that plan or start operations.
+
+use crate::body;
+use crate::endpoint::Parameter;
+use crate::failure::ApiFailure;
+use crate::guard::Caller;
+use crate::query::Query;
+use crate::router::App;
+use axum::extract::{Request, State};
+use axum::http::header::CONTENT_LENGTH;
+use axum::middleware::Next;
+use axum::response::Response;
+use formwork_api::PROJECT_RULES;
+use std::collections::BTreeMap;
+
+pub(crate) const PARAMETER: Parameter = Parameter {
+    name: PROJECT_RULES,
+    kind: "boolean",
+    doc: "Whether the JSON body also has the member `project_rules`: the texts of rules, by name, that judge the plan along with the stored ones.",
+};
+
+pub(crate) async fn take(
+    State(app): State<App>,
+    request: Request,
+    next: Next,
+) -> Result<Response, ApiFailure> {
+    let query = request.extensions().get::<Query>();
+    if !query.map_or(Ok(false), |query| query.flag(PROJECT_RULES, false))? {
+        return Ok(next.run(request).await);
+    }
+    let (mut parts, sent) = request.into_parts();
+    let (limit, within) = (app.options.forma_body, app.options.body_timeout);
+    let mut sent = body::read_json(&parts.headers, sent, limit, within, false).await?;
+    let rules = sent.as_object_mut().and_then(|members| members.shift_remove(PROJECT_RULES));
+    let rules: BTreeMap<String, String> = serde_json::from_value(rules.unwrap_or_default())
+        .map_err(|_| ApiFailure::validation("The body's `project_rules` must be an object of strings"))?;
+    let caller = parts.extensions.get_mut::<Caller>();
+    caller.ok_or_else(|| ApiFailure::internal("a route without authentication"))?.0.via.project_rules =
+        Some(rules.into());
+    parts.headers.remove(CONTENT_LENGTH);
+    let rest = sent.to_string();
+    drop(sent);
+    Ok(next.run(Request::from_parts(parts, rest.into())).await)
+}

@@ -1,0 +1,98 @@
+//! `/rules`.
+
+use super::formae::PROJECT;
+use super::{Answer, Id, Reading, json};
+use crate::endpoint::Endpoint;
+use crate::guard::Caller;
+use crate::openapi::{list_of, reference};
+use crate::query::Query;
+use crate::router::App;
+use axum::extract::{Request, State};
+use axum::http::{Method, StatusCode};
+use axum::response::IntoResponse as _;
+use axum::routing::{delete, get, post};
+use formwork_api as wire;
+use formwork_control::{Gate, ReplayedOperation, StoredRule};
+use formwork_model::ProjectId;
+
+const STORE: &str = "rules:StoreRule";
+
+/// The number of operations that a test judges by default.
+const TESTED: usize = 1_000;
+
+pub(crate) fn endpoints() -> Vec<Endpoint> {
+    let route = |method, path: &str, id: &str, summary: &str, handler| {
+        Endpoint::new(method, path, id, summary, handler).tag("rules")
+    };
+    vec![
+        route(Method::GET, "/rules", "listRules", "List the rules that every plan must pass", get(list))
+            .permission("rules:ListRules")
+            .query([PROJECT])
+            .answers(200, list_of("Rule"))
+            .refuses(&[400, 401, 403]),
+        route(Method::POST, "/rules", "storeRule", "Store or replace a rule", post(store))
+            .permission(STORE)
+            .body(reference("StoreRule"))
+            .answers(200, reference("Rule"))
+            .refuses(&[400, 401, 403, 404, 409, 413]),
+        route(Method::DELETE, "/rules/{name}", "deleteRule", "Remove a stored rule", delete(remove))
+            .permission("rules:DeleteRule")
+            .query([PROJECT])
+            .answers_nothing()
+            .refuses(&[400, 401, 403, 404, 409]),
+        route(Method::POST, "/rule-tests", "testRule", "Run a rule over past plans", post(test))
+            .permission("rules:TestRule")
+            .body(reference("TestRule"))
+            .answers(200, reference("RuleTest"))
+            .refuses(&[400, 401, 403, 413])
+            .patient(),
+    ]
+}
+
+async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+    let project = query.text(PROJECT.name).map(ProjectId::from);
+    let found = app.control.rules().list(&principal, project.as_ref()).await?;
+    json(StatusCode::OK, &found.into_iter().map(|(name, rule)| view(name, rule)).collect::<Vec<_>>())
+}
+
+async fn store(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
+    let reading = Reading::new(Gate::Admin { action: STORE, srn_type: "rule" }, app.options.body);
+    let body: wire::StoreRule = reading.read(&app, &principal, request).await?;
+    let project = body.project_id.map(ProjectId::from);
+    let rule = app.control.rules().store(&principal, project.as_ref(), (&body.name, body.source)).await?;
+    json(StatusCode::OK, &view(body.name, rule))
+}
+
+async fn remove(State(app): State<App>, Caller(principal): Caller, Id(name): Id, query: Query) -> Answer {
+    let project = query.text(PROJECT.name).map(ProjectId::from);
+    app.control.rules().remove(&principal, project.as_ref(), &name).await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+async fn test(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
+    let body: wire::TestRule = Reading::open(app.options.body).read(&app, &principal, request).await?;
+    let (project, limit) = (body.project_id.map(ProjectId::from), body.limit.unwrap_or(TESTED));
+    let replay =
+        app.control.rules().replay(&principal, project.as_ref(), (&body.name, &body.source), limit).await?;
+    let mut view = wire::RuleTest::default();
+    (view.name, view.operations, view.changes) = (body.name, replay.operations, replay.changes);
+    (view.stopped, view.warned, view.skipped) = (replay.stopped, replay.warned, replay.skipped);
+    (view.more, view.found) = (replay.more, replay.found.into_iter().map(tested).collect());
+    json(StatusCode::OK, &view)
+}
+
+fn view(name: String, rule: StoredRule) -> wire::Rule {
+    let mut view = wire::Rule::default();
+    (view.name, view.description, view.source) = (name, rule.description, rule.source);
+    (view.stored_by, view.stored_at) = (rule.stored_by, rule.stored_at.into());
+    view.level = String::from(if rule.rejects { "reject" } else { "warn" });
+    view
+}
+
+fn tested(operation: ReplayedOperation) -> wire::TestedOperation {
+    let mut view = wire::TestedOperation::default();
+    (view.operation_id, view.started_at) = (operation.id.to_string(), operation.started_at.into());
+    (view.stacks, view.stopped) = (operation.stacks, operation.is_stopped);
+    view.details = operation.diagnostics.iter().map(Into::into).collect();
+    view
+}
