@@ -7,6 +7,8 @@
 //! - A delete that the plan puts after its stack's creates also waits for the creates of its type in all other stacks.
 //! - The removal of a resource is skipped if one of them did not succeed, for whatever reason.
 //! - Every other delete is skipped once one of them has failed with `ALREADY_EXISTS`.
+//!
+//! Nor does the delete before a replacement run if the create is already known to be impossible.
 
 use crate::operation::Operation;
 use formwork_model::{Action, Failure, OperationErrorCode, Plan, Step, StepId};
@@ -82,6 +84,27 @@ impl DeleteGuard {
 }
 
 impl Operation {
+    /// Fails the delete before a replacement if the new object's inputs cannot be resolved. That is known only if the
+    /// steps that give them their values have ended.
+    pub(crate) fn check_replacement(&self, step: &Step) -> Result<(), Failure> {
+        if step.action != (Action::Delete { replacing: true }) {
+            return Ok(());
+        }
+        let mut later = self.plan.steps.iter().skip(step.id.index());
+        let Some(replacement) = later.find(|it| it.action == Action::Replace && it.row == step.row) else {
+            return Ok(());
+        };
+        let is_settled = |on: &StepId| {
+            let ending = self.facts.steps.get(on.index()).and_then(|facts| facts.forward.ending());
+            *on == step.id || ending.is_some_and(|it| it.how.is_success())
+        };
+        if replacement.after_steps.iter().all(is_settled) {
+            self.prepare(replacement).map(drop)
+        } else {
+            Ok(())
+        }
+    }
+
     /// Why a delete must not run, if a failed create of its type forbids it.
     pub(crate) fn blocked_by_create(&self, step: &Step) -> Option<Failure> {
         let guard = &self.schedule.delete_guard;

@@ -178,6 +178,7 @@ impl Operation {
         if let Some(failure) = self.blocked_by_cleanup(step).or_else(|| self.blocked_by_create(step)) {
             return Err(Outcome::Skipped { failure });
         }
+        self.check_replacement(step).map_err(failed)?;
         if let Some(intent) = row.intent.as_ref().filter(|intent| !self.is_own(step, intent)) {
             return Err(failed(unsettled(step, intent)));
         }

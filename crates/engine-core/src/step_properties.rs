@@ -8,7 +8,7 @@ use formwork_model::{
     BoundRef, Digest, Failure, INPUT_DEPTH, InputLeaf, InputPart, Inputs, InstanceKey, Json, Object, Path,
     Planned, PlannedLeaf, Ref, RefPath, Row, RowRef, Schema, SecretKeeping, Segment, Stored, StoredLeaf,
     TargetRev, TextPiece, Visibility, WireCode, as_text, depth, digest_of, digest_of_part, digest_of_text,
-    same,
+    module_call, same,
 };
 use std::convert::Infallible;
 
@@ -34,6 +34,9 @@ pub(crate) enum Unresolved {
     /// The referenced object or value does not exist.
     #[error("Unresolved ref: {0}")]
     Missing(Ref),
+    /// It is a secret output of a module, and the reference is not opaque.
+    #[error("`{0}` is a secret: add `.opaque` to the reference")]
+    NotOpaque(Ref),
     /// It is a secret whose plaintext is unavailable.
     #[error("`{0}` is a secret whose plaintext is no longer available")]
     Unavailable(Ref),
@@ -50,7 +53,7 @@ impl Unresolved {
         let code = match self {
             Self::Missing(_) => WireCode::Unknown,
             Self::Unavailable(_) => WireCode::SecretUnavailable,
-            Self::TooDeep(..) | Self::NotComputed(_) => WireCode::ValidationFailed,
+            Self::NotOpaque(_) | Self::TooDeep(..) | Self::NotComputed(_) => WireCode::ValidationFailed,
         };
         Failure::new(code, self.to_string())
     }
@@ -209,6 +212,9 @@ impl Resolver<'_, '_> {
 
     fn value(&self, bound: &BoundRef, at: Option<&Path>) -> Result<Json, Unresolved> {
         match value_of(self.rows, bound) {
+            Err(Unresolved::Missing(reference)) if self.is_secret_output(bound) => {
+                Err(Unresolved::NotOpaque(reference))
+            }
             Err(Unresolved::Missing(reference)) => {
                 self.as_sent(bound, at).ok_or(Unresolved::Missing(reference))
             }
@@ -267,8 +273,30 @@ impl Resolver<'_, '_> {
         Some((output, digest))
     }
 
+    /// Whether a reference that is not opaque names a secret output of a module.
+    fn is_secret_output(&self, bound: &BoundRef) -> bool {
+        let Ref { path: RefPath::Property(path), visibility: Visibility::Clear, .. } = &*bound.reference
+        else {
+            return false;
+        };
+        let object = (self.rows)(&bound.row).and_then(|row| row.current.as_ref());
+        object.zip(path.segments().get(1)).is_some_and(|(object, name)| {
+            let mark = [Segment::Key(module_call::SECRET_MARKS.into()), name.clone()];
+            module_call::is_module(&object.type_name) && part(&object.echo, &mark).is_some()
+        })
+    }
+
+    /// Whether the plan waited for a part of a property, and the property came without it.
+    fn has_vanished(&self, bound: &BoundRef, at: &Path) -> bool {
+        let RefPath::Property(path) = &bound.reference.path else { return false };
+        let object = (self.rows)(&bound.row).and_then(|row| row.current.as_ref());
+        matches!(self.after.and_then(|it| it.at(at)), Some(Planned::Leaf(PlannedLeaf::Unknown { .. })))
+            && object.zip(path.segments().get(..1)).is_some_and(|(it, name)| part(&it.echo, name).is_some())
+    }
+
+    /// The value that a reference had when it was last sent, for a property that the ledger lacks.
     fn as_sent(&self, bound: &BoundRef, at: Option<&Path>) -> Option<Json> {
-        if bound.reference.path == RefPath::NativeId {
+        if bound.reference.path == RefPath::NativeId || self.has_vanished(bound, at?) {
             return None;
         }
         match part(self.previous?, at?.segments())? {

@@ -302,6 +302,26 @@ fn a_property_that_no_ledger_holds_resolves_to_what_it_was_when_it_was_sent() {
 }
 
 #[test]
+fn an_element_that_an_earlier_step_removed_does_not_keep_its_old_value() {
+    let (row, schema, key) = (row(Stored::Plain(json!({ "list": ["a"] }))), schema(), key());
+    let bound = bound(RefPath::Property(Path::of(["list", "1"])));
+    let sent = StoredLeaf::Resolved { reference: bound.reference.clone(), sent: json!("b") };
+    let before = Stored::object(IndexMap::from_iter([("open".into(), Stored::Leaf(sent))]));
+    let unknown = PlannedLeaf::Unknown { from: vec![Ref::clone(&bound.reference)], secret: false };
+    let after = Planned::object(IndexMap::from_iter([("open".into(), Planned::Leaf(unknown))]));
+    let resolver = Resolver {
+        rows: &|_: &RowRef| Some(&row),
+        key: &key,
+        schema: &schema,
+        keeping: SecretKeeping::Provider,
+        previous: Some(&before),
+        after: Some(&after),
+    };
+    let resolved = resolver.resolve(&object("open", InputLeaf::Ref(bound)));
+    assert!(matches!(resolved, Err(Unresolved::Missing(_))), "{resolved:?}");
+}
+
+#[test]
 fn outputs_are_texts_and_hide_secrets() {
     let mut opaque = bound(RefPath::NativeId);
     Arc::make_mut(&mut opaque.reference).visibility = Visibility::Opaque;

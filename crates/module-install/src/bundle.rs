@@ -3,7 +3,7 @@
 use crate::fetch::Fetched;
 use crate::source::{is_relative, join};
 use crate::{Fetcher, LocalFiles, ModuleError, Origin, Pins, Source, local};
-use formwork_hcl::{Call, Configuration, Output, Package, Requirement, Variable};
+use formwork_hcl::{Call, Configuration, Declared, Output, Package, Requirement, Variable, literal};
 use formwork_plugin_terraform::module::manifest::{self, Manifest};
 use formwork_provider_install::{Address, Constraint, InstallError};
 use futures_util::future::BoxFuture;
@@ -12,6 +12,7 @@ use std::path::Path;
 
 /// The directory of the module's own package. Those of the modules that it calls are numbered.
 const MAIN: &str = "main";
+const PREVENT: &str = "prevent_destroy";
 /// The most calls at any depth, the most levels of them, and the most packages.
 const MOST: (usize, usize, usize) = (5_000, 32, 100);
 
@@ -35,6 +36,9 @@ pub struct Bundle {
     /// The directories of a local module.
     pub local: Option<LocalFiles>,
 }
+
+/// The providers, the calls and the protected resources of one directory.
+type Contents = (Vec<Requirement>, Vec<Call>, Vec<String>);
 
 /// A module whose calls are still to be followed.
 struct Visit {
@@ -226,7 +230,7 @@ impl Fetcher {
     /// Adds the modules that `root` calls at any depth, and the providers of all.
     async fn follow(&self, bundle: &mut Bundle, root: Visit) -> Result<(), ModuleError> {
         let mut open = VecDeque::from([root]);
-        let mut known: BTreeMap<String, (Vec<Requirement>, Vec<Call>)> = BTreeMap::new();
+        let mut known: BTreeMap<String, Contents> = BTreeMap::new();
         // The directory and version of each remote module, and whether it is on this machine.
         let mut remote: BTreeMap<String, (String, Option<String>, bool)> = BTreeMap::new();
         while let Some(visit) = open.pop_front() {
@@ -236,10 +240,14 @@ impl Fetcher {
             }
             if !known.contains_key(&visit.directory) {
                 let configuration = bundle.configuration(&visit.directory, &visit.shown)?;
-                let needs = configuration.providers().and_then(|it| Ok((it, configuration.calls()?)));
+                let needs = configuration
+                    .providers()
+                    .and_then(|it| Ok((it, configuration.calls()?, protected(&configuration))));
                 known.insert(visit.directory.clone(), needs.map_err(ModuleError::invalid(&visit.shown))?);
             }
-            let (providers, calls) = &known[&visit.directory];
+            let (providers, calls, protected) = &known[&visit.directory];
+            let prefix = visit.key.iter().fold(String::new(), |all, name| format!("{all}module.{name}."));
+            bundle.manifest.protected.extend(protected.iter().map(|it| format!("{prefix}{it}")));
             for required in providers {
                 bundle.require(required, &visit)?;
             }
@@ -288,6 +296,21 @@ impl Fetcher {
         let constraint = terraform_constraint(call.version.as_deref().unwrap_or_default())?;
         self.fetch(&call.source, &source, &constraint, key).await
     }
+}
+
+/// The addresses of the resources whose `prevent_destroy` is a literal that is true.
+fn protected(configuration: &Configuration) -> Vec<String> {
+    let is_protected = |resource: &&Declared| {
+        let blocks = resource.block.body.get_blocks("lifecycle");
+        let mut values: Vec<_> =
+            blocks.filter_map(|it| literal(&it.body.get_attribute(PREVENT)?.value)).collect();
+        // In a JSON file the block is an object, or a list of one.
+        let written = resource.attribute("lifecycle").and_then(literal).unwrap_or_default();
+        values.extend([&written[PREVENT], &written[0][PREVENT]].map(Clone::clone));
+        values.iter().any(|it| *it == true || *it == "true")
+    };
+    let resources = configuration.of_kind("resource").filter(is_protected);
+    resources.filter_map(|it| Some(format!("{}.{}", it.label(0)?, it.label(1)?))).collect()
 }
 
 fn refused(visit: &Visit, call: &Call, why: &str) -> ModuleError {

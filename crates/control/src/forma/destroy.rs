@@ -275,6 +275,15 @@ impl Formae {
                 DestroySelector::Found(_) | DestroySelector::Stack(_) => SecretSlots::new(),
             };
             let mut prepared = self.planner.plan_destroy(p, &project, &all, &doomed, &consent).await?;
+            if let DestroySelector::Declared(forma) = &request.what {
+                crate::deploy::check_declared_protection(&prepared, |step| {
+                    let mut named = forma
+                        .resources
+                        .iter()
+                        .filter(|it| it.label == step.label && it.type_name == step.type_name);
+                    named.find(|it| stack_id(&project, &it.stack) == step.stack).map(|it| &it.properties)
+                })?;
+            }
             prepared.secrets.extend(credentials);
             warnings.extend(self.stacks.lookup_readers(p, &prepared.plan).await?);
             prepared.warnings.extend(warnings);

@@ -47,7 +47,10 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
             hints: Hints::default(),
         };
         let forma = walk.forma().map_err(|stop| walk.explained_stop(stop))?;
-        let source_map = SourceMap { files: walk.sources.into_files(), root: walk.nodes.into_root() };
+        let secrets = walk.unread_secrets();
+        let files =
+            walk.sources.into_files().into_iter().map(|it| super::hints::masked(it, &secrets)).collect();
+        let source_map = SourceMap { files, root: walk.nodes.into_root() };
         Ok((Forma { source_map: Arc::new(source_map), ..forma }, walk.found))
     }
 

@@ -94,3 +94,18 @@ async fn an_empty_provider_block_gets_its_callers_configuration_or_is_refused() 
         assert_eq!(error, "the module `./a` configures the provider `aws` itself");
     }
 }
+
+#[tokio::test]
+async fn prevent_destroy_is_found_at_any_depth_and_in_both_syntaxes() {
+    let resource = |name: &str, value: bool| {
+        format!(
+            "resource \"terraform_data\" \"{name}\" {{\n  lifecycle {{ prevent_destroy = {value} }}\n}}\n"
+        )
+    };
+    let main = resource("on", true) + &resource("off", false) + &call("db", "./db");
+    let json =
+        r#"{"resource": {"terraform_data": {"a": {"lifecycle": {"prevent_destroy": true}}, "b": {}}}}"#;
+    let project = directory(&[("app/main.tf", main.as_str()), ("app/db/main.tf.json", json)]);
+    let bundle = of_project(project.path(), "./app").await.expect("read");
+    assert_eq!(bundle.manifest.protected, ["terraform_data.on", "module.db.terraform_data.a"]);
+}

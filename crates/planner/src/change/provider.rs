@@ -149,7 +149,9 @@ fn values(
         None if was_declared => None,
         _ => Some(Planned::Leaf(PlannedLeaf::Secret(mark("after")))),
     };
-    let is_new = !was_declared
+    let whole = subject.object.sent.at(&Path::of([property_name(&change.path)]));
+    let is_in_secret = matches!(whole, Some(Stored::Leaf(leaf)) if leaf.digest().is_some());
+    let is_new = !(was_declared || is_in_secret)
         && property_of(&subject.object.echo, property_name(&change.path)).is_none()
         && !change.unknown;
     ((!is_new).then_some(before), after)

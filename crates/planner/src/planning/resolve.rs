@@ -1,6 +1,7 @@
 //! Resolves a declaration's values as far as they are known at plan time.
 
 mod computed;
+mod dangling;
 mod foreseen;
 mod partial_texts;
 
@@ -191,7 +192,7 @@ impl<'a> Resolver<'_, 'a> {
             reference.visibility == Visibility::Opaque || secrecy.hides_reference(path, value)
         };
         match self
-            .known(reference)
+            .required(reference, path)
             .or_else(|| self.null_output(reference))
             .or_else(|| self.as_sent(reference, path))
         {
@@ -243,7 +244,7 @@ impl<'a> Resolver<'_, 'a> {
                 }
                 Part::Ref(reference) => {
                     secret |= reference.visibility == Visibility::Opaque;
-                    match self.known(reference) {
+                    match self.required(reference, path) {
                         RefValue::Value(value) => {
                             text.push_str(&as_text(&value));
                             pieces.push(TextPiece::Text(as_text(&value)));

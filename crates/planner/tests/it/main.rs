@@ -3,6 +3,7 @@
 mod change_rule;
 mod check;
 mod common;
+mod dangling;
 mod edges;
 mod golden_plans;
 mod graph;

@@ -13,7 +13,16 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 /// The properties that `terraform.Module` adds to a resource.
-const CALL_PROPERTIES: &[&str] = &["checksum", "inputs", "nullInputs", "secretInputs", "source", "version"];
+const CALL_PROPERTIES: &[&str] = &[
+    "checksum",
+    "inputs",
+    "nullInputs",
+    "protectedObjects",
+    "secretInputs",
+    "secretNames",
+    "source",
+    "version",
+];
 /// The properties of `formae.Resolvable`.
 const REFERENCE_PROPERTIES: &[&str] = &["label", "opaque", "property", "stack", "type", "visibility"];
 /// The names that the classes of object types must not take.
@@ -68,6 +77,9 @@ pub fn class(manifest: &Manifest, checksum: &str, variables: &[Variable], output
         let chosen: Vec<&Variable> = variables.iter().filter(|it| is_secret(it) == secret).collect();
         collect(&mut writer.source, property, &chosen, &names);
     }
+    let secret = variables.iter().filter(|it| is_secret(it)).map(|it| &names[it.name.as_str()]);
+    listing(&mut writer.source, "secretNames", secret);
+    listing(&mut writer.source, "protectedObjects", manifest.protected.iter());
     writer.source.push_str("}\n");
     writer.nested_classes();
     references(&mut writer.source, outputs);
@@ -152,6 +164,14 @@ fn collect(source: &mut String, property: &str, variables: &[&Variable], names: 
     let required: Vec<String> =
         variables.iter().filter(|it| it.is_required).map(|it| string(&it.name)).collect();
     let _ = writeln!(source, "  ), List({}))", required.join(", "));
+}
+
+/// Writes a property with these strings, if there are any.
+fn listing<'a>(source: &mut String, property: &str, items: impl Iterator<Item = &'a String>) {
+    let items: Vec<String> = items.map(|it| string(it)).collect();
+    if !items.is_empty() {
+        let _ = writeln!(source, "\n  {property} = new Listing {{ {} }}", items.join("; "));
+    }
 }
 
 fn references(source: &mut String, outputs: &[Output]) {

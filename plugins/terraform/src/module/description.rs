@@ -10,7 +10,8 @@ use serde_json::json;
 use std::fmt::Write as _;
 
 /// The properties of a call.
-const FIELDS: [&str; 6] = ["source", "version", "checksum", "inputs", "secretInputs", "nullInputs"];
+const FIELDS: [&str; 7] =
+    ["source", "version", "checksum", "inputs", "secretInputs", "nullInputs", "protectedObjects"];
 
 /// The properties of the plugin's manifest.
 pub fn manifest() -> Json {

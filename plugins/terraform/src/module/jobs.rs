@@ -272,7 +272,7 @@ impl Runner {
             if let Some((module, call)) = root.module.zip(call) {
                 record.stored.call = Some(call);
                 record.stored.attempted_secrets.clear();
-                record.stored.read_outputs(&module.manifest);
+                record.stored.read_outputs(&module.manifest, &self.0.providers);
             }
         }
         record.outcome = Some(outcome.map_err(|failure| failure.to_string()));

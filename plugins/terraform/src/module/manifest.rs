@@ -29,6 +29,8 @@ pub struct Manifest {
     pub providers: Vec<RequiredProvider>,
     /// Its outputs.
     pub outputs: Vec<Output>,
+    /// The addresses, without keys, of the resources with `prevent_destroy` in it and in those modules.
+    pub protected: Vec<String>,
 }
 
 /// A call of another module.

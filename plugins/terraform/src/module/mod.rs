@@ -10,6 +10,7 @@ mod adoption;
 mod call;
 mod changes;
 pub mod description;
+mod directory;
 mod idle;
 mod jobs;
 mod journal;

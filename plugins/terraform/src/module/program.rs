@@ -237,6 +237,10 @@ fn described(diagnostic: &Json, secrets: &Secrets) -> String {
     {
         text.truncate(at);
     }
+    if let Some(at) = text.find(" to be destroyed").filter(|_| text.contains("prevent_destroy")) {
+        text.truncate(at);
+        text.push_str(" to be destroyed. Revert the change, or first apply a version of the module without `prevent_destroy`");
+    }
     if ["Invalid count argument", "Invalid for_each argument"].iter().any(|it| diagnostic["summary"] == *it) {
         text.push_str(" If it depends on an input that is not known yet, first apply that input's resource with `--only`");
     }

@@ -118,14 +118,18 @@ pub(super) struct Parts<'a> {
     pub(super) stored: &'a Stored,
 }
 
+/// The directory at which a call's relative paths start, given the one in which Formwork was started.
+pub(super) fn working_directory(started: &Path, targets: &[Configured]) -> PathBuf {
+    std::iter::once(started).chain(targets.iter().find_map(|it| it.target.directory.as_deref())).collect()
+}
+
 impl Root {
     /// A root module with a call. Without one it has only providers, which is enough to read or delete the state's objects.
     pub(super) fn new(parts: &Parts<'_>, called: Option<(Module, &Call)>) -> Result<Self, Failure> {
-        let own = parts.targets.iter().find_map(|it| it.target.directory.as_deref());
         let mut root = Self {
             module: None,
             providers: Vec::new(),
-            directory: std::iter::once(parts.directory).chain(own).collect(),
+            directory: working_directory(parts.directory, parts.targets),
             secrets: parts.stored.secrets(parts.providers),
             configuration: json!({}),
         };

@@ -2,13 +2,14 @@
 
 use super::call::{Call, text};
 use super::changes::{self, Change};
+use super::directory::Directory;
 use super::idle::{self, Activity};
 use super::jobs::Jobs;
 use super::journal::Journal;
 use super::program::Program;
 use super::providers::{Configured, Offered, Providers, key, short};
-use super::root::{Module, Parts, Root};
-use super::stored::{self, Output, Stored};
+use super::root::{Module, Parts, Root, working_directory};
+use super::stored::{Output, Stored};
 use super::workspace::{PLAN, Workspace};
 use crate::bridge::private_files;
 use crate::failure::Failure;
@@ -161,6 +162,11 @@ impl Runner {
             places.extend((!now.is_empty()).then(|| (name, now.to_string())));
         }
         stored.places = places;
+        let directory = Directory::of(&working_directory(&self.0.directory, &targets));
+        if let Some(before) = stored.directory.as_ref().filter(|before| **before != directory) {
+            directory.check_since(before, &stored.attributes())?;
+        }
+        stored.directory = Some(directory);
         Ok(Subject { stored, targets, config: config.clone(), adopted: BTreeMap::new() })
     }
 
@@ -299,7 +305,8 @@ impl Runner {
         check_plan(&plan, &root)?;
         let mut sent = stored.sent_secrets();
         call.add_secrets(&mut sent);
-        let outputs = stored::outputs(&manifest, &sent, |name| plan["output_changes"][name]["after"].clone());
+        let value = |name: &str| plan["output_changes"][name]["after"].clone();
+        let outputs = stored.outputs_from(&manifest, (&self.0.providers, sent), value);
         Ok(Planned {
             objects: changes::of_objects(&plan, &root.secrets, |address, kind| {
                 self.0.providers.block_of(address, kind)
@@ -364,7 +371,7 @@ impl Runner {
         call.add_secrets(&mut sent);
         subject.stored.attempted_secrets = sent.texts().map(str::to_owned).collect();
         if call.unknown.is_empty() {
-            subject.stored.read_outputs(&manifest);
+            subject.stored.read_outputs(&manifest, &self.0.providers);
             subject.stored.call = Some(call);
             return Ok(Some((subject.stored, warnings)));
         }

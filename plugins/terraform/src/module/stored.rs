@@ -1,6 +1,7 @@
 //! A call's private bytes: the module's state, and what Formwork needs beside it.
 
 use super::call::Call;
+use super::directory::Directory;
 use super::inner_address;
 use super::manifest::Manifest;
 use super::providers::Providers;
@@ -17,6 +18,7 @@ use formwork_secret::{for_each_text, hex, random_bytes};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// The version of this layout.
 const FORMAT: u32 = 1;
@@ -42,6 +44,9 @@ pub(super) struct Stored {
     pub(super) attempted_secrets: Vec<String>,
     /// The scope of each part of a target with several providers, when the last run started.
     pub(super) places: BTreeMap<String, String>,
+    /// Where its relative paths started then.
+    #[serde(default)]
+    pub(super) directory: Option<Directory>,
     /// The last run that changed objects, and how often it has saved.
     pub(super) run: String,
     pub(super) saves: u64,
@@ -70,6 +75,7 @@ impl Stored {
             call: None,
             attempted_secrets: Vec::new(),
             places: BTreeMap::new(),
+            directory: None,
             run: hex(&random_bytes::<16>()),
             saves: 0,
             unsaved: BTreeMap::new(),
@@ -160,9 +166,47 @@ impl Stored {
     }
 
     /// Takes the outputs from the state that a run has left.
-    pub(super) fn read_outputs(&mut self, manifest: &Manifest) {
-        let (document, secrets) = (self.document(), self.sent_secrets());
-        self.outputs = outputs(manifest, &secrets, |name| document["outputs"][name]["value"].clone());
+    pub(super) fn read_outputs(&mut self, manifest: &Manifest, providers: &Providers) {
+        let document = self.document();
+        let value = |name: &str| document["outputs"][name]["value"].clone();
+        self.outputs = self.outputs_from(manifest, (providers, self.sent_secrets()), value);
+    }
+
+    /// A module's outputs, given the secrets among its inputs and the value of each root output.
+    ///
+    /// The program loses the mark of a secret that an object returns in another attribute, as `terraform_data` does. So an
+    /// output is also secret if it repeats a value that was marked when it went into an object. A schema's own marks do not
+    /// count: a public value may well be stored in a sensitive attribute.
+    pub(super) fn outputs_from(
+        &self,
+        manifest: &Manifest,
+        (providers, mut secrets): (&Providers, Secrets),
+        root: impl Fn(&str) -> Json,
+    ) -> BTreeMap<String, Output> {
+        let (document, mut copied) = (self.document(), Vec::new());
+        for object in objects(&document) {
+            let block = object.block(providers);
+            for (name, value) in object.attributes() {
+                let mut is_by_schema = false;
+                for_each_sensitive(block.as_deref(), name, value, &mut |_| is_by_schema = true);
+                for marked in object.marked(name, value).filter(|_| !is_by_schema) {
+                    for_each_text(marked, &mut |text| secrets.add(text));
+                    if object.resource["type"] == "terraform_data" && name == "input" {
+                        copied.push(marked);
+                    }
+                }
+            }
+        }
+        let all = manifest.outputs.iter().map(|output| {
+            let value = root(&format!("{VALUE}{}", output.name));
+            let is_secret = output.sensitive
+                || root(&format!("{IS_SECRET}{}", output.name)) == true
+                || repeats(&secrets, &value)
+                // These may be numbers, or too short to be searched for.
+                || copied.iter().any(|secret| contains(&value, &|it| !it.is_boolean() && contains(secret, &|part| part == it)));
+            (output.name.clone(), Output { value, is_secret })
+        });
+        all.collect()
     }
 
     /// The call's properties. With `reveals`, the secret outputs are among them; the objects' secrets never are.
@@ -195,20 +239,13 @@ impl Stored {
     }
 }
 
-/// A module's outputs, given the value of each root output.
-pub(super) fn outputs(
-    manifest: &Manifest,
-    secrets: &Secrets,
-    root: impl Fn(&str) -> Json,
-) -> BTreeMap<String, Output> {
-    let all = manifest.outputs.iter().map(|output| {
-        let value = root(&format!("{VALUE}{}", output.name));
-        let is_secret = output.sensitive
-            || root(&format!("{IS_SECRET}{}", output.name)) == true
-            || repeats(secrets, &value);
-        (output.name.clone(), Output { value, is_secret })
-    });
-    all.collect()
+/// Whether a value has a scalar that is not blank and passes a test.
+fn contains(value: &Json, is_it: &dyn Fn(&Json) -> bool) -> bool {
+    match value {
+        Json::Array(items) => items.iter().any(|it| contains(it, is_it)),
+        Json::Object(members) => members.values().any(|it| contains(it, is_it)),
+        _ => !is_blank(value) && is_it(value),
+    }
 }
 
 fn provider_of(resource: &Json) -> Option<ProviderConfig> {
@@ -255,21 +292,28 @@ impl<'s> Object<'s> {
 
     /// Visits the values that the state or the schema marks as sensitive, each with the attribute that it is in.
     fn for_each_secret(&self, providers: &Providers, visit: &mut dyn FnMut(&str, &Json)) {
-        let kind = self.resource["type"].as_str().unwrap_or_default();
-        let block = provider_of(self.resource).and_then(|it| providers.block_of(&it.source, kind));
+        let block = self.block(providers);
         for (name, value) in self.attributes() {
             for_each_sensitive(block.as_deref(), name, value, &mut |secret| visit(name, secret));
-            let marks = self.instance["sensitive_attributes"].as_array().into_iter().flatten();
-            for steps in marks
-                .filter_map(Json::as_array)
-                .filter(|steps| steps.first().is_some_and(|it| it["value"] == name))
-            {
-                let marked = followed(&steps[1..], value);
-                if !is_blank(marked) {
-                    visit(name, marked);
-                }
+            self.marked(name, value).for_each(|secret| visit(name, secret));
+            // It is a copy of the input, without the marks.
+            if self.resource["type"] == "terraform_data" && name == "output" {
+                self.marked("input", value).for_each(|secret| visit(name, secret));
             }
         }
+    }
+
+    fn block(&self, providers: &Providers) -> Option<Arc<Block>> {
+        providers.block_of(&provider_of(self.resource)?.source, self.resource["type"].as_str()?)
+    }
+
+    /// The parts of an attribute's value that the state marks as sensitive.
+    fn marked(&self, name: &'s str, value: &'s Json) -> impl Iterator<Item = &'s Json> + use<'s> {
+        let marks = self.instance["sensitive_attributes"].as_array().into_iter().flatten();
+        let own = marks
+            .filter_map(Json::as_array)
+            .filter(move |steps| steps.first().is_some_and(|it| it["value"] == name));
+        own.map(move |steps| followed(&steps[1..], value)).filter(|it| !is_blank(it))
     }
 }
 
@@ -335,5 +379,30 @@ pub(super) fn is_blank(value: &Json) -> bool {
         Json::Array(items) => items.is_empty(),
         Json::Object(members) => members.is_empty(),
         Json::Bool(_) | Json::Number(_) => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::module::manifest;
+
+    #[test]
+    fn an_output_that_repeats_a_secret_input_of_an_object_is_secret() {
+        let object = |name: &str, input: Json| {
+            let instance = json!({ "attributes": { "input": input, "output": input },
+                "sensitive_attributes": [[{ "type": "get_attr", "value": "input" }]] });
+            json!({ "mode": "managed", "type": "terraform_data", "name": name, "instances": [instance] })
+        };
+        let resources = [object("long", "HUNTER22".into()), object("pin", 4711.into())];
+        let stored = Stored { state: json!({ "resources": resources }).to_string(), ..Stored::new() };
+        let outputs = vec![manifest::Output { name: "o".to_owned(), sensitive: false }];
+        let (manifest, providers) = (Manifest { outputs, ..Manifest::default() }, Providers::new(Vec::new()));
+        let is_secret = |value: Json| {
+            stored.outputs_from(&manifest, (&providers, Secrets::default()), |_| value.clone())["o"].is_secret
+        };
+        assert!(is_secret("db://u:HUNTER22@h".into()) && is_secret(json!({ "pin": 4711 })));
+        assert!(!is_secret(json!(["public", 47])));
+        assert!(!stored.properties(&providers, false).to_string().contains("4711"));
     }
 }

@@ -125,8 +125,8 @@ fn names(stack: &StackOutputs) -> impl Iterator<Item = &String> {
 
 fn unavailable(name: &str) -> String {
     format!(
-        "the output `{}` has no value: it refers to something that does not exist or cannot be shown, or an operation \
-         in it fails",
+        "the output `{}` has no value: it refers to something that does not exist, or an operation in it fails. If it \
+         refers to a secret, add `.opaque` to the reference",
         clean(name)
     )
 }

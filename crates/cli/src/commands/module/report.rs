@@ -38,6 +38,15 @@ pub(super) fn changed(
                 writeln!(page, "Updated the module `{name}`: {title}{was}.")
             }
         };
+        // A tag or a branch may name another commit than before.
+        for (source, now) in &added.entry.resolved {
+            if let Some(was) = before(added)
+                .and_then(|old| old.resolved.get(source))
+                .filter(|was| *was != now && is_commit(now))
+            {
+                let _ = writeln!(page, "  commit     {was:.12} → {now:.12}  {source}");
+            }
+        }
         let needs = added.entry.providers.iter().map(|(address, versions)| format!("{address} {versions}"));
         let needs: Vec<String> = needs.map(|it| it.trim_end().to_owned()).collect();
         let _ = writeln!(
@@ -99,6 +108,10 @@ pub(super) fn list(project: &Project, as_json: bool) -> Result<(), CommandError>
         return Ok(json::print(&rows.into())?);
     }
     Ok(json::print_text(&table::of_items(columns, &rows, NO_MODULES))?)
+}
+
+fn is_commit(pin: &str) -> bool {
+    pin.len() >= 40 && pin.bytes().all(|it| it.is_ascii_hexdigit())
 }
 
 fn title(entry: &LockedModule) -> String {

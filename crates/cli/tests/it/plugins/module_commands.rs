@@ -128,6 +128,15 @@ fn the_class_is_typed_and_sends_the_names_of_terraform() {
         machine.0.write("main.pkl", FORMA.replace(right, wrong));
         machine.fails("eval main.pkl", expected);
     }
+    for (wrong, expected) in
+        [("zzz = 1", "its inputs: class, label_, name, portRules, token"), ("name = 1", "String")]
+    {
+        machine
+            .0
+            .write("main.pkl", FORMA.replace("name = \"one\"", &format!("token = \"hunter2\"; {wrong}")));
+        let said = machine.run("eval main.pkl").exits(1).stderr;
+        assert!(said.contains(expected) && said.contains("token = \"*******\""), "{said}");
+    }
 }
 
 #[test]
@@ -179,6 +188,27 @@ fn the_providers_of_a_module_are_locked_within_its_constraints() {
     machine.0.write("site/main.tf", requires("< 3"));
     machine.fails(&format!("module update {mirror}"), "requires hashicorp/random < 3");
     assert_eq!(machine.lock(), lock);
+}
+
+#[test]
+fn an_upgrade_shows_that_a_tag_has_moved() {
+    let machine = Machine::with_project();
+    let site = machine.0.path().join("site");
+    let git = |line: &str| {
+        let mut git = Command::new("git");
+        git.args(["-c", "user.name=a", "-c", "user.email=a@example.com"]).args(line.split(' '));
+        let ran = git.current_dir(&site).output().expect("it runs");
+        assert!(ran.status.success(), "{ran:?}");
+        String::from_utf8_lossy(&ran.stdout).into_owned()
+    };
+    let release =
+        || ["init", "add .", "commit -m it", "tag -f v1", "rev-parse HEAD"].map(git)[4][..12].to_owned();
+    let old = release();
+    machine.run(&format!("module add git::file://{}?ref=v1", site.display())).ok();
+    machine.0.write("site/more.tf", "variable \"more\" { default = 1 }");
+    let new = release();
+    let said = machine.run("module upgrade").ok().stdout;
+    assert!(said.contains(&format!("commit     {old} → {new}")), "{said}");
 }
 
 /// A private registry with `acme/site/any`, which calls `acme/greeting/any`. Each has the versions 1.0.0 and 2.0.0.

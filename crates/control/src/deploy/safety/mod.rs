@@ -16,7 +16,7 @@ mod preview;
 mod relabelled;
 mod unread;
 
-pub(crate) use modules::ModuleDecisions;
+pub(crate) use modules::{ModuleDecisions, check_declared_protection};
 pub(crate) use overwrite::{Overwrite, ResourceKey, key_of};
 pub(super) use place::demand_none_redirected;
 pub(crate) use preview::{Forecast, Run};

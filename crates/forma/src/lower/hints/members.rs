@@ -53,6 +53,7 @@ impl Walk<'_, '_, '_> {
         let class = self.session.class_named(class)?;
         let role = self.classes.role(self.session, class)?;
         let blank = self.session.blank(class);
+        self.note_secret_inputs(blank);
         match role {
             Meaning::Resource if is_assigned => Some(self.unknown_assigned(error, name, blank)),
             Meaning::Resource => Some(self.unknown_of_resource(error, name, blank)),
@@ -102,7 +103,11 @@ impl Walk<'_, '_, '_> {
                 let is_offered =
                     |it: &str| !it.ends_with(')') && !matches!(it, "valueProperty" | "managed" | "res");
                 let names = similar(error, |it| is_offered(it) && (it != "type" || contains(&settable, it)));
-                let hint = listed_similar(&names).unwrap_or_else(|| list("its properties", &settable));
+                let hint = listed_similar(&names).unwrap_or_else(|| match self.inputs_of(resource) {
+                    Some(inputs) if inputs.is_empty() => "the module has no inputs".to_owned(),
+                    Some(inputs) => list("its inputs", &inputs),
+                    None => list("its properties", &settable),
+                });
                 return Error { hint: Some(hint), ..error.clone() };
             }
         };

@@ -2,6 +2,7 @@
 //!
 //! Following a hint must lead to the intended result or to another error, never to a wrong value or to silence.
 
+mod calls;
 mod cycles;
 mod literals;
 mod members;
@@ -14,6 +15,7 @@ mod top_level;
 mod unlisted;
 mod values;
 
+pub(super) use calls::masked;
 pub(super) use messages::by_message;
 pub(super) use reads::WATCHED;
 pub(super) use top_level::unread_hint;
@@ -42,6 +44,8 @@ pub(super) struct Hints {
     pub(super) listed: Vec<(Handle, Span)>,
     /// The top-level members that were reported as unlisted.
     pub(super) unlisted: HashSet<Arc<str>>,
+    /// The names of the sensitive inputs of modules.
+    secret_inputs: HashSet<Arc<str>>,
     modules: HashMap<Arc<str>, Rc<Module>>,
     /// The explained errors by message and place, since a loop repeats them.
     explained: HashMap<(String, Arc<str>, u32, u32), Error>,

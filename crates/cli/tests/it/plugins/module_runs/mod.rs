@@ -1,5 +1,7 @@
 //! A module of our own, run by the real `tofu` with real providers: its life cycle, its safeguards, and killed runs.
 
+mod losses;
+
 use super::bridged::Life;
 use formwork_rig::{Project, Terraform, or_skip};
 use std::fs;
@@ -32,12 +34,16 @@ forma {
 "#;
 
 fn site() -> Option<Life> {
+    with_module(include_str!("site.tf"), FORMA)
+}
+
+fn with_module(module: &str, forma: &str) -> Option<Life> {
     let program = or_skip(Terraform::locate())?.program().display().to_string();
     let formwork = Path::new(env!("CARGO_BIN_EXE_formwork"));
     let project = or_skip(Project::new(formwork, &["local", "random"], &[("FORMWORK_TERRAFORM", program)]))?;
     fs::create_dir(project.directory().join("site")).expect("created");
-    fs::write(project.directory().join("site/main.tf"), include_str!("site.tf")).expect("written");
-    project.declare(FORMA).expect("written");
+    fs::write(project.directory().join("site/main.tf"), module).expect("written");
+    project.declare(forma).expect("written");
     let life = Life(project);
     life.run(0, "module add ./site");
     Some(life)

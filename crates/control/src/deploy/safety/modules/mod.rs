@@ -4,20 +4,17 @@
 //! A module deletes its objects by itself, so the engine cannot look for their other owners before each delete.
 
 mod owners;
+mod safeguards;
 mod things;
 mod unsaved;
 
+pub(crate) use safeguards::check_declared_protection;
 pub(crate) use unsaved::ModuleDecisions;
 
 use crate::ControlError;
 use crate::deploy::{Clearance, Deployer, PreparedPlan};
-use formwork_model::module_call::{self, is_module};
-use formwork_model::{
-    Action, Certainty, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, Path, Row, RowRef, Step,
-};
-
-/// The most objects that a message names.
-const MAX_NAMED: usize = 5;
+use formwork_model::module_call::is_module;
+use formwork_model::{Action, Certainty, Diagnostics, Row, RowRef, Step};
 
 impl Deployer {
     /// Checks what a plan does to the objects of modules, and adds the observations that this takes.
@@ -35,7 +32,7 @@ impl Deployer {
             prepared.observed.extend(seen);
         }
         let mut found = Diagnostics::default();
-        found.extend(prepared.plan.steps.iter().filter_map(safeguarded));
+        found.extend(safeguards::violations(prepared));
         found.extend(self.shared_with_modules(p, prepared).await?);
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }
@@ -55,26 +52,4 @@ fn unsettled(prepared: &PreparedPlan) -> Vec<Row> {
         row.current.as_ref().is_some_and(|it| it.certainty != Certainty::Certain || row.intent.is_some())
     };
     rows.filter(is_unsettled).cloned().collect()
-}
-
-/// The error for a call that is protected or retained, and would delete some of its objects.
-fn safeguarded(step: &Step) -> Option<Diagnostic> {
-    let (state, setting) = match step.deletion_policy {
-        DeletionPolicy::Delete => return None,
-        DeletionPolicy::Protect => ("is protected", "protect"),
-        DeletionPolicy::Retain => ("retains its objects", "retain"),
-    };
-    let doomed = module_call::inner_actions(step).filter(|(_, action)| action.deletes());
-    let mut names: Vec<String> = doomed.map(|(address, _)| format!("`{address}`")).collect();
-    let more = names.len().checked_sub(1)?.saturating_sub(MAX_NAMED - 1);
-    names.truncate(MAX_NAMED);
-    names.extend((more > 0).then(|| format!("and {more} more")));
-    let label = step.label.as_str();
-    let message = format!("`{label}` {state}, and its module would delete or replace {}", names.join(", "));
-    let error = Diagnostic::error(DiagnosticCode::ProtectedResource, Path::of(["resources", label]), message);
-    Some(
-        error
-            .at(step.place.clone())
-            .hint(format!("revert the change, or set `formwork {{ {setting} = false }}` on it")),
-    )
 }

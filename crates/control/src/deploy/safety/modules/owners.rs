@@ -26,8 +26,16 @@ struct Pair<'t, 'a> {
     step: &'t Step,
     doomed: &'t Thing<'a>,
     other: &'t Thing<'a>,
-    /// Whether the other is inside the deleted object. Otherwise the two are the same.
-    is_inside: bool,
+    relation: Relation,
+}
+
+/// What the other object is to the deleted one.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Relation {
+    Same,
+    /// It is new, and its name is not known yet.
+    MaybeSame,
+    Inside,
 }
 
 impl Deployer {
@@ -99,7 +107,11 @@ fn deletes(plan: &Plan) -> Deletes<'_> {
 
 fn pairs<'t, 'a>(plan: &Plan, deletes: &Deletes<'t>, things: &'t [Thing<'a>]) -> Vec<Pair<'t, 'a>> {
     let (mut doomed, mut staying) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
-    let mut contents = BTreeMap::<_, Vec<_>>::new();
+    let (mut contents, mut unnamed) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::<_, Vec<_>>::new());
+    let slots = |is_new: bool| -> BTreeSet<_> {
+        things.iter().filter(|it| it.is_new == is_new).map(|it| (&it.row, &it.address)).collect()
+    };
+    let (old, new) = (slots(false), slots(true));
     for thing in things {
         let step = [None, thing.address.as_deref()].into_iter().find_map(|it| deletes.get(&(&thing.row, it)));
         if let Some(step) = step.filter(|_| !thing.is_new) {
@@ -108,6 +120,9 @@ fn pairs<'t, 'a>(plan: &Plan, deletes: &Deletes<'t>, things: &'t [Thing<'a>]) ->
         }
         if let Some(container) = thing.container().filter(|_| !thing.is_new) {
             contents.entry((&thing.kind.0, container)).or_default().push(thing);
+        }
+        if thing.is_new && thing.has_unknown_name() {
+            unnamed.entry(&thing.kind).or_default().push(thing);
         }
         for key in thing.keys() {
             staying.entry((&thing.kind.1, key)).or_default().push(thing);
@@ -123,17 +138,37 @@ fn pairs<'t, 'a>(plan: &Plan, deletes: &Deletes<'t>, things: &'t [Thing<'a>]) ->
         let meets_own = step.action == Action::Replace && !cleared.contains(&step.row);
         let namesakes = doomed.keys().filter_map(|key| staying.get(&(&doomed.kind.1, key))).flatten();
         for other in namesakes.copied() {
-            if (other.row != doomed.row || meets_own)
+            // A module orders a delete and a create only if they are at one address.
+            let races = step.action == Action::Update
+                && other.is_new
+                && other.address != doomed.address
+                && doomed.is_namesake_of(other);
+            if (other.row != doomed.row || meets_own || races)
                 && (other.address.is_some() || doomed.address.is_some())
                 && doomed.agrees_with(other)
             {
-                all.push(Pair { step, doomed, other, is_inside: false });
+                all.push(Pair { step, doomed, other, relation: Relation::Same });
+            }
+        }
+        // An object that is removed may come back in another resource. One pair for each is enough.
+        let (is_removed, mut rows) = (!new.contains(&(&doomed.row, &doomed.address)), BTreeSet::new());
+        for other in
+            unnamed.get(&doomed.kind).filter(|_| !doomed.has_generated_name()).into_iter().flatten().copied()
+        {
+            let is_added = !old.contains(&(&other.row, &other.address));
+            if (if other.row == doomed.row { meets_own } else { is_removed && is_added })
+                && (other.address.is_some() || doomed.address.is_some())
+                && !rows.contains(&other.row)
+                && doomed.agrees_with(other)
+            {
+                rows.insert(&other.row);
+                all.push(Pair { step, doomed, other, relation: Relation::MaybeSame });
             }
         }
         let inside = doomed.container_name().and_then(|name| contents.get(&(&doomed.kind.0, name)));
         for other in inside.into_iter().flatten().copied() {
             if other.row != doomed.row && (other.address.is_some() || doomed.address.is_some()) {
-                all.push(Pair { step, doomed, other, is_inside: true });
+                all.push(Pair { step, doomed, other, relation: Relation::Inside });
             }
         }
     }
@@ -167,16 +202,17 @@ impl Pair<'_, '_> {
                 || self.doomed.has_relative_path()
                     && addresses_differ(&directory(one), &directory(other), false)
         };
-        (self.is_inside || self.doomed.kind == self.other.kind)
+        (self.relation == Relation::Inside || self.doomed.kind == self.other.kind)
             && first.iter().all(|one| second.iter().all(|it| !differ(one, it)))
     }
 
     fn diagnostic(&self, stack_names: &BTreeMap<StackId, String>, is_hidden: bool) -> Diagnostic {
-        let Self { step, doomed, other, is_inside } = self;
+        let Self { step, doomed, other, relation } = self;
+        let is_sibling = other.row == doomed.row && step.action == Action::Update;
         let label = doomed.label;
         let owner = match stack_names.get(other.stack).filter(|_| other.stack != doomed.stack) {
             _ if is_hidden => HIDDEN_RESOURCE.to_owned(),
-            _ if other.row == doomed.row => "its replacement".to_owned(),
+            _ if other.row == doomed.row && !is_sibling => "its replacement".to_owned(),
             Some(stack) => format!("{} of the stack `{stack}`", other.described()),
             None => other.described(),
         };
@@ -186,11 +222,15 @@ impl Pair<'_, '_> {
                 Diagnostic::error(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message);
             error.refined(code).at(step.place.clone()).hint(hint)
         };
-        if *is_inside {
+        if *relation == Relation::Inside {
             let hint = format!("keep {}, or first move or remove its contents", doomed.described());
             return refusal(ErrorCode::DeclaredContents, &format!("it contains {owner}"), hint);
         }
-        let (verb, hint) = if other.row == doomed.row {
+        let (verb, hint) = if is_sibling {
+            let hint = "if the object was renamed, add a `moved` block to the module; otherwise delete the old object in \
+                        one apply, and create the new one in the next";
+            ("creates", hint.to_owned())
+        } else if other.row == doomed.row {
             ("first creates", "replace the call delete-first, or give its new objects other names".to_owned())
         } else if other.is_new {
             let hint = format!(
@@ -208,6 +248,10 @@ impl Pair<'_, '_> {
             );
             ("also has", hint)
         };
-        refusal(ErrorCode::SharedObject, &format!("{owner} {verb} the same object"), hint)
+        let object = match relation {
+            Relation::MaybeSame => "an object that may be the same, since its name is not known yet",
+            Relation::Same | Relation::Inside => "the same object",
+        };
+        refusal(ErrorCode::SharedObject, &format!("{owner} {verb} {object}"), hint)
     }
 }

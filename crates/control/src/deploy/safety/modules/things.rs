@@ -14,7 +14,10 @@ const NAMES: [&str; 4] = ["name", "bucket", "filename", "identifier"];
 /// The attributes that identify an object that exists.
 const IDS: [&str; 2] = ["id", "arn"];
 /// The attributes that say what a name is unique in, beside those that end with `_id` or `_arn`.
-const PARENTS: [&str; 8] = ["key", "role", "user", "group", "namespace", "region", "database", "type"];
+const PARENTS: [&str; 9] =
+    ["key", "role", "user", "group", "namespace", "region", "database", "type", "set_identifier"];
+/// The attributes with the values of the `random` provider's objects.
+const DRAWN: [&str; 4] = ["id", "hex", "dec", "b64_url"];
 /// The endings of the types whose objects only link their parents, and are identified by them.
 const LINKS: [&str; 3] = ["attachment", "association", "membership"];
 
@@ -35,6 +38,8 @@ pub(super) struct Thing<'a> {
     pub(super) kind: (String, String),
     /// A value that is not known yet is null.
     attributes: Map<String, Json>,
+    /// Whether its name has a random value of its module in it.
+    is_drawn: bool,
 }
 
 impl Thing<'_> {
@@ -47,6 +52,36 @@ impl Thing<'_> {
         let is_key = move |key: &str| is_name(key) || IDS.contains(&key) || self.is_link() && is_parent(key);
         let keys = self.attributes.iter().filter(move |(key, _)| is_key(key));
         keys.filter_map(|(key, value)| Some((key.as_str(), value.as_str().filter(|text| !text.is_empty())?)))
+    }
+
+    /// The names of the object itself. Another attribute that ends with `_name` may name one that it uses.
+    fn own_names(&self) -> impl Iterator<Item = (&String, &Json)> {
+        self.attributes.iter().filter(|(key, _)| {
+            NAMES.contains(&key.as_str())
+                || key.strip_suffix("_name").is_some_and(|it| self.kind.1.ends_with(&it.replace('_', "")))
+        })
+    }
+
+    /// Whether both have the same name of their own, or link objects. Siblings share many other attributes.
+    pub(super) fn is_namesake_of(&self, other: &Self) -> bool {
+        self.is_link()
+            || self.own_names().any(|(key, name)| name.is_string() && other.attributes.get(key) == Some(name))
+    }
+
+    /// Whether its name is known only during the apply.
+    pub(super) fn has_unknown_name(&self) -> bool {
+        self.own_names().any(|(_, name)| name.is_null())
+    }
+
+    /// Whether its name was generated, so that no other object will get it.
+    pub(super) fn has_generated_name(&self) -> bool {
+        self.is_drawn
+            || self.own_names().any(|(key, name)| {
+                let prefix = self.text(&format!("{key}_prefix")).unwrap_or("terraform-");
+                name.as_str()
+                    .and_then(|it| it.strip_prefix(prefix))
+                    .is_some_and(|rest| rest.len() >= 16 && rest.bytes().all(|it| it.is_ascii_hexdigit()))
+            })
     }
 
     /// Whether no name, id or parent that both have tells the two apart.
@@ -156,6 +191,7 @@ pub(super) fn existing<'a>(row: &'a Row, seen: Option<&Observation>) -> Vec<Thin
             .filter(|(_, value)| !value.is_null() && **value != "")
             .map(|(name, value)| (name.clone(), value.clone()))
             .collect(),
+        is_drawn: false,
     };
     let properties = match seen {
         Some(Observation::Gone { .. }) => return Vec::new(),
@@ -166,10 +202,17 @@ pub(super) fn existing<'a>(row: &'a Row, seen: Option<&Observation>) -> Vec<Thin
         return vec![thing(None, &properties)];
     }
     let objects = properties[RESOURCES].as_object().into_iter().flatten();
-    objects
-        .filter(|(address, _)| !is_state_only(address))
-        .map(|(address, it)| thing(Some(address), it))
-        .collect()
+    let random = objects.clone().filter(|(address, _)| type_in(address).starts_with("random_"));
+    let drawn = random.flat_map(|(_, it)| DRAWN.iter().filter_map(move |name| it[name].as_str()));
+    // The id of a password is `none`.
+    let drawn: Vec<&str> = drawn.filter(|it| it.len() >= 4 && *it != "none").collect();
+    let inner = |(address, attributes)| {
+        let own = thing(Some(address), attributes);
+        let has_drawn = |name: &str| drawn.iter().any(|it| name.contains(it));
+        let is_drawn = own.own_names().any(|(_, name)| name.as_str().is_some_and(has_drawn));
+        Thing { is_drawn, ..own }
+    };
+    objects.filter(|(address, _)| !is_state_only(address)).map(inner).collect()
 }
 
 /// The objects that a step creates.
@@ -183,6 +226,7 @@ pub(super) fn created(step: &Step) -> Vec<Thing<'_>> {
         is_new: true,
         kind: address.map_or_else(|| kind_of_type(&step.type_name), kind_of_address),
         attributes,
+        is_drawn: false,
     };
     if !is_module(&step.type_name) {
         let after = step.after.as_ref().filter(|_| matches!(step.action, Action::Create | Action::Replace));
@@ -255,9 +299,35 @@ mod tests {
                 is_new: false,
                 kind: kind_of_address(kind),
                 attributes: attributes.as_object().cloned().unwrap_or_default(),
+                is_drawn: false,
             };
             assert_eq!((thing.container_name(), thing.container()), (name, container), "{kind}");
         }
+    }
+
+    #[test]
+    fn only_an_objects_own_name_counts_as_unknown_or_generated() {
+        let (stack, target) = (StackId::from("s"), TargetName::from("t"));
+        let thing = |kind: &str, attributes: Json| Thing {
+            row: RowRef::New(0),
+            stack: &stack,
+            label: "it",
+            address: None,
+            target: &target,
+            is_new: false,
+            kind: kind_of_address(kind),
+            attributes: attributes.as_object().cloned().unwrap_or_default(),
+            is_drawn: false,
+        };
+        assert!(thing("aws_lambda_function", json!({ "function_name": null })).has_unknown_name());
+        assert!(!thing("aws_instance", json!({ "key_name": null })).has_unknown_name());
+        let instance = || thing("aws_instance", json!({ "key_name": "ops" }));
+        assert!(!instance().is_namesake_of(&instance()));
+        let role = |name: &str| thing("aws_iam_role", json!({ "name": name, "name_prefix": "web-" }));
+        assert!(
+            role("web-20260101120000000000000001").has_generated_name()
+                && !role("web-a").has_generated_name()
+        );
     }
 
     #[test]
@@ -272,6 +342,7 @@ mod tests {
             is_new: false,
             kind: kind_of_address(kind),
             attributes: attributes.as_object().cloned().unwrap_or_default(),
+            is_drawn: false,
         };
         let link = "aws_iam_role_policy_attachment";
         let attached = json!({ "id": "1", "role": "r", "policy_arn": "p" });

@@ -1,0 +1,155 @@
+//! `protect` and `retain` on a call, and `prevent_destroy` in its module. No I/O.
+
+use crate::ControlError;
+use crate::deploy::PreparedPlan;
+use formwork_model::module_call::{self, RESOURCES, is_module};
+use formwork_model::{
+    Action, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, Expr, Json, Object, Observation, Path,
+    Planned, RowRef, Step, Tree, same,
+};
+use std::collections::BTreeSet;
+
+/// The property of a call with the addresses, without keys, of the resources that have `prevent_destroy`.
+const PROTECTED: &str = "protectedObjects";
+/// The most objects that a message names.
+const MAX_NAMED: usize = 5;
+
+/// A step of an existing call.
+struct Call<'p> {
+    step: &'p Step,
+    object: &'p Object,
+    /// The addresses of its objects, if the step deletes all of them.
+    all: Vec<String>,
+}
+
+fn calls(prepared: &PreparedPlan) -> impl Iterator<Item = Call<'_>> {
+    let steps = prepared.plan.steps.iter().filter(|step| step.action.has_effect());
+    // A replacement may change the type.
+    steps.filter(|step| is_module(&step.type_name) || step.action == Action::Replace).filter_map(|step| {
+        let RowRef::Existing(id) = &step.row else { return None };
+        let object = prepared.rows.iter().find(|row| row.id == *id)?.current.as_ref();
+        let object = object.filter(|it| is_module(&it.type_name))?;
+        let properties = match prepared.observed.get(id) {
+            Some(Observation::Present { properties, .. }) => properties,
+            _ => &object.echo,
+        };
+        let goes = matches!(step.action, Action::Delete { replacing: false } | Action::Replace);
+        let all =
+            goes.then(|| properties.at(&Path::of([RESOURCES]))?.members()).flatten().unwrap_or_default();
+        Some(Call { step, object, all: all.iter().map(|(address, _)| address.to_string()).collect() })
+    })
+}
+
+/// An error for each call that would lose objects which are protected or retained.
+pub(super) fn violations(prepared: &PreparedPlan) -> Vec<Diagnostic> {
+    if !prepared.rows.iter().any(|row| row.current.as_ref().is_some_and(|it| is_module(&it.type_name))) {
+        return Vec::new();
+    }
+    let mut reported = BTreeSet::new();
+    let violation = |call: Call<'_>| {
+        let declared = || call.prevented(&protected(call.step.after.as_ref()?));
+        let found =
+            call.safeguarded().or_else(|| call.prevented(&protected(&call.object.sent))).or_else(declared);
+        found.filter(|_| reported.insert(call.step.row.clone()))
+    };
+    calls(prepared).filter_map(violation).collect()
+}
+
+/// Rejects the destroy of calls whose modules have gained a `prevent_destroy` since they were applied. `declared` finds the
+/// properties that the source has for a step's resource.
+///
+/// # Errors
+/// `VALIDATION_FAILED`, with a diagnostic for each such call.
+pub(crate) fn check_declared_protection<'d>(
+    prepared: &PreparedPlan,
+    declared: impl Fn(&Step) -> Option<&'d Expr>,
+) -> Result<(), ControlError> {
+    let mut found = Diagnostics::default();
+    found.extend(calls(prepared).filter_map(|call| call.prevented(&protected(declared(call.step)?))));
+    if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
+}
+
+fn protected<L: formwork_model::Leaf>(properties: &Tree<L>) -> Vec<Json> {
+    let listed = properties.at(&Path::of([PROTECTED])).and_then(Tree::into_plain);
+    listed.and_then(|it| it.as_array().cloned()).unwrap_or_default()
+}
+
+impl Call<'_> {
+    /// The error for `protect` or `retain`, as it is declared or as it was last applied.
+    fn safeguarded(&self) -> Option<Diagnostic> {
+        let Self { step, object, all } = self;
+        // A module may delete an object in every run, as it does a tainted one. The flag could then never be lifted.
+        let declared = step.after.as_ref().and_then(Planned::comparable);
+        let is_as_applied =
+            step.action == Action::Update && declared.is_some_and(|it| same(&it, &object.sent.comparable()));
+        let is_lifted = step.deletion_policy == DeletionPolicy::Delete;
+        let (state, setting) = match if is_lifted { object.deletion_policy } else { step.deletion_policy } {
+            DeletionPolicy::Delete => return None,
+            _ if is_lifted && is_as_applied => return None,
+            DeletionPolicy::Protect => ("is protected", "protect"),
+            DeletionPolicy::Retain => ("retains its objects", "retain"),
+        };
+        let doomed = module_call::inner_actions(step).filter(|(_, action)| action.deletes());
+        let names = listed(doomed.map(|(address, _)| address).chain(all.iter().map(String::as_str)))?;
+        let hint = if is_lifted {
+            format!(
+                "`{setting} = false` takes effect once it is applied: apply it without the other change first"
+            )
+        } else {
+            format!("revert the change, or first apply `formwork {{ {setting} = false }}` on it")
+        };
+        Some(self.error(&format!("{state}, and its module would delete or replace {names}"), hint))
+    }
+
+    /// The error for deleting objects of these resources with the call.
+    fn prevented(&self, resources: &[Json]) -> Option<Diagnostic> {
+        let is_kept = |address: &&str| resources.contains(&without_keys(address).into());
+        let names = listed(self.all.iter().map(String::as_str).filter(is_kept))?;
+        let hint = "first apply a version of the module without `prevent_destroy`, or keep the objects and run \
+                    `formwork state rm`";
+        Some(self.error(
+            &format!("would be deleted, but its module sets `prevent_destroy` on {names}"),
+            hint.to_owned(),
+        ))
+    }
+
+    fn error(&self, text: &str, hint: String) -> Diagnostic {
+        let label = self.step.label.as_str();
+        let (path, message) = (Path::of(["resources", label]), format!("`{label}` {text}"));
+        Diagnostic::error(DiagnosticCode::ProtectedResource, path, message)
+            .at(self.step.place.clone())
+            .hint(hint)
+    }
+}
+
+/// Some addresses for a message; `None` if there are none.
+fn listed<'a>(addresses: impl Iterator<Item = &'a str>) -> Option<String> {
+    let mut names: Vec<String> = addresses.map(|address| format!("`{address}`")).collect();
+    let more = names.len().checked_sub(1)?.saturating_sub(MAX_NAMED - 1);
+    names.truncate(MAX_NAMED);
+    names.extend((more > 0).then(|| format!("and {more} more")));
+    Some(names.join(", "))
+}
+
+/// `module.a.b_c.d` for `module.a["x"].b_c.d[0]`.
+fn without_keys(address: &str) -> String {
+    let (mut is_in_key, mut is_quoted, mut is_escaped) = (false, false, false);
+    let is_outside = |character: &char| {
+        let was_in_key = is_in_key;
+        is_quoted ^= *character == '"' && !is_escaped;
+        is_escaped = *character == '\\' && !is_escaped;
+        is_in_key = *character == '[' || is_in_key && (is_quoted || *character != ']');
+        !(was_in_key || is_in_key)
+    };
+    address.chars().filter(is_outside).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_keys_of_an_address_are_dropped_whatever_they_contain() {
+        assert_eq!(without_keys(r#"module.a["x\"].y"].b_c.d[0]"#), "module.a.b_c.d");
+    }
+}

@@ -1,0 +1,60 @@
+//! The inputs of Terraform modules in errors. They are hidden properties, which the rest of the walk never sees.
+
+use super::scopes::Module;
+use crate::lower::Walk;
+use formwork_forma_model::conceal::blank;
+use formwork_model::SourceFile;
+use pkl_core::{Handle, View};
+use std::collections::HashSet;
+use std::sync::Arc;
+
+const CALL: &str = "formae.terraform#Module";
+
+impl Walk<'_, '_, '_> {
+    /// The inputs of a module's call; `None` for any other resource.
+    pub(super) fn inputs_of(&mut self, resource: Handle) -> Option<Vec<Arc<str>>> {
+        let (base, class) = (self.session.class_named(CALL)?, self.session.class(resource).ok()?);
+        let (inherited, mut names) = (self.session.property_names(base), self.session.property_names(class));
+        let is_call = class != base && inherited.iter().all(|it| names.contains(it));
+        names.retain(|it| &**it != "res" && !inherited.contains(it));
+        is_call.then_some(names)
+    }
+
+    /// Remembers the names of a value's sensitive inputs, if it is a module's call.
+    pub(super) fn note_secret_inputs(&mut self, value: Handle) {
+        if !self.session.has_property(value, "secretInputs") {
+            return;
+        }
+        let names = self.session.probe_property(value, "secretNames").and_then(|it| self.session.view(it));
+        let Ok(View::Object(names)) = names else { return };
+        for member in &names.members {
+            if let Ok(View::String(name)) = self.session.value_of(member).and_then(|it| self.session.view(it))
+            {
+                self.hints.secret_inputs.insert(name);
+            }
+        }
+    }
+
+    /// The names of the sensitive inputs, if the forma has errors. Otherwise its secrets are masked by their values' places.
+    pub(in crate::lower) fn unread_secrets(&mut self) -> HashSet<Arc<str>> {
+        if !self.found.has_errors() {
+            return HashSet::new();
+        }
+        for (value, _) in self.hints.listed.clone() {
+            self.note_secret_inputs(value);
+        }
+        std::mem::take(&mut self.hints.secret_inputs)
+    }
+}
+
+/// Masks the quoted text of each property that has one of these names.
+pub(in crate::lower) fn masked(file: SourceFile, names: &HashSet<Arc<str>>) -> SourceFile {
+    if !names.iter().any(|name| file.text.contains(&**name)) {
+        return file;
+    }
+    let (module, mut text) = (Module::parse(Arc::clone(&file.text)), file.text.to_string());
+    for property in module.ast.properties().iter().filter(|it| names.contains(module.name(it.name))) {
+        blank(&mut text, property.name.span.end as usize..property.span.end as usize);
+    }
+    SourceFile::new(file.name, text)
+}

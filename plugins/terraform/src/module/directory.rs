@@ -1,0 +1,98 @@
+//! The directory at which a call's relative paths start. From another one its files would seem to be gone, and a destroy
+//! would forget them.
+
+use crate::failure::Failure;
+use formwork_model::Json;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// The attributes with the path of a file that an object writes.
+const PATHS: [&str; 2] = ["filename", "output_path"];
+const PROJECT_FILE: &str = "formwork.json";
+
+/// A directory, and its place in a project or repository, which is the same in every clone.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Directory {
+    path: String,
+    /// The root that it is in.
+    root: Option<String>,
+    /// The id of that project.
+    project: Option<String>,
+}
+
+impl Directory {
+    pub(super) fn of(path: &Path) -> Self {
+        let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
+        let with = |name: &str| path.ancestors().find(|it| it.join(name).exists());
+        let root = with(PROJECT_FILE).or_else(|| with("PklProject")).or_else(|| with(".git"));
+        let file =
+            root.and_then(|it| serde_json::from_slice::<Json>(&fs::read(it.join(PROJECT_FILE)).ok()?).ok());
+        let text = |it: &Path| it.to_string_lossy().into_owned();
+        Self {
+            path: text(&path),
+            root: root.map(text),
+            project: file.and_then(|it| it["id"].as_str().map(str::to_owned)),
+        }
+    }
+
+    /// The place of an earlier directory in this clone, or its own if this is no clone of its project.
+    fn counterpart(&self, before: &Self) -> PathBuf {
+        let (path, roots) = (Path::new(&before.path), self.root.as_ref().zip(before.root.as_ref()));
+        let roots = roots.filter(|_| self.project == before.project);
+        let here = roots.and_then(|(own, old)| Some(Path::new(own).join(path.strip_prefix(old).ok()?)));
+        here.as_deref().unwrap_or(path).components().collect()
+    }
+
+    /// Rejects this directory if a file of these objects is still where the `before` one has it, and the path now leads
+    /// elsewhere.
+    pub(super) fn check_since(&self, before: &Self, objects: &BTreeMap<String, Json>) -> Result<(), Failure> {
+        let (old, new) = (self.counterpart(before), Path::new(&self.path));
+        for (address, attributes) in objects {
+            for path in PATHS.iter().filter_map(|name| attributes[name].as_str()).filter(|it| !it.is_empty())
+            {
+                let [was, is] = [old.as_path(), new].map(|it| fs::canonicalize(it.join(path)).ok());
+                if was.is_some() && was != is {
+                    return Err(Failure::rejected(format!(
+                        "the relative path of `{address}` starts in `{}`, but would now start in `{}`. Run `formwork` in the \
+                         first directory, or set the target's `workingDirectory` to it. To change directories, move the \
+                         module's files first",
+                        old.display(),
+                        new.display()
+                    )));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn another_directory_is_refused_unless_it_is_the_same_one_in_a_clone() {
+        let top = tempfile::tempdir().expect("a directory");
+        for (name, id) in [("first", "a"), ("clone", "a"), ("other", "b")] {
+            fs::create_dir_all(top.path().join(name).join("sub")).expect("created");
+            fs::write(top.path().join(name).join(PROJECT_FILE), json!({ "id": id }).to_string())
+                .expect("written");
+        }
+        let (file, at) = (top.path().join("first/f"), |name: &str| Directory::of(&top.path().join(name)));
+        fs::write(&file, "").expect("written");
+        let is_refused = |name: &str, path: &str| {
+            let objects = [("local_file.f".to_owned(), json!({ "filename": path }))].into();
+            at(name).check_since(&at("first"), &objects).is_err()
+        };
+        assert_eq!(
+            ["first/sub", "other", "", "first", "clone"].map(|it| is_refused(it, "f")),
+            [true, true, true, false, false]
+        );
+        assert!(!is_refused("first/sub", &file.to_string_lossy()));
+        fs::rename(&file, top.path().join("first/sub/f")).expect("moved");
+        assert!(!is_refused("first/sub", "f"));
+    }
+}
