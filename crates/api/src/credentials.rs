@@ -106,7 +106,7 @@ pub struct LoginEntry {
     pub id: String,
     /// The user, or the sign-on rule that a CI job acts as.
     pub actor: String,
-    /// `password`, `identity_provider` or `job`.
+    /// `password`, `identity_provider`, `job`, or `link` for one from `formwork console`.
     pub method: String,
     /// The address that asked for it.
     pub source: String,

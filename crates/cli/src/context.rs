@@ -12,6 +12,9 @@ use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 static CONTEXT: LazyLock<Mutex<Context>> = LazyLock::new(|| {
     let mut context = Context::new(Arc::new(Terminal));
     context.built_in = built_in::plugins;
+    context.console = Some(|path| {
+        formwork_console::file(Environment::from_process().path(name::CONSOLE_DIR).as_deref(), path)
+    });
     #[cfg(feature = "kubernetes")]
     context.sources.replace(crate::sources::expander);
     Mutex::new(context)

@@ -37,6 +37,8 @@ pub struct Context {
     pub built_in: fn(&DataDir) -> BuiltInPlugins,
     /// Creates the expander for the sources of a forma. Without one, a forma with a source is an error.
     pub sources: Option<NewExpander>,
+    /// The files of the web console, which an agent serves.
+    pub console: Option<formwork_server::ConsoleFiles>,
     pub(crate) observer: Arc<dyn Observer>,
     /// The complete schemas that were downloaded. One is often needed twice, and a provider's is large.
     pub(crate) downloaded: Arc<Mutex<BTreeMap<String, Arc<PluginSchema>>>>,
@@ -55,6 +57,7 @@ impl Context {
             eval_limits: EvalLimits::default(),
             built_in: |_| BuiltInPlugins::default(),
             sources: None,
+            console: None,
             observer,
             downloaded: Arc::default(),
             job_logins: crate::job_logins::JobLogins::default(),

@@ -1,5 +1,7 @@
 //! Updates the records of stacks, formations and targets when an operation ends, in the same transaction.
 
+use crate::Notifier;
+use crate::background::KnownDrift;
 use crate::forma;
 use crate::forma::unmanaged::found_id;
 use crate::formation::{
@@ -17,6 +19,7 @@ use std::sync::Arc;
 /// request.
 pub(crate) struct Finisher {
     pub(crate) reader: Arc<dyn Reader>,
+    pub(crate) notifier: Arc<Notifier>,
 }
 
 #[async_trait]
@@ -28,6 +31,7 @@ impl Hooks for Finisher {
             if object.type_name == forma::STACK {
                 if let Some(deletion) = forma::emptied(&*self.reader, &stack.id, ending).await? {
                     writes.extend([deletion, crate::deploy::forgotten_guest(&stack.id)]);
+                    writes.push(KnownDrift::deletion(&stack.id));
                 }
                 continue;
             }
@@ -51,6 +55,7 @@ impl Hooks for Finisher {
         writes.extend(crate::deploy::forgotten_reach(ending.operation, ending.plan));
         writes.extend(crate::background::target_records(&*self.reader, ending).await?);
         writes.extend(crate::deploy::scope_records(&*self.reader, ending).await?);
+        writes.extend(crate::history::announce_end(&*self.reader, &self.notifier, ending).await?);
         Ok(writes)
     }
 
@@ -71,7 +76,7 @@ impl Hooks for Finisher {
 
 impl Finisher {
     /// The writes to a formation's revisions: a successful deploy adds one, and a successful delete removes
-    /// all.
+    /// all, and the record of its drift.
     async fn history(
         &self,
         doc: &mut FormationDoc,
@@ -80,7 +85,9 @@ impl Finisher {
         ending: &Ending<'_>,
     ) -> Result<Vec<ObjectWrite>, StoreError> {
         match doc.status {
-            FormationStatus::Deleted => Ok(forget_revisions(doc, id)),
+            FormationStatus::Deleted => {
+                Ok([forget_revisions(doc, id), vec![KnownDrift::deletion(id)]].concat())
+            }
             FormationStatus::Active => {
                 let operation = self.reader.operation(ending.operation).await?;
                 let actor = operation.map_or_else(|| "".into(), |operation| operation.actor);

@@ -94,7 +94,8 @@ impl Authenticator {
         self.accepts_passwords.store(false, Ordering::Relaxed);
     }
 
-    pub(crate) fn accepts_passwords(&self) -> bool {
+    /// Whether passwords are accepted.
+    pub fn accepts_passwords(&self) -> bool {
         self.accepts_passwords.load(Ordering::Relaxed)
     }
 
@@ -113,9 +114,10 @@ impl Authenticator {
             return self.signed_login(bearer, now).await;
         }
         let principal = if bearer.expose().starts_with(logins::PREFIX) {
-            let login = self.login_of(bearer).await?.filter(|login| self.is_current(login, now));
-            let principal = self.stored_login(login.ok_or(InvalidToken)?, now).await?;
-            if principal.via.signed_on.is_none() {
+            let login = self.login_of(bearer).await?.ok_or(InvalidToken)?;
+            let is_of_directory = login.proof == Proof::Link { from: None };
+            let principal = self.stored_login(login, now).await?;
+            if principal.via.signed_on.is_none() && !is_of_directory {
                 return Ok(principal);
             }
             principal
@@ -168,11 +170,19 @@ impl Authenticator {
         Ok(self.principal_of_user(user, limits, now).await?)
     }
 
-    /// The principal of a current login. Sign-on rules are evaluated against the claims that it was issued for.
+    /// The principal of a login, unless it has ended. Sign-on rules are evaluated against the claims that it was issued for.
     async fn stored_login(&self, login: LoginRecord, now: Timestamp) -> Result<Principal, IdentityError> {
         let limits = Limits { expires_at: Some(login.expires_at), ..Limits::default() };
+        let id = login.id.clone();
+        let login = self.proving_login(login, now).await?.ok_or(InvalidToken)?;
         let actor = &login.actor;
         let mut principal = match login.proof {
+            Proof::Link { .. } => {
+                let token =
+                    self.reader.object(actor.as_str()).await?.filter(|it| it.type_name == tokens::TYPE);
+                token.map(TokenRecord::from).filter(TokenRecord::is_local_admin).ok_or(InvalidToken)?;
+                principal(actor, Role::Admin, Layer::Admin, limits)
+            }
             Proof::Password => self.principal_of_user(self.user(actor).await?, limits, now).await?,
             Proof::Person(signed_on) => {
                 self.user(actor).await?;
@@ -188,7 +198,7 @@ impl Authenticator {
                 principal
             }
         };
-        principal.via.login_id = Some(login.id);
+        principal.via.login_id = Some(id);
         Ok(principal)
     }
 

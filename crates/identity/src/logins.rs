@@ -32,13 +32,18 @@ pub enum Proof {
     Person(SignedOn),
     /// The token of a CI job.
     Job(SignedOn),
+    /// A link to the console. The login has the permissions of the credential that made the link, and ends with it.
+    Link {
+        /// A person's login, which is not itself from a link; `None` for the data directory's token that is the holder.
+        from: Option<String>,
+    },
 }
 
 impl Proof {
     /// How long a login lasts: a working day for a person, and an hour for a job.
     fn lifetime_millis(&self) -> u64 {
         match self {
-            Self::Password | Self::Person(_) => 12 * HOUR_MILLIS,
+            Self::Password | Self::Person(_) | Self::Link { .. } => 12 * HOUR_MILLIS,
             Self::Job(_) => HOUR_MILLIS,
         }
     }
@@ -105,7 +110,11 @@ impl PendingLogin {
         if let Some(oldest) = held.items.first().filter(|_| held.total >= MOST_OF_HOLDER) {
             tx.delete(&oldest.id)?;
         }
-        let expires_at = now.plus(proof.lifetime_millis());
+        let mut expires_at = now.plus(proof.lifetime_millis());
+        if let Proof::Link { from: Some(origin) } = &proof {
+            let origin = tx.get(origin)?.and_then(LoginRecord::from_object);
+            expires_at = expires_at.min(origin.map_or(now, |origin| origin.expires_at));
+        }
         let record = LoginRecord { id, actor, proof, source, created_at: now, expires_at, key };
         tx.insert(NewObject {
             id: record.id.clone(),
@@ -132,6 +141,23 @@ impl Authenticator {
         now < login.expires_at
             && login.key == self.login_key_id()
             && (login.proof != Proof::Password || self.accepts_passwords())
+    }
+
+    /// The login whose proof counts for this one: the one that made its link, or else itself. `None` if either has ended.
+    ///
+    /// # Errors
+    /// Faults of the store.
+    pub async fn proving_login(
+        &self,
+        login: LoginRecord,
+        now: Timestamp,
+    ) -> Result<Option<LoginRecord>, IdentityError> {
+        if !self.is_current(&login, now) {
+            return Ok(None);
+        }
+        let Proof::Link { from: Some(origin) } = &login.proof else { return Ok(Some(login)) };
+        let origin = self.reader.object(origin).await?.and_then(LoginRecord::from_object);
+        Ok(origin.filter(|origin| self.is_current(origin, now)))
     }
 
     /// The record of a login's token. An attacker cannot compute the digest, so the lookup's timing tells nothing.

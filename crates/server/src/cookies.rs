@@ -93,6 +93,23 @@ pub(crate) async fn person(
     Ok(Some(principal))
 }
 
+/// Ends the login in a request's cookie, unless it has ended already.
+///
+/// # Errors
+/// The request comes from another origin.
+pub(crate) async fn end_login(
+    control: &Control,
+    site: &PublicUrl,
+    headers: &HeaderMap,
+) -> Result<(), ApiFailure> {
+    demand_own_origin(site, headers)?;
+    match person(control, site, &Method::POST, headers).await {
+        Ok(Some(person)) => Ok(control.logins().delete(&person, "current").await?),
+        Err(failure) if !failure.is_unauthorized() => Err(failure),
+        _ => Ok(()),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -45,6 +45,7 @@ pub(crate) fn login(login: control::LoginRecord, caller: &Principal) -> wire::Lo
         Proof::Password => "password",
         Proof::Person(_) => "identity_provider",
         Proof::Job(_) => "job",
+        Proof::Link { .. } => "link",
     };
     let mut entry = wire::LoginEntry::default();
     entry.current = caller.via.login_id.as_ref() == Some(&login.id);

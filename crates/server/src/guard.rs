@@ -4,7 +4,7 @@ use crate::failure::ApiFailure;
 use crate::query::Query;
 use crate::router::App;
 use crate::watch::Watch;
-use crate::{context, cookies};
+use crate::{context, cookies, site};
 use axum::extract::{FromRequestParts, MatchedPath, Request, State};
 use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
@@ -101,8 +101,9 @@ pub(crate) async fn bearer_or_cookie(
     method: &Method,
     headers: &HeaderMap,
 ) -> Result<Caller, ApiFailure> {
-    if let Some(party) = app.options.sign_on.as_ref().filter(|_| !headers.contains_key(AUTHORIZATION))
-        && let Some(person) = cookies::person(&app.control, party.public_url(), method, headers).await?
+    if !headers.contains_key(AUTHORIZATION)
+        && let Ok(site) = site::of(&app.options, headers)
+        && let Some(person) = cookies::person(&app.control, &site, method, headers).await?
     {
         return Ok(Caller(Principal { trace: context::traceparent(), ..person }));
     }

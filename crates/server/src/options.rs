@@ -1,9 +1,10 @@
 //! The bounds of the edge.
 
-use crate::{Extensions, RequestMonitor, Shutdown};
+use crate::{Extensions, Listening, RequestMonitor, Shutdown};
 use formwork_api::PluginSchema;
 use formwork_control::RelyingParty;
 use ipnet::IpNet;
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +16,9 @@ pub trait SchemaSource: std::fmt::Debug + Send + Sync + 'static {
     /// The files cannot be read, or are too large.
     fn read(&self, plugin: &str, digest: Option<&str>) -> std::io::Result<Option<PluginSchema>>;
 }
+
+/// Returns the content of a file of the web console, by its path below `/ui/`.
+pub type ConsoleFiles = fn(&str) -> Option<Cow<'static, [u8]>>;
 
 /// How the server behaves. Every bound exists so that no client can take the server from the
 /// others.
@@ -53,8 +57,12 @@ pub struct ServerOptions {
     /// The proxies that are believed who their clients are; from any other address, what it says of
     /// others counts for nothing.
     pub trusted_proxies: Vec<IpNet>,
-    /// The client of identity providers, with the public URL. Without one, there is no sign-on and no cookie counts.
+    /// The client of identity providers, with the public URL. Without one, there is no sign-on.
     pub sign_on: Option<Arc<RelyingParty>>,
+    /// The TCP address, which [`run`](crate::run) fills in. Without it or a public URL, no cookie counts.
+    pub listening: Option<Listening>,
+    /// The files of the web console. Without them, there is no `/ui/`.
+    pub console: Option<ConsoleFiles>,
     /// Ends event streams when the server stops.
     pub shutdown: Shutdown,
     /// The extensions, which serve more routes.
@@ -81,6 +89,8 @@ impl Default for ServerOptions {
             schemas: None,
             trusted_proxies: Vec::new(),
             sign_on: None,
+            listening: None,
+            console: None,
             shutdown: Shutdown::new(),
             extensions: Extensions::default(),
         }

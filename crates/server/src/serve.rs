@@ -2,7 +2,7 @@
 
 use crate::peer::Peer;
 use crate::protocol_errors::{Turn, Worded};
-use crate::{ServerOptions, Shutdown, Tls, router};
+use crate::{Listening, ServerOptions, Shutdown, Tls, router};
 use axum::Router;
 use formwork_control::Control;
 use futures_util::future::BoxFuture;
@@ -173,7 +173,10 @@ impl Listeners {
 /// is in flight finish within `grace`, and stops the use cases.
 pub async fn run(control: Arc<Control>, listeners: Listeners, options: ServerOptions, grace: Duration) {
     let shutdown = options.shutdown.clone();
-    let router = router(control.clone(), options);
+    let listening = listeners.tcp.first().and_then(|(listener, tls)| {
+        Some(Listening { address: listener.local_addr().ok()?, is_tls: tls.is_some() })
+    });
+    let router = router(control.clone(), ServerOptions { listening, ..options });
     let stopping = async {
         shutdown.triggered().await;
         // Together with the connections: they wait for operations, which this brings to rest.

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 /// crates further down. Every crate outside `pkl/` may also use those in [`VOCABULARY`].
 #[rustfmt::skip]
 const ALLOWED: &[(&str, &str)] = &[
-    ("cli", "client agent-runtime server api config plugin-test plugin-scaffold plugin-host forma formation absorb \
+    ("cli", "client console agent-runtime server api config plugin-test plugin-scaffold plugin-host forma formation absorb \
         platform engine store hcl-import module-install provider-install hcl diagnostics files http plugin-kubernetes \
         plugin-local plugin-postgres plugin-terraform plugin-conformance pkl-test pkl-external \
         pkl-project pkl-format pkl-core pkl-data pkl-parser"),
@@ -17,6 +17,7 @@ const ALLOWED: &[(&str, &str)] = &[
     ("agent-runtime", "server control identity platform store-core iam json-schema http"),
     ("server", "api control forma-model platform engine-core"),
     ("api", "http"),
+    ("console", ""),
     ("config", "diagnostics files libpq plugin"),
     ("plugin-test", "control formation engine store-core iam diagnostics plugin-conformance plugin"),
     ("plugin-scaffold", ""),

@@ -1,12 +1,13 @@
 //! Sending webhook deliveries.
 
 use super::lease::{Lease, after};
-use super::{limits, set, signature};
+use super::{limits, set, signature, slack};
 use crate::egress::Outbound;
-use crate::{Error, Record, Result, Runtime};
+use crate::{Error, Record, Result, Runtime, Tx};
 use formwork_http::{Method, Url};
 use formwork_model::Json;
 use formwork_platform::records::{self, iso};
+use formwork_platform::work::notifications::{PrivateBody, private_body};
 use formwork_platform::work::queue::{self, Kind};
 use formwork_secret::Redactor;
 use serde_json::json;
@@ -16,6 +17,8 @@ use std::time::Duration;
 const PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(2)];
 /// The variable with which tests replace each pause, in milliseconds.
 const TEST_PAUSE: &str = "FORMWORK_TEST_WEBHOOK_PAUSE_MS";
+/// The variable with the address for links to the console.
+const PUBLIC_URL: &str = "FORMWORK_PUBLIC_URL";
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// How many characters of a response are stored.
 const KEPT: usize = 2000;
@@ -25,7 +28,14 @@ const READ: usize = 64 << 10;
 /// Makes one attempt and stores its outcome. If the process dies in between, the attempt is made again.
 pub(super) async fn attempt(runtime: &Runtime, lease: &Lease, delivery: Record) -> Result<()> {
     let webhook = delivery.text("webhook_id").unwrap_or_default();
-    let webhook = runtime.get(&delivery.project, "webhook", webhook).await?;
+    let Some(webhook) = runtime.reader.object(webhook).await?.and_then(Record::of) else {
+        // It was deleted while the end of an operation was being stored, so this delivery did not go with it.
+        let discard = |tx: &mut Tx<'_>, delivery: Record| {
+            queue::remove(tx.raw, &delivery.id)?;
+            Ok(tx.raw.delete(&delivery.id).map(drop)?)
+        };
+        return lease.write(runtime, discard).await;
+    };
     let (status_code, body, may_pass_later) = match send(runtime, &webhook, &delivery).await {
         Ok((status, body)) => (Some(status), body, true),
         Err(error) => (None, error.to_string(), error.transient),
@@ -82,7 +92,17 @@ async fn send(runtime: &Runtime, webhook: &Record, delivery: &Record) -> Result<
         let parts = url.as_str().split(['/', '?', '&', '=', '@', ':', '#']).chain([url.as_str()]);
         secrets.add_json(&parts.collect::<Json>());
     }
-    let request = Outbound::new(Method::POST, url).json(delivery.get("payload"));
+    let (payload, is_private) = match private_body(webhook, delivery) {
+        PrivateBody::None => (delivery.get("payload"), false),
+        PrivateBody::Is(body) => (body, true),
+        PrivateBody::Withheld => {
+            let message = "Someone else has changed the webhook since this event, so nothing was sent";
+            return Err(Error::wire(formwork_model::WireCode::Forbidden, message));
+        }
+    };
+    let message = (properties.expose()["format"] == "slack")
+        .then(|| slack::message(payload, is_private, runtime.variable(PUBLIC_URL).as_deref()));
+    let request = Outbound::new(Method::POST, url).json(message.as_ref().unwrap_or(payload));
     let body = request.body.clone();
     let request = request
         .header("X-Soat-Event", delivery.text("event_type").unwrap_or_default())?
@@ -93,6 +113,10 @@ async fn send(runtime: &Runtime, webhook: &Record, delivery: &Record) -> Result<
     // A redirect would drop the body or the signature, and its 200 would hide that the event was lost.
     let request = Outbound { timeout: TIMEOUT, follows_redirects: false, ..request };
     let mut answer = runtime.egress.open(request).await.map_err(|error| error.redacted(&secrets))?;
+    if is_private {
+        // The response may quote the body, which those who read deliveries must not see.
+        return Ok((answer.status.as_u16(), String::new()));
+    }
     let mut read = Vec::new();
     // The status decides; a body that breaks off changes nothing.
     while read.len() < READ

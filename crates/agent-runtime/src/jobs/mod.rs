@@ -11,6 +11,7 @@ mod paused;
 mod releases;
 mod runs;
 mod signature;
+mod slack;
 mod triggers;
 mod worker;
 

@@ -134,7 +134,7 @@ pub async fn send_due_deliveries(runtime: &Runtime) {
     /// More than one command causes, and few enough for it to exit soon.
     const MOST: usize = 256;
     // Nobody else waits for the notification in such a process, so it is still there.
-    if runtime.wake.notified().now_or_never().is_none() {
+    if runtime.wake.notified().now_or_never().is_none() && !runtime.control.notifier().has_queued() {
         return;
     }
     let Ok(entries) = queue::earliest(&*runtime.reader, Kind::Delivery, MOST).await else { return };

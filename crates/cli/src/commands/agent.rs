@@ -53,28 +53,12 @@ async fn start(mut settings: Settings, arguments: &AgentStart) -> Result<Exit, C
     settings.tls_key = arguments.tls_key.clone().or(settings.tls_key);
     let listen = listener(&settings, arguments)?;
     let mut stop = StopRequest::listen();
-    let mut has_announced_wait = false;
-    // A command with an embedded server may hold the data directory. Wait for it to finish.
-    let host = loop {
-        if let Some(host) = Host::resident(&context(), &settings, listen.clone()).await? {
-            break host;
+    let host = match occupy(&settings, listen.as_ref(), &mut stop).await? {
+        Started::Here(host) => host,
+        Started::Already(pid) => {
+            return Err(CommandError::Agent(format!("the agent is already running (pid {pid})")));
         }
-        match holder(&settings)? {
-            Some(holder) if holder.resident => {
-                return Err(CommandError::Agent(format!(
-                    "the agent is already running (pid {})",
-                    holder.pid
-                )));
-            }
-            Some(holder) if !has_announced_wait => {
-                has_announced_wait = true;
-                say(format_args!("agent: waiting for a command (pid {}) to end", holder.pid));
-            }
-            _ => tokio::select! {
-                () = tokio::time::sleep(POLL_INTERVAL) => {}
-                () = stop.wait() => return Ok(Exit::Interrupted),
-            },
-        }
+        Started::Interrupted => return Ok(Exit::Interrupted),
     };
     say(format_args!("agent: listening on {}", settings.data_dir.agent_socket().display()));
     if let Some(url) = host.url() {
@@ -87,6 +71,39 @@ async fn start(mut settings: Settings, arguments: &AgentStart) -> Result<Exit, C
     host.serve_until(&settings, Box::pin(stop.wait())).await;
     say(format_args!("agent: stopped"));
     Ok(Exit::Done)
+}
+
+/// The outcome of trying to become the agent.
+pub(super) enum Started {
+    Here(Box<Host>),
+    /// The process with this id is the agent.
+    Already(u32),
+    Interrupted,
+}
+
+/// Makes this process the agent. If a command with an embedded server holds the data directory, it waits for that to end.
+pub(super) async fn occupy(
+    settings: &Settings,
+    listen: Option<&(SocketAddr, Option<Tls>)>,
+    stop: &mut StopRequest,
+) -> Result<Started, CommandError> {
+    let mut has_announced_wait = false;
+    loop {
+        if let Some(host) = Host::resident(&context(), settings, listen.cloned()).await? {
+            return Ok(Started::Here(Box::new(host)));
+        }
+        match holder(settings)? {
+            Some(holder) if holder.resident => return Ok(Started::Already(holder.pid)),
+            Some(holder) if !has_announced_wait => {
+                has_announced_wait = true;
+                say(format_args!("agent: waiting for a command (pid {}) to end", holder.pid));
+            }
+            _ => tokio::select! {
+                () = tokio::time::sleep(POLL_INTERVAL) => {}
+                () = stop.wait() => return Ok(Started::Interrupted),
+            },
+        }
+    }
 }
 
 fn holder(settings: &Settings) -> Result<Option<Holder>, CommandError> {

@@ -77,6 +77,17 @@ impl Logins {
         self.issue(source, detail, move |_, _| Ok((rule, Proof::Job(signed_on)))).await
     }
 
+    /// Issues a login to the browser that has opened a link. `from` is the login that made the link, if one did.
+    pub(crate) async fn sign_in_by_link(
+        &self,
+        actor: ActorId,
+        from: Option<String>,
+        source: &str,
+    ) -> Result<IssuedLogin, ControlError> {
+        let detail = serde_json::json!({ "by": "a link to the console", "login_id": from });
+        self.issue(source, detail, move |_, _| Ok((actor, Proof::Link { from }))).await
+    }
+
     /// Stores and audits a login in one transaction with `holder`, which says whose it is.
     async fn issue(
         &self,
@@ -122,7 +133,9 @@ impl Logins {
                 let page = self.reader.objects(&logins::query(holder, BATCH, start)).await?.items;
                 let is_last = page.len() < BATCH;
                 for login in page.into_iter().filter_map(LoginRecord::from_object) {
-                    if self.authenticator.is_current(&login, now) && (sees_all || is_own(p, &login)) {
+                    if (sees_all || is_own(p, &login))
+                        && self.authenticator.proving_login(login.clone(), now).await?.is_some()
+                    {
                         if found.total >= offset && found.items.len() < limit {
                             found.items.push(login);
                         }
@@ -193,6 +206,7 @@ impl Logins {
             let actor = self.reader.object(p.actor.as_str()).await?;
             let credential = match actor.as_ref().map(|actor| actor.type_name.as_str()) {
                 _ if p.via.is_job => "job",
+                _ if p.via.login_id.is_some() => "login",
                 Some(formwork_platform::ApiKeyRecord::TYPE) => "api_key",
                 Some(formwork_identity::tokens::TYPE) => "token",
                 _ => "login",

@@ -8,6 +8,7 @@ pub(crate) mod authorise;
 pub(crate) mod host;
 pub(crate) mod host_config;
 mod logins;
+pub(crate) mod notifier;
 pub(crate) mod operations;
 pub(crate) mod projects;
 mod service_accounts;

@@ -3,7 +3,9 @@
 mod discovery;
 mod health;
 mod job_leases;
+mod known_drift;
 mod local_files;
+mod new_drift;
 mod policy_schedule;
 mod reap;
 mod restored;
@@ -18,6 +20,7 @@ pub use discovery::{Discovery, DiscoveryReport, DiscoveryTimers, FoundResource};
 pub(crate) use health::HealthMonitor;
 pub use health::{HealthState, TargetHealth};
 pub use job_leases::JobLeases;
+pub(crate) use known_drift::KnownDrift;
 pub use policy_schedule::PolicyTimers;
 pub use reap::{ReapReport, Reaper};
 pub use restored::{PausedWork, RestoredWork, Verdict, pause_restored};

@@ -1,10 +1,10 @@
 //! Sync: reads the objects of all stacks in chunks and records what it sees, so that drift is known before the
 //! next plan. It starts no operation and affects no plan.
 
-use super::HealthMonitor;
 use super::sync_report::{SkipScope, Synchronized};
 use super::sync_schedule::{Cadence, Candidate, SyncTimers};
 use super::watched_stacks::{StackRef, WatchedStacks};
+use super::{HealthMonitor, new_drift};
 use crate::access::actors::system_principal;
 use crate::access::stacks::{PLAN, stack_request};
 use crate::access::{Authoriser, ProjectRecords};
@@ -15,7 +15,7 @@ use crate::forma::reaped::ReapedTargets;
 use crate::query::{Query, RESOURCES, SearchableRow};
 use crate::services::Services;
 use crate::tally::Tally;
-use crate::{ControlError, DriftChecks, DriftFound, Principal, access};
+use crate::{ControlError, DriftChecks, DriftFound, Notifier, Principal, access};
 use formwork_engine::{Clock, Reachability, Registry, Share};
 use formwork_forma_model::is_forma_stack;
 use formwork_model::{Observation, ProjectId, Row, RowId, StackId, TARGET_TYPE, TargetName, target_stack};
@@ -94,6 +94,7 @@ pub struct Syncer {
     registry: Arc<Registry>,
     clock: Arc<dyn Clock>,
     tally: Arc<Tally>,
+    notifier: Arc<Notifier>,
 }
 
 impl Syncer {
@@ -119,6 +120,7 @@ impl Syncer {
             registry: services.registry.clone(),
             clock: services.clock.clone(),
             tally: services.tally.clone(),
+            notifier: services.notifier.clone(),
         }
     }
 
@@ -309,6 +311,9 @@ impl Syncer {
         while let Some(one) = looks.next().await {
             report.add(one?);
         }
+        let seen = std::mem::take(&mut report.seen);
+        new_drift::record((&*self.store, &self.notifier), (sync.project, stack), seen, self.clock.now())
+            .await?;
         Ok(report)
     }
 

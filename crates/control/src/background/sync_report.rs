@@ -1,11 +1,12 @@
 //! The result of a sync: which objects were read, which have drifted, and why the others were not read.
 
+use super::known_drift::Seen;
 use super::watched_stacks::StackRef;
 use crate::{DriftFound, ResourceDrift};
 use formwork_engine::Reachability;
-use formwork_model::{Row, RowId, TargetName};
+use formwork_model::{Generation, Row, RowId, TargetName};
 use formwork_rules::Law;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of drifted objects that a report lists.
 const MAX_LISTED: usize = 1_000;
@@ -33,6 +34,8 @@ pub struct Synchronized {
     pub unseen: Vec<SkippedObjects>,
     /// The rows that were tried, each with whether its read succeeded.
     pub(super) looked: Vec<(RowId, bool)>,
+    /// The objects of the current stack that were read, each with the generation of its row.
+    pub(super) seen: BTreeMap<RowId, (Generation, Seen)>,
     /// The reachability of the project's targets, according to those reads.
     pub(super) reached: BTreeSet<(TargetName, Reachability)>,
 }
@@ -96,6 +99,7 @@ impl Synchronized {
             self.unseen(place, resources, &reason);
         }
         self.looked.extend(other.looked);
+        self.seen.extend(other.seen);
         self.reached.extend(other.reached);
     }
 
@@ -116,6 +120,12 @@ impl Synchronized {
     pub(super) fn count(&mut self, stack: &StackRef, row: &Row, drift: Option<ResourceDrift>) {
         self.checked += 1;
         self.looked.push((row.id.clone(), true));
+        let seen = match drift.as_ref().map(|it| &it.found) {
+            None => Seen::AsApplied,
+            Some(DriftFound::Gone) => Seen::Gone,
+            Some(_) => Seen::Changed,
+        };
+        self.seen.insert(row.id.clone(), (row.generation, seen));
         let Some(drift) = drift else {
             self.as_left += 1;
             return;

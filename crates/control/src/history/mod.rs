@@ -1,9 +1,11 @@
 //! The history: operations with their circumstances and their plans, and the origin of each property.
 
+mod announce;
 mod blame;
 mod filter;
 mod unindexed;
 
+pub(crate) use announce::announce_end;
 pub use blame::{Blame, BlameQuery, BlamedProperty, PropertySource};
 pub use filter::HistoryFilter;
 

@@ -81,6 +81,11 @@ fn command(kind: OperationKind) -> &'static str {
     }
 }
 
+/// The command of an operation with these first events: `apply`, `destroy` or a state edit.
+pub(crate) fn command_name(record: &OperationRecord, events: &[Event]) -> &'static str {
+    state_edit(events).unwrap_or(command(record.kind))
+}
+
 /// The state edit that an operation's first event names.
 fn state_edit(events: &[Event]) -> Option<&'static str> {
     let note = events.first()?.note.as_deref()?;

@@ -6,7 +6,7 @@ pub use commands::{
     CancelSelector, CommandList, CommandQuery, CommandState, CommandView, ResourceUpdate, UpdateState,
 };
 
-pub(crate) use commands::passes;
+pub(crate) use commands::{command_name, passes};
 
 use crate::access::Authoriser;
 use crate::access::operations::{Intent, access_requests, follows, stacks_of};

@@ -18,10 +18,11 @@ use crate::deploy::approval::{Decision, Participant, Requirements, ReviewRecord,
 use crate::forma::{Formae, State};
 use crate::formation::{FormationRecords, Formations};
 use crate::services::Services;
+use crate::writes::write_all;
 use crate::{ClientReport, ControlError, Principal, access};
 use formwork_engine::Clock;
 use formwork_model::{InstanceKey, Json, OperationId, PlanHash, ProjectId, Timestamp};
-use formwork_store_core::{AuditRecord, DomainError, DomainTx, HistoryKey, ObjectWrite, Page, Reader, Store};
+use formwork_store_core::{AuditRecord, DomainTx, HistoryKey, ObjectWrite, Page, Reader, Store};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -74,6 +75,7 @@ pub struct Reviews {
     deployer: Arc<Deployer>,
     store: Arc<dyn Store>,
     reader: Arc<dyn Reader>,
+    notifier: Arc<crate::Notifier>,
     key: InstanceKey,
     clock: Arc<dyn Clock>,
 }
@@ -95,6 +97,7 @@ impl Reviews {
             deployer: deployer.clone(),
             store: services.store.clone(),
             reader: services.reader.clone(),
+            notifier: services.notifier.clone(),
             key: services.key.clone(),
             clock: services.clock.clone(),
         }
@@ -198,14 +201,6 @@ impl Reviews {
         self.store.domain(None, None, job).await?;
         Ok(())
     }
-}
-
-fn write_all(tx: &mut dyn DomainTx, writes: Vec<ObjectWrite>) -> Result<(), DomainError> {
-    writes.into_iter().try_for_each(|write| match write {
-        ObjectWrite::Insert(object) => tx.insert(object).map(drop),
-        ObjectWrite::Update(change) => tx.update(change).map(drop),
-        ObjectWrite::Delete { id } => tx.delete(&id).map(drop),
-    })
 }
 
 /// Whether a principal may see a review: it may plan, apply or approve each stack that the plan shows.

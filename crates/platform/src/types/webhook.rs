@@ -57,6 +57,10 @@ impl PlatformType for Webhook {
                         .required()
                         .shaped(super::texts()),
                 ),
+                (
+                    "format",
+                    text("The form of the body; `json` if not set.").one_of(&["json", "slack"]).nullable(),
+                ),
             ],
             // Nothing of it is fixed, so the rule never applies.
             on_immutable: ImmutableRule::Replace,
@@ -85,6 +89,7 @@ impl PlatformType for Webhook {
 
     fn accompany(&self, _tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
         work::mark_new(scene);
+        work::notifications::note_subscriber(scene);
         Ok(())
     }
 

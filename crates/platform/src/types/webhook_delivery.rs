@@ -63,11 +63,7 @@ impl PlatformType for WebhookDelivery {
 
     /// Queues the same payload as a new delivery.
     fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
-        let properties = &act.object.doc["properties"];
-        let (Some(project), Some(webhook)) = (&act.object.project, properties["webhook_id"].as_str()) else {
-            return Err(DomainError::NotFound { id: act.object.id.clone() });
-        };
-        representation(act.entry, &work::new_delivery(tx, project, webhook, &properties["payload"])?)
+        representation(act.entry, &work::redeliver(tx, &act.object)?)
     }
 
     fn depart(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {

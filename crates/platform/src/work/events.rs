@@ -2,11 +2,12 @@
 
 use super::{
     is_paused,
+    notifications::{BODY, SUBSCRIBER},
     queue::{self, Kind},
 };
 use crate::{credentials::policy_document, document::Document, ids::new_id, view::iso};
 use formwork_iam::{Context, Layer, Policy, PolicyDocument, Srn, Subject, decide};
-use formwork_model::{InstanceKey, Json, ProjectId};
+use formwork_model::{InstanceKey, Json, ProjectId, Timestamp};
 use formwork_rules::Wildcards;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject, StoredObject};
 use serde_json::{Map, json};
@@ -45,15 +46,8 @@ pub fn emit(tx: &mut dyn DomainTx, key: &InstanceKey, event: &Event<'_>) -> Resu
         let page = tx.list(&query)?;
         for webhook in &page.items {
             if subscribes(tx, key, webhook, event)? {
-                let payload = json!({
-                    "event": event.name,
-                    "project_id": event.project,
-                    "resource_type": event.resource_type,
-                    "resource_id": event.resource_id,
-                    "data": event.data,
-                    "timestamp": iso(tx.now()?),
-                });
-                new_delivery(tx, event.project, &webhook.id, &payload)?;
+                let now = tx.now()?;
+                enqueue(tx, delivery(event.project, &webhook.id, &payload(event, now), now))?;
                 written += 1;
             }
         }
@@ -70,19 +64,39 @@ fn subscribes(
     webhook: &StoredObject,
     event: &Event<'_>,
 ) -> Result<bool, DomainError> {
+    let Some(listener) = listens(key, webhook, event.name, "")? else { return Ok(false) };
+    let Some(id) = listener.policy_id else { return Ok(true) };
+    Ok(is_allowed(&id, tx.get(&id)?.as_ref(), event))
+}
+
+/// A webhook that asks for an event, unless its policy filters that out.
+pub(super) struct Listener {
+    pub(super) policy_id: Option<String>,
+}
+
+/// Whether a webhook is active and asks for an event, with a pattern that begins with `start`.
+pub(super) fn listens(
+    key: &InstanceKey,
+    webhook: &StoredObject,
+    name: &str,
+    start: &str,
+) -> Result<Option<Listener>, DomainError> {
     let opened = Document::of(webhook)?.open(key, &webhook.id);
     let properties = opened.properties.expose();
     let mut patterns = properties["events"].as_array().into_iter().flatten().filter_map(Json::as_str);
-    if is_paused(webhook) || properties["active"] == false || !patterns.any(|it| matches(it, event.name)) {
-        return Ok(false);
-    }
-    let Some(id) = properties["policy_id"].as_str() else { return Ok(true) };
-    // A policy that is gone or unreadable lets nothing through.
-    let document = tx.get(id)?.as_ref().and_then(policy_document);
+    let is_asked_for = patterns.any(|it| it.starts_with(start) && matches(it, name));
+    let is_active = !is_paused(webhook) && properties["active"] != false;
+    let policy_id = properties["policy_id"].as_str().map(str::to_owned);
+    Ok((is_active && is_asked_for).then_some(Listener { policy_id }))
+}
+
+/// Whether a webhook's policy lets an event through. One that is gone or unreadable lets nothing through.
+pub(super) fn is_allowed(id: &str, policy: Option<&StoredObject>, event: &Event<'_>) -> bool {
+    let document = policy.and_then(policy_document);
     let document = document.and_then(|document| PolicyDocument::parse(&document).ok()).map(Arc::new);
     let subject = Subject::new(Layer::Policies(vec![Policy { id: id.to_owned(), document }]));
     let srn = Srn::new(event.project, event.resource_type, event.resource_id);
-    Ok(decide(&subject, event.name, &srn, &Context::new()).allowed)
+    decide(&subject, event.name, &srn, &Context::new()).allowed
 }
 
 /// Whether a pattern (`*`, `prefix.*` or a name) covers an event's name.
@@ -90,29 +104,54 @@ fn matches(pattern: &str, name: &str) -> bool {
     Wildcards::TrailingStar.matches(pattern, name)
 }
 
-/// Writes and queues one delivery.
-pub(crate) fn new_delivery(
-    tx: &mut dyn DomainTx,
-    project: &ProjectId,
-    webhook: &str,
-    payload: &Json,
-) -> Result<StoredObject, DomainError> {
-    let now = tx.now()?;
+/// The body of an event's deliveries.
+pub(super) fn payload(event: &Event<'_>, now: Timestamp) -> Json {
+    json!({
+        "event": event.name,
+        "project_id": event.project,
+        "resource_type": event.resource_type,
+        "resource_id": event.resource_id,
+        "data": event.data,
+        "timestamp": iso(now),
+    })
+}
+
+/// A new delivery.
+pub(super) fn delivery(project: &ProjectId, webhook: &str, payload: &Json, now: Timestamp) -> NewObject {
     let mut system = Map::new();
     system.insert("status".to_owned(), json!("pending"));
     system.insert("attempts".to_owned(), json!(0));
     system.insert("next_attempt_at".to_owned(), json!(iso(now)));
     let properties = json!({ "webhook_id": webhook, "event_type": payload["event"], "payload": payload });
-    let delivery = tx.insert(NewObject {
+    NewObject {
         id: new_id("wh_deliv"),
         type_name: "webhook_delivery".to_owned(),
         project: Some(project.clone()),
         doc: Document { properties, sealed: Vec::new(), system }.to_json(),
         keys: Vec::new(),
         links: vec![Link { field: "webhook_id".to_owned(), to: webhook.to_owned() }],
-    })?;
-    queue::put(tx, Kind::Delivery, &delivery.id, now)?;
+    }
+}
+
+fn enqueue(tx: &mut dyn DomainTx, delivery: NewObject) -> Result<StoredObject, DomainError> {
+    let delivery = tx.insert(delivery)?;
+    queue::push(tx, Kind::Delivery, &delivery.id)?;
     Ok(delivery)
+}
+
+/// Writes and queues a new delivery with the body of an earlier one.
+pub(crate) fn redeliver(tx: &mut dyn DomainTx, earlier: &StoredObject) -> Result<StoredObject, DomainError> {
+    let properties = &earlier.doc["properties"];
+    let (Some(project), Some(webhook)) = (&earlier.project, properties["webhook_id"].as_str()) else {
+        return Err(DomainError::NotFound { id: earlier.id.clone() });
+    };
+    let mut again = delivery(project, webhook, &properties["payload"], tx.now()?);
+    for name in [SUBSCRIBER, BODY] {
+        if let Some(value) = earlier.doc["system"].get(name) {
+            again.doc["system"][name] = value.clone();
+        }
+    }
+    enqueue(tx, again)
 }
 
 #[cfg(test)]

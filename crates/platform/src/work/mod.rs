@@ -2,12 +2,13 @@
 //! receive. Everything here runs inside the caller's transaction, so a record and its queue entry are written together.
 
 mod events;
+pub mod notifications;
 pub mod queue;
 pub mod restored;
 
 pub use crate::types::NewFiring;
 pub use crate::versions::{find_version, restore_version};
-pub(crate) use events::new_delivery;
+pub(crate) use events::redeliver;
 pub use events::{Event, emit};
 
 use crate::{cron::Cron, document::Document, rewrite::rewrite, scene::Scene, view::iso};

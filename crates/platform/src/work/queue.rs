@@ -102,18 +102,22 @@ pub async fn read(reader: &dyn Reader, record: &str) -> Result<Option<Entry>, St
 /// Writes an entry in place of the one that its record has.
 pub fn write(tx: &mut dyn DomainTx, entry: &Entry) -> Result<(), DomainError> {
     remove(tx, &entry.record)?;
+    tx.insert(object_of(entry)).map(drop)
+}
+
+/// The object that stores an entry.
+pub(super) fn object_of(entry: &Entry) -> NewObject {
     let lane = if entry.paused { PAUSED } else { entry.kind.lane() };
     let lanes = [lane.to_owned()].into_iter().chain(entry.counts_in.as_ref().map(running_in));
     let doc: Json = json!(entry);
-    let object = NewObject {
+    NewObject {
         id: id_of(entry.due, &entry.record),
         type_name: TYPE.to_owned(),
         project: None,
         doc,
         keys: vec![key_of(&entry.record)],
         links: lanes.map(|to| Link { field: "queue".to_owned(), to }).collect(),
-    };
-    tx.insert(object).map(drop)
+    }
 }
 
 /// Makes a record due at a time. Any claim on it ends.

@@ -166,7 +166,7 @@ async fn triggers_and_webhooks_read_back() {
     let view = with_nulls(&declared, &["description", "action", "cron", "policy_id"]);
     assert!(round_trip(&world, "trigger", declared, view).await.starts_with("trg_"));
     let declared = json!({ "name": "w", "url": "http://x.test/hook", "events": ["*"] });
-    let view = with_nulls(&declared, &["description"]);
+    let view = with_nulls(&declared, &["description", "format"]);
     assert!(round_trip(&world, "webhook", declared, view).await.starts_with("wh_"));
 }
 

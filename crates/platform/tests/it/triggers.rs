@@ -257,6 +257,7 @@ async fn what_only_rest_may_set_stays_when_a_formation_updates() {
     let document = formwork_formation::document_from_json("t", &template);
     let found = formwork_formation::check(document, &*Platform::catalog()).found;
     let messages: Vec<_> = found.errors().map(|error| error.message.clone()).collect();
-    let expected = "Unknown webhook field 'active'. Allowed: name, description, url, events".to_owned();
+    let expected =
+        "Unknown webhook field 'active'. Allowed: name, description, url, events, format".to_owned();
     assert!(messages.contains(&expected), "{messages:?}");
 }

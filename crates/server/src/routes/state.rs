@@ -109,18 +109,19 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
         Some(id) => app.control.inventory().formation_state(&principal, &id.into(), address).await?,
         None => app.control.state().entries(&principal, project.as_ref(), address).await?,
     };
-    let view = |entry: control::StateEntry| {
-        let mut view = wire::StateEntry::default();
-        (view.address, view.stack, view.label, view.target) =
-            (entry.address, entry.stack, entry.label, entry.target);
-        view.type_name = entry.type_name.to_string();
-        view.id = entry.native_id.map(|id| id.to_string());
-        view.status = as_text(&serde_json::json!(entry.status));
-        view.deletion_policy = as_text(&serde_json::json!(entry.deletion_policy));
-        (view.properties, view.attributes) = (entry.properties, entry.attributes);
-        view
-    };
-    json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
+    json(StatusCode::OK, &found.into_iter().map(entry).collect::<Vec<_>>())
+}
+
+pub(super) fn entry(entry: control::StateEntry) -> wire::StateEntry {
+    let mut view = wire::StateEntry::default();
+    (view.address, view.stack, view.label, view.target) =
+        (entry.address, entry.stack, entry.label, entry.target);
+    view.type_name = entry.type_name.to_string();
+    view.id = entry.native_id.map(|id| id.to_string());
+    view.status = as_text(&serde_json::json!(entry.status));
+    view.deletion_policy = as_text(&serde_json::json!(entry.deletion_policy));
+    (view.properties, view.attributes) = (entry.properties, entry.attributes);
+    view
 }
 
 async fn remove(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {

@@ -16,7 +16,15 @@ fn concrete(endpoint: &EndpointInfo) -> String {
 
 fn has_body(endpoint: &EndpointInfo) -> bool {
     // Some say all in their query and their path.
-    let without = ["/purge-", "/check-ttl", "/reap", "/stacks/{stack}/reconcile", "/auth/device"];
+    let without = [
+        "/purge-",
+        "/check-ttl",
+        "/reap",
+        "/stacks/{stack}/reconcile",
+        "/auth/device",
+        "/console/links",
+        "/console/logout",
+    ];
     matches!(endpoint.method.as_str(), "POST" | "PUT" | "PATCH")
         && !without.iter().any(|part| endpoint.path.contains(part))
 }
@@ -133,6 +141,7 @@ async fn every_collection_names_unknown_and_missing_fields() {
             "/commands/cancel",
             "/admin/discover",
             "/admin/synchronize",
+            "/reviews",
         ];
         if free.iter().any(|path| endpoint.path.ends_with(path)) {
             // These need nothing, or what depends on what else they have: their own rules say it.

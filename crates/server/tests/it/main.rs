@@ -4,6 +4,7 @@
 mod access;
 mod beyond_crud;
 mod commands;
+mod console;
 mod credentials;
 mod drift;
 mod errors;

@@ -16,7 +16,7 @@ pub(super) fn of_stack(turn: &mut Turn<'_>) -> Result<(), Error> {
         if side == Production && turn.may_name_database() { &["shop", "database"] } else { &["shop"] };
     let stack = estate.label(turn.one_of(names));
     let query = format!("stack:{stack}");
-    let call = match turn.dice.between(0, 7) {
+    let call = match turn.dice.between(0, 8) {
         0 => Call::to("getStackDrift").of(&stack),
         1 => Call::to("getStackChanges").of(&stack),
         2 => Call::to("listState").with("address", &format!("{}/conf", estate.label("shop"))),
@@ -28,6 +28,7 @@ pub(super) fn of_stack(turn: &mut Turn<'_>) -> Result<(), Error> {
         4 => Call::to("extractForma")
             .with("query", &query)
             .with("output_schema", turn.one_of(&["json", "formation"])),
+        5 => Call::to("getStackGraph").of(&estate.label("shop")).with("around", "conf"),
         _ => Call::to(turn.one_of(&["getCommandStatus", "getOperation", "listOperationEvents"]))
             .of(&estate.operation),
     };
@@ -51,6 +52,8 @@ pub(super) fn list(turn: &mut Turn<'_>) -> Result<(), Error> {
         "listStackOutputs",
         "listCommands",
         "listFormations",
+        "getOverview",
+        "searchResources",
     ];
     let mut lists = Vec::from(of_stacks.map(|route| (route, Own)));
     lists.extend([("listTargets", Production), ("getStats", Production)]);

@@ -2,6 +2,7 @@
 
 mod durability;
 mod evals;
+mod notifications;
 mod orchestrations;
 mod restored;
 mod triggers;

@@ -4,6 +4,7 @@ mod agent;
 mod backup;
 mod chat;
 mod configure;
+mod console;
 mod contention;
 mod credentials;
 mod crud;

@@ -5,6 +5,7 @@
 mod browser;
 mod device;
 mod jobs;
+mod links;
 mod providers;
 mod rules;
 mod unfinished;
@@ -12,6 +13,7 @@ mod unfinished;
 pub use browser::{Callback, Destination, Finished, Start};
 pub use device::{DeviceCodes, DeviceRequest};
 pub use formwork_identity::sign_on::{Audience, Conditions, PROVIDER, Provider, RULE, Rule};
+pub use links::LINK_SECONDS;
 pub use providers::{IdentityProviders, NewProvider, ProviderChange};
 pub use rules::{NewRule, RuleChange, SignOnRules};
 

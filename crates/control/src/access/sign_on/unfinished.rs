@@ -3,12 +3,12 @@
 //! Anyone can begin one, so they expire and are limited in number. A record holds only digests of the secrets that lead
 //! to it.
 
-use super::{Destination, all, put};
+use super::{Destination, LINK_SECONDS, all, put};
 use crate::services::Services;
 use crate::{ControlError, ids};
 use formwork_engine::Clock;
 use formwork_identity::Person;
-use formwork_model::{InstanceKey, Json, Timestamp, WireCode};
+use formwork_model::{ActorId, InstanceKey, Json, Timestamp, WireCode};
 use formwork_secret::hex;
 use formwork_store_core::{
     DomainError, DomainTx, Link, ListQuery, NewObject, Reader, Store, StoredObject, UniqueKey,
@@ -40,6 +40,8 @@ pub(super) enum Stage {
     Confirmed(Person),
     /// A person has declined the CLI's code.
     Declined,
+    /// A link waits for a browser. `from` is the login that made it; `None` for a data directory's token.
+    Link { actor: ActorId, from: Option<String> },
 }
 
 /// A stored sign-in.
@@ -108,7 +110,8 @@ impl Unfinished {
         source: &str,
     ) -> Result<(), ControlError> {
         let now = self.clock.now();
-        let expires_at = now.plus(LIFETIME_SECONDS * 1_000);
+        let seconds = if matches!(stage, Stage::Link { .. }) { LINK_SECONDS } else { LIFETIME_SECONDS };
+        let expires_at = now.plus(seconds * 1_000);
         let record =
             Record { id: ids::mint(TYPE), stage, source: source.to_owned(), expires_at, keys, version: None };
         let job = Box::new(move |tx: &mut dyn DomainTx| {

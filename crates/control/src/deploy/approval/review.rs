@@ -98,6 +98,7 @@ impl ReviewDoc {
     }
 }
 
+#[derive(Clone)]
 pub(crate) struct ReviewRecord {
     pub(crate) id: String,
     pub(crate) project: ProjectId,

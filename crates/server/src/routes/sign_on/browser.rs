@@ -9,10 +9,12 @@ use crate::peer::Source;
 use crate::query::Query;
 use crate::router::App;
 use crate::routes::Answer;
+use crate::routes::console::files::CONSOLE;
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, Method, StatusCode};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
+use formwork_api::Client;
 use formwork_control::sign_on::{Callback, Destination, Finished, Start};
 use formwork_control::{PublicUrl, RelyingParty};
 use formwork_model::WireCode;
@@ -22,8 +24,6 @@ pub(super) const START: &str = "/auth/start";
 pub(super) const ACTIVATE: &str = "/auth/activate";
 pub(super) const SIGN_OUT: &str = "/auth/sign-out";
 const SIGNED_IN: &str = "/auth/signed-in";
-/// The start of every path of the console.
-const CONSOLE: &str = "/ui/";
 const MOST_PATH_BYTES: usize = 2_048;
 
 pub(super) fn endpoints() -> Vec<Endpoint> {
@@ -35,6 +35,15 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
         Endpoint::page(Method::GET, ACTIVATE, get(ask_for_code)),
         Endpoint::page(Method::POST, ACTIVATE, post(activate)),
     ]
+}
+
+/// The page that begins a sign-in at a provider, which returns to a path of the console.
+pub(crate) fn start_url(site: &PublicUrl, provider: &str, return_to: &str) -> String {
+    site.join(&format!(
+        "{START}?provider={}&return_to={}",
+        Client::segment(provider),
+        Client::segment(return_to)
+    ))
 }
 
 /// Shows a failure as a page, with a link to the path at which to try again.
@@ -135,12 +144,7 @@ async fn signed_in(State(app): State<App>, headers: HeaderMap) -> Response {
 async fn sign_out(State(app): State<App>, headers: HeaderMap) -> Response {
     let answer: Answer = async {
         let site = party(&app)?.public_url();
-        cookies::demand_own_origin(site, &headers)?;
-        match cookies::person(&app.control, site, &Method::POST, &headers).await {
-            Ok(Some(person)) => app.control.logins().delete(&person, "current").await?,
-            Err(failure) if failure.status() != StatusCode::UNAUTHORIZED => return Err(failure),
-            _ => {}
-        }
+        cookies::end_login(&app.control, site, &headers).await?;
         Ok(LOGIN.set(site, None, redirect(site, SIGNED_IN)))
     }
     .await;

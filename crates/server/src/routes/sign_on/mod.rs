@@ -5,6 +5,8 @@ mod browser;
 mod oauth;
 mod pages;
 
+pub(super) use browser::start_url;
+
 use crate::body;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;

@@ -109,6 +109,7 @@ async fn a_job_cannot_create_credentials_even_as_an_admin() {
     for (path, body) in [
         ("/tokens", json!({ "name": "t" })),
         ("/api-keys", json!({ "name": "k" })),
+        ("/console/links", json!({})),
         ("/sign-on-rules", rule("more")),
         ("/identity-providers", json!({ "name": "more", "issuer": "https://id.example" })),
     ] {

@@ -10,6 +10,19 @@ use formwork_model::{Json, Secret};
 use serde_json::json;
 
 #[tokio::test]
+async fn the_console_offers_a_sign_on_that_returns_to_it() {
+    let Some(mut company) = Company::new().await else { return };
+    company.admit_developers().await;
+    company.set("person", json!({ "email": "ada@example.com", "groups": ["dev"] }));
+    let mut browser = company.browser();
+    let providers = browser.open("/api/v1/console/options").await.body["providers"].take();
+    assert_eq!(providers.as_array().map(Vec::len), Some(1), "none for CI jobs: {providers}");
+    let callback = browser.until_callback(providers[0]["url"].as_str().expect("a URL"), "ada").await;
+    assert_eq!(location(&browser.send(&callback, None).await), format!("{SITE}/ui/"));
+    assert_eq!(browser.send("/api/v1/console/links", Some("")).await.status, 201);
+}
+
+#[tokio::test]
 async fn a_person_with_500_groups_signs_in_through_two_servers() {
     let Some(mut company) = Company::new().await else { return };
     company.admit_developers().await;

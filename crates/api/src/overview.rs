@@ -1,0 +1,98 @@
+//! Views of a project that come from the state alone.
+
+use crate::{GraphEdge, GraphNode, ResourceDrift, StateEntry, Time};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// The stacks and formations of a project.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Overview {
+    /// Those that the caller may see, by name.
+    pub stacks: Vec<StackOverview>,
+}
+
+/// A stack or a formation.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct StackOverview {
+    /// Its name.
+    pub name: String,
+    /// Its id, if it is a formation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub formation_id: Option<String>,
+    /// Its description.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub description: Option<String>,
+    /// How many resources it has.
+    pub resources: u64,
+    /// How many of them had drifted at their last sync. Only for a caller who may plan it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drifted: Option<u64>,
+    /// When a TTL policy destroys it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires_at: Option<Time>,
+    /// Whether its changes need an approved review.
+    pub requires_approval: bool,
+    /// Its latest operation that the caller may follow.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_operation: Option<LastOperation>,
+}
+
+/// The latest operation of a stack.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct LastOperation {
+    /// Its id.
+    pub id: String,
+    /// `apply`, `destroy`, `state rm` or `state mv`.
+    pub command: String,
+    /// `NotStarted`, `InProgress`, `Canceling`, `Success`, `Failed` or `Canceled`.
+    pub state: String,
+    /// When it began.
+    pub started_at: Time,
+}
+
+/// A resource in a list, without its properties.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct ResourceOverview {
+    /// Its entry in the state.
+    #[serde(flatten)]
+    #[schema(inline)]
+    pub entry: StateEntry,
+    /// The drift that its last sync found. Only in a list of drifted resources.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drift: Option<ResourceDrift>,
+}
+
+/// The references between resources in the state.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct StateGraph {
+    /// At most 200 resources, or types.
+    pub nodes: Vec<StateGraphNode>,
+    /// The references.
+    pub edges: Vec<GraphEdge>,
+    /// How many resources have no node, because of that limit.
+    pub omitted: u64,
+}
+
+/// A resource, with the id `STACK/TYPE/LABEL`; or all resources of a type, with the id `STACK/TYPE`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct StateGraphNode {
+    /// Its names.
+    #[serde(flatten)]
+    #[schema(inline)]
+    pub node: GraphNode,
+    /// For a type: how many resources it has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub count: Option<u64>,
+}
+
+impl From<GraphNode> for StateGraphNode {
+    fn from(node: GraphNode) -> Self {
+        Self { node, count: None }
+    }
+}

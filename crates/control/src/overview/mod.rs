@@ -1,0 +1,191 @@
+//! Views of a project for the console. They come from the store alone: no provider is called.
+
+mod graph;
+mod resources;
+
+pub use graph::{StateGraph, StateNode};
+pub use resources::ResourceFilter;
+
+use crate::access::operations::follows;
+use crate::access::stacks::{PLAN, stack_request};
+use crate::background::KnownDrift;
+use crate::deploy::Deployer;
+use crate::deploy::approval::Requirements;
+use crate::forma::stacks::StackRecord;
+use crate::forma::{FormaStacks, expiry, policies};
+use crate::formation::{FORMATION, FormationRecord, live_link};
+use crate::operations::Operations;
+use crate::query::Query;
+use crate::services::Services;
+use crate::{CommandView, ControlError, DriftFound, Principal, ResourceDrift, access};
+use formwork_model::module_call::is_module;
+use formwork_model::{ProjectId, Row, StackId, Timestamp};
+use formwork_store_core::{HistoryKey, ListQuery, Reader};
+use futures_util::future::BoxFuture;
+use std::sync::Arc;
+
+/// How many of a stack's operations are searched for one that the caller may follow.
+const SEARCHED: usize = 100;
+
+/// A stack or a formation, as one caller sees it.
+#[derive(Clone, Debug)]
+pub struct StackSummary {
+    /// Its name.
+    pub name: String,
+    /// Its id, if it is a formation.
+    pub formation: Option<StackId>,
+    /// Its description.
+    pub description: Option<String>,
+    /// How many resources it has.
+    pub resources: usize,
+    /// How many of them had drifted at their last sync; `None` unless the caller may plan it.
+    pub drifted: Option<usize>,
+    /// When a TTL policy destroys it.
+    pub expires_at: Option<Timestamp>,
+    /// Whether its changes need an approved review.
+    pub requires_approval: bool,
+    /// Its latest operation that the caller may follow.
+    pub last_operation: Option<CommandView>,
+}
+
+/// A stack or a formation whose state the caller may read.
+struct Visible {
+    id: StackId,
+    name: String,
+    /// `None` for a formation.
+    record: Option<StackRecord>,
+    may_plan: bool,
+}
+
+impl Visible {
+    fn is_called(&self, name: &str) -> bool {
+        self.name == name || self.record.is_none() && self.id.as_str() == name
+    }
+}
+
+/// Summarises the stacks, the resources and the references of a project.
+pub struct Overview {
+    reader: Arc<dyn Reader>,
+    stacks: Arc<FormaStacks>,
+    operations: Arc<Operations>,
+    deployer: Arc<Deployer>,
+}
+
+impl Overview {
+    pub(crate) fn new(
+        services: &Services,
+        stacks: &Arc<FormaStacks>,
+        operations: &Arc<Operations>,
+        deployer: &Arc<Deployer>,
+    ) -> Self {
+        Self {
+            reader: services.reader.clone(),
+            stacks: stacks.clone(),
+            operations: operations.clone(),
+            deployer: deployer.clone(),
+        }
+    }
+
+    /// The stacks and formations that the principal may see, by name.
+    ///
+    /// # Errors
+    /// `API_KEY_PROJECT_SCOPE`.
+    pub fn stacks<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+    ) -> BoxFuture<'a, Result<Vec<StackSummary>, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, project)?;
+            let required = Requirements::load(&*self.reader, &project).await?;
+            let shared = self.stacks.named_policies(&project).await?;
+            let mut summaries = Vec::new();
+            for stack in self.visible(p, &project).await? {
+                let rows = self.live_rows(&stack).await?;
+                let known = KnownDrift::load(&*self.reader, &stack.id).await?;
+                let drifted = || rows.iter().filter_map(|row| self.drift_of(row, &known)).count();
+                let expiry = stack.record.as_ref().filter(|it| !it.doc.policies_paused).and_then(|record| {
+                    expiry::end(&policies::effective(&record.doc.policies, &shared), record.created_at)
+                });
+                summaries.push(StackSummary {
+                    last_operation: self.last_operation(p, &project, &stack).await?,
+                    resources: rows.len(),
+                    drifted: stack.may_plan.then(drifted),
+                    expires_at: expiry.map(|it| it.at),
+                    requires_approval: required.stacks.contains_key(&stack.name),
+                    formation: stack.record.is_none().then_some(stack.id),
+                    description: stack.record.and_then(|record| record.doc.description),
+                    name: stack.name,
+                });
+            }
+            Ok(summaries)
+        })
+    }
+
+    /// By name; a stack comes before a formation of the same name.
+    async fn visible(&self, p: &Principal, project: &ProjectId) -> Result<Vec<Visible>, ControlError> {
+        let mut all = Vec::new();
+        for record in self.stacks.visible_stacks(p, project, &Query::default(), "stack").await? {
+            let (id, name) = (record.id.clone(), record.doc.label.clone());
+            let may_plan = access::may(p, &stack_request(PLAN, project, &name));
+            all.push(Visible { id, name, record: Some(record), may_plan });
+        }
+        let formations = ListQuery {
+            type_name: FORMATION.to_owned(),
+            projects: vec![project.clone()],
+            linked: Some(live_link()),
+            limit: usize::MAX,
+            offset: 0,
+        };
+        for object in self.reader.objects(&formations).await?.items {
+            let record = FormationRecord::from_object(object)?;
+            if access::may(p, &record.question("formations:GetFormation")) {
+                let may_plan = access::may(p, &record.question("formations:PlanFormation"));
+                all.push(Visible { id: record.id, name: record.doc.name, record: None, may_plan });
+            }
+        }
+        all.sort_by(|left, right| left.name.cmp(&right.name));
+        Ok(all)
+    }
+
+    /// By label and type.
+    async fn live_rows(&self, stack: &Visible) -> Result<Vec<Row>, ControlError> {
+        let mut rows = self.reader.rows(&stack.id).await?;
+        rows.retain(Row::is_live);
+        rows.sort_unstable_by(|a, b| (&a.label, &a.type_name, &a.id).cmp(&(&b.label, &b.type_name, &b.id)));
+        Ok(rows)
+    }
+
+    /// The drift that the last sync of a row found.
+    fn drift_of(&self, row: &Row, known: &KnownDrift) -> Option<ResourceDrift> {
+        if let Some(since) = known.gone_since(row) {
+            let drift = self.deployer.describe_drift(row, DriftFound::Gone, &[])?;
+            return Some(ResourceDrift { first_seen: Some(since), ..drift });
+        }
+        let object = row.current.as_ref().filter(|object| object.drifted_since.is_some())?;
+        if is_module(&object.type_name) {
+            // Only the module can say which of the differences count.
+            let drift = self.deployer.describe_drift(row, DriftFound::Changed(Vec::new()), &[])?;
+            return Some(ResourceDrift { changed_after: None, ..drift });
+        }
+        self.deployer.recorded_drift(row)
+    }
+
+    async fn last_operation(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        stack: &Visible,
+    ) -> Result<Option<CommandView>, ControlError> {
+        let key = HistoryKey::of_stack(project, &stack.name);
+        // The latest one is nearly always the answer.
+        for limit in [1, SEARCHED] {
+            let entries = self.reader.history(&key, None, limit).await?;
+            let mut records = entries.into_iter().filter_map(|entry| entry.operation.ok());
+            if let Some(record) = records.find(|it| it.stacks.contains(&stack.id) && follows(p, it)) {
+                return Ok(self.operations.listed(vec![record], 1).await?.commands.pop());
+            }
+        }
+        Ok(None)
+    }
+}

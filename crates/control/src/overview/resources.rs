@@ -1,0 +1,74 @@
+//! Searches the resources of stacks and formations.
+
+use super::Overview;
+use crate::background::KnownDrift;
+use crate::forma::state::entry;
+use crate::{ControlError, Principal, ResourceDrift, StateEntry, access};
+use formwork_model::{ProjectId, Row};
+use formwork_store_core::Page;
+use futures_util::future::BoxFuture;
+
+/// A resource, with its drift if that was asked for.
+type Found = (StateEntry, Option<ResourceDrift>);
+
+/// Narrows a list of resources.
+#[derive(Clone, Debug, Default)]
+pub struct ResourceFilter {
+    /// The project.
+    pub project_id: Option<ProjectId>,
+    /// Only those whose label, type or id contains this text, in any case.
+    pub search: Option<String>,
+    /// Only those of the stack or formation with this name, or of the formation with this id.
+    pub stack: Option<String>,
+    /// Only those that had drifted at their last sync, in the stacks that the caller may plan.
+    pub drifted: bool,
+}
+
+fn contains(row: &Row, lowercase: &str) -> bool {
+    let id = row.current.as_ref().map_or("", |object| object.native_id.as_str());
+    [row.label.as_str(), row.type_name.as_str(), id].iter().any(|it| it.to_lowercase().contains(lowercase))
+}
+
+impl Overview {
+    /// A page of the resources that the principal may see, by stack, label and type.
+    ///
+    /// # Errors
+    /// `API_KEY_PROJECT_SCOPE`.
+    pub fn resources<'a>(
+        &'a self,
+        p: &'a Principal,
+        filter: &'a ResourceFilter,
+        limit: usize,
+        offset: usize,
+    ) -> BoxFuture<'a, Result<Page<Found>, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, filter.project_id.as_ref())?;
+            let search = filter.search.as_deref().map(str::to_lowercase);
+            let mut stacks = self.visible(p, &project).await?;
+            stacks.retain(|it| filter.stack.as_deref().is_none_or(|name| it.is_called(name)));
+            stacks.retain(|it| it.may_plan || !filter.drifted);
+            let mut page = Page { items: Vec::new(), total: 0 };
+            for stack in stacks {
+                let known = if filter.drifted {
+                    Some(KnownDrift::load(&*self.reader, &stack.id).await?)
+                } else {
+                    None
+                };
+                for row in self.live_rows(&stack).await? {
+                    if search.as_deref().is_some_and(|text| !contains(&row, text)) {
+                        continue;
+                    }
+                    let drift = known.as_ref().and_then(|known| self.drift_of(&row, known));
+                    if filter.drifted && drift.is_none() {
+                        continue;
+                    }
+                    if page.total >= offset && page.items.len() < limit {
+                        page.items.push((entry(&(stack.name.clone(), row)), drift));
+                    }
+                    page.total += 1;
+                }
+            }
+            Ok(page)
+        })
+    }
+}

@@ -1,0 +1,147 @@
+//! The console's views of the state, its links, and the events about drift.
+
+use crate::world::{Cloud, World, forma};
+use crate::{MINUTE, Paused};
+use formwork_control::{DestroySelector, DriftFound, Principal, ResourceFilter};
+use formwork_model::{Json, Secret, WireCode};
+use formwork_store::{ListQuery, MemOptions, MemStore, Store};
+use serde_json::json;
+use std::sync::Arc;
+use tokio::time::{Instant, sleep};
+
+fn allow(action: &str, stack: &str) -> Json {
+    json!({ "effect": "Allow", "action": [action], "resource": [format!("srn:*:stack:{stack}")] })
+}
+
+impl World {
+    async fn directory_admin(&self) -> Principal {
+        let token = Secret::new("sk_admin".to_owned());
+        self.control.tokens().admin_token(&token, "here").await.unwrap();
+        let admin = self.control.authentication().authenticate(&token).await.unwrap();
+        Principal { default_project: Some(self.project.clone()), ..admin }
+    }
+
+    /// Each drifted resource, with whether it is gone.
+    async fn drifted_for(&self, p: &Principal) -> Vec<(String, bool)> {
+        let filter = ResourceFilter { drifted: true, ..ResourceFilter::default() };
+        let found = self.control.overview().resources(p, &filter, 100, 0).await.unwrap().items.into_iter();
+        found.map(|(entry, drift)| (entry.label, matches!(drift.unwrap().found, DriftFound::Gone))).collect()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_sync_is_shown_without_a_call_to_those_who_may_plan() {
+    let world = World::with(Cloud::default(), forma("web", 4)).await;
+    world.apply(forma("db", 1)).await.unwrap();
+    world.put("web1", "edited");
+    world.cloud().objects.remove("web2");
+    world.sync().await;
+    world.cloud().calls = 0;
+    let overview = world.control.overview();
+    let sizes = async |p| {
+        let stacks = overview.stacks(p, None).await.unwrap().into_iter();
+        stacks
+            .map(|it| json!([it.name, it.resources, it.drifted, it.last_operation.is_some()]))
+            .collect::<Json>()
+    };
+    assert_eq!(sizes(&world.admin).await, json!([["db", 1, 0, true], ["web", 4, 2, true]]));
+    assert_eq!(world.drifted_for(&world.admin).await, [("web1".into(), false), ("web2".into(), true)]);
+    let reader = world.caller("ada", &[allow("stacks:ListStacks", "web")]);
+    assert_eq!(sizes(&reader).await, json!([["web", 4, null, true]]));
+    assert_eq!(world.drifted_for(&reader).await, []);
+
+    let search = ResourceFilter { search: Some("B0".to_owned()), ..ResourceFilter::default() };
+    let second = overview.resources(&world.admin, &search, 1, 1).await.unwrap();
+    assert_eq!((second.total, second.items[0].0.label.as_str()), (2, "web0"));
+    assert_eq!(overview.resources(&reader, &search, 1, 0).await.unwrap().total, 1);
+    assert_eq!(world.cloud().calls, 0);
+
+    let mut repair = world.request(forma("web", 4));
+    repair.force = true;
+    world
+        .succeeds(&world.control.formae().apply(&world.admin, repair).await.unwrap().operation.unwrap())
+        .await;
+    assert_eq!(world.drifted_for(&world.admin).await, [], "an apply ends the drift, before any sync");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_graph_has_at_most_200_nodes_and_none_of_a_hidden_stack() {
+    let world = World::with(Cloud::default(), forma("web", 203)).await;
+    let mut app = forma("app", 2);
+    app["Resources"][0]["Properties"]["uses"] = forma("web", 2)["Resources"][1]["Properties"]["uses"].clone();
+    world.apply(app).await.unwrap();
+    let overview = world.control.overview();
+    let shape = async |p, stack, around| {
+        let graph = overview.graph(p, (None, stack), around).await.unwrap();
+        (graph.nodes.len(), graph.edges.len(), graph.omitted, graph.nodes[0].count)
+    };
+    assert_eq!(shape(&world.admin, "app", None).await, (2, 1, 0, 1));
+    assert_eq!(shape(&world.admin, "web", None).await, (1, 0, 0, 203));
+    assert_eq!(shape(&world.admin, "app", Some("app0")).await, (3, 2, 0, 1));
+    assert_eq!(shape(&world.admin, "web", Some("web0")).await, (200, 199, 4, 1));
+
+    let [of_app, of_web] = ["app", "web"].map(|name| world.caller(name, &[allow("stacks:ListStacks", name)]));
+    assert_eq!(shape(&of_app, "app", Some("app0")).await, (2, 1, 0, 1));
+    assert_eq!(shape(&of_web, "web", Some("web0")).await, (200, 199, 3, 1));
+    assert_eq!(
+        overview.graph(&of_app, (None, "web"), None).await.unwrap_err().code,
+        WireCode::ResourceNotFound
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_link_works_for_a_minute() {
+    let world = World::with(Cloud::default(), forma("web", 1)).await;
+    let (admin, sign_in) = (world.directory_admin().await, world.control.sign_in());
+    let first = sign_in.create_link(&admin, "here").await.unwrap();
+    let second = sign_in.create_link(&admin, "here").await.unwrap();
+    sleep(MINUTE * 59 / 60).await;
+    sign_in.redeem_link(&first, "here").await.unwrap();
+    sleep(MINUTE / 60).await;
+    assert_eq!(sign_in.redeem_link(&second, "here").await.unwrap_err().code, WireCode::Unauthorized);
+}
+
+#[tokio::test(start_paused = true)]
+async fn drift_is_announced_once_and_without_values() {
+    let clock = Arc::new(Paused(Instant::now()));
+    let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
+    let world = World::over(store.clone(), clock, Cloud::default()).await;
+    world.apply(forma("web", 3)).await.unwrap();
+    let webhook = json!({ "name": "w", "url": "https://example.org", "events": ["stacks.drift.*"] });
+    world
+        .control
+        .resources()
+        .create(&world.directory_admin().await, &"webhook".into(), webhook)
+        .await
+        .unwrap();
+    let stored = async |type_name: &str| {
+        let query = ListQuery {
+            type_name: type_name.into(),
+            projects: Vec::new(),
+            linked: None,
+            limit: 9,
+            offset: 0,
+        };
+        store.reader().objects(&query).await.unwrap().items
+    };
+    let announced = async || {
+        world.sync().await;
+        let deliveries = stored("webhook_delivery").await;
+        assert!(deliveries.iter().all(|it| !it.doc.to_string().contains("edited")));
+        deliveries.iter().map(|it| it.doc["system"]["body"]["data"]["summary"].clone()).collect::<Vec<_>>()
+    };
+    assert_eq!(announced().await.len(), 0);
+    world.put("web1", "edited");
+    world.cloud().objects.remove("web2");
+    for _ in 0..2 {
+        assert_eq!(announced().await, ["New drift in web: web1 was changed, web2 was deleted"]);
+    }
+    let declared = json!({ "name": "web1", "value": "declared", "uses": "web0" });
+    world.cloud().objects.insert("web1".into(), declared);
+    assert_eq!(announced().await.len(), 1);
+    world.put("web1", "edited");
+    assert!(announced().await.contains(&json!("New drift in web: web1 was changed")));
+    assert_eq!(stored("known_drift").await.len(), 1);
+    world.destroy(DestroySelector::Stack("web".to_owned())).await;
+    assert_eq!(stored("known_drift").await.len(), 0);
+}

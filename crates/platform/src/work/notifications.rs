@@ -1,0 +1,99 @@
+//! The events about stacks. Unlike the others, each is written for one reader: the webhook's subscriber, who last chose
+//! its URL, its events or its policy.
+//!
+//! Others may read a webhook's deliveries, or take the webhook over. So a delivery keeps its body where no route shows it,
+//! and is sent only while its subscriber is the webhook's.
+
+use super::events::{Event, delivery, is_allowed, listens, payload};
+use super::queue::{self, Entry, Kind};
+use crate::scene::Scene;
+use formwork_model::{ActorId, InstanceKey, Json, ProjectId, Timestamp};
+use formwork_store_core::{ListQuery, ObjectWrite, Reader, StoreError, StoredObject};
+use serde_json::json;
+
+/// The start of the name of each such event. A pattern must spell it out.
+const FAMILY: &str = "stacks.";
+/// The subscriber, in the system part of a webhook and of a delivery.
+pub(crate) const SUBSCRIBER: &str = "subscriber";
+/// The real body, in the system part of a delivery.
+pub(crate) const BODY: &str = "body";
+
+/// Makes the writer of a webhook its subscriber, if the write decides what is sent or where.
+pub(crate) fn note_subscriber(scene: &mut Scene<'_>) {
+    // An absent property and a null one are the same.
+    let differs =
+        |before: &Json| ["url", "events", "policy_id"].iter().any(|it| before[it] != scene.after[it]);
+    if scene.before.is_none_or(differs) {
+        scene.system.insert(SUBSCRIBER.to_owned(), scene.actor.as_str().into());
+    }
+}
+
+/// A webhook that asks for an event.
+#[derive(Clone, Debug)]
+pub struct Subscription {
+    webhook: String,
+    /// Whose permissions decide what it is told.
+    pub subscriber: ActorId,
+}
+
+/// The webhooks that ask for an event. Its `data` is not read.
+pub async fn subscriptions(
+    reader: &dyn Reader,
+    key: &InstanceKey,
+    event: &Event<'_>,
+) -> Result<Vec<Subscription>, StoreError> {
+    let (type_name, projects) = ("webhook".to_owned(), vec![event.project.clone()]);
+    let query = ListQuery { type_name, projects, linked: None, limit: usize::MAX, offset: 0 };
+    let mut found = Vec::new();
+    for webhook in reader.objects(&query).await?.items {
+        let Some(subscriber) = webhook.doc["system"][SUBSCRIBER].as_str().map(ActorId::from) else {
+            continue;
+        };
+        // A damaged webhook must not keep an operation from ending.
+        let Ok(Some(listener)) = listens(key, &webhook, event.name, FAMILY) else { continue };
+        if let Some(id) = &listener.policy_id
+            && !is_allowed(id, reader.object(id).await?.as_ref(), event)
+        {
+            continue;
+        }
+        found.push(Subscription { webhook: webhook.id, subscriber });
+    }
+    Ok(found)
+}
+
+impl Subscription {
+    /// The writes that store and queue a delivery. Add them to the transaction of the cause.
+    pub fn writes(&self, event: &Event<'_>, now: Timestamp) -> [ObjectWrite; 2] {
+        let body = payload(event, now);
+        let project: &ProjectId = event.project;
+        let shown = json!({ "event": event.name, "project_id": project, "timestamp": body["timestamp"] });
+        let mut object = delivery(project, &self.webhook, &shown, now);
+        object.doc["system"][SUBSCRIBER] = self.subscriber.as_str().into();
+        object.doc["system"][BODY] = body;
+        let record = object.id.clone();
+        let entry =
+            Entry { kind: Kind::Delivery, record, due: now, claim: None, counts_in: None, paused: false };
+        [object, queue::object_of(&entry)].map(ObjectWrite::Insert)
+    }
+}
+
+/// The body of a delivery, as far as it concerns a subscriber.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum PrivateBody<'a> {
+    /// It is another kind of event, whose payload is its body.
+    None,
+    /// This is sent in place of the payload.
+    Is(&'a Json),
+    /// It was written for an earlier subscriber, and must not be sent.
+    Withheld,
+}
+
+/// The body that a delivery has for its webhook.
+pub fn private_body<'a>(webhook: &StoredObject, delivery: &'a StoredObject) -> PrivateBody<'a> {
+    let system = &delivery.doc["system"];
+    match system.get(BODY) {
+        None => PrivateBody::None,
+        Some(body) if system[SUBSCRIBER] == webhook.doc["system"][SUBSCRIBER] => PrivateBody::Is(body),
+        Some(_) => PrivateBody::Withheld,
+    }
+}

@@ -1,0 +1,66 @@
+//! `/ui/`: the files of the console. They hold no data, so anyone may read them.
+
+use crate::endpoint::Endpoint;
+use crate::failure::ApiFailure;
+use crate::guard::Pace;
+use crate::router::App;
+use crate::routes::Answer;
+use crate::site;
+use axum::extract::State;
+use axum::http::{Method, Uri, header};
+use axum::response::{IntoResponse, Redirect};
+use axum::routing::get;
+use formwork_control::PublicUrl;
+use formwork_model::WireCode;
+
+/// The start of every path of the console.
+pub(crate) const CONSOLE: &str = "/ui/";
+const INDEX: &str = "index.html";
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
+                      base-uri 'self'; form-action 'self'; frame-ancestors 'none'";
+
+pub(crate) fn endpoints() -> Vec<Endpoint> {
+    // A page loads many files at once, which would use up the places of strangers.
+    [("/ui", get(redirect)), (CONSOLE, get(file)), ("/ui/{*path}", get(file))]
+        .map(|(path, handler)| Endpoint { pace: Pace::Prompt, ..Endpoint::page(Method::GET, path, handler) })
+        .into()
+}
+
+/// The console's path, as a browser sees it.
+fn base(app: &App) -> String {
+    format!("{}{CONSOLE}", site::public(&app.options).map_or("", PublicUrl::prefix))
+}
+
+async fn redirect(State(app): State<App>, uri: Uri) -> Redirect {
+    let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+    Redirect::to(&format!("{}{query}", base(&app)))
+}
+
+/// Serves a file. Any other path is a screen, which the scripts of the index draw.
+async fn file(State(app): State<App>, uri: Uri) -> Answer {
+    let read = |path: &str| app.options.console.and_then(|read| read(path));
+    let path = uri.path().strip_prefix(CONSOLE).unwrap_or_default();
+    let policies = [(header::CONTENT_SECURITY_POLICY, POLICY), (header::REFERRER_POLICY, "same-origin")];
+    if let Some(content) = read(path).filter(|_| path != INDEX) {
+        return Ok((policies, [(header::CONTENT_TYPE, media_type(path))], content).into_response());
+    }
+    let index = read(INDEX).ok_or_else(|| {
+        let message = "The console has no `index.html`. Correct or unset `FORMWORK_CONSOLE_DIR`.";
+        ApiFailure::new(WireCode::ResourceNotFound, message)
+    })?;
+    // The rest of HTML's syntax is percent-encoded in the path of a URL.
+    let base = base(&app).replace('&', "&amp;").replace('\'', "&#39;");
+    let page = String::from_utf8_lossy(&index).replace("{{base}}", &base);
+    Ok((policies, [(header::CONTENT_TYPE, media_type(INDEX))], page).into_response())
+}
+
+fn media_type(path: &str) -> &'static str {
+    match path.rsplit('.').next().unwrap_or_default() {
+        "html" => "text/html; charset=utf-8",
+        "js" | "mjs" => "text/javascript; charset=utf-8",
+        "css" => "text/css; charset=utf-8",
+        "svg" => "image/svg+xml",
+        "png" => "image/png",
+        _ => "text/plain; charset=utf-8",
+    }
+}

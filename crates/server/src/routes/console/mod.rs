@@ -1,0 +1,119 @@
+//! `/console`: signing a browser in and out. Everything else that the console does goes through the public API.
+
+pub(crate) mod files;
+
+use super::sign_on::start_url;
+use super::{Answer, Reading, json};
+use crate::cookies::{self, LOGIN};
+use crate::endpoint::Endpoint;
+use crate::failure::ApiFailure;
+use crate::guard::Caller;
+use crate::openapi::reference;
+use crate::peer::{Peer, Source};
+use crate::router::App;
+use crate::site;
+use axum::extract::{Request, State};
+use axum::http::{HeaderMap, Method, StatusCode};
+use axum::response::IntoResponse;
+use axum::routing::{get, post};
+use files::CONSOLE;
+use formwork_api as wire;
+use formwork_control::sign_on::LINK_SECONDS;
+use formwork_secret::Secret;
+
+/// The most bytes of a sign-in.
+const LOGIN_BODY: usize = 8 << 10;
+
+pub(crate) fn endpoints() -> Vec<Endpoint> {
+    let route = |method, path: &str, id: &str, summary: &str, handler| {
+        Endpoint::new(method, format!("/console/{path}"), id, summary, handler).tag("logins")
+    };
+    vec![
+        route(Method::GET, "options", "getConsoleOptions", "List the ways to sign in", get(options))
+            .open()
+            .answers(200, reference("ConsoleOptions")),
+        route(
+            Method::POST,
+            "links",
+            "createConsoleLink",
+            "Create a link that signs a browser in",
+            post(link),
+        )
+        .answers(201, reference("ConsoleLink"))
+        .refuses(&[400, 401, 403, 429]),
+        route(Method::POST, "login", "consoleLogin", "Sign a browser in, with a cookie", post(login))
+            .open()
+            .body(reference("ConsoleLogin"))
+            .answers_nothing()
+            .refuses(&[400, 401, 403, 429]),
+        route(Method::POST, "logout", "consoleLogout", "End the login in a browser's cookie", post(logout))
+            .open()
+            .answers_nothing()
+            .refuses(&[400, 403]),
+    ]
+}
+
+async fn options(State(app): State<App>) -> Answer {
+    let mut options = wire::ConsoleOptions::default();
+    options.password = app.control.sign_in().accepts_passwords() && app.control.users().has_users().await?;
+    if let Some(site) = site::public(&app.options) {
+        for name in app.control.sign_in().provider_names().await? {
+            let mut provider = wire::ConsoleProvider::default();
+            (provider.url, provider.name) = (start_url(site, &name, CONSOLE), name);
+            options.providers.push(provider);
+        }
+    }
+    json(StatusCode::OK, &options)
+}
+
+async fn link(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    (peer, Source(source)): (Peer, Source),
+    headers: HeaderMap,
+) -> Answer {
+    let server = match site::public(&app.options) {
+        Some(site) => Some(site.join("")),
+        None if peer.is_owner() => Some(app.options.listening.ok_or_else(site::not_listening)?.local_url()),
+        // A proxy may have changed `Host`, so it is only checked.
+        None => site::of(&app.options, &headers).map(|_| None)?,
+    };
+    let mut link = wire::ConsoleLink::default();
+    link.code = app.control.sign_in().create_link(&principal, &source).await?.into_exposed();
+    // A browser does not send the fragment, so the code is in no proxy's log.
+    link.url = server.map(|server| format!("{server}{CONSOLE}#code={}", link.code));
+    link.expires_in = LINK_SECONDS;
+    json(StatusCode::CREATED, &link)
+}
+
+async fn login(State(app): State<App>, Source(source): Source, request: Request) -> Answer {
+    let headers = request.headers().clone();
+    let body: wire::ConsoleLogin = Reading::open(LOGIN_BODY).read_open(&app, request).await?;
+    let (username, secret) = match (body.username, body.password, body.code) {
+        (username @ Some(_), Some(secret), None) | (username @ None, None, Some(secret)) => {
+            (username, Secret::new(secret))
+        }
+        (username, password, code) => {
+            let absent = [("username", username), ("password", password)].into_iter();
+            let missing: Vec<_> = absent.filter(|(_, it)| it.is_none()).map(|(name, _)| name).collect();
+            let failure = ApiFailure::of_fields(&[], &missing).filter(|_| code.is_none());
+            return Err(failure.unwrap_or_else(|| {
+                ApiFailure::validation("Send either `username` and `password`, or `code`")
+            }));
+        }
+    };
+    // Another site must not sign the browser in to an account of its choice.
+    let site = site::of(&app.options, &headers)?;
+    cookies::demand_own_origin(&site, &headers)?;
+    let token = match username {
+        Some(username) => app.control.users().login(&username, secret, &source).await?.token,
+        None => app.control.sign_in().redeem_link(&secret, &source).await?.token,
+    };
+    Ok(LOGIN.set(&site, Some(&token), StatusCode::NO_CONTENT.into_response()))
+}
+
+async fn logout(State(app): State<App>, headers: HeaderMap) -> Answer {
+    let site = site::of(&app.options, &headers)?;
+    cookies::end_login(&app.control, &site, &headers).await?;
+    Ok(LOGIN.set(&site, None, StatusCode::NO_CONTENT.into_response()))
+}

@@ -1,0 +1,130 @@
+//! `/overview` and `/stacks/{stack}/graph`: views of the state that call no provider.
+
+use super::formae::PROJECT;
+use super::{Answer, Id, drift, json, page, state};
+use crate::endpoint::{Endpoint, PAGING, Parameter};
+use crate::guard::Caller;
+use crate::openapi::{page_of, reference};
+use crate::query::Query;
+use crate::router::App;
+use axum::extract::State;
+use axum::http::{Method, StatusCode};
+use axum::routing::get;
+use formwork_api as wire;
+use formwork_control as control;
+use formwork_model::ProjectId;
+
+const SEARCH: Parameter = Parameter {
+    name: "search",
+    kind: "string",
+    doc: "Only resources whose label, type or id contains this text, in any case.",
+};
+
+const STACK: Parameter = Parameter {
+    name: "stack",
+    kind: "string",
+    doc: "Only resources of the stack or formation with this name, or of the formation with this id.",
+};
+
+const DRIFTED: Parameter = Parameter {
+    name: "drifted",
+    kind: "boolean",
+    doc: "Only resources that had drifted at their last sync, with that drift. Covers the stacks that the caller may plan.",
+};
+
+const AROUND: Parameter = Parameter {
+    name: "around",
+    kind: "string",
+    doc: "Only this resource and its neighbours: `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.",
+};
+
+pub(crate) fn endpoints() -> Vec<Endpoint> {
+    let view = |path: &str, id: &str, summary: &str, handler| {
+        Endpoint::new(Method::GET, path, id, summary, handler)
+            .tag("formae")
+            .permission("stacks:ListStacks")
+            .query([PROJECT])
+            .refuses(&[400, 401, 403])
+    };
+    vec![
+        view("/overview", "getOverview", "Summarise the stacks and formations of a project", get(stacks))
+            .answers(200, reference("Overview")),
+        view("/overview/resources", "searchResources", "Search the resources in the state", get(resources))
+            .query([SEARCH, STACK, DRIFTED])
+            .query(PAGING)
+            .answers(200, page_of("ResourceOverview")),
+        view("/stacks/{stack}/graph", "getStackGraph", "Show the references in a stack's state", get(graph))
+            .query([AROUND])
+            .answers(200, reference("StateGraph"))
+            .refuses(&[404]),
+    ]
+}
+
+async fn stacks(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+    let project = query.text(PROJECT.name).map(ProjectId::from);
+    let found = app.control.overview().stacks(&principal, project.as_ref()).await?;
+    let mut overview = wire::Overview::default();
+    overview.stacks = found.into_iter().map(stack).collect();
+    json(StatusCode::OK, &overview)
+}
+
+fn stack(stack: control::StackSummary) -> wire::StackOverview {
+    let mut view = wire::StackOverview::default();
+    (view.name, view.description) = (stack.name, stack.description);
+    view.formation_id = stack.formation.map(|id| id.to_string());
+    (view.resources, view.drifted) = (stack.resources as u64, stack.drifted.map(|count| count as u64));
+    (view.expires_at, view.requires_approval) = (stack.expires_at.map(Into::into), stack.requires_approval);
+    view.last_operation = stack.last_operation.map(|last| {
+        let mut view = wire::LastOperation::default();
+        (view.id, view.started_at) = (last.record.id.to_string(), last.record.started_at.into());
+        last.state_edit.unwrap_or(last.command()).clone_into(&mut view.command);
+        last.state.as_str().clone_into(&mut view.state);
+        view
+    });
+    view
+}
+
+async fn resources(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+    let slice = query.slice()?;
+    let filter = control::ResourceFilter {
+        project_id: query.text(PROJECT.name).map(ProjectId::from),
+        search: query.text(SEARCH.name).map(str::to_owned),
+        stack: query.text(STACK.name).map(str::to_owned),
+        drifted: query.flag(DRIFTED.name, false)?,
+    };
+    let found = app.control.overview().resources(&principal, &filter, slice.limit, slice.offset).await?;
+    page(found.items, found.total, slice, |(entry, found)| {
+        let mut view = wire::ResourceOverview::default();
+        (view.entry, view.drift) = (state::entry(entry), found.map(drift::resource));
+        view
+    })
+}
+
+async fn graph(State(app): State<App>, Caller(principal): Caller, Id(stack): Id, query: Query) -> Answer {
+    let (project, around) = (query.text(PROJECT.name).map(ProjectId::from), query.text(AROUND.name));
+    let graph = app.control.overview().graph(&principal, (project.as_ref(), &stack), around).await?;
+    let id = |node: &control::StateNode| match &node.label {
+        Some(label) => format!("{}/{}/{label}", node.stack, node.type_name),
+        None => format!("{}/{}", node.stack, node.type_name),
+    };
+    let node = |node: &control::StateNode| {
+        let mut view = wire::StateGraphNode::from(wire::GraphNode {
+            id: Some(id(node)),
+            stack: Some(node.stack.clone()),
+            logical_id: node.label.as_ref().unwrap_or(&node.type_name).clone(),
+            resource_type: node.type_name.clone(),
+        });
+        view.count = node.label.is_none().then_some(node.count as u64);
+        view
+    };
+    let edge = |&(from, to): &(usize, usize)| wire::GraphEdge {
+        from: id(&graph.nodes[from]),
+        to: id(&graph.nodes[to]),
+        kind: None,
+    };
+    let mut view = wire::StateGraph::default();
+    view.nodes = graph.nodes.iter().map(node).collect();
+    view.edges = graph.edges.iter().map(edge).collect();
+    view.omitted = graph.omitted as u64;
+    json(StatusCode::OK, &view)
+}
