@@ -147,10 +147,9 @@ impl Operation {
         let keeps = |on: StepId| {
             !survives || self.plan.step(on).is_some_and(|on| planned.references.contains(&on.row))
         };
-        // A retained object holds its parents, whose deletion would take it along.
         let holder_of = |on: &StepId| match holder {
             Some(holder) => keeps(*on).then_some(holder),
-            None => self.is_retained_in(planned, *on).then_some(step),
+            None => self.is_needed_by_retained(planned, *on).then_some(step),
         };
         let holders: Vec<Option<StepId>> = planned.after_steps.iter().map(holder_of).collect();
         let Rollback { waiting, held, counted, .. } = &mut self.undoing;
@@ -173,12 +172,18 @@ impl Operation {
         freed
     }
 
-    /// Whether a step created an object that the rollback retains, and refers to the row of `on` as its parent.
-    fn is_retained_in(&self, step: &Step, on: StepId) -> bool {
-        if step.undo != Undo::KeepRetained || self.made_by(step.id).is_none() || !Law::Contents.is_enforced()
-        {
-            return false;
-        }
+    /// Whether a step created an object that the rollback retains, and that may need the object of `on`: it refers to that,
+    /// or is of a later tier. An object names its namespace and its kind without a reference.
+    fn is_needed_by_retained(&self, step: &Step, on: StepId) -> bool {
+        let needs = |on: &Step| step.references.contains(&on.row) || self.plan.only_follows(step, on);
+        step.undo == Undo::KeepRetained
+            && self.made_by(step.id).is_some()
+            && Law::Contents.is_enforced()
+            && self.plan.step(on).is_some_and(needs)
+    }
+
+    /// Whether a step refers to the row of `on` as its parent.
+    fn is_inside(&self, step: &Step, on: StepId) -> bool {
         let (Some(parent), Some(inputs)) = (self.plan.step(on), &step.inputs) else { return false };
         let mut names = self.plan.types.get(&step.type_name).into_iter().flat_map(|it| &it.list_parameters);
         names.any(|name| {
@@ -297,7 +302,12 @@ impl Operation {
             return Some(Failure::new(WireCode::Unknown, message));
         }
         if let Some(retained) = self.step(holder).filter(|holder| holder.undo == Undo::KeepRetained) {
-            let message = format!("kept, because it contains `{}`, which is retained.", retained.label);
+            let label = &retained.label;
+            let message = if self.is_inside(retained, step) {
+                format!("kept, because it contains `{label}`, which is retained.")
+            } else {
+                format!("kept, because `{label}` stays, and may be in it or need it.")
+            };
             return Some(Failure::new(WireCode::Unknown, message));
         }
         let failure = self.last_failure(Key { step: holder, undo: true });

@@ -166,15 +166,19 @@ impl ResourcePlugin for KubernetesPlugin {
         let rejected = |failure: Failure| {
             Ok(Opinion::default().reject(Declared::path_of(of, sent, &failure), plain(failure).message))
         };
-        // This needs no value, so it also covers what a dry run cannot try yet.
-        let warning = match self.open(context, &request.target_config).await {
-            Ok(session) => match calls::preflight(&session, request.target_config.expose(), of, sent).await {
-                Ok(warning) => warning,
-                Err(failure) => return rejected(failure),
-            },
-            Err(_) => None,
+        // These do not need every value, so they also cover what a dry run cannot try yet.
+        let checked = async {
+            let Ok(session) = self.open(context, &request.target_config).await else {
+                return Ok([None, None]);
+            };
+            let version = calls::preflight(&session, request.target_config.expose(), of, sent).await?;
+            Ok([version, calls::check_adoption(&session, context, of, &request).await?])
         };
-        let warned = |opinion: Opinion| warning.iter().cloned().fold(opinion, Opinion::warn);
+        let early = match checked.await {
+            Ok(warnings) => warnings,
+            Err(failure) => return rejected(failure),
+        };
+        let warned = |opinion: Opinion| early.iter().flatten().cloned().fold(opinion, Opinion::warn);
         if !request.unknown_paths.is_empty() && !calls::has_new_namespace(&request) {
             return Ok(warned(Opinion::default()));
         }

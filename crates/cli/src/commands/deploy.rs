@@ -104,7 +104,7 @@ async fn follow_deploy(
     }
     let OperationAccepted { formation_id: formation, operation_id: operation, .. } = decode(&begun)?;
     let next = format!("{} update-formation --formation-id {formation}{given}", hint::program());
-    if let Some(exit) = follow(session, &operation, Some(Next::Command(&next))).await? {
+    if let Some(exit) = follow_formation(session, &operation, &next).await? {
         return Ok(exit);
     }
     let path = format!("/formations/{}", Client::segment(&formation));
@@ -198,7 +198,7 @@ pub(crate) async fn delete(session: &Session, arguments: &DeleteFormation) -> Re
     }
     let OperationAccepted { operation_id: operation, .. } = decode(&begun)?;
     let next = format!("{} delete-formation --formation-id {}", hint::program(), arguments.formation.get());
-    if let Some(exit) = follow(session, &operation, Some(Next::Command(&next))).await? {
+    if let Some(exit) = follow_formation(session, &operation, &next).await? {
         return Ok(exit);
     }
     let operation = session.client().get_operation(&operation).await?.operation;
@@ -234,7 +234,25 @@ pub(super) async fn follow(
     operation: &str,
     next: Option<Next<'_>>,
 ) -> Result<Option<Exit>, CommandError> {
-    let mut progress = Progress::new(session.progress());
+    follow_with(Progress::new(session.progress()), session, operation, next).await
+}
+
+/// [`follow`] for the commands that deploy or delete a formation, which print the reason for a failure themselves.
+async fn follow_formation(
+    session: &Session,
+    operation: &str,
+    next: &str,
+) -> Result<Option<Exit>, CommandError> {
+    let progress = Progress::new(session.progress()).without_own_failures();
+    follow_with(progress, session, operation, Some(Next::Command(next))).await
+}
+
+async fn follow_with(
+    mut progress: Progress,
+    session: &Session,
+    operation: &str,
+    next: Option<Next<'_>>,
+) -> Result<Option<Exit>, CommandError> {
     progress.set_local(session.address().is_none());
     let mut stream = session.client().follow_operation(operation, 0);
     let mut interrupts = session.interrupts();

@@ -90,9 +90,11 @@ impl Observer {
             known.extend(opener.sent_secrets(row).await?);
         }
         let redactor = OperationRedactor::new(&known);
+        // An object that is being adopted has no row, even if its label had one before.
+        let adopts = question.object.is_some() && opener.row(row).is_some_and(|it| it.current.is_none());
         let context = CallContext {
             stack: Some(question.stack.clone()),
-            row: row.cloned(),
+            row: row.filter(|_| !adopts).cloned(),
             label: Some(question.label.clone()),
             ..opener.context()
         };

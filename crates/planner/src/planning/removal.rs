@@ -205,7 +205,10 @@ impl Draft<'_, '_> {
         let mut step = self.removal_step(row, type_name, &target, Action::Forget);
         step.deletion_policy = policy;
         step.before = row.current.as_ref().map(|object| object.sent.clone());
-        step.cause = self.removal_cause(row);
+        // It would contradict the reason to say that an object that stays is destroyed.
+        if policy != DeletionPolicy::Retain || !self.is_destroyed(row) {
+            step.cause = self.removal_cause(row);
+        }
         step.cause.0.insert(0, super::cause::link(format!("`{}` {why}", row.label), None));
         step
     }
@@ -219,11 +222,13 @@ impl Draft<'_, '_> {
         step
     }
 
+    fn is_destroyed(&self, row: &Row) -> bool {
+        self.world.request.kind == OperationKind::Delete && self.world.request.going.contains(&row.id)
+    }
+
     fn removal_cause(&self, row: &Row) -> Cause {
         let text = match self.world.request.kind {
-            OperationKind::Delete if self.world.request.going.contains(&row.id) => {
-                format!("`{}` is destroyed", row.label)
-            }
+            _ if self.is_destroyed(row) => format!("`{}` is destroyed", row.label),
             OperationKind::Delete => "the stack is deleted".to_owned(),
             _ if self.world.request.going.contains(&row.id) => {
                 format!("`{}` refers to what goes", row.label)

@@ -6,11 +6,12 @@ use super::{collection, find, has_expired, resolve};
 use crate::connection::{Answer, Session};
 use crate::failure::{Cause, Failure};
 use crate::object::{
-    Declared, Identity, MANAGER, Secrets, Type, is_applied_by_us, manifest_of, properties, released,
+    Declared, Identity, MANAGER, Secrets, Type, check_overwrite, is_applied_by_us, is_unwritten, manifest_of,
+    properties, released,
 };
 use crate::{kinds, schema};
 use formwork_model::{Json, Path, TypeName};
-use formwork_plugin::{ChangeKind, Opinion, PlanChangeRequest, PropertyChange, Review};
+use formwork_plugin::{CallContext, ChangeKind, Opinion, PlanChangeRequest, PropertyChange, Review};
 use kube::core::params::PostParams;
 use serde_json::json;
 
@@ -61,6 +62,27 @@ pub(crate) async fn dry_run(
         Err(failure) => return judge(opinion, &declared.identity, sent, failure.shown(&declared.secrets)),
     }
     Ok(opinion)
+}
+
+/// Rejects an adoption that changes a Secret's values, or returns a warning if it may. It compares those that are known.
+pub(crate) async fn check_adoption(
+    session: &Session,
+    context: &CallContext,
+    of: Type,
+    request: &PlanChangeRequest,
+) -> Result<Option<String>, Failure> {
+    let Some(id) = &request.native_id else { return Ok(None) };
+    let identity = Identity::parse(of, id)?;
+    if identity.kind != "Secret" {
+        return Ok(None);
+    }
+    // The dry run reports a failure, and the update checks again.
+    let Ok(Some(found)) = find(session, &identity).await else { return Ok(None) };
+    // An object that is being adopted has no row, and may have been written by an earlier resource.
+    if context.row.is_some() && !is_unwritten(of, &found.live, request.prior_properties.as_ref()) {
+        return Ok(None);
+    }
+    check_overwrite(&identity, &found.live, &manifest_of(of, request.properties.expose()))
 }
 
 async fn create(

@@ -11,7 +11,7 @@ mod wait;
 mod write;
 
 pub(crate) use contents::contents;
-pub(crate) use dry_run::{dry_run, has_new_namespace, review};
+pub(crate) use dry_run::{check_adoption, dry_run, has_new_namespace, review};
 pub(crate) use finished_jobs::has_expired;
 pub(crate) use handover::delete_replaced;
 pub(crate) use list::list;

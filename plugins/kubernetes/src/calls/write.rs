@@ -4,8 +4,8 @@ use super::{Found, collection, escaped, find, no_kind, resolve};
 use crate::connection::{Answer, Route, Session};
 use crate::failure::{Cause, Failure};
 use crate::object::{
-    Declared, Identity, MANAGER, TOKEN_ANNOTATION, Type, group_of, is_terminating, manifest_of, released,
-    text,
+    Declared, Identity, MANAGER, TOKEN_ANNOTATION, Type, check_overwrite, group_of, is_terminating,
+    is_unwritten, manifest_of, released, text,
 };
 use formwork_model::Json;
 use formwork_plugin::CallContext;
@@ -73,8 +73,9 @@ pub(crate) async fn create(
     if token.is_some_and(|token| live["metadata"]["annotations"][TOKEN_ANNOTATION] == token) {
         return Ok(live);
     }
-    let message =
-        format!("{identity} already exists; to manage it, run `formwork discover` and `formwork extract`");
+    let message = format!(
+        "{identity} already exists; to manage it, adopt it, or run `formwork discover` and `formwork extract`"
+    );
     Err(Failure::new(Cause::Exists, message))
 }
 
@@ -107,6 +108,10 @@ pub(crate) async fn update(
         let outcome = async {
             let found = updatable(session, identity, declared).await?;
             declared.take_kept_from(&found.live);
+            // The plan could not compare the values that it did not know.
+            if is_unwritten(identity.of, &found.live, Some(prior)) {
+                check_overwrite(identity, &found.live, &declared.manifest)?;
+            }
             let prior = manifest_of(identity.of, prior);
             if let Some(entries) = released(&found.live, &prior, &declared.manifest) {
                 set_managers(session, identity, &found, &entries).await?;

@@ -6,6 +6,9 @@ use formwork_model::Json;
 /// The policy of a hook that names none.
 pub(crate) const BEFORE_CREATION: &str = "before-hook-creation";
 
+/// With the value `keep`, an object outlives its release.
+pub(crate) const RESOURCE_POLICY: &str = "helm.sh/resource-policy";
+
 /// The endings of the events that Formwork has. It runs no tests, and its rollbacks run no hooks.
 pub(crate) const RUNNING: [&str; 3] = ["-install", "-upgrade", "-delete"];
 
@@ -49,7 +52,7 @@ pub(crate) fn hooks_of<'h>(hooks: &'h [Json], event: &str) -> Vec<&'h Json> {
 
 /// Whether an object outlives its release.
 pub(crate) fn is_kept(object: &Json) -> bool {
-    annotation(object, "helm.sh/resource-policy").is_some_and(|it| it.trim().eq_ignore_ascii_case("keep"))
+    annotation(object, RESOURCE_POLICY).is_some_and(|it| it.trim().eq_ignore_ascii_case("keep"))
 }
 
 #[cfg(test)]

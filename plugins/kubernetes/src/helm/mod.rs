@@ -7,10 +7,12 @@
 //! | `release.rs` | from the renderings to the objects to declare |
 //! | `annotations.rs`, `phase.rs` | hooks, and the resources that run them |
 //! | `generated/`, `clock.rs` | random values |
+//! | `lookups.rs` | the warning about `lookup` |
 
 pub(crate) mod annotations;
 mod clock;
 pub(crate) mod generated;
+mod lookups;
 pub(crate) mod phase;
 mod program;
 mod release;

@@ -24,6 +24,9 @@ pub(crate) struct Spec {
     /// Set if a release that Helm installed may be taken over: the declared objects, as [`described`] names them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) take_over: Option<Vec<String>>,
+    /// Whether the chart has no objects but those in `crds/`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) only_definitions: bool,
     /// A digest of everything that the chart rendered. The upgrade hooks run when it changes.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) revision: String,

@@ -8,7 +8,7 @@ use crate::manifests::{Manifest, Place};
 use crate::object::{SECRET_FIELDS, text};
 use crate::schema::DECODED_DATA;
 use crate::sources::leaves::Leaves;
-use crate::sources::{Document, ObjectOptions};
+use crate::sources::{Document, ObjectOptions, UNINSTALL};
 use formwork_model::{
     Expr, ExprLeaf, Json, Path, PathPattern, Ref, RefPath, RefTarget, Secret, Segment, StackKey, Visibility,
     canonical_bytes, sha256_hex,
@@ -109,14 +109,11 @@ pub(super) fn declare(
     }
     // Its plan would delete all that the release had.
     if objects.is_empty() {
-        return Err(
-            "it has no objects with these values; to delete those that it had, remove it from the forma"
-                .to_owned(),
-        );
+        return Err(format!("it has no objects with these values; to delete those that it had, {UNINSTALL}"));
     }
     objects.extend([
-        phase(release, Stage::Before, &revision, names),
-        phase(release, Stage::After, &revision, Vec::new()),
+        phase(release, Stage::Before, &revision, names, plain.is_empty()),
+        phase(release, Stage::After, &revision, Vec::new(), false),
     ]);
     objects.extend(generated);
     Ok((objects, warnings))
@@ -203,13 +200,20 @@ fn secret(value: Json) -> ExprLeaf {
 }
 
 /// A phase that is still without its hooks. `names` are the objects that a takeover is checked against.
-fn phase(release: &Release, stage: Stage, revision: &str, names: Vec<String>) -> Document {
+fn phase(
+    release: &Release,
+    stage: Stage,
+    revision: &str,
+    names: Vec<String>,
+    only_definitions: bool,
+) -> Document {
     let spec = Spec {
         release: release.name.clone(),
         stage,
         chart: release.chart.clone(),
         timeout_seconds: release.timeout_seconds,
         take_over: release.takes_over.then_some(names),
+        only_definitions,
         revision: revision.to_owned(),
         hooks: Vec::new(),
     };

@@ -99,7 +99,7 @@ impl Charts {
             regenerate: settings.regenerate,
         };
         let (documents, more) = declare(&release, &renderings).map_err(|reason| failed(reason.into()))?;
-        warnings.extend(more);
+        warnings.extend(more.into_iter().chain(super::lookups::warning(&path)));
         Ok(Rendered {
             documents,
             warnings: warnings

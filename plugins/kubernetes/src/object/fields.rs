@@ -28,6 +28,12 @@ pub(super) fn is_ours(entry: &Json) -> bool {
     entry["manager"] == MANAGER && entry["operation"] == "Apply"
 }
 
+/// Whether Formwork has applied an annotation of an object.
+pub(crate) fn is_our_annotation(live: &Json, key: &str) -> bool {
+    let has = |entry: &Json| !entry["fieldsV1"]["f:metadata"]["f:annotations"][format!("f:{key}")].is_null();
+    entries(live).iter().any(|entry| is_ours(entry) && has(entry))
+}
+
 /// Whether an entry is of a person or a tool, and about more than the status.
 pub(super) fn is_users(entry: &Json) -> bool {
     let manager = text(&entry["manager"]);

@@ -8,6 +8,7 @@ mod field_path;
 mod fields;
 mod identity;
 mod kept;
+mod overwrite;
 mod projection;
 mod quantity;
 mod readiness;
@@ -17,8 +18,9 @@ mod system;
 
 pub(crate) use answer::{Secrets, observed, properties};
 pub(crate) use declared::{Declared, TOKEN_ANNOTATION, manifest_of, timeout, waits};
-pub(crate) use fields::MANAGER;
+pub(crate) use fields::{MANAGER, is_our_annotation};
 pub(crate) use identity::{Identity, Type, group_of};
+pub(crate) use overwrite::{check_overwrite, is_unwritten};
 pub(crate) use projection::dropped;
 pub(crate) use readiness::{Readiness, deletion, pod_trouble, readiness};
 pub(crate) use release::released;

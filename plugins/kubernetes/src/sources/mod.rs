@@ -26,6 +26,9 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
+/// How to delete the objects of a source. An apply leaves a stack alone that is declared without resources.
+pub(crate) const UNINSTALL: &str = "remove it from the forma and apply, or run `formwork destroy --query stack:NAME` if its stack has nothing else";
+
 /// Produces the documents of one kind of source.
 pub trait Renderer: Send + Sync {
     /// Reads or renders the documents. The call blocks. It is made once for each distinct request of a command.
@@ -262,7 +265,7 @@ impl Sources {
 
 /// The error for a source without objects, whose plan would delete all that it had.
 fn nothing(setting: &str, message: &str) -> Diagnostic {
-    error(setting, message).hint("to delete the objects that it had, remove it from the forma")
+    error(setting, message).hint(format!("to delete the objects that it had, {UNINSTALL}"))
 }
 
 /// The minor version that a source names, or else its target.

@@ -31,6 +31,7 @@ pub(super) struct Object {
     pub(super) manifest: Json,
     pub(super) options: ObjectOptions,
     pub(super) is_omitted: bool,
+    pub(super) is_retained_by_rule: bool,
 }
 
 /// Whether the kinds that a source's CRDs define are namespaced, by group and kind.
@@ -45,6 +46,7 @@ impl Object {
             manifest: leaves.hide(object),
             options,
             is_omitted: false,
+            is_retained_by_rule: false,
         };
         documents.into_iter().map(object).collect()
     }
@@ -208,6 +210,7 @@ fn add_namespace(objects: &mut Vec<Object>, request: &Request<'_>) -> Result<(),
             // One that exists may hold the objects of others, which would be deleted with it.
             options: ObjectOptions { adopt: Some(false), ..ObjectOptions::default() },
             is_omitted: false,
+            is_retained_by_rule: false,
         });
     }
     Ok(())

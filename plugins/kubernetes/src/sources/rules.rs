@@ -10,6 +10,8 @@ use indexmap::IndexMap;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 
+const TO_KEEP: &str = "to keep an object that is left out, apply `retain = true` first, and then replace that with `omit = true`";
+
 /// `sources.Rule`.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase", deny_unknown_fields)]
@@ -90,10 +92,18 @@ impl Rule {
 
     fn apply(&self, objects: &mut [Object], source: &str) -> Result<(), Diagnostic> {
         if self.omit && (self.patches() || self.sets_options()) {
-            let hint = "to keep an object that is left out: apply `retain = true` first, then `omit = true`";
-            return Err(error(&["omit"], "A rule that leaves objects out can do nothing else").hint(hint));
+            return Err(error(&["omit"], "A rule that leaves objects out can do nothing else").hint(TO_KEEP));
         }
         let mut selected = self.select(objects, source)?;
+        // The option would never reach the state, so the object would be deleted in spite of it.
+        let is_guarded = |it: &Object| it.is_retained_by_rule || it.options.protect == Some(true);
+        if let Some(object) = selected.iter().find(|it| self.omit && is_guarded(it)) {
+            let verb = if object.is_retained_by_rule { "retains" } else { "protects" };
+            let message = format!("This rule leaves out {object}, which an earlier rule {verb}");
+            return Err(error(&["omit"], message)
+                .hint(TO_KEEP)
+                .note("if that rule is meant only for other objects, move this one before it"));
+        }
         if self.alias.is_some() && selected.len() > 1 {
             let message = format!("A rule with `alias` must select one object, not {}", selected.len());
             return Err(error(&["alias"], message));
@@ -149,6 +159,7 @@ impl Rule {
 
     fn set_options(&self, object: &mut Object) -> Result<(), Diagnostic> {
         object.is_omitted = self.omit;
+        object.is_retained_by_rule = self.retain.unwrap_or(object.is_retained_by_rule);
         for path in &self.ignore_changes {
             let pattern = parsed("ignoreChanges", if path == PathPattern::ALL { "*" } else { path })?;
             // A key may name an element of a list, so only the names before the first one are checked.

@@ -150,6 +150,23 @@ fn a_rule_without_effect_is_an_error_at_that_rule() {
 }
 
 #[test]
+fn an_object_that_an_earlier_rule_guards_cannot_be_left_out() {
+    let with = |rules: Json| expanded(&[("a.yaml", WEB), ("b.yaml", WIDGET)], json!({ "rules": rules }));
+    let omit = json!({ "name": "w", "omit": true });
+    for option in ["retain", "protect"] {
+        assert_eq!(
+            with(json!([{ "name": "w", option: true }, omit])).expect_err(option),
+            [format!("rules[1].omit: This rule leaves out Widget `w`, which an earlier rule {option}s")]
+        );
+        for rules in
+            [json!([omit, { option: true }]), json!([{ option: true }, { "name": "w", option: false }, omit])]
+        {
+            assert_eq!(labels(&with(rules).expect("valid")), ["default/web"]);
+        }
+    }
+}
+
+#[test]
 fn a_path_that_is_missing_or_has_nothing_is_an_error() {
     let files = [("a.yaml", WEB), ("gone/b.yaml", "# nothing\n---\n")];
     for (settings, expected) in [

@@ -117,3 +117,15 @@ async fn until(is_done: impl Fn() -> bool) {
         tokio::time::sleep(POLL).await;
     }
 }
+
+#[tokio::test]
+async fn only_a_keep_annotation_that_was_not_declared_refuses_the_delete() {
+    let Some(fixture) = Fixture::new(34).await else { return };
+    let kept = json!({"metadata": {"annotations": {"helm.sh/resource-policy": "keep"}}});
+    let declared = fixture.create(&fixture.object("v1", "ConfigMap", "declared", kept)).await;
+    assert_eq!(contents(&fixture, vec![object(&declared, Fate::Deleted)]).await.refusal, None);
+    let marked = fixture.create(&fixture.deployment("marked", json!({}))).await;
+    fixture.kubectl("annotate deployment marked helm.sh/resource-policy=keep");
+    let refusal = contents(&fixture, vec![object(&marked, Fate::Deleted)]).await.refusal.unwrap();
+    assert!(refusal.contains("`kubectl annotate Deployment.apps marked -n "), "{refusal}");
+}

@@ -98,3 +98,26 @@ async fn a_field_behind_a_closed_feature_gate_is_reported() {
     let started = fixture.start(&declared).await;
     assert!(crate::support::message(&started).starts_with(expected), "{started:?}");
 }
+
+#[tokio::test]
+async fn an_update_does_not_overwrite_the_value_of_a_secret_that_was_only_adopted() {
+    use formwork_plugin::{OperationErrorCode, ResourcePlugin as _, UpdateRequest};
+    let Some(fixture) = Fixture::new(34).await else { return };
+    fixture.kubectl("create secret generic login --from-literal=pin=live");
+    let declared = fixture.object("v1", "Secret", "login", json!({"stringData": {"pin": "other"}}));
+    let made = fixture.adopt(&declared).await;
+    assert_rejects(&fixture.dry_run(Some(&made), &declared).await, "", "the key `pin`");
+    let request = UpdateRequest {
+        resource_type: made.type_name,
+        native_id: made.id,
+        prior_properties: made.answer,
+        desired_properties: formwork_model::Secret::new(declared),
+        patch_document: formwork_model::Secret::new(json!([])),
+        target_config: fixture.config(),
+        secret_paths: Vec::new(),
+        kept_paths: Vec::new(),
+    };
+    let result = fixture.plugin.update(&crate::support::context(), request).await.unwrap();
+    crate::support::assert_fails(&result, OperationErrorCode::InvalidRequest, "the key `pin`");
+    assert_eq!(fixture.get("secret/login")["data"]["pin"], "bGl2ZQ==");
+}

@@ -1,16 +1,24 @@
 //! Advice after a create that found its object in the way.
 
 use formwork_api::{OperationEvent, PlannedStep};
-use formwork_model::{EventAction, OperationErrorCode};
+use formwork_model::{EventAction, OperationErrorCode, TARGET_TYPE};
 
 /// The most resources that get a line of their own.
 const LISTED: usize = 10;
+
+const KUBERNETES: [&str; 3] = [
+    "  to manage a Kubernetes object that exists already:",
+    "    if it is from YAML, a kustomization or a chart, set `adopt = true` on that source or in one of its rules",
+    "    if it is declared in Pkl, add `formwork { importId = \"…\" }` to its resource",
+];
 
 /// The creates that failed with `ALREADY_EXISTS`.
 #[derive(Debug, Default)]
 pub(super) struct Existing {
     /// Each resource's label, and the object's id if it is known.
     found: Vec<(String, Option<String>)>,
+    /// The number of Kubernetes objects of a forma, which are not in `found`. They may be from a source, which has no `importId`.
+    in_kubernetes: usize,
     is_template: bool,
     /// Whether the state is this machine's own.
     pub(super) is_local: bool,
@@ -20,22 +28,32 @@ pub(super) struct Existing {
 
 impl Existing {
     pub(super) fn note_plan(&mut self, steps: &[PlannedStep]) {
-        self.was_empty = !steps.is_empty() && steps.iter().all(|step| step.physical_resource_id.is_none());
+        // The step of an unchanged resource names no object. A target may be shared with other stacks.
+        let is_new = |step: &PlannedStep| {
+            step.physical_resource_id.is_none()
+                && (matches!(step.action.as_str(), "create" | "read") || step.resource_type == TARGET_TYPE)
+        };
+        self.was_empty = !steps.is_empty() && steps.iter().all(is_new);
     }
 
     pub(super) fn note_failure(&mut self, event: &OperationEvent) {
         let error = event.error.as_ref().filter(|it| it.code == OperationErrorCode::AlreadyExists.as_str());
         // A replacement has an object already, so it cannot import another.
         if let (Some(error), Some(label), EventAction::Create) = (error, &event.logical_id, event.action) {
-            self.found.push((label.clone(), error.known_meta().existing_id));
             self.is_template = event.formation_id.starts_with("form_");
+            let namespace = event.resource_type.as_deref().and_then(|it| it.split("::").next());
+            if !self.is_template && namespace == Some(formwork_plugin_kubernetes::NAMESPACE) {
+                self.in_kubernetes += 1;
+            } else {
+                self.found.push((label.clone(), error.known_meta().existing_id));
+            }
         }
     }
 
     /// The lines that say how to import the objects. There are none if no create failed in this way.
     pub(super) fn advice(&self) -> Vec<String> {
         let mut lines = Vec::new();
-        if self.found.is_empty() {
+        if self.found.is_empty() && self.in_kubernetes == 0 {
             return lines;
         }
         if self.is_local && self.was_empty {
@@ -43,6 +61,12 @@ impl Existing {
             lines.push(
                 "        machine, share that state: set `server` or `database` in `formwork.json`".to_owned(),
             );
+        }
+        if self.in_kubernetes > 0 {
+            lines.extend(KUBERNETES.map(str::to_owned));
+        }
+        if self.found.is_empty() {
+            return lines;
         }
         lines.push(
             "  to manage an object that exists already, import it by adding to its resource:".to_owned(),

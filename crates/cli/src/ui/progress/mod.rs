@@ -31,6 +31,8 @@ enum Mode {
     Live,
     Plain,
     Json,
+    /// No progress, but failed steps and the summary of a failed operation.
+    Failures,
     None,
 }
 
@@ -99,7 +101,7 @@ impl Progress {
             args::Progress::Auto if stderr().is_terminal() => Mode::Live,
             args::Progress::Auto | args::Progress::Plain => Mode::Plain,
             args::Progress::Json => Mode::Json,
-            args::Progress::None => Mode::None,
+            args::Progress::None => Mode::Failures,
         };
         let mut ticker = tokio::time::interval(REDRAW);
         ticker.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
@@ -121,6 +123,11 @@ impl Progress {
         }
     }
 
+    /// For a command that reports a failure itself: without progress, nothing is printed at all.
+    pub(crate) fn without_own_failures(self) -> Self {
+        Self { mode: if self.mode == Mode::Failures { Mode::None } else { self.mode }, ..self }
+    }
+
     /// Whether the view is drawn on a terminal, where it has a bar.
     pub(crate) fn is_live(&self) -> bool {
         self.mode == Mode::Live
@@ -138,7 +145,7 @@ impl Progress {
 
     /// Whether [`Self::locate`] should be called before an event.
     pub(crate) fn needs_places(&self, event: &OperationEvent) -> bool {
-        let is_shown = matches!(self.mode, Mode::Live | Mode::Plain);
+        let is_shown = !matches!(self.mode, Mode::Json | Mode::None);
         is_shown && self.places.is_none() && event.status == EventStatus::Failed && event.logical_id.is_some()
     }
 
@@ -181,7 +188,7 @@ impl Progress {
                 }
                 return;
             }
-            Mode::Plain | Mode::Live => {}
+            Mode::Plain | Mode::Live | Mode::Failures => {}
         }
         let Some(label) = &event.logical_id else { return };
         let kind = event.resource_type.as_deref().unwrap_or_default();
@@ -238,7 +245,7 @@ impl Progress {
                 let shared =
                     event.note.as_deref().filter(|note| note.starts_with(formwork_model::Event::SHARED));
                 let why = shared.map(|note| format!("  {}", clean(note))).unwrap_or_default();
-                self.marked("✓", self.style.done, &format!("{subject}  {id}{took}{why}"));
+                self.unless_silent("✓", self.style.done, &format!("{subject}  {id}{took}{why}"));
             }
             (EventStatus::Skipped, _) => {
                 self.counts.skipped += 1;
@@ -246,7 +253,7 @@ impl Progress {
                 let why = clean(why.unwrap_or("a step before it failed"));
                 // The action's name, "rollback-skipped", already has the word.
                 let skipped = if event.action == EventAction::RollbackSkipped { "" } else { " skipped" };
-                self.marked("-", self.style.quiet, &format!("{subject}{skipped}: {why}"));
+                self.unless_silent("-", self.style.quiet, &format!("{subject}{skipped}: {why}"));
             }
             _ => {
                 self.counts.failed += 1;
@@ -292,7 +299,9 @@ impl Progress {
     /// Prints the summary: the counts of outcomes, and the next step.
     pub(crate) fn end(&mut self, ending: &Ending<'_>) {
         self.screen.draw(&[]);
-        if matches!(self.mode, Mode::None | Mode::Json) {
+        let has_failed =
+            matches!(ending, Ending::Over { end, .. } if end.status != OperationStatus::Succeeded);
+        if matches!(self.mode, Mode::None | Mode::Json) || self.mode == Mode::Failures && !has_failed {
             return;
         }
         match ending {
@@ -328,6 +337,8 @@ impl Progress {
         {
             // No step has failed, so nothing above says why. The message names the next command.
             return self.say(&Line::plain(clean(&format!("  {}: {}", error.code, error.message))));
+        } else if let Some(error) = end.error.as_ref().filter(|_| self.mode == Mode::Failures && !canceled) {
+            self.say(&Line::plain(clean(&format!("  {}: {}", error.code, error.message))));
         }
         let advice = if self.unknown.is_empty() { self.existing.advice() } else { Vec::new() };
         for line in advice {
@@ -345,6 +356,12 @@ impl Progress {
                 Next::Same => "run the same command again".to_owned(),
             };
             self.say(&Line::plain(format!("  next: {cause}{next}")));
+        }
+    }
+
+    fn unless_silent(&mut self, mark: &'static str, style: owo_colors::Style, text: &str) {
+        if self.mode != Mode::Failures {
+            self.marked(mark, style, text);
         }
     }
 

@@ -32,6 +32,12 @@ impl Shop {
         ));
     }
 
+    /// Writes the chart `./own` with one template.
+    fn write_own(&self, template: &str) {
+        self.project.home.write("own/Chart.yaml", "{apiVersion: v2, name: own, version: 1.0.0}");
+        self.project.home.write("own/templates/all.yaml", template);
+    }
+
     /// Runs Helm in the namespace, and returns its output or its error.
     fn helm(&self, arguments: &[&str]) -> Result<String, String> {
         let mut command = Command::new(&self.helm);
@@ -123,6 +129,82 @@ fn a_release_of_helm_is_taken_over_as_it_is() {
         shop.helm(&["upgrade", "--install", "shop", CHART, "--skip-crds"]).unwrap_err().contains("exists")
     );
     assert_eq!((shop.generated(), uids()), before);
+}
+
+#[test]
+fn no_takeover_changes_a_password_unseen_or_leaves_the_release_with_helm() {
+    let Some(shop) = Shop::new(3) else { return };
+    let project = &shop.project;
+    shop.write_own(
+        r#"{{- $unused := lookup "v1" "Secret" .Release.Namespace "other" }}
+apiVersion: v1
+kind: Secret
+metadata: {name: login}
+stringData: {user: shop, pin: {{ .Values.pin | default "changeme" }}, token: t{{ randAlphaNum 16 }} }
+"#,
+    );
+    let declare = |members: &str| shop.declare(&format!("chart = \"./own\"; adopt = true; {members}"));
+    let values = || project.get("secret/login")["data"].clone();
+    let refusal = ["would overwrite the live value of the key `pin`.", "formwork/overwrite"];
+    shop.helm(&["install", "shop", "./own", "--set", "pin=canary"]).unwrap();
+    let installed = values();
+    declare("");
+    let refused = project.apply().exits(1);
+    assert_shows(&refused, &refusal);
+    assert!(!refused.shown().contains("canary") && !refused.shown().contains("Y2FuYXJ5"));
+    declare("values { pin = \"canary\" }; rules { new { retain = true } }");
+    assert_shows(
+        &project.apply().ok(),
+        &["`lookup` always finds nothing, but is called in templates/all.yaml"],
+    );
+    assert_eq!(values(), installed);
+
+    let handed_back = project.run("destroy --query stack:s --yes").ok().shown();
+    assert!(handed_back.contains("is retained") && !handed_back.contains("is destroyed"), "{handed_back}");
+    project.kubectl("label secret -l owner=formwork,name=shop owner=helm --overwrite");
+    shop.helm(&["upgrade", "shop", "./own"]).unwrap();
+    let upgraded = values();
+    assert_ne!(upgraded["token"], installed["token"]);
+    declare("");
+    assert_shows(&project.apply().exits(1), &refusal);
+    declare(
+        r#"rules { new { name = "login"; merge { metadata { annotations { ["formwork/overwrite"] = "true" } } } } }"#,
+    );
+    assert_shows(&project.apply().ok(), &["overwrites the live value of the key `pin`"]);
+    assert!(values()["token"] == upgraded["token"] && values()["pin"] == "Y2hhbmdlbWU=");
+    assert!(shop.helm(&["uninstall", "shop"]).unwrap_err().contains("not found"));
+    project.assert_plans_nothing();
+}
+
+#[test]
+fn a_plan_refuses_to_lose_the_templates_or_a_kept_object_or_to_run_a_blocked_hook() {
+    let Some(shop) = Shop::new(3) else { return };
+    let project = &shop.project;
+    let map = |name: &str, annotations: &str| {
+        format!(
+            "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {name}, annotations: {{{annotations}}}}}\n"
+        )
+    };
+    let definition = std::fs::read_to_string(format!("{CHART}/crds/carts.yaml")).unwrap();
+    project.home.write("own/crds/carts.yaml", definition.replace("shop.test", "own.test"));
+    shop.declare("chart = \"./own\"");
+    shop.write_own("");
+    project.apply().ok();
+    shop.write_own(&(map("a", "") + &map("b", "")));
+    project.apply().ok();
+
+    std::fs::remove_dir_all(project.home.path().join("own/templates")).unwrap();
+    assert_shows(&project.run("plan").exits(1), &["no objects but those in `crds/`", "destroy --query"]);
+    shop.write_own(&(map("a", "") + &map("b", "helm.sh/hook: pre-upgrade")));
+    assert_shows(&project.run("plan").exits(1), &["the pre-upgrade hook ConfigMap", "`omit = true`"]);
+
+    shop.write_own(&map("a", ""));
+    project.kubectl("annotate configmap b helm.sh/resource-policy=keep");
+    let command = format!("`kubectl annotate ConfigMap b -n {} helm.sh/resource-policy-`", project.namespace);
+    assert_shows(&project.apply().exits(1), &["`retain = true`", &command]);
+    project.kubectl("annotate ConfigMap b helm.sh/resource-policy-");
+    project.apply().ok();
+    assert_eq!(shop.has(["a", "b"]), [true, false]);
 }
 
 #[test]

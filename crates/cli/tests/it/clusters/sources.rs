@@ -156,3 +156,29 @@ spec:
     project.run("apply --yes --force").ok();
     assert_ne!(uid(), adopted);
 }
+
+#[test]
+fn a_failed_apply_says_why_without_progress_and_its_rollback_keeps_a_protected_objects_namespace() {
+    let Some(project) = Project::new(34) else { return };
+    let own = format!("{}-own", project.namespace);
+    let map = |name: &str, namespace: &str| {
+        format!(
+            "---\n{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}, namespace: {namespace}}}}}\n"
+        )
+    };
+    let namespace = format!("{{apiVersion: v1, kind: Namespace, metadata: {{name: {own}}}}}\n");
+    project.home.write("app/all.yaml", namespace + &map("kept", &own) + &map("taken", &project.namespace));
+    project.kubectl("create configmap taken");
+    declare(&project, "Manifests", r#"rules { new { name = "kept"; protect = true } }"#);
+    let failed = project.run("apply --yes --on-failure rollback").exits(1);
+    assert_shows(&failed, &["/kept` stays", "had no state"]);
+    assert!(!failed.shown().contains("✗ rollback"), "{}", failed.shown());
+    assert!(project.get(&format!("namespace/{own}"))["metadata"]["deletionTimestamp"].is_null());
+    assert!(project.cluster.get(&own, "configmap/kept").unwrap().is_object());
+
+    let errors = project.run("apply --yes --progress none").exits(1).stderr;
+    for text in ["✗ create K8S::Core::ConfigMap", "ALREADY_EXISTS", "`adopt = true` on that source"] {
+        assert!(errors.contains(text), "{errors}");
+    }
+    assert!(!errors.contains("had no state") && !errors.contains("… create"), "{errors}");
+}

@@ -1,6 +1,7 @@
 //! The objects that go with a delete: those in a namespace, those of a definition's kind, and those that the garbage
 //! collector removes with their owners.
 
+mod kept;
 mod owners;
 mod unmanaged;
 
@@ -94,6 +95,7 @@ pub(crate) async fn contents(session: &Session, request: &ContentsRequest) -> Re
         }
         all.insert(*index, contents);
     }
+    kept::add(session, &deletes, &mut all).await;
     for (index, reason) in super::helm::renames(session, request).await? {
         all.entry(index).or_insert_with(|| Contents::of(index)).refusal = Some(reason);
     }

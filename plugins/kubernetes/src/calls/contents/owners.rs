@@ -171,7 +171,7 @@ fn bound_to(identity: &Identity, object: &Json) -> Option<Identity> {
 }
 
 /// Reads objects of one kind in one namespace.
-async fn read_group(
+pub(super) async fn read_group(
     session: &Session,
     group: Vec<Identity>,
 ) -> Result<Vec<(Identity, Option<Json>)>, Failure> {

@@ -1,6 +1,6 @@
 //! Fills the Secret that holds a release's generated values.
 
-use super::identity_of;
+use super::{identity_of, releases};
 use crate::calls::find;
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
@@ -28,7 +28,14 @@ pub(crate) async fn settle(session: &Session, declared: &mut Declared) -> Result
     }
     let invalid = || Failure::new(Cause::Invalid, format!("{identity} has no valid `{INDEX}`"));
     let entries: Vec<Entry> = parsed(&manifest["data"][INDEX]).ok_or_else(invalid)?;
-    let stored = find(session, identity).await?.map(|found| found.live).unwrap_or_default();
+    let mut stored = find(session, identity).await?.map(|found| found.live).unwrap_or_default();
+    // Helm may have generated other values since it got the release back.
+    let release = identity.name.strip_prefix("formwork.helm.").and_then(|it| it.strip_suffix(".generated"));
+    if let Some(release) = release.filter(|_| !stored.is_null())
+        && releases::is_seen_as_helms(session, &identity.namespace, release).await?
+    {
+        stored = Json::Null;
+    }
     let mut known = Known { earlier: parsed(&stored["data"][INDEX]).unwrap_or_default(), ..Known::default() };
     for (_, value) in
         manifest["data"].as_object_mut().into_iter().flatten().filter(|it| it.0.starts_with(DRAWN))

@@ -36,6 +36,40 @@ fn run_of(live: &Json) -> Option<&str> {
     live["metadata"]["annotations"][RUN_ANNOTATION].as_str()
 }
 
+/// Whether an object has a hook's name, and the hook may not replace it.
+fn is_in_the_way(hook: &Json, live: &Json) -> bool {
+    // The name of such a hook may be a generated one, which stays the same.
+    let ran_earlier = run_of(live).is_some() && matches!(text(&hook["kind"]), "Job" | "Pod");
+    let may_go = events(live).is_some() && (ran_earlier || is_deleted_at(hook, BEFORE_CREATION));
+    !may_go && !is_terminating(live) && hook["kind"] != "CustomResourceDefinition"
+}
+
+/// Rejects the hooks of an event if an object is in the way of one. Even if the plan deletes that, it does so after them.
+pub(super) async fn demand_room(
+    session: &Session,
+    namespace: &str,
+    (event, hooks): (&str, &[&Json]),
+    unfinished: Option<&Run>,
+) -> Result<(), Failure> {
+    for hook in hooks {
+        let identity = identity(hook, namespace);
+        // Its name may not be known yet. That, and any failure, is left to the run.
+        if identity.check().is_ok()
+            && let Ok(Some(found)) = find(session, &identity).await
+            && unfinished.is_none_or(|run| run_of(&found.live) != Some(&run.id))
+            && is_in_the_way(hook, &found.live)
+        {
+            let message = format!(
+                "the {event} hook {identity} may not replace the existing object of that name. If an earlier version of \
+                 the chart had that object, first apply a rule with `omit = true` for it, which deletes it. Otherwise \
+                 delete it yourself"
+            );
+            return Err(Failure::new(Cause::Invalid, message));
+        }
+    }
+    Ok(())
+}
+
 /// Goes on with a run until a hook has to be awaited.
 pub(super) async fn advance(
     session: &Session,
@@ -95,10 +129,7 @@ async fn step(
         }
         (Some(_), None) if identity.kind == "CustomResourceDefinition" => return Ok(Progress::Done),
         (Some(live), None) => {
-            // The name of such a hook may be a generated one, which stays the same.
-            let ran_earlier = run_of(&live).is_some() && matches!(&*identity.kind, "Job" | "Pod");
-            let may_go = events(&live).is_some() && (ran_earlier || is_deleted_at(hook, BEFORE_CREATION));
-            if !may_go && !is_terminating(&live) {
+            if is_in_the_way(hook, &live) {
                 let reason =
                     "an object of that name exists, and the hook may not replace it: delete it first";
                 return Ok(Progress::Failed(reason.to_owned()));

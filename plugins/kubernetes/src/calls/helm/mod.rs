@@ -13,8 +13,9 @@ pub(crate) use renames::renames;
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
 use crate::helm::annotations::hooks_of;
-use crate::helm::phase::{Spec, Stage};
-use crate::object::{Declared, Identity, Type};
+use crate::helm::phase::{self, Spec, Stage};
+use crate::object::{Declared, Identity, Type, items};
+use crate::sources::UNINSTALL;
 use formwork_model::{Json, NativeId, OperationErrorCode, Path};
 use formwork_plugin::{CallContext, Operation, Opinion, ProgressResult};
 use formwork_secret::Redactor;
@@ -35,17 +36,28 @@ fn spec_of(properties: &Json) -> Result<Spec, Failure> {
     Spec::deserialize(&properties["spec"]).map_err(invalid)
 }
 
-/// Checks the first apply of a release against the one that Helm may have installed under its name.
+/// Checks a write against the release that Helm may have under its name, the last write, and the objects in its hooks' way.
 pub(crate) async fn dry_run(session: &Session, properties: &Json, is_new: bool) -> Result<Opinion, Failure> {
     let mut known = properties.clone();
     // These may have unknown values.
     known["spec"].as_object_mut().into_iter().for_each(|spec| spec.retain(|key, _| key != "hooks"));
     let checked = async {
         let spec = spec_of(&known)?;
-        match known["metadata"]["namespace"].as_str().filter(|_| is_new && spec.stage == Stage::Before) {
-            Some(namespace) => releases::check(session, namespace, &spec).await,
-            None => Ok(None),
+        let Some(namespace) = known["metadata"]["namespace"].as_str() else { return Ok(None) };
+        if is_new && spec.stage == Stage::Before {
+            let warnings = releases::check(session, namespace, &spec).await?;
+            if warnings.is_some() {
+                return Ok(warnings);
+            }
+        } else if is_new && releases::is_seen_as_helms(session, namespace, &spec.release).await? {
+            return Ok(None);
         }
+        let old = Record::load(session, &phase_of(namespace, &spec.release, spec.stage)).await?;
+        old.iter().try_for_each(|old| demand_templates(&old.spec, &spec))?;
+        let event = spec.stage.events()[usize::from(old.as_ref().is_some_and(|it| it.is_installed))];
+        let hooks = hooks_of(items(&properties["spec"]["hooks"]), event);
+        let run = old.and_then(|it| it.run).filter(|it| it.failure.is_none());
+        hooks::demand_room(session, namespace, (event, &hooks), run.as_ref()).await.map(|()| None)
     };
     match checked.await {
         Ok(warnings) => Ok(warnings.into_iter().flatten().fold(Opinion::default(), Opinion::warn)),
@@ -54,6 +66,36 @@ pub(crate) async fn dry_run(session: &Session, properties: &Json, is_new: bool) 
         }
         Err(failure) => Err(failure),
     }
+}
+
+/// Rejects a release whose templates no longer render anything. Its CRDs keep it from counting as empty.
+fn demand_templates(old: &Spec, new: &Spec) -> Result<(), Failure> {
+    if old.only_definitions || !new.only_definitions {
+        return Ok(());
+    }
+    let message = format!(
+        "the chart now has no objects but those in `crds/`, so the plan would delete all others of the release `{}`. \
+         Check its `templates/` and its values. To delete them, {UNINSTALL}; then add it again",
+        new.release
+    );
+    Err(Failure::new(Cause::Invalid, message))
+}
+
+fn phase_of(namespace: &str, release: &str, stage: Stage) -> Identity {
+    identity_of(phase::API_VERSION, phase::KIND, namespace, &stage.name(release))
+}
+
+/// A phase's record; `None` if it has none, or one that is left over from before Helm got the release back.
+async fn current(session: &Session, identity: &Identity) -> Result<Option<Record>, Failure> {
+    let Some(record) = Record::load(session, identity).await? else { return Ok(None) };
+    let (namespace, release) = (&identity.namespace, &record.spec.release);
+    if !releases::is_seen_as_helms(session, namespace, release).await? {
+        return Ok(Some(record));
+    }
+    // Helm also has the release during a takeover, which the last phase completes.
+    let last = Record::load(session, &phase_of(namespace, release, Stage::After)).await?;
+    let is_left_over = last.is_some_and(|it| it.run.is_none_or(|run| run.event != TAKE_OVER));
+    Ok((!is_left_over).then_some(record))
 }
 
 /// Creates or updates a phase.
@@ -77,7 +119,7 @@ pub(crate) async fn write(
         taken_over_in: None,
         run: None,
     };
-    match Record::load(session, &identity).await? {
+    match current(session, &identity).await? {
         Some(old) if operation == Operation::Create && old.token != record.token && !old.is_replaced => {
             let message = format!(
                 "Formwork has already installed the release `{}` in `{}`; to take it over, set `adopt = true`",
@@ -85,11 +127,17 @@ pub(crate) async fn write(
             );
             return Err(Failure::new(Cause::Exists, message));
         }
-        Some(old) => record.follow(old),
+        Some(old) => {
+            demand_templates(&old.spec, &record.spec)?;
+            record.follow(old);
+        }
         None if operation == Operation::Update => {
             return Err(Failure::new(Cause::Missing, format!("{identity} does not exist")));
         }
         None if releases::check(session, &identity.namespace, &record.spec).await?.is_some() => {
+            // The record of an earlier takeover would make this one look complete.
+            let last = phase_of(&identity.namespace, &record.spec.release, Stage::After);
+            Record::remove(session, &last).await?;
             (record.is_installed, record.taken_over_in) = (true, record.operation.clone());
             record.run = (record.spec.stage == Stage::After).then(|| Run::new(TAKE_OVER));
         }
@@ -136,13 +184,13 @@ pub(crate) fn request(request_id: &str) -> Option<(Operation, NativeId)> {
     serde_json::from_str(request_id.strip_prefix(REQUEST)?).ok()
 }
 
-/// The properties of a phase, which has nothing that could drift; `None` if its record is gone.
+/// The properties of a phase, which has nothing that could drift; `None` if its record is gone or left over.
 pub(crate) async fn read(
     session: &Session,
     id: &NativeId,
     prior: Option<&Json>,
 ) -> Result<Option<Json>, Failure> {
-    let record = Record::load(session, &Identity::parse(Type::Custom, id)?).await?;
+    let record = current(session, &Identity::parse(Type::Custom, id)?).await?;
     Ok(record.map(|record| prior.filter(|it| it["spec"].is_object()).cloned().unwrap_or(record.answer)))
 }
 

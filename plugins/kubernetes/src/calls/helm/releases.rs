@@ -61,6 +61,18 @@ pub(super) async fn is_helms(session: &Session, namespace: &str, release: &str) 
     Ok(latest(session, namespace, release).await?.is_some())
 }
 
+/// [`is_helms`], but `false` for a user who may not list Helm's records.
+pub(super) async fn is_seen_as_helms(
+    session: &Session,
+    namespace: &str,
+    release: &str,
+) -> Result<bool, Failure> {
+    match is_helms(session, namespace, release).await {
+        Err(failure) if failure.cause == Cause::Denied => Ok(false),
+        other => other,
+    }
+}
+
 /// The warnings about taking a release over; `None` if Helm does not have it. It fails if it may not be taken over.
 pub(super) async fn check(
     session: &Session,

@@ -7,6 +7,7 @@ use crate::failure::Failure;
 use crate::helm::annotations::hooks_of;
 use crate::helm::phase::{self, Spec};
 use crate::object::{Identity, Type, text};
+use crate::sources::UNINSTALL;
 use formwork_model::Json;
 use formwork_plugin::{ContentsRequest, Fate};
 
@@ -61,7 +62,7 @@ fn refusal(old: &Spec, namespace: &str, created: &[&Json]) -> Option<String> {
     })?;
     Some(format!(
         "the release `{release}` would become `{}`, which uninstalls it and runs its delete hooks. To keep it, set \
-         `releaseName = \"{release}\"`. To uninstall it, remove the chart in one apply and add it in the next",
+         `releaseName = \"{release}\"`. To uninstall it, {UNINSTALL}; then add it again",
         text(&successor["spec"]["release"])
     ))
 }
@@ -81,6 +82,7 @@ mod tests {
                 chart: "web 1.0.0".to_owned(),
                 timeout_seconds: 1,
                 take_over: None,
+                only_definitions: false,
                 revision: String::new(),
                 hooks: vec![json!({"metadata": {"annotations": {"helm.sh/hook": event}}})],
             };
@@ -90,6 +92,7 @@ mod tests {
         };
         let message = refused("pre-delete", "a", "store", "web 2.0.0").unwrap();
         assert!(message.contains("`store`") && message.contains("`releaseName = \"shop\"`"), "{message}");
+        assert!(message.contains("destroy --query"), "{message}");
         assert_eq!(refused("post-install", "a", "store", "web 1.0.0"), None);
         assert_eq!(refused("pre-delete", "b", "store", "web 1.0.0"), None);
         assert_eq!(refused("pre-delete", "a", "shop", "web 1.0.0"), None);
