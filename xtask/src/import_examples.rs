@@ -18,7 +18,7 @@ const FOR_BUCKETS: [&str; 4] =
     ["init", "apply -auto-approve -target=module.s3_bucket_with_object_lock", APPLY, APPLY];
 /// The repositories, each with its example.
 const EXAMPLES: [(&str, &str); 4] =
-    [("vpc", "simple"), ("s3-bucket", "object"), ("security-group", "http"), ("iam", "iam-group")];
+    [("iam", "iam-group"), ("vpc", "simple"), ("s3-bucket", "object"), ("security-group", "http")];
 
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let (checkouts, bin) = match arguments {
@@ -27,7 +27,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         _ => return Err(TaskError::Usage),
     };
     let formwork = cargo::formwork(bin, cargo::FAST)?;
-    let (moto, terraform) = (Moto::start()?, Terraform::locate()?);
+    let (moto, terraform) = (Moto::with_managed_policies()?, Terraform::locate()?);
     let mut variables = moto.variables().to_vec();
     variables.push(("FORMWORK_TERRAFORM", terraform.program().display().to_string()));
     let project = Project::new(&formwork, &PROVIDERS, &variables)?;

@@ -16,11 +16,20 @@ pub struct Moto {
 impl Moto {
     /// Starts one.
     pub fn start() -> Result<Self, RigError> {
+        Self::start_with(&[])
+    }
+
+    /// Starts one that has the IAM policies which AWS manages. Its first request to IAM is slower.
+    pub fn with_managed_policies() -> Result<Self, RigError> {
+        Self::start_with(&[("MOTO_IAM_LOAD_MANAGED_POLICIES", "true")])
+    }
+
+    fn start_with(variables: &[(&str, &str)]) -> Result<Self, RigError> {
         let prefix = Part::Moto.locate()?;
         with_retry(|| {
             let [port] = free_ports()?;
             let mut servers = Servers::new()?;
-            servers.start(&prefix, PROGRAM, &format!("-H 127.0.0.1 -p {port}"))?;
+            servers.start_with(&prefix, PROGRAM, &format!("-H 127.0.0.1 -p {port}"), variables)?;
             servers.wait_until(|| listens(port))?;
             Ok(Self { servers, port })
         })

@@ -55,9 +55,21 @@ impl Servers {
 
     /// Starts `PREFIX/bin/NAME` in the directory, with a closed environment and arguments that are separated by spaces.
     pub(crate) fn start(&mut self, prefix: &Path, name: &str, arguments: &str) -> Result<(), RigError> {
+        self.start_with(prefix, name, arguments, &[])
+    }
+
+    /// Like [`start`](Self::start), with environment variables.
+    pub(crate) fn start_with(
+        &mut self,
+        prefix: &Path,
+        name: &str,
+        arguments: &str,
+        variables: &[(&str, &str)],
+    ) -> Result<(), RigError> {
         let log = File::create(self.directory.join(format!("{name}.log")))?;
         let mut command = Command::new("sh");
         crate::close_environment(&mut command, &self.directory).current_dir(&self.directory);
+        command.envs(variables.iter().copied());
         command.args(["-c", SUPERVISE, "sh"]).arg(prefix.join("bin").join(name));
         command.args(arguments.split_whitespace()).stdout(log.try_clone()?).stderr(log);
         self.running.push((name.to_owned(), Guard::spawn(&mut command)?));
