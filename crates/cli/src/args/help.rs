@@ -1,4 +1,4 @@
-//! The help pages that list commands: `--help`, `help formations` and `help platform`.
+//! The help pages that list commands: `--help`, `help teams`, `help formations` and `help platform`.
 
 use super::family::Family;
 use super::subjects::Page;
@@ -11,7 +11,8 @@ use std::fmt::Write as _;
 const WIDTH: usize = 100;
 
 /// The pages that `help TOPIC` shows, each with its topic and its title.
-pub(super) const TOPICS: [(&str, Page, &str); 2] = [
+pub(super) const TOPICS: [(&str, Page, &str); 3] = [
+    ("teams", Page::Teams, "Commands for signing in, the web console, reviews and rules"),
     ("formations", Page::Formations, "Commands for formations, saved plans and operations; they print JSON"),
     ("platform", Page::Platform, "Commands for projects, users and the AI agent platform; they print JSON"),
 ];
@@ -34,7 +35,8 @@ pub(super) fn with_page(tree: Command, family: Family, page: Page) -> Command {
     let title = TOPICS.iter().find(|(_, it, _)| *it == page).map_or("{about}", |(.., title)| *title);
     let is_main = page == Page::Main;
     let lists_all = is_main && family == Family::Soat;
-    let pages = if lists_all { vec![Page::Formations, Page::Platform, Page::Main] } else { vec![page] };
+    let pages =
+        if lists_all { vec![Page::Formations, Page::Platform, Page::Teams, Page::Main] } else { vec![page] };
     let subjects = pages.into_iter().flat_map(Page::subjects);
     let mut sections: Vec<Section> =
         subjects.map(|it| (it.heading, it.commands(&tree).into_iter().map(command_row).collect())).collect();
@@ -139,7 +141,9 @@ mod tests {
 
     #[test]
     fn every_command_is_on_exactly_one_page() {
-        let pages = ["formwork help", "formwork help formations", "formwork help platform"].map(help);
+        let pages =
+            ["formwork help", "formwork help teams", "formwork help formations", "formwork help platform"]
+                .map(help);
         for command in visible(&command_tree()) {
             let entry = format!("\n  {}  ", command.get_name());
             assert_eq!(pages.iter().filter(|page| page.contains(&entry)).count(), 1, "{entry}");

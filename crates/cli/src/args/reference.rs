@@ -20,7 +20,7 @@ const INTRODUCTION: &str = "\
 fn page() -> String {
     let mut tree = command_tree();
     tree.build();
-    let subjects = || Page::Main.subjects().chain(Page::Formations.subjects());
+    let subjects = || [Page::Main, Page::Teams, Page::Formations].into_iter().flat_map(Page::subjects);
     let mut page = format!("{INTRODUCTION}\n");
     for subject in subjects() {
         let link = |command: &&Command| format!("[`{0}`](#formwork-{0})", command.get_name());

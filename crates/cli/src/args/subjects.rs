@@ -9,6 +9,8 @@ use formwork_platform::rest_routes;
 pub(super) enum Page {
     /// `formwork --help`.
     Main,
+    /// `formwork help teams`.
+    Teams,
     /// `formwork help formations`.
     Formations,
     /// `formwork help platform`.
@@ -65,9 +67,6 @@ const SUBJECTS: &[Subject] = &[
             "history",
             "blame",
             "rollback",
-            "review",
-            "console",
-            "rules",
             "command",
             "cancel",
         ],
@@ -81,7 +80,7 @@ const SUBJECTS: &[Subject] = &[
     },
     Subject {
         page: Page::Main,
-        heading: "Setup",
+        heading: "Setup and information",
         commands: &[
             "provider",
             "module",
@@ -89,17 +88,18 @@ const SUBJECTS: &[Subject] = &[
             "plugin",
             "agent",
             "configure",
-            "login",
-            "logout",
             "admin",
             "completions",
+            "explain",
+            "list-commands",
+            "version",
         ],
         types: &[],
     },
     Subject {
-        page: Page::Main,
-        heading: "Information",
-        commands: &["explain", "list-commands", "version"],
+        page: Page::Teams,
+        heading: "Teams",
+        commands: &["login", "logout", "console", "review", "rules"],
         types: &[],
     },
     Subject {
