@@ -81,6 +81,8 @@ pub struct Blame {
 pub struct BlamedProperty {
     /// Its path.
     pub path: String,
+    /// The same as a JSON pointer, which is how drift names it.
+    pub pointer: String,
     /// Its value.
     #[schema(value_type = Value)]
     pub value: Json,

@@ -260,8 +260,10 @@ impl<'a> World<'a> {
 
         let mut change = self.applying(&self.production.shop("planned"));
         change["simulate"] = true.into();
-        change["plan_out"] = true.into();
         change["force"] = true.into();
+        let review = self.as_admin(&Call::to("submitReview").body(json!({ "command": change })))?;
+        self.ids.insert("review_id", review.string("/id")?);
+        change["plan_out"] = true.into();
         self.plan_file = self.as_admin(&Call::to("submitCommand").body(change))?.string("/plan_file")?;
 
         let query = format!("stack:{}", self.production.label("shop"));

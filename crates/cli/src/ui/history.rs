@@ -122,7 +122,7 @@ pub(crate) fn blame(blame: &Blame) -> String {
         let _ = writeln!(shown, "\n{} = {}", clean(&property.path), value(&property.value));
         shown += &origin(blame, property);
         let is_within = |path: &str| {
-            path.strip_prefix(&property.path).is_some_and(|it| it.is_empty() || it.starts_with(['.', '[']))
+            path.strip_prefix(&property.pointer).is_some_and(|it| it.is_empty() || it.starts_with('/'))
         };
         shown.extend(drift.extract_if(.., |change| is_within(&change.path)).map(drifted));
     }

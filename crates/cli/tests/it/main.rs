@@ -6,6 +6,7 @@ mod clusters;
 mod common;
 mod edits;
 mod handlers;
+mod history;
 mod kill;
 mod plugins;
 mod service;

@@ -90,6 +90,7 @@ async fn blame(State(app): State<App>, Caller(principal): Caller, query: Query) 
     for property in found.properties {
         let mut view = wire::BlamedProperty::default();
         (view.path, view.value) = (property.path.to_string(), property.value);
+        view.pointer = property.path.pointer();
         if let Some(source) = property.source {
             view.operation_id = Some(source.operation.to_string());
             (view.before, view.reverted_drift) = (source.before, source.reverted_drift);

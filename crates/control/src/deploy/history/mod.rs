@@ -25,7 +25,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, HashMap};
 
-/// The kinds of entries, with their subjects.
+/// The kinds of entries, with their subjects. Pruning knows their names: see `crates/store/src/sql/admin/prune.rs`.
 #[derive(Clone, Copy)]
 pub(crate) enum Subject<'a> {
     /// A [`Provenance`].

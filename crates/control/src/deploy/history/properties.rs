@@ -64,7 +64,7 @@ pub(crate) fn leaves<L: Leaf>(value: &Tree<L>) -> Vec<Path> {
 impl PropertyEntry {
     /// The entry for a property as far as a step alone shows it, which has the live value and not the applied one.
     pub(crate) fn of_patch(step: &Step, path: &Path) -> Option<Self> {
-        let mut entry = Self::of(step, step.before.as_ref(), path)?;
+        let mut entry = Self::of(step, [step.before.as_ref(), None], path)?;
         if let Patch::Final(patch) = &step.patch {
             let change = patch.iter().find(|it| it.path.contains(path) || path.contains(&it.path))?;
             entry.line = change.place.as_ref().map(Line::from).or(entry.line);
@@ -72,13 +72,19 @@ impl PropertyEntry {
         Some(entry)
     }
 
-    /// The entry for a property that a step sets; `None` if it certainly stays as it was `sent`.
-    fn of(step: &Step, sent: Option<&Stored>, path: &Path) -> Option<Self> {
+    /// The entry for a property that a step sets; `None` if it certainly stays as it was `sent`. `echo` was the
+    /// provider's response to that.
+    fn of(step: &Step, [sent, echo]: [Option<&Stored>; 2], path: &Path) -> Option<Self> {
         let before = sent.and_then(|sent| member(sent, path));
         let after = step.after.as_ref()?.at(path).and_then(|after| after.comparable());
         let patch = if let Patch::Final(patch) = &step.patch { &patch[..] } else { &[] };
-        let reverts = patch.iter().any(|it| it.drift && (it.path.contains(path) || path.contains(&it.path)));
-        let live = step.before.as_ref().filter(|_| reverts).and_then(|live| member(live, path));
+        let [live, answered] = [step.before.as_ref(), echo].map(|it| member(it?, path));
+        // A patch does not mark drift where the declaration has changed too.
+        let differs =
+            |(live, answered): (&Stored, &Stored)| !same(&live.comparable(), &answered.comparable());
+        let has_drifted = live.as_ref().zip(answered.as_ref()).is_some_and(differs);
+        let mut own = patch.iter().filter(|it| it.path.contains(path) || path.contains(&it.path));
+        let reverts = own.any(|it| it.drift || has_drifted);
         let is_after = |value: &Option<Stored>| {
             value.as_ref().zip(after.as_ref()).is_some_and(|(value, after)| same(&value.comparable(), after))
         };
@@ -117,7 +123,7 @@ pub(super) fn add_entries(
     notes: &Notes,
     entries: &mut Vec<HistoryEntry>,
 ) {
-    let sent = row.row.and_then(|row| row.current.as_ref()).map(|object| &object.sent);
+    let (sent, echo) = row.row.and_then(|row| row.current.as_ref()).map(|it| (&it.sent, &it.echo)).unzip();
     let lines_of = |step: &Step| notes.lines.get(&step.id);
     let declaring = row.steps.iter().rev().find(|step| step.after.is_some());
     let creates = |step: &&&Step| {
@@ -136,7 +142,7 @@ pub(super) fn add_entries(
     let acting = row.steps.iter().find(|step| step.after.is_some() && step.action.has_effect());
     let Some(step) = acting.or(declaring) else { return };
     for path in step.after.iter().flat_map(leaves) {
-        if let Some(mut entry) = PropertyEntry::of(step, sent, &path) {
+        if let Some(mut entry) = PropertyEntry::of(step, [sent, echo], &path) {
             entry.line = lines_of(step).and_then(|it| it.get(&path.pointer()).cloned()).or(entry.line);
             entries.push(Subject::Property(row.id, &path).entry(&entry));
         }

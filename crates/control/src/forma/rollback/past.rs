@@ -120,7 +120,7 @@ async fn since(
         for entry in batch {
             let record = entry.operation?;
             if record.id == *to {
-                return Ok(since);
+                return demand_no_gap(reader, project, stack, to).await.map(|()| since);
             }
             if !is_own(&record) {
                 continue;
@@ -133,6 +133,23 @@ async fn since(
             since.forgotten.extend(earlier.forgotten);
         }
     }
+}
+
+/// Fails if a later operation on the stack was pruned, which also removes these entries of the earlier ones.
+async fn demand_no_gap(
+    reader: &dyn Reader,
+    project: &ProjectId,
+    stack: &NamedStack,
+    to: &OperationId,
+) -> Result<(), ControlError> {
+    for key in [Subject::Earlier(&stack.id).key(), HistoryKey::of_unindexed(project)] {
+        if reader.history_of(to, &key).await?.is_some() {
+            return Ok(());
+        }
+    }
+    Err(ControlError::validation(format!(
+        "Cannot roll back to `{to}`: later operations were pruned. Apply the source of that operation instead."
+    )))
 }
 
 fn unrecorded(to: &OperationId) -> ControlError {

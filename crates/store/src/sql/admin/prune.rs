@@ -102,6 +102,14 @@ impl Ledger {
     }
 }
 
+/// Deletes the history entries that are true only together with all later ones of their stacks, where an operation
+/// between `$1` and `$2` was pruned after them. They would name the wrong origin of a property, or the wrong earlier state.
+const BEFORE_A_GAP: &str = "DELETE FROM history WHERE number IN (\
+    SELECT kept.number FROM operation_stacks gone \
+    JOIN operation_stacks kept ON kept.stack = gone.stack AND kept.number < gone.number \
+    WHERE gone.number BETWEEN $1 AND $2 AND NOT EXISTS (SELECT 1 FROM operations o WHERE o.number = gone.number)) \
+    AND (key LIKE 'created/%' OR key LIKE 'property/%' OR key LIKE 'earlier/%' OR key LIKE 'unindexed/%')";
+
 impl SqlTables<'_> {
     fn prunable(&mut self, before: Timestamp, audit: bool) -> Stored<Pruned> {
         let mut count = |from: &str| self.count(&format!("SELECT COUNT(*) {from}"), params![before]);
@@ -124,6 +132,7 @@ impl SqlTables<'_> {
             }
             self.execute("DELETE FROM operations WHERE id = $1", params![id])?;
         }
+        self.execute(BEFORE_A_GAP, params![*first, *last])?;
         for table in ["operation_stacks", "project_operations"] {
             let sql = format!(
                 "DELETE FROM {table} WHERE number BETWEEN $1 AND $2 \

@@ -1,0 +1,217 @@
+//! History, blame, rollbacks and reviews, with files of the LOCAL plugin.
+
+mod random;
+mod reviews;
+
+use crate::common::{Home, Ran, canary};
+use serde_json::{Value, json};
+use std::fs;
+use std::process::Command;
+
+const PASSWORD: &str = "Hq4HiStOrYcAnArY8vN";
+
+fn run(home: &Home, line: &str) -> Ran {
+    home.run(&line.split(' ').collect::<Vec<_>>())
+}
+
+fn machine(home: &Home, line: &str) -> Value {
+    run(home, &format!("{line} --output-consumer machine")).ok().json()
+}
+
+fn fails(home: &Home, line: &str, code: i32, reason: &str) {
+    let stderr = run(home, line).exits(code).stderr;
+    assert!(stderr.contains(reason), "{line}: {stderr}");
+}
+
+fn project() -> Home {
+    let mut home = Home::new();
+    home.set("USER", "ada");
+    run(&home, "project init . --include local").ok();
+    fs::create_dir(home.path().join("out")).expect("created");
+    home
+}
+
+/// Writes `main.pkl`. The resources begin on line 10.
+fn declare(home: &Home, top: &str, resources: &str) {
+    let root = home.path().join("out");
+    let forma = format!(
+        "extends \"@formae/forma.pkl\"\nimport \"@formae/formae.pkl\"\nimport \"@local/fs.pkl\"\n\
+         import \"@local/target.pkl\"\n{top}\n\nforma {{\nnew formae.Stack {{ label = \"site\" }}\n\
+         new formae.Target {{ label = \"t\"; config = new target.Config {{ root = \"{}\" }} }}\n{resources}\n}}\n",
+        root.display()
+    );
+    home.write("main.pkl", forma);
+}
+
+/// A declaration of two lines; the content is on the second.
+fn file(label: &str, content: &str) -> String {
+    format!("new fs.File {{ label = \"{label}\"; path = \"{label}\"\ncontent = \"{content}\" }}\n")
+}
+
+fn content(home: &Home, name: &str) -> Option<String> {
+    fs::read_to_string(home.path().join("out").join(name)).ok()
+}
+
+/// Applies with more flags, and returns the operation's id.
+fn apply(home: &Home, flags: &str) -> String {
+    machine(home, format!("apply --yes {flags}").trim_end())["id"].as_str().expect("an operation").to_owned()
+}
+
+fn ids(home: &Home, flags: &str) -> Vec<String> {
+    let listed = machine(home, format!("history {flags}").trim_end());
+    listed["Commands"]
+        .as_array()
+        .expect("a list")
+        .iter()
+        .map(|it| crate::common::text(it, "CommandId").to_owned())
+        .collect()
+}
+
+fn blamed(home: &Home, label: &str, path: &str) -> Value {
+    let blame = machine(home, &format!("blame {label}"));
+    blame["properties"].as_array().expect("a list").iter().find(|it| it["path"] == path).expect(path).clone()
+}
+
+fn golden(name: &str, ran: &Ran) {
+    let mut settings = crate::common::scrubbed();
+    settings.add_filter(r"\b(op|review|user)_[A-Za-z0-9]{16}\b", "${1}_[id]");
+    settings.add_filter(r"\b[0-9a-f]{40}\b|\b[0-9a-f]{8}\b", "[commit]");
+    settings.add_filter(r"(?m)^(host +).*", "${1}[host]");
+    settings.bind(|| insta::assert_snapshot!(name, ran.stdout));
+}
+
+fn commit(home: &Home) {
+    home.write(".gitignore", "*\n!main.pkl\n");
+    for line in ["init -q", "add main.pkl", "-c user.name=a -c user.email=a@example.com commit -qm change"] {
+        let mut git = Command::new("git");
+        assert!(
+            git.args(line.split(' '))
+                .current_dir(home.path())
+                .env("HOME", home.path())
+                .status()
+                .expect("git")
+                .success()
+        );
+    }
+}
+
+#[test]
+fn the_history_has_people_commits_variables_and_values() {
+    let home = project();
+    let top = "class Settings { text: String = \"one\"; key: String = \"\" }; properties: Settings";
+    let secret = "new fs.File { label = \"k\"; path = \"k\"; secretContent = formae.value(properties.key.base64).opaque }";
+    declare(&home, top, &(file("a", "\\(properties.text)") + secret));
+    commit(&home);
+    let first = apply(&home, &format!("-p key={PASSWORD}"));
+    declare(&home, top, &(file("b", "new") + &file("a", "\\(properties.text)") + secret));
+    let second = apply(&home, &format!("-p key={PASSWORD} -p text=two -m Reword"));
+    home.write("out/a", "by hand");
+
+    golden("history_list", &run(&home, "history").ok());
+    golden("history_of_one", &run(&home, &format!("history {second}")).ok());
+    golden("blame", &run(&home, "blame a").ok());
+    assert_eq!(canary::in_files(&[PASSWORD], &home.data()), [""; 0]);
+    let both = [second.clone(), first.clone()];
+    assert_eq!(
+        (ids(&home, "site --since 1h"), ids(&home, "--resource site/a")),
+        (both.to_vec(), both.to_vec())
+    );
+    assert_eq!([ids(&home, "--resource b"), ids(&home, &format!("--before {second}"))].concat(), both);
+    assert_eq!([ids(&home, "--until 1h"), ids(&home, "other")].concat(), [""; 0]);
+    fails(&home, "history --resource nothing", 1, "no resource `nothing`");
+}
+
+#[test]
+fn an_outdated_plan_file_is_shown_and_not_applied() {
+    let home = project();
+    declare(&home, "", &file("a", "one"));
+    apply(&home, "");
+    declare(&home, "", &file("a", "two"));
+    run(&home, "plan --out next.plan -m Planned").ok();
+    let id = apply(&home, "--plan next.plan");
+    assert_eq!(machine(&home, &format!("history {id}"))["Commands"][0]["Provenance"]["message"], "Planned");
+    assert_eq!(blamed(&home, "a", "content")["line"], 11);
+    let shown = run(&home, "plan --plan next.plan").ok();
+    assert!(shown.stdout.contains("\"one\" → \"two\"") && shown.stderr.contains("outdated"), "{shown:?}");
+    run(&home, "plan --plan next.plan --detailed-exitcode").exits(3);
+    run(&home, "apply --plan next.plan --yes").exits(3);
+}
+
+#[test]
+fn a_rollback_has_the_guards_of_an_apply_and_guesses_nothing() {
+    let home = project();
+    let secret = |value: &str| {
+        format!(
+            "new fs.File {{ label = \"k\"; path = \"k\"; secretContent = formae.value(\"{value}\").opaque }}\n"
+        )
+    };
+    declare(&home, "", &(file("a", "one") + &file("kept", "x") + &secret("first")));
+    let first = apply(&home, "");
+    run(&home, "state rm kept --yes").ok();
+    run(&home, "state mv a renamed --yes").ok();
+    home.write("out/old", "older than the stack");
+    let adopted =
+        file("old", "older than the stack").replace(" }\n", "; formwork { importId = \"old\" } }\n");
+    let renamed = file("a", "two").replace("label = \"a\"", "label = \"renamed\"");
+    declare(&home, "", &(renamed + &adopted + &secret("second")));
+    apply(&home, "");
+
+    let rollback = format!("rollback site --to {first} --yes");
+    for reason in ["its secret `secretContent`", "was adopted since", "removed from the state since"] {
+        fails(&home, &rollback, 1, reason);
+    }
+    let rollback = rollback + " --exclude k --exclude old --exclude kept";
+    home.write("out/a", "by hand");
+    fails(&home, &rollback, 3, "--force");
+    assert!(run(&home, &format!("{rollback} --force")).ok().stderr.contains("source-differs"));
+    let contents = ["a", "k", "old", "kept"].map(|name| content(&home, name).expect(name));
+    assert_eq!(contents, ["one", "second", "older than the stack", "x"]);
+    assert_eq!(blamed(&home, "site/a", "content")["before"], "by hand");
+    fails(&home, &format!("rollback other --to {first} --yes"), 1, "has no operation");
+}
+
+#[test]
+fn a_destroy_is_rolled_back_and_pruning_leaves_no_wrong_answer() {
+    let home = project();
+    declare(&home, "", &file("a", "one"));
+    let first = apply(&home, "");
+    run(&home, "destroy --yes").ok();
+    run(&home, &format!("rollback site --to {first} --yes")).ok();
+    run(&home, "plan --detailed-exitcode").ok();
+    declare(&home, "", &file("a", "two"));
+    apply(&home, "");
+    declare(&home, "", &(file("a", "two") + &file("b", "x")));
+    let last = apply(&home, "");
+
+    std::thread::sleep(std::time::Duration::from_millis(1100));
+    run(&home, "admin prune --older-than 1s").ok();
+    // The first operation stays, because it created the target.
+    assert_eq!(ids(&home, ""), [last.clone(), first.clone()]);
+    assert_eq!(
+        [&blamed(&home, "a", "content"), &blamed(&home, "b", "content")].map(|it| it["operation_id"].clone()),
+        [json!(null), json!(last)]
+    );
+    fails(&home, &format!("rollback site --to {first} --yes"), 1, "were pruned");
+}
+
+#[test]
+fn a_failed_update_is_not_blamed() {
+    use crate::plugins::formae::{bucket, forma, project};
+    let (home, cloud) = project();
+    home.write("main.pkl", forma(&bucket("one", "size = 1")));
+    let first = apply(&home, "");
+    let refusal = formwork_model::OperationErrorCode::InvalidRequest;
+    cloud.script(
+        formwork_plugin_fake_cloud::Rule::on(formwork_plugin::Operation::Update).refuse(refusal, "too large"),
+    );
+    home.write("main.pkl", forma(&bucket("one", "size = 2")));
+    run(&home, "apply --yes").exits(1);
+    let failed = ids(&home, "").remove(0);
+    assert_ne!(failed, first);
+    let blame = machine(&home, "blame one --no-refresh");
+    assert_eq!(
+        blame["operations"].as_array().map(|all| (all.len(), &all[0]["id"])),
+        Some((1, &json!(first)))
+    );
+    assert!(run(&home, &format!("history {failed}")).ok().stdout.contains("too large"));
+}

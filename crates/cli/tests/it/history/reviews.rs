@@ -1,0 +1,166 @@
+//! Reviews on an agent, with two people and a key that may only plan.
+
+use super::{PASSWORD, apply, content, declare, file, golden, machine, project, run};
+use crate::common::{Agent, Home, Ran, canary, text};
+
+struct Team {
+    home: Home,
+    _agent: Agent,
+    project: String,
+    /// The logins of two admins, and a key of the first.
+    ada: String,
+    bob: String,
+    plan_key: String,
+}
+
+impl Team {
+    /// Applies `site` with the file `a`, and makes it require approval.
+    fn new() -> Self {
+        let home = project();
+        declare(&home, "", &file("a", "one"));
+        apply(&home, "");
+        let agent = home.agent();
+        let [ada, bob] = ["ada", "bob"].map(|name| {
+            home.run_fed(&["create-user", "--username", name, "--role", "admin"], b"a long password").ok();
+            text(&home.run_fed(&["login", "--username", name], b"a long password").ok().json(), "token")
+                .to_owned()
+        });
+        let project = text(&home.json(&["list-projects"])["data"][0], "id").to_owned();
+        let document =
+            r#"{"statement":[{"effect":"Allow","action":["stacks:PlanStack","stacks:ListStacks"]}]}"#;
+        let policy = home.json(&["create-policy", "--name", "plan", "--document", document]);
+        let ids = format!("[{}]", policy["id"]);
+        let key = ["create-api-key", "--name", "ci", "--project-id", &project, "--policy-ids", &ids];
+        let plan_key = text(&home.run_with(&key, &[("FORMWORK_TOKEN", &ada)]).ok().json(), "key").to_owned();
+        run(&home, "review require site").ok();
+        Self { home, _agent: agent, project, ada, bob, plan_key }
+    }
+
+    fn by(&self, token: &str, line: &str) -> Ran {
+        let mut words: Vec<&str> = line.split(' ').collect();
+        if words[0] != "review" || words[1] == "lift" {
+            words.extend(["--project-id", &self.project]);
+        }
+        self.home.run_with(&words, &[("FORMWORK_TOKEN", token)])
+    }
+
+    fn submit(&self, token: &str, line: &str) -> String {
+        text(&self.by(token, &format!("{line} --output-consumer machine")).ok().json(), "id").to_owned()
+    }
+
+    /// Submits a change as one person, and approves and applies it as the other.
+    fn pass(&self, line: &str) {
+        let id = self.submit(&self.ada, line);
+        self.by(&self.bob, &format!("review approve {id}")).ok();
+        self.by(&self.bob, &format!("review apply {id}")).ok();
+    }
+
+    fn refuses(&self, token: &str, line: &str, code: i32, reason: &str) {
+        let stderr = self.by(token, line).exits(code).stderr;
+        assert!(stderr.contains(reason), "{line}: {stderr}");
+    }
+}
+
+#[test]
+fn a_plan_is_approved_by_another_person_and_applied_once() {
+    let team @ Team { home, ada, bob, plan_key, .. } = &Team::new();
+    let secret = format!(
+        "new fs.File {{ label = \"k\"; path = \"k\"; secretContent = formae.value(\"{PASSWORD}\").opaque }}"
+    );
+    declare(home, "", &(file("a", "two") + &secret));
+    assert!(team.by(plan_key, "plan").ok().stderr.contains("needs-approval"));
+    team.refuses(ada, "apply --yes", 5, "Approval is required to change `site`");
+    let [id, rival] = [(); 2].map(|()| team.submit(plan_key, "plan --submit -m Reword"));
+    assert_eq!(canary::in_files(&[PASSWORD], &home.data()), [""; 0]);
+    // The source no longer matters.
+    declare(home, "", &file("a", "three"));
+
+    let [approve, apply] = ["approve", "apply"].map(|verb| format!("review {verb} {id}"));
+    team.refuses(bob, &apply, 5, "not approved yet");
+    team.refuses(plan_key, &approve, 5, "stacks:ApprovePlan");
+    team.refuses(ada, &approve, 5, "another person must approve");
+    assert!(run(home, &approve).exits(5).stderr.contains("not a key or a token"));
+    team.by(bob, &format!("{approve} --comment Fine")).ok();
+    team.by(bob, &format!("review approve {rival}")).ok();
+    golden("review", &team.by(bob, &format!("review show {id}")).ok());
+    team.refuses(plan_key, &apply, 5, "stacks:ApplyStack");
+    team.by(ada, &apply).ok();
+    assert_eq!([content(home, "a"), content(home, "k")], [Some("two".to_owned()), Some(PASSWORD.to_owned())]);
+    let about = &machine(home, "history")["Commands"][0]["Provenance"];
+    assert_eq!([&about["person"], &about["approved_by"], &about["message"]], ["ada", "bob", "Reword"]);
+
+    team.refuses(bob, &apply, 3, "already applied");
+    team.refuses(bob, &format!("review apply {rival}"), 3, "`site` has changed since");
+    let rejected = team.submit(plan_key, "plan --submit");
+    team.by(bob, &format!("review reject {rejected}")).ok();
+    team.refuses(bob, &format!("review approve {rejected}"), 1, "was rejected by bob");
+    let statuses: Vec<_> =
+        (0..3).map(|at| machine(home, "review list")["data"][at]["status"].clone()).collect();
+    assert_eq!(statuses, ["rejected", "outdated", "applied"]);
+}
+
+#[test]
+fn every_way_to_change_a_stack_needs_a_review() {
+    let team @ Team { home, ada, bob, .. } = &Team::new();
+    let first = text(&machine(home, "history")["Commands"][0], "CommandId").to_owned();
+    let original = std::fs::read_to_string(home.path().join("main.pkl")).expect("read");
+    let other = original.replace("\"site\"", "\"other\"").replace("\"a\"", "\"b\"");
+    home.write("other.pkl", &other);
+    team.by(ada, "apply other.pkl --yes").ok();
+    home.write("target.pkl", other.replace("label = \"t\";", "label = \"t\"; discoverable = false;"));
+    let ttl = "label = \"site\"; policies { new formae.TTLPolicy { ttl = 1.h } }";
+    home.write("policy.pkl", original.replace("label = \"site\"", ttl));
+    home.write("renamed.pkl", original.replace("label = \"site\"", "label = \"web\"; alias = \"site\""));
+    for line in [
+        "destroy",
+        "destroy --query stack:site",
+        "state rm site/a",
+        "state mv site/a other/",
+        "state mv other/b site/",
+        "apply target.pkl",
+        "apply policy.pkl",
+        "apply renamed.pkl",
+    ] {
+        team.refuses(ada, &format!("{line} --yes"), 5, "Approval is required");
+    }
+
+    team.pass("state mv site/a c --submit");
+    team.refuses(ada, &format!("rollback site --to {first} --yes"), 5, "Approval is required");
+    team.pass(&format!("rollback site --to {first} --submit"));
+    team.pass("plan renamed.pkl --submit");
+    team.refuses(ada, "destroy --query stack:web --yes", 5, "`web`");
+    team.pass("destroy renamed.pkl --submit");
+    assert_eq!(content(home, "a"), None);
+
+    assert!(run(home, "review require site --allow-self").exits(5).stderr.contains("review lift"));
+    team.refuses(bob, "apply --yes", 5, "Approval is required");
+    team.pass("review lift site");
+    team.by(bob, "apply --yes").ok();
+}
+
+#[test]
+fn a_formation_can_require_approval() {
+    let team @ Team { home, ada, .. } = &Team::new();
+    let template = |name: &str| {
+        home.write(
+            "bot.yaml",
+            format!("resources:\n  Notes:\n    type: memory\n    properties:\n      name: {name}\n"),
+        );
+    };
+    template("one");
+    team.pass("plan bot.yaml --name bot --submit");
+    run(home, "review require bot").ok();
+    template("two");
+    team.refuses(ada, "apply bot.yaml --name bot --yes", 5, "Approval is required");
+    team.refuses(ada, "destroy --name bot --yes", 5, "Approval is required");
+    let id = text(&home.json(&["list-memories"])["data"][0], "id").to_owned();
+    assert!(run(home, &format!("delete-memory {id}")).exits(5).stderr.contains("Approval is required"));
+    team.pass("plan bot.yaml --name bot --submit");
+    let name = super::blamed(home, "bot/Notes", "name");
+    assert_eq!(
+        serde_json::json!([name["before"], name["value"], name["file"], name["line"]]),
+        serde_json::json!(["one", "two", "bot.yaml", 5])
+    );
+    team.pass("destroy --name bot --submit");
+    assert_eq!(home.json(&["list-memories"])["total"], 0);
+}
