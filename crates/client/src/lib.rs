@@ -19,6 +19,7 @@ pub mod lookups;
 mod named_state;
 pub mod packages;
 pub mod pkl;
+pub mod plan_rules;
 pub mod project;
 mod project_file;
 pub mod session;

@@ -25,7 +25,7 @@ pub trait LoadedRule: Send + Sync {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RuleSettings {
-    /// What the rule requires.
+    /// The rule's requirement.
     pub description: String,
     /// Whether a problem stops the plan.
     pub rejects: bool,
@@ -73,7 +73,7 @@ pub struct Finding {
     pub change: Option<usize>,
     /// The dotted path of its declared property.
     pub path: Option<String>,
-    /// What was found.
+    /// The kind of finding.
     pub kind: FindingKind,
 }
 

@@ -4,12 +4,13 @@ use std::path::Path;
 
 const REFERENCE: &str = include_str!("../../../../docs/reference/agent-errors.md");
 /// The texts in capitals that are environment variables, or codes that no client sees.
-const OTHERS: [&str; 10] = [
+const OTHERS: [&str; 11] = [
     "EMBEDDING_API_KEY",
     "EMBEDDING_BASE_URL",
     "EMBEDDING_DIMENSIONS",
     "EMBEDDING_MODEL",
     "EMBEDDING_PROVIDER",
+    "FORMWORK_PUBLIC_URL",
     "FORMWORK_TEST_WEBHOOK_PAUSE_MS",
     "LEASE_LOST",
     "OLLAMA_BASE_URL",

@@ -147,7 +147,10 @@ impl FormaLine {
             }
             let is_flag =
                 before.starts_with('-') && !before.contains('=') && !["--", FILE_FLAG].contains(&&**before);
-            !is_flag || self.flag(tree, before).is_some_and(|flag| !takes_value(flag))
+            // A flag that is not reserved may be a property's, and this word its value.
+            let is_certain = before.strip_prefix("--").is_none_or(|long| self.is_reserved(long));
+            let is_source = is_certain || Path::new(&**word).exists();
+            !is_flag || is_source && self.flag(tree, before).is_some_and(|flag| !takes_value(flag))
         });
         Some(PathBuf::from(DEFAULT_FORMA)).filter(|file| !names_source && file.is_file())
     }

@@ -5,7 +5,6 @@ mod host;
 pub(crate) mod limits;
 mod properties;
 mod readers;
-pub mod rules;
 mod trees;
 
 pub use host::{Host, working_directory};

@@ -411,7 +411,7 @@ async fn outside_types(
 ) -> Result<(Arc<Plugins>, OutsideTypes), SessionError> {
     let host = plugins::host_access(settings);
     let plugins = plugins::load_on_host(context, &settings.data_dir, Some(&host.paths)).await?;
-    let rules = Arc::new(crate::pkl::rules::PklRules::default());
+    let rules = Arc::new(crate::plan_rules::PklRules::default());
     let types =
         OutsideTypes { custom, plugins: plugins::types(&plugins), host: Some(host), rules: Some(rules) };
     Ok((plugins, types))

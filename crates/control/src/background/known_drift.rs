@@ -22,7 +22,7 @@ impl Finding {
     }
 }
 
-/// What a sync saw of one object.
+/// The result of a sync for one object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Seen {
     AsApplied,

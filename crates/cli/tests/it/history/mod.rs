@@ -122,6 +122,16 @@ fn the_history_has_people_commits_variables_and_values() {
 }
 
 #[test]
+fn properties_win_over_the_flags_for_messages_and_reviews() {
+    let home = project();
+    let top = "class Settings { message: String; submit: String }; properties: Settings";
+    declare(&home, top, &file("a", "\\(properties.message) \\(properties.submit)"));
+    apply(&home, "--message one --submit two --formwork-message Own");
+    assert_eq!(content(&home, "a").as_deref(), Some("one two"));
+    assert_eq!(machine(&home, "history")["Commands"][0]["Provenance"]["message"], "Own");
+}
+
+#[test]
 fn an_outdated_plan_file_is_shown_and_not_applied() {
     let home = project();
     declare(&home, "", &file("a", "one"));

@@ -29,7 +29,7 @@ struct Pair<'t, 'a> {
     relation: Relation,
 }
 
-/// What the other object is to the deleted one.
+/// The relation of the other object to the deleted one.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Relation {
     Same,
