@@ -13,16 +13,8 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 /// The properties that `terraform.Module` adds to a resource.
-const CALL_PROPERTIES: &[&str] = &[
-    "checksum",
-    "inputs",
-    "nullInputs",
-    "protectedObjects",
-    "secretInputs",
-    "secretNames",
-    "source",
-    "version",
-];
+const CALL_PROPERTIES: &[&str] =
+    &["checksum", "inputs", "nullInputs", "protectedInModule", "secretInputs", "source", "version"];
 /// The properties of `formae.Resolvable`.
 const REFERENCE_PROPERTIES: &[&str] = &["label", "opaque", "property", "stack", "type", "visibility"];
 /// The names that the classes of object types must not take.
@@ -78,8 +70,8 @@ pub fn class(manifest: &Manifest, checksum: &str, variables: &[Variable], output
         collect(&mut writer.source, property, &chosen, &names);
     }
     let secret = variables.iter().filter(|it| is_secret(it)).map(|it| &names[it.name.as_str()]);
-    listing(&mut writer.source, "secretNames", secret);
-    listing(&mut writer.source, "protectedObjects", manifest.protected.iter());
+    listing(&mut writer.source, "_secretNames", secret);
+    listing(&mut writer.source, "protectedInModule", manifest.protected.iter());
     writer.source.push_str("}\n");
     writer.nested_classes();
     references(&mut writer.source, outputs);

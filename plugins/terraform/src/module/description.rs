@@ -11,7 +11,7 @@ use std::fmt::Write as _;
 
 /// The properties of a call.
 const FIELDS: [&str; 7] =
-    ["source", "version", "checksum", "inputs", "secretInputs", "nullInputs", "protectedObjects"];
+    ["source", "version", "checksum", "inputs", "secretInputs", "nullInputs", "protectedInModule"];
 
 /// The properties of the plugin's manifest.
 pub fn manifest() -> Json {

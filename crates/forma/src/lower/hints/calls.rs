@@ -25,7 +25,7 @@ impl Walk<'_, '_, '_> {
         if !self.session.has_property(value, "secretInputs") {
             return;
         }
-        let names = self.session.probe_property(value, "secretNames").and_then(|it| self.session.view(it));
+        let names = self.session.probe_property(value, "_secretNames").and_then(|it| self.session.view(it));
         let Ok(View::Object(names)) = names else { return };
         for member in &names.members {
             if let Ok(View::String(name)) = self.session.value_of(member).and_then(|it| self.session.view(it))

@@ -10,7 +10,7 @@ use formwork_model::{
 use std::collections::BTreeSet;
 
 /// The property of a call with the addresses, without keys, of the resources that have `prevent_destroy`.
-const PROTECTED: &str = "protectedObjects";
+const PROTECTED: &str = "protectedInModule";
 /// The most objects that a message names.
 const MAX_NAMED: usize = 5;
 

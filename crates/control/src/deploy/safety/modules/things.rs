@@ -68,9 +68,14 @@ impl Thing<'_> {
             || self.own_names().any(|(key, name)| name.is_string() && other.attributes.get(key) == Some(name))
     }
 
-    /// Whether its name is known only during the apply.
+    /// Whether its name is known only during the apply, and may be that of another object. One that is generated from a
+    /// prefix cannot. The `bucket` of a bucket's policy or setting names that bucket, which is checked itself.
     pub(super) fn has_unknown_name(&self) -> bool {
-        self.own_names().any(|(_, name)| name.is_null())
+        self.own_names().any(|(key, name)| {
+            name.is_null()
+                && (key != "bucket" || self.kind.1 == "s3bucket")
+                && self.text(&format!("{key}_prefix")).is_none_or(str::is_empty)
+        })
     }
 
     /// Whether its name was generated, so that no other object will get it.
