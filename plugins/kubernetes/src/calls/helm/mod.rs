@@ -54,6 +54,13 @@ pub(crate) async fn dry_run(session: &Session, properties: &Json, is_new: bool) 
         }
         let old = Record::load(session, &phase_of(namespace, &spec.release, spec.stage)).await?;
         old.iter().try_for_each(|old| demand_templates(&old.spec, &spec))?;
+        // As in `Record::follow`, such a write runs no hook.
+        if old
+            .as_ref()
+            .is_some_and(|it| it.run.is_none() && !it.is_replaced && it.spec.revision == spec.revision)
+        {
+            return Ok(None);
+        }
         let event = spec.stage.events()[usize::from(old.as_ref().is_some_and(|it| it.is_installed))];
         let hooks = hooks_of(items(&properties["spec"]["hooks"]), event);
         let run = old.and_then(|it| it.run).filter(|it| it.failure.is_none());
