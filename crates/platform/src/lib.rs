@@ -53,6 +53,7 @@ pub use tags::tags_body;
 pub use types::{
     ApiKeyRecord, append_message, builtin_actions, credential_lifetime, demand_open_session, glob_matches,
 };
+pub use versions::reconfigured_by;
 
 pub(crate) use bag::{Completeness, check_bag};
 pub(crate) use definition::{

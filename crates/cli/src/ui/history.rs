@@ -132,14 +132,14 @@ pub(crate) fn blame(blame: &Blame) -> String {
     }
     match &blame.drift {
         Some(drift) if drift.status == DriftStatus::Gone => {
-            shown += "\nThe object was deleted outside Formwork.\n"
+            shown += "\nThe object was deleted outside Formwork.\n";
         }
         Some(drift) if drift.changes.is_empty() => {
             let _ =
                 writeln!(shown, "\nDrift is unknown: {}", clean(drift.reason.as_deref().unwrap_or_default()));
         }
         _ if !blame.live => {
-            shown += "\nThe object was not read, so it may have drifted since the last sync.\n"
+            shown += "\nThe object was not read, so it may have drifted since the last sync.\n";
         }
         _ => {}
     }

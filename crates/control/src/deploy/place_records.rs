@@ -5,7 +5,7 @@
 use super::places::{Arrival, Finding, Places, Reason, known};
 use super::scopes::is_target_named;
 use super::{Deployer, PreparedPlan};
-use crate::ControlError;
+use crate::{ControlError, Principal};
 use formwork_engine::{Ending, ScopeRecord};
 use formwork_model::{Action, Json, Plan, ProjectId, Row, RowId, RowRef, Step, TARGET_TYPE};
 use formwork_plugin::Scope;
@@ -25,7 +25,12 @@ impl Deployer {
     }
 
     /// Records the places of a plan that needs no operation, so that a user has to accept a new one only once.
-    pub(crate) async fn record_places(&self, prepared: &PreparedPlan) -> Result<(), ControlError> {
+    pub(crate) async fn record_places(
+        &self,
+        p: &Principal,
+        prepared: &PreparedPlan,
+    ) -> Result<(), ControlError> {
+        self.demand_unguarded_places(p, prepared).await?;
         let records = self.changed_records((&prepared.plan, &prepared.rows), &prepared.places, &[]).await?;
         self.store_scopes(&prepared.plan.project, records).await
     }

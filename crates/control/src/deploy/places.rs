@@ -75,6 +75,12 @@ pub(super) enum Reason {
 }
 
 impl Places {
+    /// The targets that lead elsewhere with the consent of `--take-over`.
+    pub(super) fn taken_over(&self) -> BTreeSet<String> {
+        let is_taken = |it: &Finding| matches!(it, Finding::Arrived(it) if it.reason == Reason::TakenOver);
+        self.found.iter().filter(|(_, it)| is_taken(it)).map(|(name, _)| name.clone()).collect()
+    }
+
     /// The part that a saved plan keeps. Whether a target is vacant is found out again when the plan is applied.
     pub(crate) fn arrivals(&self) -> Arrivals {
         let kept = self.found.iter().filter_map(|(name, finding)| match finding {

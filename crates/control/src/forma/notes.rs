@@ -49,6 +49,10 @@ impl FormaPlanner {
             settings.extend(values.map(|value| Expr::Leaf(ExprLeaf::Secret(Secret::new(value)))));
         }
         let more: Vec<&Expr> = forma.all_outputs().map(|it| it.value).chain(&settings).collect();
-        shown_variables(forma.properties.iter().map(variable).collect(), &desired(forma, &request), &more)
+        shown_variables(
+            forma.properties.iter().map(variable).collect(),
+            (&desired(forma, &request), catalog),
+            &more,
+        )
     }
 }

@@ -11,6 +11,8 @@ use formwork_model::{
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+const USED_BY: &str = "; used by ";
+
 /// A setting that a plan adds, changes or removes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SettingChange {
@@ -58,7 +60,14 @@ impl SettingChange {
     /// Adds the stacks that already use a shared policy to the description of its effect.
     pub(super) fn name_users(&mut self, stacks: &[&str]) {
         if let Some(effect) = self.effect.as_mut().filter(|_| !stacks.is_empty()) {
-            *effect = format!("{effect}; used by {}", stacks.join(", "));
+            *effect = format!("{effect}{USED_BY}{}", stacks.join(", "));
+        }
+    }
+
+    /// Removes those stacks again, for a plan that is shown to people who may not know them.
+    pub(crate) fn hide_users(&mut self) {
+        if let Some(effect) = &mut self.effect {
+            effect.truncate(effect.rfind(USED_BY).unwrap_or(effect.len()));
         }
     }
 

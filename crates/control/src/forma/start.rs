@@ -35,7 +35,7 @@ pub(crate) async fn start_forma(
     let StartForma { project, kind, prepared, mut planned, records, permitted } = work;
     check_decisions(&prepared.plan, &ModuleDecisions::of(&prepared, decisions)?.others)?;
     if is_idle(&prepared.plan) && records.is_empty() {
-        deployer.record_places(&prepared).await?;
+        deployer.record_places(p, &prepared).await?;
         return Ok(AppliedForma { operation: None, planned });
     }
     let operation = OperationId::from(ids::mint("op"));

@@ -306,8 +306,11 @@ impl Formations {
             Diagnostic { severity: Severity::Warning, ..error }
                 .hint("give it a value: this plan leaves it out, and a deploy without it fails")
         }));
-        prepared.notes =
-            super::notes::notes((&checked.template, plan_input.supplied), &desired, &prepared.plan);
+        prepared.notes = super::notes::notes(
+            (&checked.template, plan_input.supplied),
+            (&desired, &*self.catalog),
+            &prepared.plan,
+        );
         prepared.warnings.splice(..0, checked.warnings.drain(..));
         Ok(prepared)
     }

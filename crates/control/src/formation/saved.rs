@@ -206,8 +206,28 @@ impl Formations {
         hash: PlanHash,
         name: Option<&'a str>,
     ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
+        self.apply_plan_with(p, hash, name, None)
+    }
+
+    /// The inputs that are saved with a plan. Saving another template with the same plan replaces them.
+    pub(crate) async fn saved_inputs(&self, p: &Principal, hash: PlanHash) -> Result<Json, ControlError> {
+        Ok(self.saved(p, hash).await?.0.request)
+    }
+
+    /// Applies a saved plan, with the given result of [`Self::saved_inputs`] or else with the current one.
+    pub(crate) fn apply_plan_with<'a>(
+        &'a self,
+        p: &'a Principal,
+        hash: PlanHash,
+        name: Option<&'a str>,
+        inputs: Option<Json>,
+    ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
         Box::pin(async move {
-            let (saved, request) = self.saved(p, hash).await?;
+            let (saved, mut request) = self.saved(p, hash).await?;
+            if let Some(inputs) = inputs {
+                request = serde_json::from_value(inputs)
+                    .map_err(|_| ControlError::not_found("Plan", &hash.to_string()))?;
+            }
             let permit = self.permit_apply(p, &saved, &request, name).await?;
             let p = &self.clear(p, &saved.project, Purpose::Apply, request.formation.as_ref()).await?;
             self.demand_planned_here(request.environment.as_ref())?;

@@ -90,7 +90,9 @@ impl History {
             let mut changes = self.deployer.past_changes(&plan, &settings);
             // The plan does not have the properties of an unchanged resource.
             changes.iter_mut().filter(|it| it.action == "no-op").for_each(|it| it.diff = None);
-            Ok(PlannedForma::past(plan, record.plan_hash, changes))
+            let mut planned = PlannedForma::past(plan, record.plan_hash, changes);
+            planned.settings.iter_mut().for_each(crate::SettingChange::hide_users);
+            Ok(planned)
         })
     }
 }

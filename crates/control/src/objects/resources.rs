@@ -200,6 +200,13 @@ impl Resources {
                 .await?);
         }
         let permit = self.authoriser.permit(p, &question, id).await?;
+        let route =
+            formwork_platform::rest_routes().iter().find(|route| route.type_name == type_name.as_str());
+        if let Some((type_name, id)) =
+            route.and_then(|it| formwork_platform::reconfigured_by(action, it, &object))
+        {
+            self.deployer.demand_unguarded(p, object.project.as_ref(), (&type_name.into(), id)).await?;
+        }
         let accompanied = self.rechecking(permit, Json::Null, p, &object);
         let acted =
             accompanied.platform.rest_act(&caller, type_name, within.as_deref(), id, action, body).await;

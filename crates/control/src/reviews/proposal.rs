@@ -66,7 +66,7 @@ pub(super) enum Request {
     Move { source: String, destination: String, origin: Origin },
     Forget { resources: Vec<String>, origin: Origin },
     RollBack(RollBack),
-    SavedPlan { name: Option<String> },
+    SavedPlan { name: Option<String>, inputs: Json },
     DeleteFormation { id: StackId, take_over: bool, environment: Option<EnvironmentName> },
     Lift { stack: String, from: Requirement, to: Option<Requirement> },
 }
@@ -174,7 +174,8 @@ impl Reviews {
         for stack in &mut Arc::make_mut(&mut planned.plan).stacks {
             stack.key.name = name.as_str().into();
         }
-        let request = Request::SavedPlan { name: formation.is_none().then_some(name) };
+        let inputs = self.formations.saved_inputs(p, planned.hash).await?;
+        let request = Request::SavedPlan { name: formation.is_none().then_some(name), inputs };
         Ok(Proposed { planned, request, formation: Some(formation.unwrap_or_else(|| "*".into())) })
     }
 
@@ -211,8 +212,10 @@ impl Reviews {
                     .roll_back(p, &RollBack { project_id, simulate, plan_hash, ..request }, decisions)
                     .await?
             }
-            Request::SavedPlan { name } => {
-                return Ok(Some(self.formations.apply_plan(p, hash, name.as_deref()).await?.operation));
+            Request::SavedPlan { name, inputs } => {
+                return Ok(Some(
+                    self.formations.apply_plan_with(p, hash, name.as_deref(), Some(inputs)).await?.operation,
+                ));
             }
             Request::DeleteFormation { id, take_over, environment } => {
                 let formations = self.formations.in_environment(environment);

@@ -60,6 +60,7 @@ impl Reviews {
             // These describe the submitter's preview, and not the review.
             planned.warnings.retain(|it| it.precise_code() != Some(ErrorCode::NeedsApproval));
             planned.unauthorized.clear();
+            planned.settings.iter_mut().for_each(crate::SettingChange::hide_users);
             let id = ids::mint("review");
             let plan = render(planned);
             let text = serde_json::to_vec(&request).map_err(|_| super::proposal::unreadable())?;
@@ -134,7 +135,7 @@ impl Reviews {
         let shown = plan.stacks.iter().map(|stack| &*stack.key.name).filter(|name| *name != TARGET_STACK);
         let mut stacks: BTreeSet<String> = shown.map(str::to_owned).collect();
         let mut affected = changed;
-        affected.extend(self.deployer.guarded_stacks(required, plan).await?.into_keys());
+        affected.extend(self.deployer.guarded_stacks(required, plan, &BTreeSet::new()).await?.into_keys());
         if let Request::Lift { stack, .. } = request {
             stacks.insert(stack.clone());
             affected.insert(stack.clone());

@@ -238,8 +238,15 @@ fn a_ledger_of_format_5_keeps_every_record_and_becomes_format_6() {
     let older = "DROP TABLE history; UPDATE meta SET value = '5' WHERE key = 'format'";
     rusqlite::Connection::open(place.path("store")).unwrap().execute_batch(older).unwrap();
     drop(place.open("store"));
-    before.insert("history".to_owned(), Vec::new());
-    assert_eq!(contents(&place.path("store")), before);
+    let mut after = contents(&place.path("store"));
+    // The history of each operation is marked as still to be built.
+    let marks = after.remove("history").unwrap();
+    assert!(
+        !marks.is_empty() && marks.iter().all(|mark| format!("{mark:?}").contains("unindexed/")),
+        "{marks:?}"
+    );
+    before.remove("history");
+    assert_eq!(after, before);
 }
 
 #[test]

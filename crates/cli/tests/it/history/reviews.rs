@@ -164,3 +164,32 @@ fn a_formation_can_require_approval() {
     team.pass("destroy --name bot --submit");
     assert_eq!(home.json(&["list-memories"])["total"], 0);
 }
+
+#[test]
+fn routes_do_not_reconfigure_a_formation_that_requires_approval() {
+    let team @ Team { home, .. } = &Team::new();
+    let template = serde_json::json!({
+        "parameters": { "token": { "type": "string" } },
+        "resources": {
+            "Key": { "type": "secret", "properties": { "name": "k", "value": { "param": "token" } } },
+            "Hook": { "type": "webhook", "properties": { "name": "h", "url": "https://x.test/", "events": ["agents.*"] } },
+            "Model": { "type": "ai_provider", "properties": { "name": "m", "provider": "ollama", "default_model": "m" } },
+            "Bot": { "type": "agent", "properties": { "name": "b", "ai_provider_id": { "ref": "Model" } } },
+        },
+    });
+    home.write("bot.json", template.to_string());
+    team.pass(&format!("plan bot.json --name bot --parameter token={PASSWORD} --submit"));
+    // The parameter is not marked, but it reaches a write-only property.
+    let variables = &machine(home, "history")["Commands"][0]["Provenance"]["variables"];
+    assert_eq!(variables["token"], formwork_model::mask());
+
+    run(home, "review require bot").ok();
+    let first = |command: &str| text(&home.json(&[command])["data"][0], "id").to_owned();
+    let (hook, bot) = (first("list-webhooks"), first("list-agents"));
+    let version = text(&home.json(&["list-agent-versions", "--agent-id", &bot])["data"][0], "id").to_owned();
+    for line in
+        [format!("rotate-webhook-secret {hook}"), format!("restore-agent-version --agent-id {bot} {version}")]
+    {
+        super::fails(home, &line, 5, "Approval is required");
+    }
+}

@@ -15,8 +15,8 @@ use crate::access::actors::RECONCILER;
 use crate::access::stacks::{APPROVE, LIST, PLAN, stack_request};
 use crate::{ControlError, Principal, access};
 use formwork_model::{
-    Action, Diagnostic, DiagnosticCode, ErrorCode, OperationId, Path, Plan, PlannedStack, ProjectId, Step,
-    TypeName, WireCode, is_target_stack,
+    Action, Diagnostic, DiagnosticCode, ErrorCode, OperationId, Path, Plan, PlannedStack, ProjectId, RowRef,
+    Step, TypeName, WireCode, is_target_stack, same,
 };
 use formwork_store_core::{DomainError, DomainTx, ObjectWrite};
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,11 +50,13 @@ impl Deployer {
         Ok(self.conventions.stack_names(&*self.reader, project).await?.values().any(|it| it == name))
     }
 
-    /// The requirements of the stacks that a plan changes, or whose targets or policies it changes.
+    /// The requirements of the stacks that a plan changes, or whose targets or policies it changes. `redirected` has the
+    /// targets that it takes over, for which it has no step.
     pub(crate) async fn guarded_stacks(
         &self,
         required: &Requirements,
         plan: &Plan,
+        redirected: &BTreeSet<String>,
     ) -> Result<BTreeMap<String, Requirement>, ControlError> {
         let mut guarded = required.stacks.clone();
         if guarded.is_empty() {
@@ -63,7 +65,8 @@ impl Deployer {
         let mut affected = self.changed_stacks(plan);
         affected.extend(self.conventions.stacks_with_changed_policies(&*self.reader, plan).await?);
         let of_targets = plan.steps.iter().filter(|step| is_target_stack(&step.stack) && changes_state(step));
-        let targets: BTreeSet<&str> = of_targets.map(|step| step.label.as_str()).collect();
+        let targets: BTreeSet<&str> =
+            of_targets.map(|step| step.label.as_str()).chain(redirected.iter().map(String::as_str)).collect();
         for name in guarded.keys().filter(|_| !targets.is_empty()) {
             let rows = self.reader.rows(&self.conventions.stack_id(&plan.project, name)).await?;
             if rows.iter().filter_map(|row| row.target()).any(|target| targets.contains(target.as_str())) {
@@ -78,10 +81,11 @@ impl Deployer {
     pub(super) async fn approval_warning(
         &self,
         p: &Principal,
-        plan: &Plan,
+        prepared: &PreparedPlan,
     ) -> Result<Option<Diagnostic>, ControlError> {
+        let plan = &*prepared.plan;
         let required = Requirements::load(&*self.reader, &plan.project).await?;
-        let guarded = self.guarded_stacks(&required, plan).await?;
+        let guarded = self.guarded_stacks(&required, plan, &prepared.places.taken_over()).await?;
         Ok((!guarded.is_empty()).then(|| {
             let message = format!(
                 "This plan needs approval: it changes {}",
@@ -105,10 +109,9 @@ impl Deployer {
     ) -> Result<Option<ReviewDoc>, ControlError> {
         let plan = &*prepared.plan;
         let mut required = Requirements::load(&*self.reader, &plan.project).await?;
-        let guarded = self.guarded_stacks(&required, plan).await?;
+        let guarded = self.guarded_stacks(&required, plan, &prepared.places.taken_over()).await?;
         let Some(id) = &p.via.review_id else {
-            // Auto-reconcile only restores the last declaration, which was approved.
-            if guarded.is_empty() || p.actor.as_str() == RECONCILER {
+            if guarded.is_empty() || p.actor.as_str() == RECONCILER && only_restores(prepared) {
                 return Ok(None);
             }
             return Err(approval_required(
@@ -142,6 +145,29 @@ impl Deployer {
         Ok(Some(review.doc))
     }
 
+    /// Rejects the takeover of a target by a plan without an operation, if a stack that requires approval uses it.
+    pub(super) async fn demand_unguarded_places(
+        &self,
+        p: &Principal,
+        prepared: &PreparedPlan,
+    ) -> Result<(), ControlError> {
+        let (plan, taken_over) = (&*prepared.plan, prepared.places.taken_over());
+        if taken_over.is_empty() {
+            return Ok(());
+        }
+        let required = Requirements::load(&*self.reader, &plan.project).await?;
+        let guarded = self.guarded_stacks(&required, plan, &taken_over).await?;
+        if guarded.is_empty() {
+            return Ok(());
+        }
+        Err(approval_required(
+            p,
+            &plan.project,
+            guarded.keys(),
+            "Submit the takeover with a change of that stack: `formwork plan --take-over --submit`.",
+        ))
+    }
+
     /// Rejects a direct change of a platform resource whose stack or formation requires approval.
     pub(crate) async fn demand_unguarded(
         &self,
@@ -163,6 +189,20 @@ impl Deployer {
         let advice = "Change its source, and run `formwork plan --submit`.";
         guarded.map_or(Ok(()), |name| Err(approval_required(p, project, [name].into_iter(), advice)))
     }
+}
+
+/// Whether a plan sends only the values that were last sent, and so approved. A reference may have another value by now.
+fn only_restores(prepared: &PreparedPlan) -> bool {
+    let rows: BTreeMap<_, _> = prepared.rows.iter().map(|row| (&row.id, row)).collect();
+    prepared.plan.steps.iter().filter(|step| changes_state(step)).all(|step| {
+        let (RowRef::Existing(id), Some(after)) = (&step.row, &step.after) else { return true };
+        let Some(object) = rows.get(id).and_then(|row| row.current.as_ref()) else { return true };
+        super::history::leaves(&object.sent).iter().all(|path| {
+            // An unknown value comes from an object that this plan restores.
+            let planned = after.at(path).and_then(|it| it.comparable());
+            planned.zip(object.sent.at(path)).is_none_or(|(planned, sent)| same(&planned, &sent.comparable()))
+        })
+    })
 }
 
 /// Deletes the reviews and the requirements of a project.

@@ -3,7 +3,7 @@
 //! A variable can reach a secret in a form that cannot be recognised, such as base64. So where a source has any secret, a
 //! variable is shown only if it is in none, and is plainly visible in a label or a public value.
 
-use formwork_model::{Desired, Expr, ExprLeaf, Json, Part, as_text, mask};
+use formwork_model::{Catalog, Desired, Expr, ExprLeaf, Json, Part, Path, Secret, as_text, mask};
 use std::collections::BTreeMap;
 
 /// The length from which a value counts as found within a longer text.
@@ -15,13 +15,25 @@ const MAX_BYTES: usize = 4096;
 /// lack, such as outputs.
 pub(crate) fn shown_variables(
     variables: Vec<(String, Option<Json>)>,
-    desired: &Desired,
+    (desired, catalog): (&Desired, &dyn Catalog),
     more: &[&Expr],
 ) -> BTreeMap<String, Json> {
+    if variables.is_empty() {
+        return BTreeMap::new();
+    }
     let resources = || desired.stacks.iter().flat_map(|stack| &stack.resources);
     let outputs = desired.stacks.iter().flat_map(|stack| stack.outputs.values());
-    let values: Vec<&Expr> =
-        resources().map(|it| &it.properties).chain(outputs).chain(more.iter().copied()).collect();
+    // The schema makes these secret, although the source does not mark them.
+    let mut unmarked = Vec::new();
+    for resource in resources() {
+        let Some(rules) = catalog.get(&resource.type_name) else { continue };
+        let literals = literals(&resource.properties);
+        let paths = formwork_planner::secret_paths(&*rules, &Path::root(), &literals);
+        let found = paths.iter().filter_map(|path| path.get(&literals).cloned());
+        unmarked.extend(found.map(|value| Expr::Leaf(ExprLeaf::Secret(Secret::new(value)))));
+    }
+    let others = outputs.chain(more.iter().copied()).chain(&unmarked);
+    let values: Vec<&Expr> = resources().map(|it| &it.properties).chain(others).collect();
     let labels = desired.stacks.iter().map(|it| &*it.key.name).chain(resources().map(|it| it.label.as_str()));
     shown(variables, &values, &labels.collect::<Vec<_>>())
 }
@@ -50,6 +62,24 @@ fn shown(
         None => mask(),
     };
     variables.into_iter().map(|(name, value)| (name, show(value))).collect()
+}
+
+/// The parts of a value that the source spells out.
+fn literals(value: &Expr) -> Json {
+    match value {
+        Expr::Plain(value) => value.clone(),
+        Expr::Array(items) => items.iter().map(literals).collect(),
+        Expr::Object(members) => members.iter().map(|(key, it)| (key.to_string(), literals(it))).collect(),
+        Expr::Leaf(ExprLeaf::Once(inner)) => literals(inner),
+        Expr::Leaf(ExprLeaf::Template(parts)) => {
+            let texts = parts.iter().filter_map(|part| match part {
+                Part::Text(text) => Some(&**text),
+                Part::Secret(_) | Part::Ref(_) => None,
+            });
+            texts.collect::<String>().into()
+        }
+        Expr::Leaf(_) => Json::Null,
+    }
 }
 
 fn add_secrets(value: &Expr, found: &mut Vec<Json>) {

@@ -65,7 +65,7 @@ impl Deployer {
             }
         }
         forecast.refusals.extend(super::place::unverified_calls(prepared));
-        forecast.warnings.extend(self.approval_warning(p, &prepared.plan).await?);
+        forecast.warnings.extend(self.approval_warning(p, prepared).await?);
         let judgement = self.judge_by_rules(p, prepared).await?;
         forecast.warnings.extend(judgement.warnings());
         forecast.refusals.extend(judgement.refusal());

@@ -95,6 +95,7 @@ fn what_uses_agents() -> Json {
         } },
         "Hook": { "type": "webhook", "properties": {
             "name": "h", "description": "d", "url": "https://x.test/hook", "events": ["agents.*", "quota.exceeded"],
+            "format": "slack",
         } },
         "Ocr": { "type": "ingestion_rule", "properties": {
             "content_type_glob": "image/*", "tool_id": { "ref": "Ask" }, "preset_parameters": { "Lang": "en" },
