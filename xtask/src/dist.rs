@@ -49,6 +49,16 @@ fn pack(binary: &Path, directory: &Path) -> Result<PathBuf, TaskError> {
     let mut files = vec![
         ("bin/formwork", 0o755, read(binary)?),
         ("share/doc/formwork/LICENSE", 0o644, read(&root().join("LICENSE"))?),
+        (
+            "share/doc/formwork/dagre.LICENSE.txt",
+            0o644,
+            read(&root().join("crates/console/assets/vendor/dagre.LICENSE.txt"))?,
+        ),
+        (
+            "share/doc/formwork/lit-html.LICENSE.txt",
+            0o644,
+            read(&root().join("crates/console/assets/vendor/lit-html.LICENSE.txt"))?,
+        ),
         ("share/man/man1/formwork.1", 0o644, man_page(&version, &help, &commands).into_bytes()),
     ];
     for (shell, path) in COMPLETIONS {
