@@ -15,6 +15,7 @@
 //! - `cargo xtask bench files [--bin DIRECTORY] [--files N] [--write]` measures LOCAL, beside OpenTofu;
 //! - `cargo xtask bench growth [--bin DIRECTORY] [--files N] [--changes N] [--kilobytes N] [--write]` measures the growth
 //!   of the ledger, and the cost of large values;
+//! - `cargo xtask bench history [--bin DIRECTORY] [--operations N]` times `history` and `blame`;
 //! - `cargo xtask bench safety [--bin DIRECTORY]` measures the share of the safety check in an unchanged plan;
 //! - `cargo xtask bench providers [--bin DIRECTORY] [--files N] [--write]` measures providers, beside OpenTofu;
 //! - `cargo xtask bench agents [--bin DIRECTORY] [--write]` times 200 generations at once, and a deploy beside them;
@@ -142,6 +143,7 @@ fn main() -> ExitCode {
         ["bench", "pkl-compare", before, after] => bench::pkl::against(before.as_ref(), after.as_ref()),
         ["bench", "pkl", "--write"] => bench::pkl::run(true),
         ["bench", "growth", rest @ ..] => bench::growth::run(rest),
+        ["bench", "history", rest @ ..] => bench::history::run(rest),
         ["bench", "safety"] => bench::safety::run(None),
         ["bench", "safety", "--bin", bin] => bench::safety::run(Some(*bin)),
         ["bench", "providers", rest @ ..] => bench::providers::run(rest),

@@ -31,7 +31,7 @@ impl<'a> Project<'a> {
         run_in(self.binary, arguments, self.home.path(), self.home.path()).map(drop)
     }
 
-    fn write(&self, name: &str, text: &str) -> Result<(), TaskError> {
+    pub(super) fn write(&self, name: &str, text: &str) -> Result<(), TaskError> {
         let path = self.home.path().join(name);
         fs::write(&path, text).map_err(file_error(&path))
     }

@@ -6,6 +6,7 @@ mod every_type;
 pub(crate) mod files;
 mod forma;
 pub(crate) mod growth;
+pub(crate) mod history;
 pub(crate) mod kubernetes;
 pub(crate) mod pkl;
 pub(crate) mod pkl_growth;

@@ -1,0 +1,77 @@
+//! How long `history` and `blame` take with many resources, and how that grows with ten times the operations.
+
+use super::growth::Project;
+use super::millis;
+use crate::TaskError;
+use std::time::{Duration, Instant};
+
+const FILES: usize = 10_000;
+const RUNS: usize = 5;
+/// The large stack has only the oldest operation, so a search through all later ones would show.
+const COMMANDS: [&str; 6] = [
+    "history",
+    "history files",
+    "history --resource files/f5000",
+    "history --resource counter/count",
+    "blame files/f5000",
+    "blame counter/count",
+];
+
+/// Applies the operations, and prints the median time of each command.
+pub(crate) fn run(mut arguments: &[&str]) -> Result<(), TaskError> {
+    let (mut bin, mut operations) = (None, 1_000_usize);
+    loop {
+        match arguments {
+            [] => break,
+            ["--bin", directory, ..] => bin = Some(*directory),
+            ["--operations", count, ..] => operations = count.parse().map_err(|_| TaskError::Usage)?,
+            _ => return Err(TaskError::Usage),
+        }
+        arguments = &arguments[2..];
+    }
+    let binary = crate::cargo::formwork(bin, "dist")?;
+    let project = Project::new(&binary)?;
+    project.declare(FILES, r#""file \(n)""#)?;
+    project.run(&["apply", "main.pkl", "--yes"])?;
+    println!("| operations | command | median |\n|---|---|---|");
+    let mut done = 1;
+    for total in [operations, 10 * operations] {
+        while done < total {
+            count(&project, done)?;
+            done += 1;
+        }
+        for command in COMMANDS {
+            println!("| {total} | `{command}` | {} |", millis(median(&project, command)?));
+        }
+    }
+    Ok(())
+}
+
+/// Applies a stack of one file with this number in it.
+fn count(project: &Project<'_>, number: usize) -> Result<(), TaskError> {
+    let forma = format!(
+        r#"amends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+import "@local/fs.pkl"
+import "@local/target.pkl"
+forma {{
+  new formae.Stack {{ label = "counter" }}
+  new formae.Target {{ label = "here"; config = new target.Config {{ root = read("env:HOME") }} }}
+  new fs.File {{ label = "count"; path = "count"; content = "{number}" }}
+}}
+"#
+    );
+    project.write("counter.pkl", &forma)?;
+    project.run(&["apply", "counter.pkl", "--yes"])
+}
+
+fn median(project: &Project<'_>, command: &str) -> Result<Duration, TaskError> {
+    let arguments: Vec<&str> = command.split(' ').collect();
+    let once = |_| {
+        let started = Instant::now();
+        project.run(&arguments).map(|()| started.elapsed())
+    };
+    let mut times = (0..RUNS).map(once).collect::<Result<Vec<_>, _>>()?;
+    times.sort_unstable();
+    Ok(times[RUNS / 2])
+}
