@@ -20,6 +20,13 @@ pub struct Registry {
     limits: RwLock<BTreeMap<String, u32>>,
     grown: watch::Sender<()>,
     monitor: Option<Arc<dyn Monitor>>,
+    wrappers: RwLock<Vec<Wrapped>>,
+}
+
+/// A plugin and the monitor's wrapper of it.
+struct Wrapped {
+    plugin: Arc<dyn ResourcePlugin>,
+    wrapper: Arc<dyn ResourcePlugin>,
 }
 
 /// Two plugins claim one type.
@@ -45,11 +52,16 @@ impl Registry {
         Self { monitor, ..Self::default() }
     }
 
+    /// Each plugin is wrapped once, however often it is registered: callers tell plugins apart by their addresses.
     fn wrapped(&self, plugin: Arc<dyn ResourcePlugin>) -> Arc<dyn ResourcePlugin> {
-        match &self.monitor {
-            Some(monitor) => monitor.wrap(plugin),
-            None => plugin,
+        let Some(monitor) = &self.monitor else { return plugin };
+        let mut wrappers = self.wrappers.write().unwrap_or_else(PoisonError::into_inner);
+        if let Some(known) = wrappers.iter().find(|it| Arc::ptr_eq(&it.plugin, &plugin)) {
+            return known.wrapper.clone();
         }
+        let wrapper = monitor.wrap(plugin.clone());
+        wrappers.push(Wrapped { plugin, wrapper: wrapper.clone() });
+        wrapper
     }
 
     /// Registers a plugin for these types.
@@ -111,7 +123,7 @@ impl Registry {
         known.into_iter().chain(own.filter(|limit| *limit > 0)).min()
     }
 
-    /// The plugin that serves a type.
+    /// The plugin that serves a type. All types of one plugin give the same pointer.
     pub fn plugin(&self, type_name: &TypeName) -> Option<Arc<dyn ResourcePlugin>> {
         let own = self.plugins.read().unwrap_or_else(PoisonError::into_inner).get(type_name).cloned();
         own.or_else(|| self.serving_all_of(type_name.as_str().split_once("::")?.0))

@@ -9,6 +9,7 @@ mod bridged;
 mod built_in;
 mod commands;
 mod containment;
+mod contents_on_agent;
 #[cfg(feature = "terraform")]
 mod credentials;
 mod deployed;
