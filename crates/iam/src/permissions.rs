@@ -79,7 +79,7 @@ const CATALOGUE: &[(&str, &str)] = &[
     // These two and `targets` are not part of `stacks`, so that a policy with `stacks:*` does not grant them.
     ("stack-policies", "ChangeStackPolicy"),
     ("stack-secrets", "ReadStackSecrets"),
-    ("stacks", "PlanStack ApplyStack DestroyStack ListStacks"),
+    ("stacks", "PlanStack ApplyStack DestroyStack ListStacks ApprovePlan"),
     ("targets", "UseTarget ChangeTarget"),
     ("tasks", "CreateTask ListTasks GetTask UpdateTask TransitionTask DeleteTask"),
     ("tools", "CreateTool ListTools GetTool UpdateTool DeleteTool CallTool"),

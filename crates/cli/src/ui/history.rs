@@ -91,7 +91,7 @@ pub(crate) fn heading(it: &CommandStatus, about: &Provenance) -> String {
     ])
 }
 
-/// The changes of an operation that did not take effect as planned; empty if there are none.
+/// The changes of an operation that did not take full effect; empty if there are none.
 pub(crate) fn unfinished(command: &CommandStatus) -> String {
     let updates = command.resource_updates.iter().flatten();
     let rows: Vec<_> = (updates.filter(|it| it.state != "Success" || it.state_message.is_some()))
@@ -103,7 +103,7 @@ pub(crate) fn unfinished(command: &CommandStatus) -> String {
     if rows.is_empty() {
         return String::new();
     }
-    format!("\nNot applied:\n{}", table::of(["Operation", "Label", "Stack", "State", "Reason"], rows, ""))
+    format!("\nNot completed:\n{}", table::of(["Operation", "Label", "Stack", "State", "Reason"], rows, ""))
 }
 
 fn value(value: &Value) -> String {

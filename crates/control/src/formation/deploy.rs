@@ -8,7 +8,6 @@ use crate::access::stacks::FORMATION_SRN_TYPE;
 use crate::deploy::{Decisions, PreparedPlan, Purpose, StartOperation, outdated, retry_if_outdated};
 use crate::input::{check_metadata, check_name, supplied};
 use crate::{ControlError, Parameters, Principal, TemplateInput, ids};
-use formwork_formation::resolved_parameters;
 use formwork_iam::Srn;
 use formwork_model::{
     Json, OnFailure, OperationId, OperationKind, PlanHash, ProjectId, StackId, StackKey, WireCode,
@@ -122,7 +121,7 @@ impl Formations {
                 operation: operation.clone(),
                 kind: OperationKind::Create,
                 template: Some(sealed),
-                resolved_parameters: resolved_parameters(&checked.template, &supplied),
+                resolved_parameters: prepared.notes.resolved_parameters.clone(),
             };
             let doc = FormationDoc::creating(&request.name, request.metadata, pending);
             let doc = FormationDoc { environment: self.environment.clone(), ..doc };
@@ -202,7 +201,7 @@ impl Formations {
                 operation: operation.clone(),
                 kind: OperationKind::Update,
                 template: Some(seal_template(&self.key, id, checked.template.raw())),
-                resolved_parameters: resolved_parameters(&checked.template, &supplied),
+                resolved_parameters: prepared.notes.resolved_parameters.clone(),
             }),
             ..existing.doc.clone()
         };

@@ -8,7 +8,7 @@ mod former_ids;
 mod graph;
 mod history;
 mod masked;
-mod notes;
+pub(crate) mod notes;
 mod plan;
 mod prepare;
 mod project_defaults;

@@ -1,25 +1,33 @@
 //! The history's notes on the plan of a template.
 
-use crate::deploy::history::{Notes, shown_variables};
+use crate::deploy::history::{Literals, Notes, shown_variables};
 use formwork_formation::{Supplied, Template, resolved_parameters};
-use formwork_model::{Catalog, Desired, Plan, Step};
+use formwork_model::{Catalog, Desired, Json, Plan, Step};
 use std::collections::HashMap;
 
 /// The resolved value of a secret parameter.
-const NO_ECHO: &str = "***";
+pub(crate) const NO_ECHO: &str = "***";
 
 pub(super) fn notes(
     (template, supplied): (&Template, &Supplied),
     (desired, catalog): (&Desired, &dyn Catalog),
     plan: &Plan,
 ) -> Notes {
-    let resolved = resolved_parameters(template, supplied).unwrap_or_default();
-    let values = resolved.as_object().into_iter().flatten();
+    let mut resolved = resolved_parameters(template, supplied);
+    if let Some(Json::Object(values)) = &mut resolved {
+        // These lack `no_echo`, but only secret properties use them.
+        let literals = Literals::of(desired, catalog);
+        let is_secret =
+            |value: &&mut Json| value.as_str().is_some_and(|text| literals.has_only_in_secrets(text));
+        values.values_mut().filter(is_secret).for_each(|value| *value = NO_ECHO.into());
+    }
+    let values = resolved.iter().filter_map(Json::as_object).flatten();
     let variables = values.map(|(name, value)| (name.clone(), (value != NO_ECHO).then(|| value.clone())));
     let mut notes = Notes {
         variables: shown_variables(variables.collect(), (desired, catalog), &[]),
         ..Notes::default()
     };
+    notes.resolved_parameters = resolved;
     let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
     let paths: HashMap<_, _> =
         resources.map(|it| ((&it.type_name, &it.label), &it.properties_path)).collect();

@@ -11,7 +11,7 @@ use crate::deploy::{
 };
 use crate::input::supplied;
 use crate::{ControlError, Parameters, Principal, TemplateInput, access};
-use formwork_formation::{Supplied, missing_parameters, resolved_parameters};
+use formwork_formation::{Supplied, missing_parameters};
 use formwork_iam::Srn;
 use formwork_model::{
     Diagnostic, DiagnosticCode, Failure, OnFailure, OperationKind, Plan, PlanHash, ProjectId, Severity,
@@ -207,7 +207,7 @@ impl Formations {
                 plan: &plan,
                 existing: existing.as_ref(),
                 template: checked.template.raw(),
-                resolved_parameters: resolved_parameters(&checked.template, &supplied),
+                resolved_parameters: notes.resolved_parameters.clone(),
                 places: places.arrivals(),
                 notes: notes.saved(p),
             };

@@ -32,7 +32,11 @@ pub(crate) async fn announce_end(
     let Some(record) = reader.operation(id).await? else { return Ok(Vec::new()) };
     let about = reader.history_of(id, &Subject::About(project).key()).await?;
     let about: Provenance = about.and_then(|body| read_entry(body).ok()).unwrap_or_default();
-    let command = command_name(&record, &reader.events(id, 0, 1).await?);
+    let command = if about.rollback_to.is_some() {
+        "rollback"
+    } else {
+        command_name(&record, &reader.events(id, 0, 1).await?)
+    };
     let stacks: Vec<&str> = stacks_of(&record).collect();
     let person = about.person.unwrap_or_else(|| record.actor.to_string());
     let data = serde_json::json!({

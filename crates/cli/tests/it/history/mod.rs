@@ -225,3 +225,25 @@ fn a_failed_update_is_not_blamed() {
     );
     assert!(run(&home, &format!("history {failed}")).ok().stdout.contains("too large"));
 }
+
+#[test]
+fn a_rollback_neither_confuses_a_reused_label_nor_lifts_protection() {
+    let home = project();
+    declare(&home, "", &(file("a", "one") + &file("b", "one")));
+    let first = apply(&home, "");
+    run(&home, "state mv a previous --yes").ok();
+    let previous = file("a", "one").replace("label = \"a\"", "label = \"previous\"");
+    let reused = file("new", "two").replace("label = \"new\"", "label = \"a\"");
+    let protected = file("b", "two").replace(" }\n", "; formwork { protect = true } }\n");
+    declare(&home, "", &(previous + &reused + &protected));
+    apply(&home, "");
+
+    let rollback = format!("rollback site --to {first} --yes");
+    fails(&home, &rollback, 1, "its earlier label `a` now belongs to another resource");
+    run(&home, &format!("{rollback} --exclude previous")).ok();
+    let contents = ["a", "b", "new"].map(|name| content(&home, name));
+    assert_eq!(contents, [Some("one".to_owned()), Some("one".to_owned()), None]);
+    let refused = run(&home, "destroy --query stack:site --yes");
+    assert!(refused.stderr.contains("protect"), "{}", refused.stderr);
+    assert!(content(&home, "b").is_some());
+}

@@ -14,7 +14,7 @@ pub(crate) use about::person_of;
 pub(crate) use earlier::EarlierRows;
 pub(crate) use notes::{Line, Notes};
 pub(crate) use properties::{Creation, PropertyEntry, leaves, member};
-pub(crate) use variables::shown_variables;
+pub(crate) use variables::{Literals, shown_variables};
 
 use super::changes::StoredSettings;
 use super::{Deployer, PreparedPlan};

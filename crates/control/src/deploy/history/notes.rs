@@ -28,6 +28,9 @@ pub(crate) struct Notes {
     /// The report of the client that made a saved plan.
     pub(crate) planned_from: Option<ClientReport>,
     pub(crate) rollback_to: Option<OperationId>,
+    /// A template's parameters as its formation records them, with secrets masked.
+    #[serde(skip)]
+    pub(crate) resolved_parameters: Option<Json>,
 }
 
 impl Notes {

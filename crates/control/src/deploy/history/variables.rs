@@ -4,6 +4,7 @@
 //! variable is shown only if it is in none, and is plainly visible in a label or a public value.
 
 use formwork_model::{Catalog, Desired, Expr, ExprLeaf, Json, Part, Path, Secret, as_text, mask};
+use std::cell::Cell;
 use std::collections::BTreeMap;
 
 /// The length from which a value counts as found within a longer text.
@@ -23,15 +24,8 @@ pub(crate) fn shown_variables(
     }
     let resources = || desired.stacks.iter().flat_map(|stack| &stack.resources);
     let outputs = desired.stacks.iter().flat_map(|stack| stack.outputs.values());
-    // The schema makes these secret, although the source does not mark them.
-    let mut unmarked = Vec::new();
-    for resource in resources() {
-        let Some(rules) = catalog.get(&resource.type_name) else { continue };
-        let literals = literals(&resource.properties);
-        let paths = formwork_planner::secret_paths(&*rules, &Path::root(), &literals);
-        let found = paths.iter().filter_map(|path| path.get(&literals).cloned());
-        unmarked.extend(found.map(|value| Expr::Leaf(ExprLeaf::Secret(Secret::new(value)))));
-    }
+    let unmarked = Literals::of(desired, catalog).secret.into_iter();
+    let unmarked: Vec<Expr> = unmarked.map(|it| Expr::Leaf(ExprLeaf::Secret(Secret::new(it)))).collect();
     let others = outputs.chain(more.iter().copied()).chain(&unmarked);
     let values: Vec<&Expr> = resources().map(|it| &it.properties).chain(others).collect();
     let labels = desired.stacks.iter().map(|it| &*it.key.name).chain(resources().map(|it| it.label.as_str()));
@@ -48,7 +42,7 @@ fn shown(
         add_secrets(value, &mut secrets);
     }
     let is_harmless = |text: &str| {
-        let is_found = |within: &str| within == text || text.len() >= SHORTEST_PART && within.contains(text);
+        let is_found = |within: &str| occurs(text, within);
         let is_visible = || {
             labels.iter().any(|label| label.contains(text))
                 || values.iter().any(|it| is_public(it, &is_found))
@@ -62,6 +56,48 @@ fn shown(
         None => mask(),
     };
     variables.into_iter().map(|(name, value)| (name, show(value))).collect()
+}
+
+/// The values that a source spells out in its resources.
+pub(crate) struct Literals {
+    all: Vec<Json>,
+    /// Those that the schema makes secret, although the source does not mark them.
+    secret: Vec<Json>,
+}
+
+impl Literals {
+    pub(crate) fn of(desired: &Desired, catalog: &dyn Catalog) -> Self {
+        let (mut all, mut secret) = (Vec::new(), Vec::new());
+        for resource in desired.stacks.iter().flat_map(|stack| &stack.resources) {
+            let literals = literals(&resource.properties);
+            if let Some(rules) = catalog.get(&resource.type_name) {
+                let paths = formwork_planner::secret_paths(&*rules, &Path::root(), &literals);
+                secret.extend(paths.iter().filter_map(|path| path.get(&literals).cloned()));
+            }
+            all.push(literals);
+        }
+        Self { all, secret }
+    }
+
+    /// Whether a text occurs in a secret, and in no public value.
+    pub(crate) fn has_only_in_secrets(&self, text: &str) -> bool {
+        let count = |values: &[Json]| {
+            let found = Cell::new(0_usize);
+            for value in values {
+                any_scalar(value, &|within| {
+                    found.set(found.get() + usize::from(occurs(text, within)));
+                    false
+                });
+            }
+            found.get()
+        };
+        let in_secrets = count(&self.secret);
+        !text.is_empty() && in_secrets > 0 && in_secrets >= count(&self.all)
+    }
+}
+
+fn occurs(text: &str, within: &str) -> bool {
+    within == text || text.len() >= SHORTEST_PART && within.contains(text)
 }
 
 /// The parts of a value that the source spells out.

@@ -18,8 +18,9 @@ use crate::deploy::{Clearance, Effect, Purpose, retry_if_outdated};
 use crate::{AppliedForma, ControlError, Decisions, Principal};
 use formwork_forma_model::{Annotations, Forma};
 use formwork_model::{
-    Desired, Diagnostic, DiagnosticCode, ErrorCode, Matching, Mode, OnFailure, OperationId, OperationKind,
-    Ownership, Path, PlanHash, PlanOverrides, ProjectId, ResourceDesired, Row, StackDesired, StackKey,
+    DeletionPolicy, Desired, Diagnostic, DiagnosticCode, ErrorCode, Matching, Mode, OnFailure, OperationId,
+    OperationKind, Ownership, Path, PlanHash, PlanOverrides, ProjectId, ResourceDesired, Row, StackDesired,
+    StackKey,
 };
 use formwork_rules::shell_word;
 use futures_util::future::BoxFuture;
@@ -172,6 +173,11 @@ impl Formae {
             let order = Annotations::of_row(row).replace_order;
             resource.handling = PlanOverrides { order, unordered: true, ..PlanOverrides::default() };
             resource.alias = successor.map(|it| it.label.clone()).filter(|label| *label != row.label);
+            // Only an edit of the source lifts a guard.
+            let policy = successor.and_then(|it| it.current.as_ref()).map(|it| it.deletion_policy);
+            if let Some(policy) = policy.filter(|it| *it != DeletionPolicy::Delete) {
+                resource.deletion_policy = policy;
+            }
             resources.push(resource);
         }
         resources

@@ -52,6 +52,8 @@ pub(super) async fn undone(
     let is_new = |row: &&&Row| matches!(rows.get(&row.id), Some(None));
     let mut new: HashMap<_, &Row> =
         live.values().filter(is_new).map(|row| ((&row.type_name, &row.label, row.target()), *row)).collect();
+    let holders: HashMap<_, &RowId> =
+        live.values().map(|row| ((&row.type_name, &row.label, row.target()), &row.id)).collect();
     let mut all = Vec::new();
     for (id, earlier) in rows.iter().filter_map(|(id, row)| Some((id, row.as_ref()?))) {
         let was_here = earlier.stack == stack.id;
@@ -66,6 +68,10 @@ pub(super) async fn undone(
             }
             (true, None) if forgotten.contains(id) => {
                 Some("it was removed from the state since, and its object may still exist".to_owned())
+            }
+            // The planner matches by label, so it would give this declaration to the other object.
+            (true, now) if holders.get(&key).is_some_and(|it| Some(*it) != now.map(|row| &row.id)) => {
+                Some(format!("its earlier label `{}` now belongs to another resource", earlier.label))
             }
             (true, now) => lost_secret(earlier, now),
         };

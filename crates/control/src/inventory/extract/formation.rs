@@ -129,6 +129,9 @@ fn is_name(value: &Json) -> bool {
 
 /// Makes a parameter default to its value in the last deploy.
 fn default_to_last(parameter: &mut Map<String, Json>, given: Option<&Json>) {
+    if given.is_some_and(|value| value == crate::formation::notes::NO_ECHO) {
+        parameter.insert("no_echo".to_owned(), true.into());
+    }
     if let Some(value) = given.filter(|_| parameter.get("no_echo") != Some(&Json::Bool(true))) {
         parameter.insert("default".to_owned(), value.clone());
     } else {
