@@ -40,11 +40,17 @@ impl Play<'_, '_> {
     /// is left (INV-12, INV-13).
     pub(crate) fn settle(&mut self) -> Result<(), Violation> {
         let stacks: Vec<u8> = self.stacks.keys().copied().collect();
+        let mut waiting = BTreeSet::new();
         for stack in &stacks {
-            self.make_right(*stack)?;
+            if !self.make_right(*stack, true)? {
+                waiting.insert(*stack);
+            }
         }
         // Whatever is in another stack's objects goes first.
         for stack in stacks.iter().rev() {
+            if waiting.contains(stack) {
+                self.make_right(*stack, false)?;
+            }
             self.tear_down(*stack)?;
         }
         let left = self.formations()?;
@@ -72,9 +78,10 @@ impl Play<'_, '_> {
         Ok(formations.into_iter().flat_map(|formation| formation.objects.into_values()).collect())
     }
 
-    fn make_right(&mut self, stack: u8) -> Result<(), Violation> {
+    /// Returns `false` if `may_wait` and the deploy is refused because it would delete another stack's object.
+    fn make_right(&mut self, stack: u8, may_wait: bool) -> Result<bool, Violation> {
         let known = self.stacks.get(&stack).cloned().unwrap_or_default();
-        let (Some(id), Some(declared)) = (known.formation, known.declared) else { return Ok(()) };
+        let (Some(id), Some(declared)) = (known.formation, known.declared) else { return Ok(true) };
         let foreign = self.foreign(&declared)?;
         let (directory, canary) = (self.world.cloud_directory(), self.world.canary.clone());
         let site = Site { stack, directory: &directory, canary: &canary, foreign: &foreign };
@@ -84,6 +91,12 @@ impl Play<'_, '_> {
         arguments.extend(source.iter().map(String::as_str));
         let owned = self.owned()?;
         let ran = insist(self.world, stack, &owned, &arguments)?;
+        if may_wait
+            && ran.stderr.contains("error[declared-contents]")
+            && ran.stderr.contains("of the stack `")
+        {
+            return Ok(false);
+        }
         // Objects of other stacks in its own may keep old ones from going, which is reported and tried again.
         let formation = ran.json();
         if !ran.is_ok() || formation["status"] != "active" {
@@ -91,7 +104,7 @@ impl Play<'_, '_> {
             return Err(Violation::new("INV-12", detail));
         }
         self.expect_exactly(stack, &resources, &foreign, &formation, true)?;
-        self.expect_nothing_to_do(stack, &arguments, &formation)
+        self.expect_nothing_to_do(stack, &arguments, &formation).map(|()| true)
     }
 
     fn expect_nothing_to_do(
