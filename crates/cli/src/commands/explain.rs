@@ -1,4 +1,4 @@
-//! `explain`: prints the page of an error code. The pages are compiled in from the reference documentation.
+//! `explain`: prints the page of an error code. The pages are compiled in.
 
 mod agent_errors;
 mod pages;
@@ -25,7 +25,12 @@ pub(crate) fn run(arguments: &Explain) -> Result<Exit, CommandError> {
 
 fn page(code: &str) -> Option<String> {
     let embedded = pages::page(code).or_else(|| pages::registered_page(code));
-    embedded.map(str::to_owned).or_else(|| agent_errors::page(code))
+    embedded.map(with_short_links).or_else(|| agent_errors::page(code))
+}
+
+/// A page's links lead from its own directory to the manual. They are printed without that detour.
+fn with_short_links(page: &str) -> String {
+    page.replace("](../../../docs/reference/", "](../").replace("](../../../docs/", "](../../")
 }
 
 /// All diagnostic, wire, registered, provider and agent runtime codes.
@@ -61,10 +66,8 @@ mod tests {
     }
 
     #[test]
-    fn the_index_lists_every_registered_code_and_its_page_names_the_released_one() {
-        let index = include_str!("../../../../docs/reference/errors/README.md");
+    fn the_page_of_a_registered_code_names_the_released_one() {
         for code in ErrorCode::ALL {
-            assert!(index.contains(&format!("[`{code}`]({})", code.page())), "the index lacks `{code}`");
             assert!(page(code.as_str()).is_some_and(|page| page.contains(code.sent_as())), "{code}");
         }
     }

@@ -1,4 +1,4 @@
-//! The pages, compiled in from `docs/reference/errors`.
+//! The pages, compiled in from `crates/cli/explain`.
 
 /// A page is named after its code. `"CODE" + "-suffix"` adds a suffix to the file name, for a code that differs from
 /// another only in case: their files would collide on macOS and Windows.
@@ -8,7 +8,7 @@ macro_rules! pages {
         pub(crate) fn page(code: &str) -> Option<&'static str> {
             match code {
                 $($code => Some(include_str!(concat!(
-                    env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/errors/", $code, $($suffix,)? ".md"
+                    env!("CARGO_MANIFEST_DIR"), "/explain/", $code, $($suffix,)? ".md"
                 ))),)+
                 _ => None,
             }
@@ -26,7 +26,7 @@ macro_rules! registered_pages {
         pub(crate) fn registered_page(code: &str) -> Option<&'static str> {
             match code {
                 $($name => Some(include_str!(concat!(
-                    env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/errors/", $page
+                    env!("CARGO_MANIFEST_DIR"), "/explain/", $page
                 ))),)+
                 _ => None,
             }
