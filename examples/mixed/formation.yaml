@@ -13,7 +13,7 @@ parameters:
   Admin:
     type: string
     default: postgres
-    description: As whom to make roles and databases
+    description: The user that creates roles and databases
   Root:
     type: string
     description: An existing directory of the agent's machine

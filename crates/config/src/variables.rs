@@ -51,29 +51,29 @@ enum Visibility {
 
 variables! {
     DATA_DIR = "FORMWORK_DATA_DIR", default "`$XDG_DATA_HOME/formwork`, else `~/.local/share/formwork`", Public,
-        "The data directory, which holds the database, the keys and the agent's socket.";
+        "The data directory, which holds the database, the keys and the server's socket.";
     DATABASE_URL = "FORMWORK_DATABASE_URL", default "`formwork.db` in the data directory", Secret,
         "The database that stores the state: a PostgreSQL connection string (`postgres://…` or `host=… dbname=…`, completed from the `PG*` variables), or the path of a SQLite file.";
     INSTANCE_KEY = "FORMWORK_INSTANCE_KEY", default "the file `instance.key` in the data directory", Secret,
         "The instance key, as 64 hexadecimal digits. Overrides the file.";
     LISTEN = "FORMWORK_LISTEN", default "the Unix socket only", Public,
-        "An address and port on which the agent listens in addition to its Unix socket.";
+        "An address and port on which the server listens in addition to its Unix socket.";
     TLS_CERT = "FORMWORK_TLS_CERT", default "no TLS", Public,
-        "The PEM certificate chain with which the agent serves [HTTPS](../how-to/use-tls.md). `--tls-cert` overrides it.";
+        "The PEM certificate chain with which the server serves [HTTPS](../how-to/run-a-server.md#use-tls). `--tls-cert` overrides it.";
     TLS_KEY = "FORMWORK_TLS_KEY", default "no TLS", Public,
         "The path of that certificate's PEM private key. `--tls-key` overrides it.";
     PUBLIC_URL = "FORMWORK_PUBLIC_URL", default "no sign-on", Public,
-        "The URL at which browsers and CI jobs reach the agent, such as `https://formwork.example.com`. [Sign-on](../how-to/set-up-sign-on.md) needs it.";
+        "The URL at which browsers and CI jobs reach the server, such as `https://formwork.example.com`. [Sign-on](../how-to/set-up-sign-on.md) needs it.";
     CONSOLE_DIR = "FORMWORK_CONSOLE_DIR", default "the files in the binary", Public,
-        "For work on the [console](../how-to/use-the-console.md): the directory from which the agent serves its files, such as `crates/console/assets`. Anyone who reaches the agent can read the files in it.";
+        "For work on the [console](../how-to/review-plans.md#the-web-console): the directory from which the server serves its files, such as `crates/console/assets`. Anyone who reaches the server can read the files in it.";
     TRUSTED_PROXIES = "FORMWORK_TRUSTED_PROXIES", default "none", Public,
         "Trusted reverse proxies, as comma-separated addresses or networks (`10.0.0.5, fd00::/8`). Only their `Forwarded` and `X-Forwarded-For` headers are used to identify the client when counting failed logins.";
-    URL = "FORMWORK_URL", default "the agent of the data directory", Public,
+    URL = "FORMWORK_URL", default "the server of the data directory", Public,
         "The server's URL: `http://…`, `https://…` or `unix:/path`. Overrides `SOAT_BASE_URL`.";
     TOKEN = "FORMWORK_TOKEN", default "the admin token of the data directory", Secret,
         "The bearer token to send. Overrides `SOAT_TOKEN`.";
     ID_TOKEN = "FORMWORK_ID_TOKEN", default "none", Secret,
-        "A CI job's OIDC token, whose audience is the server's URL. Without a bearer token, the CLI [exchanges it for a login](../how-to/manage-credentials.md#ci-jobs).";
+        "A CI job's OIDC token, whose audience is the server's URL. Without a bearer token, the CLI [exchanges it for a login](../how-to/set-up-sign-on.md#ci-jobs).";
     ACTIONS_TOKEN_URL = "ACTIONS_ID_TOKEN_REQUEST_URL", default "none", Public,
         "Set by GitHub Actions in a job with `id-token: write`. Without a bearer token or `FORMWORK_ID_TOKEN`, the CLI requests the job's token there.";
     ACTIONS_TOKEN = "ACTIONS_ID_TOKEN_REQUEST_TOKEN", default "none", Secret,
@@ -93,13 +93,13 @@ variables! {
     SOAT_PROFILE = "SOAT_PROFILE", default "", Public,
         "An alias of `FORMWORK_PROFILE`, for compatibility with the `soat` CLI.";
     ADMIN_USERNAME = "SOAT_ADMIN_USERNAME", default "no user is created", Public,
-        "The name of an admin user that the agent creates at startup if there are no users. Requires `SOAT_ADMIN_PASSWORD`.";
+        "The name of an admin user that the server creates at startup if there are no users. Requires `SOAT_ADMIN_PASSWORD`.";
     ADMIN_PASSWORD = "SOAT_ADMIN_PASSWORD", default "no user is created", Secret,
         "The password of that admin: at least 8 characters.";
     JWT_SECRET = "JWT_SECRET", default "a key derived from the instance key", Secret,
         "The key that login tokens are checked with, at least 32 bytes. It must be the same for all processes that share users. Changing it ends all logins.";
     PASSWORD_LOGIN = "FORMWORK_PASSWORD_LOGIN", default "`on`", Public,
-        "Whether the agent accepts passwords and the logins obtained with them: `on` or `off`. Keys, tokens and [sign-on](../how-to/sign-on.md) are not affected.";
+        "Whether the server accepts passwords and the logins obtained with them: `on` or `off`. Keys, tokens and [sign-on](../how-to/set-up-sign-on.md) are not affected.";
     RESOURCE_TYPES = "FORMATION_RESOURCE_TYPES_CONFIG", default "the built-in types only", Public,
         "The path of a JSON file that registers custom resource types, read once at startup. Formwork does not start if the file is invalid.";
     PLUGIN_DIR = "FORMWORK_PLUGIN_DIR", default "`plugins` in the data directory", Public,
@@ -121,9 +121,9 @@ variables! {
     TF_PLUGIN_CACHE_DIR = "TF_PLUGIN_CACHE_DIR", default "none", Public,
         "Terraform's plugin cache, which `formwork provider` searches before a registry. Formwork never writes to it.";
     SYNC_INTERVAL = "FORMWORK_SYNC_INTERVAL", default "`5m`", Public,
-        "How often the agent reads each object to detect drift: a duration or `off`, optionally followed by overrides per type, as in `5m, POSTGRES::Database::*=1h, LOCAL::FS::File=off`. Units are `s`, `m`, `h`, `d` and `w`.";
+        "How often the server reads each object to detect drift: a duration or `off`, optionally followed by overrides per type, as in `5m, POSTGRES::Database::*=1h, LOCAL::FS::File=off`. Units are `s`, `m`, `h`, `d` and `w`.";
     DISCOVERY_INTERVAL = "FORMWORK_DISCOVERY_INTERVAL", default "`10m`", Public,
-        "How often the agent scans targets for unmanaged objects: a duration or `off`.";
+        "How often the server scans targets for unmanaged objects: a duration or `off`.";
     EVAL_TIMEOUT = "FORMWORK_EVAL_TIMEOUT", default "`10m`", Public,
         "The time limit for evaluating a forma, such as `30s` or `2h`. `--eval-timeout` overrides it.";
     EVAL_MEMORY = "FORMWORK_EVAL_MEMORY", default "`4GiB`", Public,
@@ -135,7 +135,7 @@ variables! {
     OLLAMA_BASE_URL = "OLLAMA_BASE_URL", default "`http://localhost:11434`", Public,
         "The address of `ollama` providers that have no `base_url`. It may be private.";
     HTTPS_PROXY = "HTTPS_PROXY", default "`ALL_PROXY`", Public,
-        "The [proxy](../how-to/use-a-proxy.md) for `https:` requests to a server, a handler or a Pkl package. For this and the next three, the lowercase name is also read and takes precedence.";
+        "The [proxy](../how-to/run-a-server.md#use-an-outbound-proxy) for `https:` requests to a server, a handler or a Pkl package. For this and the next three, the lowercase name is also read and takes precedence.";
     HTTP_PROXY = "HTTP_PROXY", default "`ALL_PROXY`", Public,
         "The proxy for `http:` requests.";
     ALL_PROXY = "ALL_PROXY", default "no proxy", Public,
@@ -228,12 +228,12 @@ pub const FILES: &[FileEntry] = &[
     FileEntry {
         path: "$FORMWORK_DATA_DIR/agent.lock",
         mode: Some(0o600),
-        doc: "The lock that the data directory's agent holds.",
+        doc: "The lock that the data directory's server holds.",
     },
     FileEntry {
         path: "$FORMWORK_DATA_DIR/agent.sock",
         mode: Some(0o600),
-        doc: "The Unix socket on which the agent listens.",
+        doc: "The Unix socket on which the server listens.",
     },
     FileEntry {
         path: "$FORMWORK_DATA_DIR/db",

@@ -112,7 +112,7 @@ fn code_of(said: &DbError) -> OperationErrorCode {
     }
 }
 
-/// The table in `docs/reference/plugins/postgres.md`.
+/// The table in `plugins/postgres/ARCHITECTURE.md`.
 fn code_of_state(state: &str) -> OperationErrorCode {
     match state {
         "42P04" | "42P06" | "42P07" | "42710" | "42723" => AlreadyExists,

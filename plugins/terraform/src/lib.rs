@@ -1,7 +1,7 @@
 //! The provider bridge: runs a Terraform or OpenTofu provider as a plugin.
 //!
 //! `bridge` answers Formwork's calls with the provider's (`calls`), which go over the `wire` to a `provider` process.
-//! `value` has the pure rules for values. See `docs/internals/provider-bridge.md`.
+//! `value` has the pure rules for values. See `plugins/terraform/ARCHITECTURE.md`.
 //!
 //! **Architecture invariant:** nothing here knows a single provider or type. The provider says what changes, and its state
 //! is stored verbatim.

@@ -4,7 +4,7 @@
 //! judge compares that prediction with the back end's own listing, in which every object carries a marker that the test
 //! put there. Formwork's state is never read, and this crate depends on none of the product's.
 //!
-//! `model`, `edit`, `oracle`, `sequence` and `judge` are pure. `docs/internals/testing.md` describes the method.
+//! `model`, `edit`, `oracle`, `sequence` and `judge` are pure. `testing/README.md` describes the method.
 
 mod backend;
 mod campaign;

@@ -4,7 +4,7 @@
 //! states the rights that it needs, from which `rights` predicts whether it succeeds. Whatever the prediction, production
 //! must stay unchanged, unseen and unreached. This crate depends on none of the product's.
 //!
-//! To add a request, add a line to `KINDS` in `kinds/mod.rs`. `docs/internals/testing.md` describes the method.
+//! To add a request, add a line to `KINDS` in `kinds/mod.rs`. `testing/README.md` describes the method.
 
 mod api;
 mod campaign;

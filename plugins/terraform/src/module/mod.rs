@@ -1,4 +1,4 @@
-//! Runs Terraform modules with the user's `tofu` or `terraform`. See `docs/internals/terraform-modules.md`.
+//! Runs Terraform modules with the user's `tofu` or `terraform`. See `plugins/terraform/ARCHITECTURE.md`.
 //!
 //! A call is one resource, whose private bytes hold the module's state. Each question or change gets a `workspace` with a
 //! `root` module that calls the installed one, in which the `program` runs.

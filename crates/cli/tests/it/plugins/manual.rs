@@ -10,7 +10,7 @@ use crate::common::{Home, PATIENCE, finish_within};
 use crate::plugins::processes::{repository, script, write_program};
 use formwork_example_handler::{Options, Service, router};
 use formwork_store::testing::TestPostgres;
-use formwork_test_server::RouterServer;
+use formwork_test_server::{RouterServer, free_port};
 use std::ffi::OsStr;
 use std::fmt::Write as _;
 use std::fs;
@@ -19,6 +19,12 @@ use std::process::{Command, Stdio};
 
 /// The handler's address in the pages. The test listens on a free port instead.
 const HANDLER: &str = "127.0.0.1:50480";
+
+/// The server's address in the pages. It is replaced by a free port too.
+const SERVER: &str = "127.0.0.1:5047";
+
+/// Stops what a page has left running, which a failure would otherwise leak.
+const CLEAN_UP: &str = "trap 'kill $(jobs -p) 2> /dev/null || true' EXIT";
 
 /// The page that needs the AWS emulator.
 const AWS_TUTORIAL: &str = "docs/tutorial/first-provider.md";
@@ -103,7 +109,8 @@ fn run_page(
     let page = parse(&fs::read_to_string(file).expect("it is text"));
     let path = format!("{}:{}", home.path().display(), std::env::var("PATH").unwrap_or_default());
     let mut bash = Command::new("bash");
-    bash.args(["-eux", "-o", "pipefail", "-c", &page.script.replace(HANDLER, handler)]);
+    let script = page.script.replace(HANDLER, handler).replace(SERVER, &format!("127.0.0.1:{}", free_port()));
+    bash.args(["-eux", "-o", "pipefail", "-c", &format!("{CLEAN_UP}\n{script}")]);
     bash.current_dir(directory).env_clear().env("PATH", &path).envs(variables.iter().copied());
     bash.env("HOME", home.path()).env("TMPDIR", home.path());
     bash.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
