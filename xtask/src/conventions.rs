@@ -2,10 +2,11 @@
 //!
 //! - a citation of a document that is not in the repository, which a reader cannot follow;
 //! - two paths that differ only in case, which collide on macOS and Windows;
-//! - a path in `ARCHITECTURE.md` or `docs/internals/` that does not exist;
+//! - a path in the design notes that does not exist;
+//! - a broken link, or a manual that has outgrown its limits (see [`crate::manual`]);
 //! - a doc comment that begins with "What" instead of naming its subject.
 
-use crate::{TaskError, output, root};
+use crate::{TaskError, manual, output, root};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -49,6 +50,7 @@ pub(crate) fn check() -> Result<(), TaskError> {
     let files: Vec<&str> = listed.split('\0').filter(|file| root.join(file).is_file()).collect();
     let tree = Tree::new(&files);
     let mut violations = tree.case_collisions();
+    violations.extend(manual::violations(&files)?);
     for file in files.iter().filter(|file| **file != THIS_FILE && has_extension(file, &SEARCHED)) {
         let bytes = std::fs::read(root.join(file))
             .map_err(|source| TaskError::File { path: (*file).to_owned(), source })?;
@@ -56,7 +58,7 @@ pub(crate) fn check() -> Result<(), TaskError> {
         let mut findings = citations(&text);
         if !has_extension(file, &["md"]) {
             findings.extend(missing_documents(&text, &tree));
-        } else if *file == "ARCHITECTURE.md" || file.starts_with("docs/internals/") {
+        } else if is_design_note(file) {
             findings.extend(missing_paths(file, &text, &tree));
         }
         if PLAINLY_COMMENTED.iter().any(|folder| file.starts_with(folder)) && !file.starts_with(HELP_TEXT) {
@@ -65,6 +67,14 @@ pub(crate) fn check() -> Result<(), TaskError> {
         violations.extend(findings.iter().map(|(line, message)| format!("{file}:{line}: {message}")));
     }
     if violations.is_empty() { Ok(()) } else { Err(TaskError::Conventions(violations)) }
+}
+
+/// Whether a page is a design note whose paths start at the repository's root. Those of the Pkl crates start at
+/// their crate.
+fn is_design_note(file: &str) -> bool {
+    let is_about_pkl = file.starts_with("pkl/") || file.starts_with("crates/forma/");
+    (file.ends_with("ARCHITECTURE.md") && !is_about_pkl)
+        || ["crates/README.md", "pkl/README.md", "testing/README.md"].contains(&file)
 }
 
 /// A line number, counted from 1, and what is wrong there.
@@ -194,7 +204,7 @@ fn missing_paths(page: &str, text: &str, tree: &Tree<'_>) -> Vec<Finding> {
 }
 
 /// The path from the repository's root that a relative link on `page` leads to.
-fn resolve(page: &str, link: &str) -> String {
+pub(crate) fn resolve(page: &str, link: &str) -> String {
     let mut parts: Vec<&str> = page.split('/').collect();
     parts.pop();
     for part in link.split('/') {

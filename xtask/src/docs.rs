@@ -1,10 +1,18 @@
 //! Generates the documents that must match the code.
 
-use crate::{TaskError, formae, platform, protocol, root, wire, workspace};
+use crate::{TaskError, error_index, formae, platform, protocol, root, wire, workspace};
 use formwork_model::{Catalog as _, ImmutableRule, Json, Kind, PropertySchema, TypeRules};
 use formwork_platform::{Platform, rest_routes};
 use std::fmt::Write as _;
 use std::fs;
+
+const TYPES: &str = "\
+# Resource types
+
+The built-in types of the AI agent platform, generated from the code (`cargo xtask docs`). In a template, every value may be
+an expression. A type's route takes `POST` and `GET`, and with an id `GET`, `DELETE` and any update; the
+[OpenAPI document](../../../crates/server/openapi.json) has the details.
+";
 
 /// Writes all generated documents.
 pub(crate) fn write() -> Result<(), TaskError> {
@@ -38,18 +46,13 @@ fn generated() -> Result<Vec<(String, String)>, TaskError> {
         ("docs/reference/environment.md".to_owned(), formwork_config::reference_page()),
         (
             "crates/server/openapi.json".to_owned(),
-            format!("{:#}\n", formwork_agent_runtime::route::openapi_document()),
+            format!("{:#}\n", formwork_agent_runtime::openapi_document()),
         ),
     ];
-    let mut index = String::from(
-        "# Resource types\n\nThe built-in types of the AI agent platform. Generated from the code (`cargo xtask docs`).\n\n| Type | Description |\n|---|---|\n",
-    );
-    for name in catalog.names() {
-        let Some(rules) = catalog.get(&name) else { continue };
-        let _ = writeln!(index, "| [`{name}`]({name}.md) | {} |", cell(&rules.schema().doc));
-        files.push((format!("docs/reference/types/{name}.md"), type_page(&*rules)));
-    }
-    files.push(("docs/reference/types/README.md".to_owned(), index));
+    let types = catalog.names().into_iter().filter_map(|name| catalog.get(&name));
+    let page = types.fold(TYPES.to_owned(), |page, rules| page + &type_section(&*rules));
+    files.push(("docs/reference/types/README.md".to_owned(), page));
+    files.push(error_index::page()?);
     files.push(formae::page()?);
     files.push(platform::module());
     files.push(protocol::page()?);
@@ -59,21 +62,16 @@ fn generated() -> Result<Vec<(String, String)>, TaskError> {
     Ok(files)
 }
 
-fn type_page(rules: &dyn TypeRules) -> String {
+fn type_section(rules: &dyn TypeRules) -> String {
     let schema = rules.schema();
     let name = &schema.type_name;
-    let mut page = format!(
-        "# `{name}`\n\n{}\n\n| Property | Type | Required | Notes |\n|---|---|---|---|\n",
-        schema.doc
-    );
+    let mut page = format!("\n## `{name}`\n\n{}\n\n", schema.doc);
     for (property, definition) in &schema.properties {
-        let required =
-            if definition.hint.required || definition.hint.required_on_create { "yes" } else { "" };
-        let _ =
-            writeln!(page, "| `{property}` | {} | {required} | {} |", kind(definition), notes(definition));
+        let is_required = definition.hint.required || definition.hint.required_on_create;
+        let required = if is_required { ", required" } else { "" };
+        let _ = writeln!(page, "- `{property}` ({}{required}): {}", kind(definition), notes(definition));
     }
     let capabilities = rules.capabilities();
-    page.push_str("\nIn a template, every value may be an expression.\n");
     if schema.properties.values().any(|property| property.hint.create_only) {
         let what = match &capabilities.on_immutable {
             ImmutableRule::Refuse { .. } => "is rejected",
@@ -84,24 +82,18 @@ fn type_page(rules: &dyn TypeRules) -> String {
                 "replaces the resource: the old one is deleted, then a new one is created"
             }
         };
-        let _ = writeln!(page, "\nChanging an immutable property {what}. The plan shows this.");
+        let _ = writeln!(page, "\nChanging an immutable property {what}.");
     }
     if let Some(iam) = &capabilities.iam {
         let update = iam.update.as_deref().unwrap_or("none");
         let _ = writeln!(
             page,
-            "\n## Permissions\n\nCreate `{}`, update `{update}`, delete `{}`; SRN type `{}`.",
+            "\nPermissions: create `{}`, update `{update}`, delete `{}`; SRN type `{}`.",
             iam.create, iam.delete, iam.srn_type
         );
     }
     if let Some(route) = rest_routes().iter().find(|route| name.as_str() == route.type_name) {
-        let _ = writeln!(
-            page,
-            "\n## Routes\n\n`POST` and `GET /api/v1{0}`; `GET`,{2} and `DELETE /api/v1{0}/{{{1}}}`. The [OpenAPI document](../../../crates/server/openapi.json) has the details.",
-            route.path,
-            route.id_param,
-            if route.update.is_some() { " update" } else { "" }
-        );
+        let _ = writeln!(page, "\nRoute: `/api/v1{}`.", route.path);
     }
     page
 }
@@ -116,11 +108,11 @@ fn kind(property: &PropertySchema) -> String {
         Kind::Object => "object",
         Kind::Any => "any",
     };
-    if property.nullable { format!("{kind} or null") } else { kind.to_owned() }
+    if property.nullable { format!("nullable {kind}") } else { kind.to_owned() }
 }
 
 fn notes(property: &PropertySchema) -> String {
-    let mut notes = vec![cell(&property.doc)];
+    let mut notes = vec![property.doc.replace('\n', " ")];
     if !property.allowed.is_empty() {
         let allowed: Vec<_> = property.allowed.iter().map(|value| format!("`{}`", plain(value))).collect();
         notes.push(format!("One of {}.", allowed.join(", ")));
@@ -144,8 +136,4 @@ fn notes(property: &PropertySchema) -> String {
 
 fn plain(value: &Json) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
-}
-
-fn cell(text: &str) -> String {
-    text.replace('|', "\\|").replace('\n', " ")
 }

@@ -3,6 +3,7 @@
 use crate::{TaskError, root};
 use pkl_parser::ast::{
     Ast, ClassMember, DocComment, Method, Modifier, ModifierKind, ModuleMember, Property, PropertyValue,
+    TypeId,
 };
 use pkl_parser::{Interner, Span, parse_module};
 use std::fmt::Write as _;
@@ -86,37 +87,38 @@ impl Text<'_> {
         let _ = write!(self.page, "\n### `{name}`\n\n{doc}\n\n`{ty}`\n");
     }
 
-    /// A row for each member that somebody else may read or set.
+    /// Lists the members that other modules may read or set.
     fn members(&mut self, properties: &[&Property], methods: &[&Method]) {
-        let mut rows = String::new();
+        let mut items = String::new();
         for property in properties.iter().filter(|property| self.is_shown(property.modifiers)) {
-            let ty = property.ty.map(|ty| format!("`{}`", self.text(self.ast[ty].span)));
             let default = match property.value {
                 PropertyValue::Expr(value) => self.default(self.ast[value].span),
                 PropertyValue::None | PropertyValue::Bodies(_) => String::new(),
             };
-            let name = self.text(property.name.span);
-            let (ty, doc) = (ty.unwrap_or_default(), self.doc(property.doc));
-            let _ = writeln!(rows, "| `{name}` | {} | {} | {} |", cell(&ty), cell(&default), cell(&doc));
+            let (name, ty) = (self.text(property.name.span), self.annotation(property.ty));
+            items.push_str(&item(&format!("{name}{ty}{default}"), &self.doc(property.doc)));
         }
         for method in methods.iter().filter(|method| self.is_shown(method.modifiers)) {
             let parameters: Vec<&str> =
                 self.ast[method.params].iter().map(|parameter| parameter.span.text(self.source)).collect();
-            let name = format!("{}({})", self.text(method.name.span), parameters.join(", "));
-            let result = method.return_type.map(|ty| format!("`{}`", self.text(self.ast[ty].span)));
-            let (result, doc) = (result.unwrap_or_default(), self.doc(method.doc));
-            let _ = writeln!(rows, "| `{}` | {} | | {} |", cell(&name), cell(&result), cell(&doc));
+            let (name, result) = (self.text(method.name.span), self.annotation(method.return_type));
+            items.push_str(&item(
+                &format!("{name}({}){result}", parameters.join(", ")),
+                &self.doc(method.doc),
+            ));
         }
-        if !rows.is_empty() {
-            let _ =
-                write!(self.page, "\n| Member | Type | Default | Description |\n|---|---|---|---|\n{rows}");
+        if !items.is_empty() {
+            let _ = write!(self.page, "\n{items}");
         }
+    }
+
+    fn annotation(&self, ty: Option<TypeId>) -> String {
+        ty.map(|ty| format!(": {}", self.text(self.ast[ty].span))).unwrap_or_default()
     }
 
     fn default(&self, value: Span) -> String {
         let text = self.text(value);
-        let is_short = !text.contains('\n') && text.chars().count() <= LONGEST_DEFAULT;
-        if is_short { format!("`{text}`") } else { "computed".to_owned() }
+        if text.chars().count() <= LONGEST_DEFAULT { format!(" = {text}") } else { " = …".to_owned() }
     }
 
     /// Whether something is there for those who write formae and schemas: `fixed` is what is put out.
@@ -134,7 +136,8 @@ impl Text<'_> {
     }
 }
 
-/// A text in one cell of a table.
-fn cell(text: &str) -> String {
-    text.replace('\n', " ").replace('|', "\\|")
+/// A member's line in a list.
+fn item(signature: &str, doc: &str) -> String {
+    let line = format!("- `{signature}` {}", doc.replace('\n', " "));
+    format!("{}\n", line.trim_end())
 }

@@ -12,23 +12,24 @@ pub(crate) fn page() -> Result<(String, String), TaskError> {
     Ok(("docs/reference/plugin-protocol.md".to_owned(), render(&proto)))
 }
 
-/// What was read of the file up to a line.
+/// The one declaration that the page has besides the service. The messages are read best in the file itself.
+const ERROR_CODES: &str = "OperationErrorCode";
+
+/// The part of the page that the lines so far have made.
 #[derive(Default)]
 struct Reading {
     page: String,
     comment: Vec<String>,
-    /// How many `{` are open.
-    depth: usize,
-    /// The name of the `oneof` that is open.
-    oneof: Option<String>,
+    /// Whether the page shows the members of the open declaration.
+    is_shown: bool,
 }
 
 fn render(proto: &str) -> String {
     let mut reading = Reading::default();
     let (preface, rest) = proto.split_once("syntax = ").unwrap_or_default();
     reading.page.push_str(
-        "# The plugin protocol\n\nGenerated from [`plugin.proto`](../../crates/plugin/proto/plugin.proto) (`cargo xtask docs`). \
-         The SDKs for [Rust](../how-to/rust-plugins.md) and [Go](../how-to/go-plugins.md) implement it.\n\n",
+        "# The plugin protocol\n\nGenerated from [`plugin.proto`](../../crates/plugin/proto/plugin.proto) (`cargo xtask docs`), \
+         which also describes each message. The SDKs for [Rust](../../crates/plugin/README.md) and [Go](../../sdk/go/README.md) implement it.\n\n",
     );
     for line in preface.lines() {
         let text = line.trim_start_matches("//");
@@ -54,42 +55,26 @@ impl Reading {
         let words: Vec<&str> = line.split_whitespace().collect();
         match words.as_slice() {
             [] | ["package", ..] => self.comment.clear(),
-            ["}"] => {
-                self.depth -= 1;
-                self.oneof = None;
-            }
-            ["oneof", name, ..] => {
-                self.depth += 1;
-                self.oneof = Some((*name).to_owned());
-                self.comment.clear();
-            }
             [kind @ ("service" | "message" | "enum"), name, ..] => self.declaration(kind, name),
             _ => self.member(line),
         }
     }
 
     fn declaration(&mut self, kind: &str, name: &str) {
-        self.depth += 1;
         let comment = std::mem::take(&mut self.comment).join("\n");
-        let heading =
-            if kind == "service" { "| Call | Description |" } else { "| Number | Field | Meaning |" };
-        let rule = if kind == "service" { "|---|---|" } else { "|---|---|---|" };
-        let heading = if kind == "enum" { heading.replace("Field", "Value") } else { heading.to_owned() };
-        let _ = write!(self.page, "\n## `{name}`\n\n{comment}\n\n{heading}\n{rule}\n");
+        self.is_shown = kind == "service" || name == ERROR_CODES;
+        if self.is_shown {
+            let _ = write!(self.page, "\n## `{name}`\n\n{comment}\n\n");
+        }
     }
 
-    /// A field, a value or a call: `kind name = number;`, `NAME = number;`, `rpc Name(A) returns (B);`.
+    /// A value or a call: `NAME = number;`, `rpc Name(A) returns (B);`.
     fn member(&mut self, line: &str) {
-        let comment = std::mem::take(&mut self.comment).join(" ").replace('|', "\\|");
-        let line = line.trim_end_matches(';');
-        let oneof = self.oneof.as_ref().map(|name| format!(", in `oneof {name}`")).unwrap_or_default();
-        let _ = match (line.strip_prefix("rpc "), line.rsplit_once(" = ")) {
-            (Some(call), _) => writeln!(self.page, "| `{}` | {comment} |", call.replace(" returns ", " → ")),
-            (None, Some((field, number))) => {
-                writeln!(self.page, "| {number} | `{field}`{oneof} | {comment} |")
-            }
-            (None, None) => Ok(()),
-        };
+        let comment = std::mem::take(&mut self.comment).join(" ");
+        let name = line.trim_start_matches("rpc ").split(['(', ' ']).next().unwrap_or_default();
+        if self.is_shown && !comment.is_empty() {
+            let _ = writeln!(self.page, "- `{name}`: {comment}");
+        }
     }
 }
 
@@ -101,12 +86,7 @@ mod tests {
     fn comments_become_a_page() {
         let proto = "// How to.\n//\n//   VARIABLE   what\nsyntax = \"proto3\";\n\npackage a;\n\n// It answers.\nservice S {\n  // Does.\n  rpc Do(A) returns (B);\n}\n\n// A thing.\nmessage A {\n  // One of.\n  oneof it {\n    // A | text.\n    string text = 1;\n  }\n}\n";
         let page = render(proto);
-        for part in [
-            "How to.\n\n    VARIABLE   what\n",
-            "\n## `S`\n\nIt answers.\n\n| Call | Description |\n|---|---|\n| `Do(A) → (B)` | Does. |\n",
-            "\n## `A`\n\nA thing.\n\n| Number | Field | Meaning |\n|---|---|---|\n| 1 | `string text`, in `oneof it` | A \\| text. |\n",
-        ] {
-            assert!(page.contains(part), "{page}");
-        }
+        assert!(page.contains("How to.\n\n    VARIABLE   what\n"), "{page}");
+        assert!(page.ends_with("\n## `S`\n\nIt answers.\n\n- `Do`: Does.\n"), "{page}");
     }
 }

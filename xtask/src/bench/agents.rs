@@ -1,4 +1,6 @@
 //! Many generations at once against a provider that takes one second, and a deploy beside them.
+//!
+//! Goals: a ratio of 1.5 and 200 MB for the generations, and 1.1 for the deploy.
 
 use super::{insert_between, seconds};
 use crate::TaskError;
@@ -48,7 +50,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         "| measurement | median | ratio |\n|---|---|---|\n".to_owned(),
         row("One generation", one, one),
         row(&format!("{GENERATIONS} generations at once"), many, one),
-        format!("| Peak memory of the agent process after those | {memory} | |\n"),
+        format!("| Peak memory of the server after those | {memory} | |\n"),
         row(&format!("A deploy of {RESOURCES} resources"), alone, alone),
         row(&format!("The same, started once {GENERATIONS} generations wait for the model"), waiting, alone),
         row(&format!("The same, started together with {GENERATIONS} generations"), starting, alone),

@@ -22,7 +22,7 @@ pub(super) fn measure(report: &mut String, binary: &str) -> Result<(), TaskError
     }
     let _ = write!(
         report,
-        "\n## {RESOURCES} resources of all platform types: create, update, delete\n\n| command | median |\n|---|---|\n"
+        "\n### {RESOURCES} resources of all platform types: create, update, delete\n\n| command | median |\n|---|---|\n"
     );
     for (command, mut times) in ["create", "update", "delete"].into_iter().zip(times) {
         times.sort_unstable();

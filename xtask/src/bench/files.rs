@@ -1,4 +1,6 @@
 //! The same files with LOCAL and with OpenTofu's `local` provider. The two take turns, so both see the same load.
+//!
+//! Goals: the four ratios at least 12, 25, 25 and 25, and a growth of at most 12.
 
 use super::providers::Pair;
 use super::{insert_between, seconds};

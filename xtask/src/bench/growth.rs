@@ -1,4 +1,6 @@
 //! How the ledger grows with small changes to a large stack, and what large values cost in memory and on disk.
+//!
+//! Goals: a growth of under 5 MB.
 
 use super::providers::peak_memory;
 use super::{home, insert_between, run_in};
@@ -104,10 +106,12 @@ fn small_changes(report: &mut String, binary: &Path, files: usize, changes: usiz
     };
     let created = apply(0)?;
     let changed = (1..=changes).try_fold(created, |_, changed| apply(changed))?;
-    let _ = writeln!(report, "| create {files} files | ledger | {} |", megabytes(created));
+    let _ = writeln!(report, "| create {files} files | database | {} |", megabytes(created));
     let grown = megabytes(changed.saturating_sub(created));
-    let _ =
-        writeln!(report, "| then {changes} applies that each change one | growth of the ledger | {grown} |");
+    let _ = writeln!(
+        report,
+        "| then {changes} applies that each change one | growth of the database | {grown} |"
+    );
     Ok(())
 }
 
@@ -130,7 +134,7 @@ fn large_values(report: &mut String, binary: &Path, kilobytes: usize) -> Result<
     let work = format!("create {LARGE_FILES} files of {kilobytes} kB");
     let _ =
         writeln!(report, "| {work} | peak memory of `formwork`, and of its plugin | {own} MB, {plugin} MB |");
-    let _ = writeln!(report, "| {work} | ledger | {} |", megabytes(project.ledger_bytes()));
+    let _ = writeln!(report, "| {work} | database | {} |", megabytes(project.ledger_bytes()));
     Ok(())
 }
 

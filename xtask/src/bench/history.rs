@@ -1,4 +1,6 @@
 //! How long `history` and `blame` take with many resources, and how that grows with ten times the operations.
+//!
+//! Goals: under a second at 1,000 operations, and at most twice that time at 10,000.
 
 use super::growth::Project;
 use super::millis;

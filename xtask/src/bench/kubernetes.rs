@@ -1,4 +1,6 @@
 //! Formwork beside OpenTofu with its Kubernetes provider: the same ConfigMaps in one cluster, each tool with its defaults.
+//!
+//! Goals: 3 for the apply and 10 for the plan.
 
 use super::seconds;
 use crate::TaskError;

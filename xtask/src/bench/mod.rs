@@ -1,5 +1,9 @@
 //! The figures of `docs/performance.md`: whole processes and the crates' own bench programs, in
 //! release builds, the median of several runs. Measured, never asserted.
+//!
+//! Goals on two cores: 15 ms for `--help` and for validating a small template; 250 ms to plan 10,000 resources, and 3 s
+//! and 1 GB for 100,000; 3 s to apply 10,000 creates side by side, and 6 s in a chain; 1 ms for a step (p99); 5 KB for
+//! a resource during an apply; 1 s to resume after a kill.
 
 pub(crate) mod agents;
 mod every_type;
@@ -36,10 +40,12 @@ const RUNS_OF_DEPLOYS: usize = 5;
 const BEGIN: &str = "<!-- figures: begin -->\n";
 const END: &str = "<!-- figures: end -->\n";
 
-/// Measures everything; `write` puts it into the document.
+/// Measures everything; `write` puts the times of small commands and formations into the document.
 pub(crate) fn run(write: bool) -> Result<(), TaskError> {
-    let mut report = String::new();
-    processes(&mut report)?;
+    let mut documented = String::new();
+    let binary = processes(&mut documented)?;
+    let mut report = documented.clone();
+    forma::measure(&mut report, &binary)?;
     for (package, example, title) in PROGRAMS {
         eprintln!("xtask: {package} {example}");
         let arguments = [
@@ -64,18 +70,19 @@ pub(crate) fn run(write: bool) -> Result<(), TaskError> {
     }
     print!("{report}");
     if write {
-        insert_between(BEGIN, END, &report)?;
+        insert_between(BEGIN, END, &documented)?;
     }
     Ok(())
 }
 
-fn processes(report: &mut String) -> Result<(), TaskError> {
+/// Builds the binary, times whole commands, and returns its path.
+fn processes(report: &mut String) -> Result<String, TaskError> {
     eprintln!("xtask: whole processes");
     output("cargo", &["build", "--quiet", "--profile=dist", "--locked", "-p", "formwork"])?;
     let binary = root().join("target/dist/formwork").display().to_string();
     let home = home()?;
     let template = "examples/support-bot/formation.yaml";
-    report.push_str("## CLI startup\n\n| command | median | fastest |\n|---|---|---|\n");
+    report.push_str("### CLI startup\n\n| command | median | fastest |\n|---|---|---|\n");
     for (title, arguments) in [
         ("`formwork --help`", vec!["--help"]),
         (
@@ -93,7 +100,7 @@ fn processes(report: &mut String) -> Result<(), TaskError> {
         let _ = writeln!(report, "| {title} | {} | {} |", millis(times[RUNS / 2]), millis(times[0]));
     }
     every_type::measure(report, &binary)?;
-    forma::measure(report, &binary)
+    Ok(binary)
 }
 
 /// A home directory in which nothing was ever done.

@@ -220,7 +220,13 @@ pub(crate) fn run(write: bool) -> Result<(), TaskError> {
     );
     report.push_str(&slope(&ours, oracle.binary(), directory.path(), &formae)?);
     print!("{report}");
-    if write { insert_between(BEGIN, END, &report) } else { Ok(()) }
+    if write { insert_between(BEGIN, END, &without_goals(&report)) } else { Ok(()) }
+}
+
+/// The report's table without its last column, which is for developers.
+fn without_goals(report: &str) -> String {
+    let rows = report.lines().filter_map(|row| row.strip_suffix('|')?.rsplit_once('|'));
+    rows.map(|(cells, _)| cells).fold(String::new(), |table, cells| table + cells + "|\n")
 }
 
 /// Measures every row with two builds of `formwork`, in turns. Fails if the second is over 15 % slower in one.

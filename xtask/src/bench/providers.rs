@@ -1,4 +1,6 @@
 //! Providers through the bridge, beside OpenTofu with the same providers. The two take turns, so both see the same load.
+//!
+//! Goals: 3.3 for the web application, 4.5 and 3.5 for the files, 200 MB, and 10 % for an unused provider.
 
 use super::{insert_between, millis, seconds};
 use crate::TaskError;

@@ -3,6 +3,7 @@
 use super::command_tree;
 use super::subjects::{Page, visible};
 use clap::{Arg, Command};
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/cli.md");
@@ -12,59 +13,89 @@ const INTRODUCTION: &str = "\
 
 <!-- Generated from crates/cli/src/args. To update: INSTA_UPDATE=always cargo test -p formwork --bin formwork reference -->
 
-`formwork help COMMAND` prints the same information. A flag can be written as `--project-id`, `--project_id` or
-`--projectId`. See also [output and exit codes](output.md), [environment variables](environment.md) and the
-[glossary](../glossary.md).
+`formwork help COMMAND` describes all options of one command. An option that several commands have is described here once,
+under [Shared options](#shared-options). See also [output and exit codes](output.md) and
+[environment variables](environment.md).
 ";
+
+/// The descriptions of the options that several commands have, by their flags.
+type Shared = BTreeMap<String, String>;
 
 fn page() -> String {
     let mut tree = command_tree();
     tree.build();
     let subjects = || [Page::Main, Page::Teams, Page::Formations].into_iter().flat_map(Page::subjects);
-    let mut page = format!("{INTRODUCTION}\n");
+    let mut commands = Vec::new();
     for subject in subjects() {
-        let link = |command: &&Command| format!("[`{0}`](#formwork-{0})", command.get_name());
-        let links: Vec<String> = subject.commands(&tree).iter().map(link).collect();
-        let _ = writeln!(page, "- {}: {}", subject.heading, links.join(", "));
-    }
-    page.push_str("- [Platform commands](#platform-commands)\n\n## Global options\n");
-    page.push_str(&table(tree.get_arguments().filter(|it| it.is_global_set())));
-    for subject in subjects() {
-        let _ = writeln!(page, "\n## {}", subject.heading);
         for command in subject.commands(&tree) {
-            in_full(command, "formwork", &mut page);
+            collect(subject.heading, "formwork", command, &mut commands);
         }
     }
-    page.push_str("\n## Platform commands\n\nThe options that set properties are described with the ");
-    page.push_str("[resource types](types/README.md).\n");
+    let shared = shared(commands.iter().map(|(_, _, command)| *command));
+    let mut page = format!("{INTRODUCTION}\n## Global options\n\n");
+    page.extend(tree.get_arguments().filter(|it| it.is_global_set() && !it.is_hide_set()).map(item));
+    for group in commands.chunk_by(|one, next| one.0 == next.0) {
+        let _ = writeln!(page, "\n## {}", group[0].0);
+        for (_, path, command) in group {
+            describe(path, command, &shared, &mut page);
+        }
+    }
+    page.push_str("\n## Shared options\n\n");
+    page.extend(shared.into_values());
+    page.push_str("\n## Platform commands\n\nTheir options set the properties of the ");
+    page.push_str("[resource types](types/README.md).\n\n");
     for subject in Page::Platform.subjects() {
-        let _ =
-            writeln!(page, "\n### {}\n\n| Command | Description | Options |\n|---|---|---|", subject.heading);
-        for command in subject.commands(&tree) {
-            let flags: Vec<String> =
-                own(command).filter_map(Arg::get_long).map(|it| format!("`--{it}`")).collect();
-            let _ = writeln!(page, "| `{}` | {} | {} |", command.get_name(), about(command), flags.join(" "));
-        }
+        let names: Vec<String> =
+            subject.commands(&tree).iter().map(|command| format!("`{}`", command.get_name())).collect();
+        let _ = writeln!(page, "- **{}:** {}", subject.heading, names.join(", "));
     }
     page
 }
 
-/// Describes a command, and then its subcommands.
-fn in_full(command: &Command, parent: &str, page: &mut String) {
+/// Collects the commands that can be run at or below `command`, each with its heading and its whole name.
+fn collect<'a>(
+    heading: &'static str,
+    parent: &str,
+    command: &'a Command,
+    found: &mut Vec<(&'static str, String, &'a Command)>,
+) {
     let path = format!("{parent} {}", command.get_name());
-    let _ = writeln!(page, "\n### {path}\n\n{}.", about(command));
-    if !command.has_subcommands() {
-        let usage = command.clone().bin_name(path.clone()).render_usage().to_string();
-        let _ = writeln!(page, "\n```text\n{usage}\n```");
+    if !command.has_subcommands() || own(command).next().is_some() {
+        found.push((heading, path.clone(), command));
     }
-    page.push_str(&table(own(command)));
     for subcommand in visible(command).filter(|it| it.get_name() != "help") {
-        in_full(subcommand, &path, page);
+        collect(heading, &path, subcommand, found);
     }
 }
 
-fn about(command: &Command) -> String {
-    command.get_about().map(ToString::to_string).unwrap_or_default()
+/// Finds the most frequent description of each flag, if more than one command has it.
+fn shared<'a>(commands: impl Iterator<Item = &'a Command>) -> Shared {
+    let mut uses: BTreeMap<(String, String), usize> = BTreeMap::new();
+    for argument in commands.flat_map(own) {
+        if let Some(flag) = argument.get_long() {
+            *uses.entry((flag.to_owned(), item(argument))).or_default() += 1;
+        }
+    }
+    let mut repeated: Vec<_> = uses.into_iter().filter(|(_, count)| *count > 1).collect();
+    repeated.sort_by_key(|(_, count)| *count);
+    let mut shared = Shared::new();
+    // A later description replaces an earlier one.
+    shared.extend(repeated.into_iter().map(|(option, _)| option));
+    shared
+}
+
+fn describe(path: &str, command: &Command, shared: &Shared, page: &mut String) {
+    let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+    let _ = write!(page, "\n### {path}\n\n{about}.");
+    let is_shared = |it: &&Arg| it.get_long().and_then(|flag| shared.get(flag)) == Some(&item(it));
+    let (named, described): (Vec<&Arg>, Vec<&Arg>) = own(command).partition(is_shared);
+    if !named.is_empty() {
+        let flags: Vec<String> =
+            named.into_iter().filter_map(Arg::get_long).map(|flag| format!("`--{flag}`")).collect();
+        let _ = write!(page, " Shared: {}.", flags.join(", "));
+    }
+    page.push_str(if described.is_empty() { "\n" } else { "\n\n" });
+    page.extend(described.into_iter().map(item));
 }
 
 /// The visible arguments that not every command has.
@@ -72,30 +103,23 @@ fn own(command: &Command) -> impl Iterator<Item = &Arg> {
     command.get_arguments().filter(|it| !it.is_hide_set() && !it.is_global_set() && it.get_id() != "help")
 }
 
-fn table<'a>(arguments: impl Iterator<Item = &'a Arg>) -> String {
-    let mut rows = String::new();
-    for argument in arguments {
-        let short = argument.get_short().map(|letter| format!("-{letter}, ")).unwrap_or_default();
-        let [name, description] =
-            [format!("{short}{argument}"), description(argument)].map(|it| it.replace('|', r"\|"));
-        let _ = writeln!(rows, "| `{name}` | {description} |");
+/// An argument's line in a list: its help, its possible values and its default.
+fn item(argument: &Arg) -> String {
+    let short = argument.get_short().map(|letter| format!("-{letter}, ")).unwrap_or_default();
+    let help = argument.get_help().map(ToString::to_string).unwrap_or_default();
+    let mut text = format!("- `{short}{argument}`: {help}");
+    if argument.get_action().takes_values() {
+        let values = argument.get_possible_values();
+        let names: Vec<String> =
+            values.iter().filter(|it| !it.is_hide_set()).map(|it| format!("`{}`", it.get_name())).collect();
+        if !names.is_empty() {
+            let _ = write!(text, " ({})", names.join(", "));
+        }
+        if let Some(default) = argument.get_default_values().first() {
+            let _ = write!(text, " [default: {}]", default.to_string_lossy());
+        }
     }
-    if rows.is_empty() { rows } else { format!("\n| Argument | Description |\n|---|---|\n{rows}") }
-}
-
-/// An argument's help, with its possible values and its default.
-fn description(argument: &Arg) -> String {
-    let mut text = argument.get_help().map(ToString::to_string).unwrap_or_default();
-    if !argument.get_action().takes_values() {
-        return text;
-    }
-    for value in argument.get_possible_values().iter().filter(|value| !value.is_hide_set()) {
-        let help = value.get_help().map(|help| format!(": {help}")).unwrap_or_default();
-        let _ = write!(text, "<br>`{}`{help}", value.get_name());
-    }
-    if let Some(default) = argument.get_default_values().first() {
-        let _ = write!(text, "<br>Default: `{}`", default.to_string_lossy());
-    }
+    text.push('\n');
     text
 }
 

@@ -1,0 +1,99 @@
+//! Checks that the manual stays short, and that the links of all Markdown pages lead somewhere.
+
+use crate::conventions::resolve;
+use crate::{TaskError, root};
+use std::collections::BTreeMap;
+use std::path::Path;
+
+const MOST_PAGES: usize = 120;
+/// Words are counted as `wc -w` counts them, in the generated pages too.
+const MOST_WORDS: usize = 100_000;
+
+/// The text of each page, by its path from the repository's root.
+type Pages<'a> = BTreeMap<&'a str, String>;
+
+/// Finds the faults of the Markdown pages among `files`.
+pub(crate) fn violations(files: &[&str]) -> Result<Vec<String>, TaskError> {
+    let mut pages = Pages::new();
+    for &file in files.iter().filter(|file| Path::new(file).extension().is_some_and(|it| it == "md")) {
+        let text = std::fs::read_to_string(root().join(file));
+        pages.insert(file, text.map_err(|source| TaskError::File { path: file.to_owned(), source })?);
+    }
+    let mut found = broken_links(&pages, |path| root().join(path).exists());
+    found.extend(excess(&pages));
+    Ok(found)
+}
+
+fn excess(pages: &Pages<'_>) -> Option<String> {
+    let manual = || pages.iter().filter(|(path, _)| path.starts_with("docs/"));
+    let count = manual().count();
+    let words: usize = manual().map(|(_, text)| text.split_whitespace().count()).sum();
+    (count > MOST_PAGES || words > MOST_WORDS).then(|| {
+        format!("docs/ has {count} pages and {words} words: shorten it to {MOST_PAGES} and {MOST_WORDS}")
+    })
+}
+
+fn broken_links(pages: &Pages<'_>, exists: impl Fn(&str) -> bool) -> Vec<String> {
+    let mut found = Vec::new();
+    for (&page, text) in pages {
+        for (number, line) in prose(text) {
+            let outside_code: String = line.split('`').step_by(2).collect();
+            let links = outside_code.split("](").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0));
+            for link in links.filter(|link| !link.contains(':')) {
+                let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+                let path = if file.is_empty() { page.to_owned() } else { resolve(page, file) };
+                let leads_somewhere = match pages.get(path.as_str()) {
+                    Some(target) => anchor.is_empty() || anchors(target).any(|it| it == anchor),
+                    None => exists(&path),
+                };
+                if !leads_somewhere {
+                    found.push(format!("{page}:{number}: the link `{link}` is broken"));
+                }
+            }
+        }
+    }
+    found
+}
+
+/// The numbered lines outside code blocks.
+fn prose(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    let mut is_code = false;
+    (1..).zip(text.lines()).filter(move |(_, line)| {
+        is_code ^= line.trim_start().starts_with("```");
+        !is_code
+    })
+}
+
+/// The anchors that GitHub gives to a page's headings.
+fn anchors(text: &str) -> impl Iterator<Item = String> {
+    prose(text).filter(|(_, line)| line.starts_with('#')).map(|(_, line)| {
+        let title = line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+        title.chars().filter(|letter| letter.is_alphanumeric() || "-_".contains(*letter)).collect()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_link_needs_its_file_and_its_heading() {
+        let links = "[a](b.md#use-formworkjson) [b](../src) [c](https://example.com) `[d](code)`\n\
+                     [e](b.md#in-code)\n[f](gone.md)\n```\n[g](block.md)\n```\n";
+        let target = "## Use `formwork.json`\n```sh\n# in code\n```\n";
+        let pages = Pages::from([("docs/a.md", links.to_owned()), ("docs/b.md", target.to_owned())]);
+        assert_eq!(
+            broken_links(&pages, |path| path == "src"),
+            ["docs/a.md:2: the link `b.md#in-code` is broken", "docs/a.md:3: the link `gone.md` is broken"]
+        );
+    }
+
+    #[test]
+    fn only_the_manual_counts_towards_the_limits() {
+        let words = |count| "word ".repeat(count);
+        let mut pages = Pages::from([("docs/a.md", words(MOST_WORDS)), ("README.md", words(1))]);
+        assert_eq!(excess(&pages), None);
+        pages.insert("docs/b.md", words(1));
+        assert!(excess(&pages).is_some_and(|message| message.contains("2 pages and 100001 words")));
+    }
+}
