@@ -1,5 +1,8 @@
 //! What is said to a model and what it answers, in no provider's format.
 
+use super::{Image, Reasoning};
+use crate::usage::Tokens;
+use crate::{Code, Error, Result};
 use formwork_model::Json;
 use serde::{Deserialize, Serialize};
 
@@ -11,6 +14,9 @@ pub enum Message {
     User {
         /// The text.
         content: String,
+        /// The images, which follow the text.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        images: Vec<Image>,
     },
     /// What a model said.
     Assistant {
@@ -19,6 +25,9 @@ pub enum Message {
         /// The tools that it called.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         tool_calls: Vec<ToolCall>,
+        /// The answer's [`Completion::reasoning`].
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        reasoning: Option<Reasoning>,
     },
     /// The result of a tool call.
     Tool {
@@ -34,12 +43,12 @@ pub enum Message {
 impl Message {
     /// A user's turn.
     pub fn user(content: impl Into<String>) -> Self {
-        Self::User { content: content.into() }
+        Self::User { content: content.into(), images: Vec::new() }
     }
 
     /// A model's turn without tool calls.
     pub fn assistant(content: impl Into<String>) -> Self {
-        Self::Assistant { content: content.into(), tool_calls: Vec::new() }
+        Self::Assistant { content: content.into(), tool_calls: Vec::new(), reasoning: None }
     }
 }
 
@@ -92,38 +101,109 @@ pub struct Prompt {
     pub temperature: Option<f64>,
     /// The JSON Schema that the answer's text must follow.
     pub schema: Option<Json>,
+    /// What else a client has asked for.
+    pub options: Options,
 }
 
-/// The tokens of one or more calls.
+/// Further settings of one call. A protocol leaves out the seed, the penalties and strictness if it lacks them.
+#[derive(Clone, Debug, Default)]
+pub struct Options {
+    /// The most tokens of the answer. A lower limit of the provider wins.
+    pub max_tokens: Option<u64>,
+    /// The share of probability that the model samples from.
+    pub top_p: Option<f64>,
+    /// Texts before which the answer ends.
+    pub stop: Vec<String>,
+    /// Makes sampling repeatable.
+    pub seed: Option<i64>,
+    /// Discourages tokens that have appeared.
+    pub presence_penalty: Option<f64>,
+    /// Discourages tokens by how often they have appeared.
+    pub frequency_penalty: Option<f64>,
+    /// How much the model reasons, in its provider's words.
+    pub reasoning_effort: Option<String>,
+    /// Whether one answer may have several calls.
+    pub parallel_tool_calls: Option<bool>,
+    /// Whether the schema only asks for an object.
+    pub any_object: bool,
+    /// Whether the provider must enforce the schema, or reject it.
+    pub strict_schema: bool,
+    /// The tools for whose arguments it must do that.
+    pub strict_tools: Vec<String>,
+}
+
+/// Why a model stopped writing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Tokens {
-    /// Input tokens that were not read from the provider's cache.
-    pub input_tokens: u64,
-    /// Input tokens that were.
-    pub cached_tokens: u64,
-    /// Output tokens.
-    pub output_tokens: u64,
+#[serde(rename_all = "kebab-case")]
+pub enum Finish {
+    /// It had finished.
+    Stop,
+    /// It reached a limit of tokens.
+    Length,
+    /// It waits for the results of its calls.
+    ToolCalls,
+    /// The provider's filter stopped it, or it refused.
+    ContentFilter,
+    /// The provider gave no reason, or an unknown one.
+    #[default]
+    #[serde(other)]
+    Other,
 }
 
-impl std::ops::AddAssign for Tokens {
-    fn add_assign(&mut self, more: Self) {
-        self.input_tokens = self.input_tokens.saturating_add(more.input_tokens);
-        self.cached_tokens = self.cached_tokens.saturating_add(more.cached_tokens);
-        self.output_tokens = self.output_tokens.saturating_add(more.output_tokens);
+impl Finish {
+    /// The name that the API shows.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Stop => "stop",
+            Self::Length => "length",
+            Self::ToolCalls => "tool-calls",
+            Self::ContentFilter => "content-filter",
+            Self::Other => "other",
+        }
     }
 }
 
-/// A model's answer.
+/// A model's answer. It may be cut off or empty: see [`Completion::check`].
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Completion {
     /// The text; may be empty.
     pub content: String,
-    /// The tools that it called.
+    /// The tools that it called. Each id is new in the conversation. Keep it: the reasoning refers to it.
     pub tool_calls: Vec<ToolCall>,
-    /// `stop`, `length`, `tool-calls`, `content-filter` or `other`.
-    pub finish_reason: &'static str,
+    /// What must go back to the provider in this answer's [`Message::Assistant`].
+    pub reasoning: Option<Reasoning>,
+    /// Why it ended.
+    pub finish_reason: Finish,
     /// The model that was asked.
     pub model: String,
     /// What it cost.
     pub tokens: Tokens,
+}
+
+impl Completion {
+    /// Fails if the answer is cut off, filtered or empty. None of its calls may run then, but its tokens are spent.
+    pub fn check(&self) -> Result<()> {
+        let (model, written) = (&self.model, self.tokens.output_tokens);
+        let error = match self.finish_reason {
+            Finish::Length => Error::new(
+                Code::ModelAnswerCutOff,
+                format!(
+                    "The answer of the model `{model}` was cut off at its limit, after {written} tokens. Raise \
+                     `config.max_tokens` of the AI provider, shorten the conversation, or ask for less."
+                ),
+            ),
+            Finish::ContentFilter => Error::new(
+                Code::ModelAnswerFiltered,
+                format!(
+                    "The model `{model}` refused to answer, or its provider's content filter stopped it."
+                ),
+            ),
+            _ if self.tool_calls.is_empty() && self.content.trim().is_empty() => Error::new(
+                Code::ModelAnswerEmpty,
+                format!("The model `{model}` answered with no text and no tool call. Try again."),
+            ),
+            _ => return Ok(()),
+        };
+        Err(error.with("model", model.as_str()).with("finish_reason", self.finish_reason.as_str()))
+    }
 }

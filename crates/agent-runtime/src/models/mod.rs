@@ -1,15 +1,29 @@
 //! Calls of models: providers, their protocols, and routes between them.
+//!
+//! `routing` picks a `provider`. That fits the prompt to its model (`request`), has one of the `protocols` write it,
+//! sends it (`access`, `exchange`), and makes a `completion` of what the protocol has read.
 
-mod anthropic;
+mod access;
 mod chat;
-mod openai;
+mod completion;
+mod exchange;
+mod image;
+mod protocols;
 mod provider;
+mod reasoning;
+mod replay;
+mod request;
 mod routing;
+mod schemas;
+mod settings;
+mod transcript;
 
-pub use chat::{Completion, Message, Prompt, Tokens, ToolCall, ToolChoice, ToolSpec};
+pub use crate::usage::Tokens;
+pub use chat::{Completion, Finish, Message, Options, Prompt, ToolCall, ToolChoice, ToolSpec};
+pub use image::Image;
+pub use reasoning::Reasoning;
 
-pub use routing::State;
-pub(crate) use routing::{Answered, Models};
+pub(crate) use routing::Models;
 
 use crate::usage::{self, Attribution};
 use crate::{Result, Runtime};
@@ -42,6 +56,9 @@ impl Binding {
 }
 
 /// One call of a model outside any generation. It checks quotas and records usage, but checks no permission.
+///
+/// # Errors
+/// Also those of [`Completion::check`], so the answer is whole.
 pub async fn complete(
     runtime: &Runtime,
     attribution: &Attribution,
@@ -51,10 +68,8 @@ pub async fn complete(
 ) -> Result<Completion> {
     let models = Models::of(runtime, &attribution.caller.project, binding).await?;
     usage::admit(runtime, attribution).await?;
-    let Answered { completion, used, .. } = Box::pin(models.ask(runtime, prompt, on_text)).await?;
-    let attribution = attribution.clone();
-    runtime.write(move |tx| usage::record(tx, &attribution, &used)).await?;
-    Ok(completion)
+    let completion = models.complete(runtime, attribution, prompt, on_text).await?;
+    completion.check().map(|()| completion)
 }
 
 /// The items of a list; none for any other value.

@@ -1,11 +1,12 @@
 //! Which models are asked, in which order and how often.
 
-use super::provider::{Endpoint, FAILED};
-use super::{Binding, Completion, OnText, Prompt, items};
-use crate::usage::ModelUse;
-use crate::{Error, Result, Runtime};
+use super::provider::{Class, Endpoint, Facts};
+use super::{Binding, Completion, OnText, Prompt};
+use crate::usage::{self, Attribution, ModelUse};
+use crate::{Code, Error, Result, Runtime};
 use formwork_model::{Json, ProjectId, WireCode};
 use formwork_rules::Backoff;
+use serde::Deserialize;
 use serde_json::json;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,7 +22,7 @@ const BACKOFF: Backoff = Backoff::from_millis(250, 20_000);
 
 /// For each provider and model of a route: its failures in a row, and the time of the last.
 #[derive(Debug, Default)]
-pub struct State(Mutex<HashMap<(String, String), (u64, Instant)>>);
+struct State(Mutex<HashMap<(String, String), (u64, Instant)>>);
 
 impl State {
     fn lock(&self) -> MutexGuard<'_, HashMap<(String, String), (u64, Instant)>> {
@@ -37,13 +38,31 @@ struct Target {
 
 impl Target {
     fn key(&self) -> (String, String) {
-        (self.endpoint.record.id.clone(), self.endpoint.model.clone())
+        (self.endpoint.settings.id.clone(), self.endpoint.settings.model.clone())
     }
+}
+
+/// The properties of a `model_route`.
+#[derive(Deserialize)]
+struct Declared {
+    targets: Vec<DeclaredTarget>,
+    #[serde(default)]
+    retry_on: Vec<Class>,
+    failure_threshold: Option<u64>,
+    cooldown_seconds: Option<u64>,
+}
+
+#[derive(Deserialize)]
+struct DeclaredTarget {
+    ai_provider_id: String,
+    model: Option<String>,
+    timeout_seconds: Option<f64>,
+    max_retries: Option<u64>,
 }
 
 struct Route {
     id: String,
-    retry_on: Vec<Json>,
+    retry_on: Vec<Class>,
     failure_threshold: u64,
     cooldown: Duration,
 }
@@ -64,7 +83,7 @@ pub(crate) struct Answered {
 
 async fn endpoint(runtime: &Runtime, project: &ProjectId, id: &str, model: Option<&str>) -> Result<Endpoint> {
     let missing = || Error::wire(WireCode::AiProviderNotFound, format!("AI provider '{id}' not found."));
-    Endpoint::of(runtime, runtime.find(project, "ai_provider", id).await?.ok_or_else(missing)?, model)
+    Endpoint::of(runtime, &runtime.find(project, "ai_provider", id).await?.ok_or_else(missing)?, model)
 }
 
 impl Models {
@@ -80,7 +99,7 @@ impl Models {
             (None, None) => runtime.settings(project).await?.default_model_route_id.ok_or_else(|| {
                 let message = "There is no model to ask: name an `ai_provider_id` or a `model_route_id`, or set the \
                                project's `default_model_route_id`";
-                Error::new(400, "AI_PROVIDER_MISCONFIGURED", message)
+                Error::new(Code::AiProviderMisconfigured, message)
             })?,
         };
         if binding.model.is_some() {
@@ -89,24 +108,43 @@ impl Models {
             ));
         }
         let missing = || Error::wire(WireCode::ModelRouteNotFound, format!("Model route '{id}' not found."));
-        let opened = runtime.open(&runtime.find(project, "model_route", &id).await?.ok_or_else(missing)?)?;
-        let (route, mut targets) = (opened.expose(), Vec::new());
-        for target in items(&route["targets"]) {
-            let provider = target["ai_provider_id"].as_str().unwrap_or_default();
-            let seconds = target["timeout_seconds"].as_f64().map(|seconds| seconds.clamp(0.001, 3600.0));
+        let record = runtime.find(project, "model_route", &id).await?.ok_or_else(missing)?;
+        let route: Declared = record.parse(runtime.open(&record)?.expose())?;
+        let mut targets = Vec::new();
+        for target in route.targets {
+            let seconds = target.timeout_seconds.map(|seconds| seconds.clamp(0.001, 3600.0));
             targets.push(Target {
-                endpoint: endpoint(runtime, project, provider, target["model"].as_str()).await?,
+                endpoint: endpoint(runtime, project, &target.ai_provider_id, target.model.as_deref()).await?,
                 timeout: seconds.map_or(TIMEOUT, Duration::from_secs_f64),
-                retries: target["max_retries"].as_u64().unwrap_or(0),
+                retries: target.max_retries.unwrap_or(0),
             });
         }
         let route = Route {
             id,
-            retry_on: items(&route["retry_on"]).to_vec(),
-            failure_threshold: route["failure_threshold"].as_u64().unwrap_or(3),
-            cooldown: Duration::from_secs(route["cooldown_seconds"].as_u64().unwrap_or(60)),
+            retry_on: route.retry_on,
+            failure_threshold: route.failure_threshold.unwrap_or(3),
+            cooldown: Duration::from_secs(route.cooldown_seconds.unwrap_or(60)),
         };
         Ok(Self { targets, route: Some(route) })
+    }
+
+    /// The model that is asked first, unless it rests.
+    pub(crate) fn first_model(&self) -> &str {
+        self.targets.first().map_or("", |target| &target.endpoint.settings.model)
+    }
+
+    /// Asks, and records the usage. The answer may be cut off or empty.
+    pub(crate) async fn complete(
+        &self,
+        runtime: &Runtime,
+        attribution: &Attribution,
+        prompt: &Prompt,
+        on_text: Option<OnText<'_>>,
+    ) -> Result<Completion> {
+        let Answered { completion, used, .. } = Box::pin(self.ask(runtime, prompt, on_text)).await?;
+        let attribution = attribution.clone();
+        runtime.write(move |tx| usage::record(tx, &attribution, &used)).await?;
+        Ok(completion)
     }
 
     /// The indexes of the targets that do not rest; the first one if all do.
@@ -124,16 +162,16 @@ impl Models {
     }
 
     /// Notes an attempt's outcome, and says whether another may follow.
-    fn note(&self, state: &State, target: &Target, class: &Json) -> bool {
-        let Some(route) = &self.route else { return !class.is_null() };
-        if class.is_null() {
+    fn note(&self, state: &State, target: &Target, class: Option<Class>) -> bool {
+        let Some(route) = &self.route else { return class.is_some() };
+        if class.is_none() {
             state.lock().remove(&target.key());
         } else {
             let mut failures = state.lock();
             let (count, last) = failures.entry(target.key()).or_insert((0, Instant::now()));
             (*count, *last) = (*count + 1, Instant::now());
         }
-        route.retry_on.contains(class)
+        class.is_some_and(|class| route.retry_on.contains(&class))
     }
 
     /// Asks until a model answers. A stream that has delivered text is not tried again.
@@ -152,8 +190,8 @@ impl Models {
         };
         let tell: Option<OnText<'_>> = if on_text.is_some() { Some(&tell) } else { None };
         let mut attempts = Vec::new();
-        let mut last = Error::new(502, FAILED, "The model route has no targets");
-        'targets: for (fallbacks, index) in self.awake(&runtime.models).into_iter().enumerate() {
+        let mut last = Error::new(Code::AiProviderError, "The model route has no targets");
+        'targets: for (fallbacks, index) in self.awake(runtime.state()).into_iter().enumerate() {
             let target = &self.targets[index];
             let (ai_provider_id, model) = target.key();
             for retry in 0..=target.retries {
@@ -161,15 +199,15 @@ impl Models {
                     tokio::time::sleep(pause(retry, &last)).await;
                 }
                 let answered = target.endpoint.ask(runtime, prompt, tell, target.timeout).await;
-                let class =
-                    answered.as_ref().err().map_or(Json::Null, |error| error.meta["error_class"].clone());
-                let goes_on = self.note(&runtime.models, target, &class);
+                let class = answered.as_ref().err().and_then(|error| Facts::of(error).error_class);
+                let goes_on = self.note(runtime.state(), target, class);
                 attempts.push(json!({
                     "target_index": index, "ai_provider_id": ai_provider_id, "model": model, "error_class": class,
                 }));
                 match answered {
                     Ok(completion) => {
-                        let (provider, tokens) = (target.endpoint.kind.clone(), completion.tokens);
+                        let (provider, tokens) =
+                            (target.endpoint.settings.kind.as_str().to_owned(), completion.tokens);
                         let used = ModelUse { ai_provider_id, provider, model, tokens };
                         let routing = self.routing(Some(index), fallbacks, &attempts);
                         return Ok(Answered { completion, used, routing });
@@ -195,7 +233,7 @@ impl Models {
 
 /// The pause before a retry, counted from 1: what the provider asked for, else twice the one before.
 fn pause(retry: u64, last: &Error) -> Duration {
-    let asked = last.meta["retry_after_seconds"].as_u64().map(Duration::from_secs);
+    let asked = Facts::of(last).retry_after_seconds.map(Duration::from_secs);
     let doublings = u32::try_from(retry - 1).unwrap_or(u32::MAX);
     asked.unwrap_or(BACKOFF.delay(doublings)).min(BACKOFF.max)
 }

@@ -1,4 +1,4 @@
-//! Both protocols, their failures, and model routes.
+//! Chat completions and Anthropic's Messages, their failures, and model routes.
 
 use crate::generations::{bound, echo_tool, hello, id};
 use crate::world::{Answer, World};
@@ -119,23 +119,21 @@ async fn a_stream_that_is_cut_fails_without_done_and_is_not_repeated() {
 }
 
 #[tokio::test]
-async fn incomplete_and_unsupported_settings_are_refused_before_anything_is_sent() {
+async fn incomplete_and_invalid_settings_are_refused_before_anything_is_sent() {
     let world = World::new().await;
     let url = world.provider.base_url();
-    for (mut settings, status, code) in [
-        (json!({ "provider": "custom" }), 400, "AI_PROVIDER_MISCONFIGURED"),
-        (json!({ "provider": "gateway", "base_url": "not a URL" }), 400, "AI_PROVIDER_MISCONFIGURED"),
-        (json!({ "provider": "bedrock", "base_url": url }), 501, "NOT_SUPPORTED"),
-        (
-            json!({ "provider": "custom", "base_url": url, "config": { "region": "eu" } }),
-            501,
-            "NOT_SUPPORTED",
-        ),
+    for mut settings in [
+        json!({ "provider": "custom" }),
+        json!({ "provider": "gateway", "base_url": "not a URL" }),
+        json!({ "provider": "bedrock", "base_url": url }),
+        json!({ "provider": "vertex", "base_url": url }),
+        json!({ "provider": "custom", "base_url": url, "config": { "stream": true } }),
+        json!({ "provider": "custom", "base_url": url, "config": { "max_tokens": "many" } }),
     ] {
         (settings["name"], settings["default_model"]) = (json!("p"), json!("m"));
         let agent =
             world.agent(json!({ "ai_provider_id": world.create("/ai-providers", settings).await })).await;
-        world.ask(&agent, "Hello").await.refused(status, code);
+        world.ask(&agent, "Hello").await.refused(400, "AI_PROVIDER_MISCONFIGURED");
     }
     assert!(world.provider.requests().is_empty());
 }

@@ -33,7 +33,8 @@ impl Deployer {
         loop {
             let Round { mut result, questions } = plan_with(request, &consultation.opinions);
             if questions.is_empty() {
-                if let Ok(PlanOutput { plan, secrets, .. }) = &mut result {
+                if let Ok(PlanOutput { plan, secrets, warnings, .. }) = &mut result {
+                    warnings.extend(formwork_platform::models::ignored_temperatures(request.desired));
                     consultation.fresh.hand_over(plan, secrets);
                 }
                 return Ok(result);

@@ -141,6 +141,7 @@ impl Templates {
             }
         };
         found.extend(inherited_model_warnings(&desired));
+        found.extend(formwork_platform::models::ignored_temperatures(&desired));
         let resources = || desired.stacks.iter().flat_map(|stack| &stack.resources);
         found.extend(self.misconfigured_targets(&desired, resources()).iter().cloned());
         // Only the resources of plugins have a target.

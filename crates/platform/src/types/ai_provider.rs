@@ -1,6 +1,6 @@
 //! `ai_provider`: a model vendor with the key to reach it.
 
-use crate::{Definition, DependentRule, Dependents, PlatformType, RestRoute, UpdateMode};
+use crate::{Definition, DependentRule, Dependents, Findings, Node, PlatformType, RestRoute, UpdateMode};
 use formwork_model::{ImmutableRule, Kind, PropertySchema, WireCode};
 
 pub(super) struct AiProvider;
@@ -104,5 +104,9 @@ impl PlatformType for AiProvider {
             dependents: &DEPENDENTS,
             route: &ROUTE,
         }
+    }
+
+    fn check(&self, properties: Node<'_>, findings: &mut Findings) {
+        crate::models::check_config(properties, findings);
     }
 }

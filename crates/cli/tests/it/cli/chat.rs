@@ -61,3 +61,23 @@ fn a_cut_answer_and_an_unknown_agent_are_errors() {
     let unknown = home.run(&["chat", "Nobody", "Hello"]).exits(1);
     assert!(unknown.stderr.contains("no agent is named `Nobody`"), "{}", unknown.shown());
 }
+
+#[test]
+fn a_chat_completion_takes_openais_arguments_to_another_protocol() {
+    let (mut home, provider) = (Home::new(), Provider::start());
+    home.set("TOOL_EGRESS_ALLOWED_HOSTS", provider.address());
+    let (url, config) = (provider.origin(), r#"{"generationConfig": {"topK": 3}}"#);
+    let create = ["create-ai-provider", "--name", "p", "--provider", "google", "--base-url", &url];
+    home.run(&[&create[..], &["--config", config]].concat()).ok();
+    let path = "/v1beta/models/gemini-3-pro:generateContent";
+    let answer =
+        json!({ "candidates": [{ "content": { "parts": [{ "text": "Hi" }] }, "finishReason": "STOP" }] });
+    provider.serve(path, move |_| Reply::json(200, &answer));
+    let ask = ["create-chat-completion", "--messages", r#"[{"role": "user", "content": "Hello"}]"#];
+    let completion = home.json(&[&ask[..], &["--model", "gemini-3-pro", "--max-tokens", "9"]].concat());
+    assert_eq!(completion["choices"][0]["message"]["content"], "Hi");
+    assert_eq!(
+        provider.requests_to(path)[0].body["generationConfig"],
+        json!({ "maxOutputTokens": 9, "topK": 3 })
+    );
+}

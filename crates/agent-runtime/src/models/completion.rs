@@ -1,0 +1,77 @@
+//! Turns what a protocol has read into a [`Completion`]. No I/O.
+
+use super::protocols::Draft;
+use super::reasoning::Block;
+use super::request::Request;
+use super::transcript::Ids;
+use super::{Completion, Finish, Message, Reasoning, ToolCall, as_text};
+use crate::egress::{self, cleaned};
+use formwork_model::Json;
+use formwork_platform::records::new_id;
+use formwork_secret::Redactor;
+use serde_json::json;
+use std::collections::HashSet;
+
+/// How deeply a provider's own data may be nested, to be stored inside a message.
+const DEEPEST: usize = 16;
+
+/// The answer without secrets, and with ids that `earlier` does not have.
+pub(super) fn of(draft: Draft, request: &Request<'_>, earlier: &[Message], secrets: &Redactor) -> Completion {
+    let Draft { mut blocks, finish, tokens } = draft;
+    let calls = earlier.iter().flat_map(|message| match message {
+        Message::Assistant { tool_calls, .. } => tool_calls.as_slice(),
+        _ => &[],
+    });
+    let mut used: HashSet<String> = calls.map(|call| call.id.clone()).collect();
+    let (mut content, mut tool_calls) = (String::new(), Vec::new());
+    for block in &mut blocks {
+        let opaque = match block {
+            Block::Thought(data) => data,
+            Block::Text { text, extra } => {
+                content.push_str(text);
+                extra
+            }
+            Block::Call { id, name, arguments, extra } => {
+                *id = cleaned(secrets, id);
+                if id.is_empty() || !used.insert(id.clone()) {
+                    *id = new_id("call");
+                }
+                let is_empty = matches!(arguments.trim(), "" | "null");
+                let mut args = if is_empty { json!({}) } else { egress::json_or_text(arguments) };
+                egress::redact(secrets, &mut args);
+                tool_calls.push(ToolCall { id: id.clone(), tool_name: cleaned(secrets, name), args });
+                extra
+            }
+        };
+        egress::redact(secrets, opaque);
+        if formwork_model::depth(opaque) > DEEPEST {
+            *opaque = Json::Null;
+        }
+    }
+    blocks.retain(|block| *block != Block::Thought(Json::Null));
+    // An unusual id is known as this model's own only through the reasoning.
+    let mut is_needed = blocks.iter().any(|block| !block.opaque().is_null())
+        || tool_calls.iter().any(|call| !Ids::Plain.take(&call.id));
+    if request.answers_by_tool
+        && let Some(answer) = std::mem::take(&mut tool_calls).first()
+    {
+        (content, is_needed) = (as_text(&answer.args), false);
+    }
+    let finish_reason = match finish {
+        Finish::Stop if !tool_calls.is_empty() => Finish::ToolCalls,
+        Finish::ToolCalls if tool_calls.is_empty() => Finish::Stop,
+        finish => finish,
+    };
+    if matches!(finish, Finish::Length | Finish::ContentFilter) {
+        // Arguments that were cut off can still be valid JSON.
+        tool_calls.clear();
+    }
+    Completion {
+        content: cleaned(secrets, &content),
+        tool_calls,
+        reasoning: is_needed.then(|| Reasoning::new(request.origin.clone(), blocks)),
+        finish_reason,
+        model: request.settings.model.clone(),
+        tokens,
+    }
+}

@@ -1,0 +1,131 @@
+//! The protocols: each writes a request's body and reads an answer. No I/O.
+
+mod anthropic;
+mod bedrock;
+mod chat_completions;
+mod gemini;
+mod responses;
+
+use super::reasoning::Block;
+use super::request::Request;
+use super::settings::Api;
+use super::{Finish, Tokens};
+use crate::Result;
+use crate::egress::Outbound;
+use crate::records::present;
+use formwork_model::Json;
+use serde::de::DeserializeOwned;
+use serde_json::json;
+
+/// An answer as a protocol has read it.
+#[derive(Debug, PartialEq)]
+pub(super) struct Draft {
+    pub(super) blocks: Vec<Block>,
+    pub(super) finish: Finish,
+    pub(super) tokens: Tokens,
+}
+
+/// Reads an answer, whole or event by event. An error says what is wrong with it.
+pub(super) trait Decoder: Send + Sync {
+    /// Reads a whole answer.
+    fn whole(&mut self, body: &Json) -> Result<(), String>;
+    /// Reads one event of a stream, and returns the text that it adds.
+    fn event(&mut self, event: &Json) -> Result<String, String>;
+    /// The answer; `None` if it did not reach its end.
+    fn finish(&mut self) -> Option<Draft>;
+}
+
+/// Gives a request its body and its protocol's headers.
+pub(super) fn write(request: &Request<'_>, mut outbound: Outbound) -> Result<Outbound> {
+    let mut body = present(&match request.api {
+        Api::ChatCompletions => chat_completions::body(request),
+        Api::Responses => responses::body(request)?,
+        Api::Messages => anthropic::body(request),
+        Api::Gemini => gemini::body(request),
+        Api::Converse => bedrock::body(request)?,
+    });
+    fill(&mut body, request.settings.config.rest.expose());
+    match request.api {
+        Api::Responses => fill(&mut body, &responses::defaults(request)),
+        Api::Messages => outbound = outbound.header("anthropic-version", anthropic::VERSION)?,
+        _ => {}
+    }
+    Ok(outbound.json(&body))
+}
+
+pub(super) fn decoder(request: &Request<'_>) -> Box<dyn Decoder> {
+    match request.api {
+        Api::ChatCompletions => Box::new(chat_completions::Reading::default()),
+        Api::Responses => Box::new(responses::Reading::default()),
+        Api::Messages => Box::new(anthropic::Reading::default()),
+        Api::Gemini => Box::new(gemini::Reading::default()),
+        Api::Converse => Box::new(bedrock::Reading::default()),
+    }
+}
+
+/// Adds the members that an object lacks, at any depth.
+fn fill(object: &mut Json, more: &Json) {
+    let (Some(members), Some(more)) = (object.as_object_mut(), more.as_object()) else { return };
+    for (name, value) in more {
+        members.entry(name).and_modify(|own| fill(own, value)).or_insert_with(|| value.clone());
+    }
+}
+
+/// An object without its nulls; null if nothing is left.
+fn sparse(object: &Json) -> Json {
+    Some(present(object)).filter(|left| *left != json!({})).unwrap_or_default()
+}
+
+/// A list; null if it is empty.
+fn list<T: Into<Json>>(items: impl IntoIterator<Item = T>) -> Json {
+    Some(items.into_iter().collect::<Json>()).filter(|all| *all != json!([])).unwrap_or_default()
+}
+
+/// The arguments of an earlier call, which are an object.
+fn object(arguments: &str) -> Json {
+    serde_json::from_str(arguments).unwrap_or_else(|_| json!({}))
+}
+
+/// Text that is not blank, which most protocols reject.
+fn spoken(text: &str) -> Option<&str> {
+    Some(text).filter(|text| !text.trim().is_empty())
+}
+
+/// Joins neighbouring turns of one role, and drops empty ones.
+fn joined(turns: impl IntoIterator<Item = (&'static str, Vec<Json>)>) -> Vec<(&'static str, Vec<Json>)> {
+    let mut all: Vec<(&str, Vec<Json>)> = Vec::new();
+    for (role, blocks) in turns {
+        match all.last_mut() {
+            Some((last, earlier)) if *last == role => earlier.extend(blocks),
+            _ if blocks.is_empty() => {}
+            _ => all.push((role, blocks)),
+        }
+    }
+    all
+}
+
+/// What a provider says in an error object; `None` if the value is none.
+pub(super) fn complaint(body: &Json) -> Option<String> {
+    let error = body.get("error").filter(|error| !error.is_null())?;
+    Some(super::as_text(error.get("message").unwrap_or(error)))
+}
+
+/// An answer or an event as a type, unless it is an error.
+fn parse<T: DeserializeOwned>(body: &Json) -> Result<T, String> {
+    complaint(body).map_or(Ok(()), Err)?;
+    serde_path_to_error::deserialize(body)
+        .map_err(|error| format!("its answer is unreadable at `{}`", error.path()))
+}
+
+/// The error for a model that stopped neither at its end nor at a limit or a filter.
+fn broke_off(reason: &str) -> String {
+    format!("its answer broke off with the reason `{reason}`")
+}
+
+/// Tokens, where the input's count includes those from the cache.
+fn tokens(input: u64, cached_tokens: u64, output_tokens: u64) -> Tokens {
+    Tokens { input_tokens: input.saturating_sub(cached_tokens), cached_tokens, output_tokens }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,220 @@
+//! A prompt, fitted to what one model takes in one protocol. No I/O.
+
+use super::reasoning::Block;
+use super::settings::{Api, Kind, Settings};
+use super::transcript::{self, Ids, Style, Turn};
+use super::{Options, Prompt, ToolChoice, ToolSpec, schemas};
+use formwork_model::{Json, sha256_hex};
+use formwork_platform::models::ModelFacts;
+
+/// The tool whose arguments are the answer, where a protocol has no better way to take its schema.
+const ANSWER: &str = "answer";
+
+/// What is given up after a provider has refused it. A model's name does not always say what it takes: it may be new,
+/// or the name of a deployment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Concession {
+    /// Chat completions, for the Responses API.
+    ChatCompletions,
+    /// `temperature` and `top_p`.
+    Sampling,
+    /// A forced tool, which is then demanded in words.
+    ForcedTool,
+    /// The answer's schema, likewise.
+    Schema,
+    /// Earlier reasoning, which Claude refuses once the instructions, tools or history before it have changed.
+    Reasoning,
+}
+
+pub(super) struct Request<'a> {
+    pub(super) settings: &'a Settings,
+    pub(super) facts: ModelFacts,
+    pub(super) api: Api,
+    pub(super) stream: bool,
+    /// Stands for the provider, its address, the protocol and the model.
+    pub(super) origin: String,
+    pub(super) instructions: Option<String>,
+    pub(super) turns: Vec<Turn>,
+    pub(super) tools: Vec<ToolSpec>,
+    pub(super) tool_choice: ToolChoice,
+    /// The answer's schema, as the protocol takes it.
+    pub(super) schema: Option<Json>,
+    pub(super) answers_by_tool: bool,
+    pub(super) temperature: Option<f64>,
+    pub(super) options: Options,
+}
+
+impl<'a> Request<'a> {
+    /// `host` is the origin of the provider's URL.
+    pub(super) fn new(
+        (settings, host): (&'a Settings, &str),
+        api: Api,
+        prompt: &Prompt,
+        stream: bool,
+        conceded: &[Concession],
+    ) -> Self {
+        let Settings { id, model, config, .. } = settings;
+        let facts = ModelFacts::of(model);
+        let origin = sha256_hex(format!("{id} {host} {api:?} {model}").as_bytes())[..16].to_owned();
+        let style = Style {
+            origin: Some(origin.as_str()).filter(|_| !conceded.contains(&Concession::Reasoning)),
+            ids: match api {
+                _ if facts.demands_short_ids() => Ids::Short,
+                Api::ChatCompletions if !facts.is_claude() => Ids::Free,
+                _ => Ids::Plain,
+            },
+            calls_as_text: prompt.tools.is_empty() && matches!(api, Api::Messages | Api::Converse),
+        };
+        let turns = transcript::turns(&prompt.messages, style);
+        let tools = prompt.tools.iter();
+        let given = prompt.options.clone();
+        let mut request = Self {
+            settings,
+            facts,
+            api,
+            stream,
+            origin,
+            instructions: prompt.instructions.clone().filter(|text| !text.trim().is_empty()),
+            turns,
+            tools: tools
+                .map(|it| ToolSpec { parameters: schemas::of_tool(&it.parameters), ..it.clone() })
+                .collect(),
+            tool_choice: if prompt.tools.is_empty() { ToolChoice::Auto } else { prompt.tool_choice.clone() },
+            schema: None,
+            answers_by_tool: false,
+            temperature: prompt.temperature.or(config.temperature),
+            options: Options {
+                max_tokens: given.max_tokens.into_iter().chain(config.max_tokens).min(),
+                top_p: given.top_p.or(config.top_p),
+                reasoning_effort: given.reasoning_effort.clone().or_else(|| config.reasoning_effort.clone()),
+                ..given
+            },
+        };
+        request.fit_ends();
+        request.fit_sampling(conceded.contains(&Concession::Sampling));
+        let may_force = !conceded.contains(&Concession::ForcedTool)
+            && request.facts.takes_forced_tool()
+            && request.thinking() != Some("enabled");
+        if !may_force {
+            request.demand_tool_in_words();
+        }
+        if let Some(schema) = &prompt.schema {
+            request.fit_schema(schema, !conceded.contains(&Concession::Schema), may_force);
+        }
+        request
+    }
+
+    /// A text in the part of `config` that is passed on.
+    fn passed(&self, pointer: &str) -> Option<&'a str> {
+        self.settings.config.rest.expose().pointer(pointer)?.as_str()
+    }
+
+    /// The type of thinking that `config` asks of Claude.
+    fn thinking(&self) -> Option<&'a str> {
+        let kind = self.passed("/thinking/type");
+        let kind = kind.or_else(|| self.passed("/additionalModelRequestFields/thinking/type"));
+        kind.filter(|kind| self.facts.is_claude() && *kind != "disabled")
+    }
+
+    fn instruct(&mut self, more: &str) {
+        let before = self.instructions.take().map(|text| text + "\n\n");
+        self.instructions = Some(before.unwrap_or_default() + more);
+    }
+
+    /// Some models take only a conversation that a user begins and ends. A shortened history may be neither.
+    fn fit_ends(&mut self) {
+        let is_strict = matches!(self.api, Api::Gemini | Api::Converse);
+        if is_strict && matches!(self.turns.first(), Some(Turn::Model(_))) {
+            self.turns.insert(0, Turn::user("Begin."));
+        }
+        if (is_strict || !self.facts.takes_prefill()) && matches!(self.turns.last(), Some(Turn::Model(_))) {
+            self.turns.push(Turn::user("Continue."));
+        }
+    }
+
+    fn fit_sampling(&mut self, is_refused: bool) {
+        let effort = self.options.reasoning_effort.as_deref().or_else(|| self.passed("/reasoning/effort"));
+        if is_refused || !self.facts.takes_sampling(effort) || self.thinking().is_some() {
+            (self.temperature, self.options.top_p) = (None, None);
+        }
+        if self.facts.is_claude() || self.api == Api::Converse {
+            self.temperature = self.temperature.map(|it| it.clamp(0.0, 1.0));
+        }
+        if self.facts.is_claude() && self.temperature.is_some() {
+            self.options.top_p = None;
+        }
+    }
+
+    fn demand_tool_in_words(&mut self) {
+        match std::mem::take(&mut self.tool_choice) {
+            ToolChoice::Auto => {}
+            ToolChoice::Required => self.instruct("Answer by calling one of the tools."),
+            ToolChoice::Named(name) => {
+                self.tools.retain(|tool| tool.name == name);
+                self.instruct(&format!("Answer by calling the tool `{name}`."));
+            }
+        }
+    }
+
+    /// Gives the schema in the protocol's own field, or else as a forced tool, or else in words.
+    fn fit_schema(&mut self, schema: &Json, may_send: bool, may_force: bool) {
+        self.schema = match self.api {
+            _ if !may_send => None,
+            Api::ChatCompletions | Api::Responses => Some(schema.clone()),
+            Api::Messages if self.facts.takes_output_config() => schemas::for_claude(schema),
+            Api::Gemini if self.tools.is_empty() => Some(schemas::for_gemini(schema)),
+            Api::Messages | Api::Gemini | Api::Converse => None,
+        };
+        if self.schema.is_some() {
+            return;
+        }
+        let has_tools = self.api == Api::Messages || (self.api == Api::Converse && self.facts.is_claude());
+        let is_object = schema.get("type").is_none_or(|kind| kind == "object");
+        if has_tools && may_force && is_object && self.tools.is_empty() {
+            let (name, description) = (ANSWER.to_owned(), "Gives the answer.".to_owned());
+            self.tools.push(ToolSpec { name, description, parameters: schemas::of_tool(schema) });
+            (self.tool_choice, self.answers_by_tool) = (ToolChoice::Named(ANSWER.to_owned()), true);
+        } else {
+            self.instruct(&format!(
+                "Answer with only JSON, without a code fence, in this JSON Schema:\n{schema}"
+            ));
+        }
+    }
+
+    /// What to give up after a refusal with this status and text. It is always something that this request has.
+    pub(super) fn concession(&self, status: u64, said: &str) -> Option<Concession> {
+        let said = said.to_ascii_lowercase();
+        let says = |words: &[&str]| words.iter().any(|word| said.contains(word));
+        let is_unsupported = says(&["support", "deprecated", "unavailable", "not permitted", "not allowed"]);
+        let is_vendors = matches!(self.settings.kind, Kind::Openai | Kind::Xai);
+        let may_switch = self.api == Api::ChatCompletions && self.settings.config.api.is_none();
+        let has_reasoning = self.turns.iter().any(|turn| match turn {
+            Turn::Model(blocks) => blocks.iter().map(Block::opaque).any(|data| !data.is_null()),
+            _ => false,
+        });
+        let is_stale =
+            says(&["bound to a different", "cannot be modified", "encrypted content", "encrypted_content"])
+                || (says(&["signature"]) && says(&["invalid", "not valid", "corrupted"]))
+                || (is_unsupported && says(&["reasoning"]));
+        let is_sampled = self.temperature.or(self.options.top_p).is_some();
+        let is_forced = self.tool_choice != ToolChoice::Auto;
+        let is_shaped = self.schema.is_some() && !self.options.strict_schema;
+        [
+            (
+                may_switch && (says(&["v1/responses"]) || (is_vendors && status == 404)),
+                Concession::ChatCompletions,
+            ),
+            (is_sampled && is_unsupported && says(&["temperature", "top_p", "topp"]), Concession::Sampling),
+            (is_forced && says(&["tool_choice", "toolchoice", "tool choice"]), Concession::ForcedTool),
+            (
+                is_shaped && says(&["response_format", "output_config.format", "json_schema"]),
+                Concession::Schema,
+            ),
+            (has_reasoning && is_stale, Concession::Reasoning),
+        ]
+        .into_iter()
+        .find_map(|(applies, concession)| {
+            (applies && matches!(status, 400 | 404 | 422)).then_some(concession)
+        })
+    }
+}

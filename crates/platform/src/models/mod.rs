@@ -1,0 +1,27 @@
+//! What is known of providers and their models. Plans warn from it, and the agent runtime builds requests from it.
+
+mod facts;
+mod warnings;
+
+pub use facts::ModelFacts;
+pub(crate) use warnings::check_config;
+pub use warnings::ignored_temperatures;
+
+/// The fields of a request that hold the conversation or decide how its answer is read. `config` cannot set them.
+pub const RESERVED_CONFIG: &[&str] = &[
+    "background",
+    "contents",
+    "conversation",
+    "input",
+    "messages",
+    "model",
+    "modelId",
+    "n",
+    "previous_response_id",
+    "stream",
+    "system",
+    "systemInstruction",
+    "tool_choice",
+    "toolConfig",
+    "tools",
+];
