@@ -129,6 +129,15 @@ pub fn delete(
     deletion::delete(tx, key, object, force)
 }
 
+/// Clears `generating_at` of the session that waits for this generation, which has ended or paused.
+pub fn end_reply(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    generation: &StoredObject,
+) -> Result<(), DomainError> {
+    crate::types::end_reply(tx, key, generation)
+}
+
 /// Whether a name is an operator of JSON Logic.
 pub fn is_operator(name: &str) -> bool {
     crate::json_logic::is_operator(name)
@@ -139,7 +148,25 @@ pub fn is_operator(name: &str) -> bool {
 /// # Errors
 /// Why it has none, as the end of a sentence. The data is not quoted.
 pub fn evaluate(logic: &Json, data: &Json) -> Result<Json, String> {
-    crate::json_logic::evaluate(logic, data).map_err(|error| error.to_string())
+    crate::json_logic::evaluate(logic, data, false).map_err(|error| error.to_string())
+}
+
+/// The same for an expression of a run, where the member `result` of a list is that list.
+///
+/// # Errors
+/// As for [`evaluate`].
+pub fn evaluate_in_run(logic: &Json, data: &Json) -> Result<Json, String> {
+    crate::json_logic::evaluate(logic, data, true).map_err(|error| error.to_string())
+}
+
+/// Whether a value is true in JSON Logic.
+pub fn is_true(value: &Json) -> bool {
+    crate::json_logic::is_true(value)
+}
+
+/// A value as a string, as JSON Logic converts it.
+pub fn text_of(value: &Json) -> String {
+    crate::json_logic::text(value)
 }
 
 /// The variables that a JSON Logic expression reads.

@@ -1,17 +1,22 @@
-//! The evaluation of an expression that guards something, within bounds.
+//! The evaluation of an expression within bounds, and the stricter rules for one that guards something.
 
-use super::{PER_ELEMENT, cost, first_argument};
+use super::evaluation::{Evaluation, Fault};
+use super::paths::Scope;
+use super::{MOST_COST, PER_ELEMENT, first_argument, is_true};
 use crate::Node;
 use formwork_model::Json;
+use std::cell::Cell;
 
+/// The budget of a guard. Other requests wait while it is evaluated.
+const MOST_COST_OF_GUARD: usize = MOST_COST / 4;
 /// The largest integer of which each smaller one differs as a float, which is what numbers compare as.
 const LARGEST_EXACT: u64 = 1 << 53;
 
 /// Why an expression has no answer: the end of a sentence about it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Unevaluated {
-    /// It would cost too much, so nothing was evaluated.
-    #[error("it would go through too much data; make what it reads smaller, or the guard simpler")]
+    /// It costs too much.
+    #[error("it would go through too much data; make what it reads smaller, or the expression simpler")]
     TooCostly,
     /// It may read a number that would be compared as another.
     #[error("`{0}` is an integer beyond 2^53, which compares as its neighbours do; keep it as text")]
@@ -26,40 +31,35 @@ pub(crate) enum Unevaluated {
 /// # Errors
 /// [`Unevaluated`]: what guards something must not let it through by failing.
 pub(crate) fn holds(logic: &Json, data: &Json) -> Result<bool, Unevaluated> {
-    if cost::is_excessive(logic, data) {
-        return Err(Unevaluated::TooCostly);
-    }
     if let Some(path) = inexact_that_is_read(logic, data) {
         return Err(Unevaluated::Inexact(path));
     }
-    let truth = serde_json::json!({ "!!": [logic] });
-    datalogic_rs::eval_into::<Json, _, _>(&truth, data)
-        .map(|holds| holds == true)
-        .map_err(|error| Unevaluated::Failed(in_words(&error)))
+    within(MOST_COST_OF_GUARD, logic, data, false).map(|value| is_true(&value))
 }
 
-/// The value of an expression.
+/// The value of an expression. With `lists_have_result`, the member `result` of a list is that list.
 ///
 /// # Errors
 /// [`Unevaluated`].
-pub(crate) fn evaluate(logic: &Json, data: &Json) -> Result<Json, Unevaluated> {
-    if cost::is_excessive(logic, data) {
-        return Err(Unevaluated::TooCostly);
-    }
-    datalogic_rs::eval_into::<Json, _, _>(logic, data).map_err(|error| Unevaluated::Failed(in_words(&error)))
+pub(crate) fn evaluate(logic: &Json, data: &Json, lists_have_result: bool) -> Result<Json, Unevaluated> {
+    within(MOST_COST, logic, data, lists_have_result)
 }
 
-fn in_words(error: &datalogic_rs::Error) -> String {
-    let problem = match error.tag() {
-        "Thrown" | "TypeError" => "a value is not of a kind that it can be calculated or compared with",
-        "ArithmeticError" => "a calculation has no result",
-        _ => "an operator does not take what it is given",
+fn within(budget: usize, logic: &Json, data: &Json, lists_have_result: bool) -> Result<Json, Unevaluated> {
+    let scope = Scope { data, index: None, outer: None, lists_have_result, scanned: &Cell::new(0) };
+    let mut evaluation = Evaluation::new(budget);
+    let problem = match evaluation.whole(logic, scope) {
+        Ok(value) => return Ok(value),
+        Err(Fault::TooCostly) => return Err(Unevaluated::TooCostly),
+        Err(Fault::NotANumber) => "a value is not a number, or a calculation has no result",
+        Err(Fault::InvalidArguments) => "an operator does not take what it is given",
+        Err(Fault::UnknownOperator) => "an object is not one known operator; build objects with 'eachKey'",
+        Err(Fault::Thrown(_)) => "it ends with an error of its own",
     };
-    // The outermost operator is the one that asks for the truth.
-    match error.operator().filter(|operator| *operator != "!!") {
+    Err(Unevaluated::Failed(match evaluation.failed_in {
         Some(operator) => format!("{problem} (in '{operator}')"),
         None => problem.to_owned(),
-    }
+    }))
 }
 
 /// The first integer of an expression that would be compared as another.
@@ -116,21 +116,24 @@ enum Reads<'l> {
 
 impl<'l> Reads<'l> {
     fn of(logic: Node<'l>) -> Self {
-        let (mut paths, mut pending) = (Vec::new(), vec![logic]);
-        while let Some(node) = pending.pop() {
-            pending.extend(node.items());
+        let (mut paths, mut pending) = (Vec::new(), vec![(logic, false)]);
+        while let Some((node, is_of_element)) = pending.pop() {
+            pending.extend(node.items().into_iter().map(|item| (item, is_of_element)));
             for (operator, arguments) in node.members() {
-                if operator == "var" {
-                    match first_argument(arguments).text() {
-                        Some(path) if !path.is_empty() => paths.push(path),
-                        _ => return Self::Anything,
+                match (operator, first_argument(arguments).text()) {
+                    // What is read of an element is a part of the list.
+                    ("var", Some(path)) if is_of_element && !path.starts_with("../") => {}
+                    ("var", Some(path)) if !path.is_empty() && !path.contains(['/', '\\']) => {
+                        paths.push(path);
                     }
+                    ("var" | "val", _) => return Self::Anything,
+                    _ => {}
                 }
-                // What is read of an element is a part of the list.
                 if PER_ELEMENT.contains(&operator) {
-                    pending.extend(arguments.items().first());
+                    let arguments = arguments.items().into_iter().enumerate();
+                    pending.extend(arguments.map(|(index, it)| (it, is_of_element || index == 1)));
                 } else {
-                    pending.push(arguments);
+                    pending.push((arguments, is_of_element));
                 }
             }
         }

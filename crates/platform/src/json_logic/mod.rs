@@ -1,13 +1,16 @@
-//! JSON Logic as guardrails, workflows and tools hold it: its structure is checked and its
-//! variables are listed without evaluating anything. An object with one member is an operation;
-//! objects with more members, and all other values, are data. Guards of workflows are evaluated here, and
-//! can't hold objects as data.
+//! JSON Logic, with the operators and conversions of SOAT's engine. This file checks the structure of an expression and
+//! lists its variables without evaluating anything. An object with one member is an operation.
 
-mod cost;
+mod coerce;
+mod evaluation;
+#[cfg(test)]
+mod evaluation_tests;
 mod guard;
 mod operators;
+mod paths;
 
-pub(crate) use guard::{Unevaluated, evaluate, holds, inexact_literal};
+pub(crate) use coerce::{is_true, text};
+pub(crate) use guard::{evaluate, holds, inexact_literal};
 
 use crate::{Findings, Node};
 use formwork_model::{DiagnosticCode, Path};
@@ -15,10 +18,12 @@ use operators::{OPERATORS, operator};
 
 /// How deep an expression may be nested. People write a handful of levels.
 const DEEPEST: usize = 64;
+/// The budget of an evaluation: two million steps or copied values, or as many bytes of strings as it says.
+const MOST_COST: usize = 64_000_000;
 
 /// The operators whose second argument is evaluated for each element, so that its variables are
 /// the element's own.
-const PER_ELEMENT: &[&str] = &["map", "filter", "reduce", "all", "none", "some"];
+const PER_ELEMENT: &[&str] = &["map", "filter", "reduce", "all", "every", "none", "some"];
 
 /// Checks that a value is a JSON Logic expression: an object with one known operator, down to
 /// every argument. An expression of the template stands for a right one.
@@ -51,10 +56,39 @@ pub(crate) fn check(expression: Node<'_>, at: &Path, findings: &mut Findings) {
             };
             match problem {
                 Some(message) => findings.error(DiagnosticCode::InvalidValue, path, message),
+                None if name == "preserve" => {}
+                None if name == "eachKey" => {
+                    let members = argument.members().into_iter();
+                    below.extend(members.map(|(key, member)| (path.key(name).key(key), depth + 1, member)));
+                }
                 None => below.push((path.key(name), depth + 1, argument)),
             }
         }
         pending.extend(below.into_iter().rev());
+    }
+}
+
+/// Checks a mapping: data in which an object whose only key names an operator is an expression, at any depth.
+pub(crate) fn check_mapping(mapping: Node<'_>, at: &Path, findings: &mut Findings) {
+    let is_operation = |node: Node<'_>| matches!(node.members()[..], [(name, _)] if is_operator(name));
+    let mut pending = vec![(at.clone(), mapping)];
+    while let Some((path, node)) = pending.pop() {
+        if is_operation(node) {
+            check(node, &path, findings);
+            continue;
+        }
+        let members = node.members();
+        if let [(name, arguments)] = members[..]
+            && arguments.items().into_iter().any(is_operation)
+        {
+            let message = format!(
+                "'{name}' is not a JSON Logic operator, so `{path}` is an object with that key. If that is meant, \
+                 write it inside `eachKey`."
+            );
+            findings.warning(DiagnosticCode::InvalidValue, path.clone(), message);
+        }
+        pending.extend(members.into_iter().rev().map(|(name, member)| (path.key(name), member)));
+        pending.extend(node.items().into_iter().enumerate().rev().map(|(at, item)| (path.index(at), item)));
     }
 }
 
@@ -101,7 +135,15 @@ fn named_by<'a>(logic: Node<'a>, operators: &[&str]) -> Vec<&'a str> {
             if operators.contains(&name) {
                 found.extend(path_arguments(name, member));
             }
-            if is_operation && PER_ELEMENT.contains(&name) && member.is_array() {
+            if is_operation && name == "preserve" {
+                continue;
+            }
+            if is_operation && name == "eachKey" {
+                below.extend(member.members().into_iter().map(|(_, value)| value));
+            } else if is_operation && matches!(name, "pipe" | "try") {
+                // The later arguments read the value or the failure of the one before.
+                below.push(first_argument(member));
+            } else if is_operation && PER_ELEMENT.contains(&name) && member.is_array() {
                 let arguments = member.items().into_iter().enumerate();
                 below.extend(arguments.filter(|(index, _)| *index != 1).map(|(_, argument)| argument));
             } else {
@@ -114,44 +156,18 @@ fn named_by<'a>(logic: Node<'a>, operators: &[&str]) -> Vec<&'a str> {
     found
 }
 
-/// Whether an expression uses an operator anywhere.
-pub(crate) fn uses(logic: Node<'_>, operator: &str) -> bool {
-    let mut pending = vec![logic];
-    while let Some(node) = pending.pop() {
-        let members = node.members();
-        if members.len() == 1 && members[0].0 == operator {
-            return true;
-        }
-        pending.extend(members.into_iter().map(|(_, member)| member));
-        pending.extend(node.items());
-    }
-    false
-}
-
-/// Whether an expression goes through a list within what it does for each element of another.
-pub(crate) fn nests_loops(logic: Node<'_>) -> bool {
-    let mut pending = vec![(logic, false)];
-    while let Some((node, looping)) = pending.pop() {
-        let members = node.members();
-        let loops = members.len() == 1 && PER_ELEMENT.contains(&members[0].0);
-        if loops && looping {
-            return true;
-        }
-        pending.extend(members.into_iter().map(|(_, member)| (member, looping || loops)));
-        pending.extend(node.items().into_iter().map(|item| (item, looping)));
-    }
-    false
-}
-
 /// Whether an object stands anywhere in an expression as data.
 pub(crate) fn holds_object(logic: Node<'_>) -> bool {
     let mut pending = vec![logic];
     while let Some(node) = pending.pop() {
         let members = node.members();
-        if node.is_object() && members.len() != 1 {
-            return true;
+        match members[..] {
+            [("preserve", _)] => {}
+            [("eachKey", object)] => pending.extend(object.members().into_iter().map(|(_, member)| member)),
+            [(_, arguments)] => pending.push(arguments),
+            _ if node.is_object() => return true,
+            _ => {}
         }
-        pending.extend(members.into_iter().map(|(_, member)| member));
         pending.extend(node.items());
     }
     false
@@ -206,31 +222,21 @@ mod tests {
         }
     }
 
-    fn of_arguments(operator: &str, count: usize) -> Json {
-        let all = match operator {
-            "map" | "filter" | "all" | "none" | "some" => json!([[1], { "var": "" }, 0]),
-            "reduce" => json!([[1], { "var": "current" }, 0, 0]),
-            "missing_some" => json!([1, ["a"], 1]),
-            "substr" => json!(["text", 1, 1, 1]),
-            "in" => json!([1, [1], 1]),
-            _ => json!([1, 1, 1, 1, 1]),
-        };
-        json!({ operator: all.as_array().expect("a list")[..count] })
-    }
-
     #[test]
-    fn what_the_check_lets_pass_can_be_evaluated() {
-        // Where expressions are evaluated, there is nothing to log to: guards can't use it.
-        for operator in OPERATORS.iter().filter(|operator| operator.name != "log") {
-            let allowed: Vec<usize> =
-                (0..=3).filter(|count| found(&of_arguments(operator.name, *count)).is_empty()).collect();
-            assert!(!allowed.is_empty(), "{}", operator.name);
-            for count in allowed {
-                let logic = of_arguments(operator.name, count);
-                let answer = datalogic_rs::eval_into::<Json, _, _>(&logic, &json!({}));
-                assert!(answer.is_ok(), "{logic}: {answer:?}");
-            }
-        }
+    fn a_mapping_is_data_around_its_expressions() {
+        let found = |value: Json| {
+            let mut findings = Findings::default();
+            check_mapping(Node::Plain(&value), &Path::of(["m"]), &mut findings);
+            findings.into_diagnostics().map(|it| format!("{:?} {}", it.severity, it.path)).collect::<Vec<_>>()
+        };
+        let right = json!({
+            "data": { "title": { "var": "a" } },
+            "kept": { "preserve": { "equals": [] } },
+            "built": { "map": [[1], { "eachKey": { "id": { "var": "" } } }] },
+        });
+        assert_eq!(found(right), [""; 0]);
+        assert_eq!(found(json!({ "a": [{ "b": { "!": { "oops": 1 } } }], "c": 1 })), ["Error m.a[0].b.!"]);
+        assert_eq!(found(json!({ "equals": [{ "var": "a" }, 1] })), ["Warning m"]);
     }
 
     #[test]
@@ -258,14 +264,6 @@ mod tests {
         ] {
             assert_eq!(holds_object(Node::Plain(&logic)), expected, "{logic}");
         }
-    }
-
-    #[test]
-    fn loops_are_seen_wherever_they_stand() {
-        let simple = json!({ "and": [{ "some": [{ "var": "a" }, { "var": "" }] }, { "all": [[1], true] }] });
-        let nested = json!({ "some": [{ "var": "a" }, { "!": [{ "all": [{ "var": "b" }, true] }] }] });
-        assert!(!nests_loops(Node::Plain(&simple)) && nests_loops(Node::Plain(&nested)));
-        assert!(uses(Node::Plain(&nested), "all") && !uses(Node::Plain(&simple), "reduce"));
     }
 
     #[test]

@@ -9,52 +9,72 @@ pub(super) struct Operator {
     most: usize,
     /// Whether even one argument must stand in a list.
     listed: bool,
+    /// Whether one expression may give the list of its arguments.
+    spread: bool,
 }
 
 const fn takes(name: &'static str, least: usize, most: usize) -> Operator {
-    Operator { name, least, most, listed: false }
+    Operator { name, least, most, listed: false, spread: false }
+}
+
+const fn spreads(name: &'static str, least: usize, most: usize) -> Operator {
+    Operator { spread: true, ..takes(name, least, most) }
 }
 
 const fn takes_list(name: &'static str) -> Operator {
-    Operator { name, least: 1, most: usize::MAX, listed: true }
+    Operator { listed: true, ..takes(name, 1, MANY) }
 }
+
+const MANY: usize = usize::MAX;
 
 pub(super) static OPERATORS: &[Operator] = &[
     takes("var", 0, 2),
-    takes("missing", 0, usize::MAX),
-    takes("missing_some", 2, 2),
+    takes("missing", 0, MANY),
+    spreads("missing_some", 2, 2),
     takes_list("if"),
     takes_list("?:"),
-    takes("==", 2, usize::MAX),
-    takes("===", 2, usize::MAX),
-    takes("!=", 2, 2),
-    takes("!==", 2, 2),
+    takes("==", 2, MANY),
+    takes("===", 2, MANY),
+    takes("!=", 2, MANY),
+    takes("!==", 2, MANY),
     takes("!", 1, 1),
     takes("!!", 1, 1),
     takes_list("or"),
     takes_list("and"),
-    takes(">", 2, usize::MAX),
-    takes(">=", 2, usize::MAX),
-    takes("<", 2, usize::MAX),
-    takes("<=", 2, usize::MAX),
-    takes("max", 1, usize::MAX),
-    takes("min", 1, usize::MAX),
-    takes("+", 1, usize::MAX),
-    takes("-", 1, usize::MAX),
-    takes("*", 1, usize::MAX),
-    takes("/", 1, 2),
-    takes("%", 2, 2),
+    takes(">", 2, MANY),
+    takes(">=", 2, MANY),
+    takes("<", 2, MANY),
+    takes("<=", 2, MANY),
+    takes("max", 1, MANY),
+    takes("min", 1, MANY),
+    takes("+", 0, MANY),
+    takes("-", 1, MANY),
+    takes("*", 0, MANY),
+    takes("/", 1, MANY),
+    spreads("%", 2, MANY),
     takes("map", 2, 2),
     takes("filter", 2, 2),
-    takes("reduce", 3, 3),
+    takes("reduce", 2, 3),
     takes("all", 2, 2),
+    takes("every", 2, 2),
     takes("none", 2, 2),
     takes("some", 2, 2),
-    takes("merge", 0, usize::MAX),
-    takes("in", 2, 2),
-    takes("cat", 0, usize::MAX),
-    takes("substr", 2, 3),
-    takes("log", 1, 1),
+    takes("merge", 0, MANY),
+    spreads("in", 2, 2),
+    takes("cat", 0, MANY),
+    spreads("substr", 2, 3),
+    takes("not", 1, 1),
+    takes_list("??"),
+    takes("val", 0, MANY),
+    takes("exists", 1, MANY),
+    spreads("get", 2, 3),
+    takes("length", 1, 1),
+    takes("keys", 1, 1),
+    takes("preserve", 0, MANY),
+    takes("eachKey", 1, 1),
+    takes_list("pipe"),
+    takes("try", 1, MANY),
+    takes("throw", 1, 1),
 ];
 
 pub(super) fn operator(name: &str) -> Option<&'static Operator> {
@@ -64,8 +84,11 @@ pub(super) fn operator(name: &str) -> Option<&'static Operator> {
 impl Operator {
     /// What is wrong with how many arguments it is given: the end of a sentence about it.
     pub(super) fn problem(&self, arguments: Node<'_>) -> Option<String> {
-        if arguments.is_expression() {
+        if arguments.is_expression() || (self.spread && arguments.is_object()) {
             return None;
+        }
+        if self.name == "eachKey" && !arguments.is_object() {
+            return Some("takes an object".to_owned());
         }
         if self.listed && !arguments.is_array() {
             return Some("takes a list of arguments".to_owned());
@@ -77,7 +100,7 @@ impl Operator {
         let arguments = |count: usize| format!("{count} argument{}", if count == 1 { "" } else { "s" });
         let takes = match (self.least, self.most) {
             (least, most) if least == most => arguments(least),
-            (least, usize::MAX) => format!("{} at least", arguments(least)),
+            (least, MANY) => format!("{} at least", arguments(least)),
             (least, most) => format!("{least} to {}", arguments(most)),
         };
         Some(format!("takes {takes}, not {given}"))
