@@ -5,7 +5,7 @@ use crate::{
     PlatformCatalog, Refusal, TypeEntry,
     definition::{DependentRule, Dependents},
     document::Document,
-    project,
+    in_use, project,
     rewrite::{clear, rewrite},
 };
 use formwork_model::{InstanceKey, ProjectId};
@@ -19,7 +19,7 @@ const PAGE: usize = 200;
 /// Deletes an object with what goes with it.
 ///
 /// # Errors
-/// A refusal if something blocks it, or a fault of the store.
+/// A refusal if something blocks it or unfinished work needs it, or a fault of the store.
 pub(crate) fn delete(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
@@ -35,6 +35,10 @@ pub(crate) fn delete(
     if let Some(refusal) = blocked(tx, entry, object, force, &BTreeSet::new())? {
         return Err(refusal.into());
     }
+    if !force && in_use::can_be_needed(&object.type_name) {
+        in_use::index(tx, key)?;
+        in_use::demand_unused(tx, object)?;
+    }
     for dependents in entry.dependents() {
         match dependents.rule {
             DependentRule::Detach => detach_all(tx, key, dependents, object)?,
@@ -46,6 +50,7 @@ pub(crate) fn delete(
     // What it owns may name it as its user, so it goes first.
     tx.delete(&object.id)?;
     entry.kind().depart(tx, object)?;
+    crate::work::lifecycle::deleted(tx, key, object)?;
     delete_owned(tx, key, entry, object, force)
 }
 
@@ -161,6 +166,11 @@ pub(crate) fn blocked(
         if number > 0 {
             refusal_code = Some(code);
         }
+    }
+    if refusal_code.is_none()
+        && let Some(refusal) = crate::types::stops_an_agent(tx, object, leaving)?
+    {
+        return Ok(Some(refusal));
     }
     Ok(refusal_code.map(|code| {
         let noun = entry.definition().noun;

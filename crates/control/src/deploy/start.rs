@@ -53,6 +53,9 @@ impl Deployer {
         if let Some(refusal) = modules.refusals.into_iter().next() {
             return Err(refusal);
         }
+        if let Some(refusal) = self.deletes_in_use(&prepared.plan, &prepared.rows).await?.into_iter().next() {
+            return Err(refusal);
+        }
         let judgement = self.judge_by_rules(principal, &prepared).await?;
         if let Some(rejection) = judgement.rejection() {
             return Err(rejection);

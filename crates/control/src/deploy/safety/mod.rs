@@ -8,12 +8,14 @@
 
 mod attempts;
 mod contents;
+mod in_use;
 mod modules;
 mod one_owner;
 mod overwrite;
 mod place;
 mod preview;
 mod relabelled;
+mod replaced_history;
 mod unread;
 
 pub(crate) use modules::{ModuleDecisions, check_declared_protection};
@@ -127,6 +129,7 @@ impl Deployer {
         self.check_modules(p, &mut prepared).await?;
         self.check_one_owner(p, &mut prepared).await?;
         self.check_contents(p, &mut prepared).await?;
+        self.check_replaced_history(&prepared).await?;
 
         Ok(prepared)
     }

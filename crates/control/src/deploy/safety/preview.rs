@@ -5,6 +5,7 @@
 //! - another operation holds one of the locks;
 //! - a create of unknown outcome, also inside a module, needs a decision, or a decision cannot be used;
 //! - a type of the platform rejects a change;
+//! - unfinished work needs an object that it deletes;
 //! - a rule rejects a change;
 //! - a target does not say where it leads.
 //!
@@ -101,6 +102,7 @@ impl Deployer {
         forecast
             .refusals
             .extend(plan.steps.iter().filter(of_platform).filter_map(|step| rejected_update(plan, step)));
+        forecast.refusals.extend(self.deletes_in_use(plan, rows).await?.into_iter().map(Failure::from));
         Ok(forecast)
     }
 }

@@ -1,0 +1,139 @@
+//! Keeps an object from being deleted while unfinished work still needs it.
+
+mod needs;
+mod unfinished;
+
+pub(crate) use unfinished::{UNFINISHED, index};
+
+use crate::{Platform, PlatformCatalog, PlatformError, Refusal, failure::Failed};
+use formwork_model::{NativeId, ProjectId, WireCode};
+use formwork_store_core::{DomainError, DomainJob, DomainTx, StoredObject};
+use needs::Needs;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::collections::BTreeSet;
+
+/// The types that work fails without. Keys and policies are not among them: access can always be revoked.
+const NEEDED: [&str; 11] = [
+    "agent",
+    "ai_provider",
+    "dataset",
+    "eval",
+    "guardrail",
+    "memory",
+    "model_route",
+    "orchestration",
+    "secret",
+    "tool",
+    "trigger",
+];
+/// How many records a refusal names.
+const MOST_NAMED: usize = 10;
+
+/// Why an object cannot be deleted yet.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct InUse {
+    /// The object.
+    pub id: String,
+    /// The ids of the first records that need it.
+    pub needed_by: Vec<String>,
+    /// The same in words, with what to do.
+    pub message: String,
+}
+
+impl InUse {
+    fn new(object: &StoredObject, work: &[&StoredObject]) -> Self {
+        let definition =
+            |it: &StoredObject| PlatformCatalog::shared().entry(&it.type_name).map(|it| it.definition());
+        let named = &work[..work.len().min(MOST_NAMED)];
+        let name = |it: &&StoredObject| format!("{} '{}'", definition(it).map_or("", |it| it.title), it.id);
+        let mut names: Vec<String> = named.iter().map(name).collect();
+        if work.len() > named.len() {
+            names.push(format!("{} more", work.len() - named.len()));
+        }
+        let remedies: BTreeSet<&str> = work.iter().filter_map(|it| remedy(&it.type_name)).collect();
+        let remedies: String = remedies.into_iter().flat_map(|remedy| [", or ", remedy]).collect();
+        let message = format!(
+            "{} '{}' cannot be deleted, because unfinished work needs it: {}. Try again when that has ended{remedies}.",
+            definition(object).map_or("Object", |it| it.noun),
+            object.id,
+            names.join(", "),
+        );
+        Self { id: object.id.clone(), needed_by: named.iter().map(|it| it.id.clone()).collect(), message }
+    }
+}
+
+fn remedy(type_name: &str) -> Option<&'static str> {
+    Some(match type_name {
+        "orchestration_run" => "end a run with `formwork cancel-run`",
+        "eval_run" => "end an eval run with `formwork cancel-eval-run`",
+        "approval" => "end an approval with `formwork reject-approval`",
+        "generation" => "end a generation with `formwork purge-generation-content`",
+        "task" => "close a task with `formwork transition-task`",
+        _ => return None,
+    })
+}
+
+/// Whether work can need objects of a type.
+pub(crate) fn can_be_needed(type_name: &str) -> bool {
+    NEEDED.contains(&type_name)
+}
+
+/// Those of a project's `doomed` objects that work needs. What an object in `changing` refers to now does not count.
+fn find(
+    tx: &mut dyn DomainTx,
+    project: &ProjectId,
+    doomed: &[StoredObject],
+    changing: &BTreeSet<String>,
+) -> Result<Vec<InUse>, DomainError> {
+    let work = unfinished::all(tx, project)?;
+    let mut needs = Needs::new(changing);
+    let mut users = vec![Vec::new(); doomed.len()];
+    for record in &work {
+        let needed = needs.of(tx, record)?;
+        for (_, users) in doomed.iter().zip(&mut users).filter(|(object, _)| needed.contains(&object.id)) {
+            users.push(record);
+        }
+    }
+    let used = doomed.iter().zip(users).filter(|(_, users)| !users.is_empty());
+    Ok(used.map(|(object, users)| InUse::new(object, &users)).collect())
+}
+
+/// Refuses the delete of an object that work needs.
+pub(crate) fn demand_unused(tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
+    let Some(project) = &object.project else { return Ok(()) };
+    let Some(used) = find(tx, project, std::slice::from_ref(object), &BTreeSet::new())?.pop() else {
+        return Ok(());
+    };
+    Err(Refusal::new(WireCode::StillReferenced, used.message)
+        .meta(json!({ "needed_by": used.needed_by }))
+        .into())
+}
+
+impl Platform {
+    /// Those of the objects that a plan deletes which unfinished work needs. `changing` are the objects that the plan
+    /// updates first: what they refer to now does not count. Nothing is written.
+    ///
+    /// # Errors
+    /// [`PlatformError`].
+    pub async fn in_use(
+        &self,
+        project: &ProjectId,
+        deleted: &[NativeId],
+        changing: &[NativeId],
+    ) -> Result<Vec<InUse>, PlatformError> {
+        let (project, deleted) = (project.clone(), deleted.to_vec());
+        let changing: BTreeSet<String> = changing.iter().map(|id| id.as_str().to_owned()).collect();
+        let job: DomainJob = Box::new(move |tx| {
+            let mut doomed = Vec::new();
+            for id in &deleted {
+                let found = tx.get(id.as_str())?.filter(|it| it.project.as_ref() == Some(&project));
+                doomed.extend(found.filter(|it| can_be_needed(&it.type_name)));
+            }
+            Ok(json!(if doomed.is_empty() { Vec::new() } else { find(tx, &project, &doomed, &changing)? }))
+        });
+        let answer = self.store.domain(None, None, job).await.map_err(|failure| Failed::of(failure, None))?;
+        Ok(Vec::deserialize(answer).map_err(|error| DomainError::Fault(Box::new(error)))?)
+    }
+}

@@ -1,0 +1,92 @@
+//! Lists the unfinished work of a project without reading its history.
+
+use crate::records::{PAUSED, marked};
+use crate::rewrite::rewrite;
+use crate::types::is_unfinished_run;
+use crate::work::queue::{self, Kind};
+use formwork_model::{InstanceKey, ProjectId};
+use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject, StoredObject};
+use serde_json::json;
+
+/// The mark by which orchestration runs that have not ended are listed.
+pub(crate) const UNFINISHED: &str = "unfinished";
+/// The id and type of the object which says that the records of earlier releases have their marks.
+const INDEXED: &str = "unfinished_work_index";
+const PAGE: usize = 200;
+
+/// A type with its mark, and the test for the records that have it.
+type Marked = (&'static str, &'static str, fn(&StoredObject) -> bool);
+
+/// The types whose records had no mark in earlier releases.
+const MARKED: [Marked; 2] = [
+    ("orchestration_run", UNFINISHED, is_unfinished_run),
+    ("generation", PAUSED, |generation| generation.doc["system"].get(PAUSED).is_some()),
+];
+
+fn query(type_name: &str, project: Option<&ProjectId>, linked: Option<Link>) -> ListQuery {
+    let projects = project.cloned().into_iter().collect();
+    ListQuery { type_name: type_name.to_owned(), projects, linked, limit: PAGE, offset: 0 }
+}
+
+fn select(
+    tx: &mut dyn DomainTx,
+    mut query: ListQuery,
+    keeps: fn(&StoredObject) -> bool,
+) -> Result<Vec<StoredObject>, DomainError> {
+    let mut kept = Vec::new();
+    loop {
+        let page = tx.list(&query)?.items;
+        let is_last = page.len() < query.limit;
+        query.offset += page.len();
+        kept.extend(page.into_iter().filter(keeps));
+        if is_last {
+            return Ok(kept);
+        }
+    }
+}
+
+/// Marks the records of earlier releases, once. Until then [`all`] reads every run and generation of a project, so this
+/// waits until there are many.
+pub(crate) fn index(tx: &mut dyn DomainTx, key: &InstanceKey) -> Result<(), DomainError> {
+    if tx.get(INDEXED)?.is_some() {
+        return Ok(());
+    }
+    let mut stored = 0;
+    for (type_name, ..) in MARKED {
+        stored += tx.list(&ListQuery { limit: 1, ..query(type_name, None, None) })?.total;
+    }
+    if stored <= PAGE {
+        return Ok(());
+    }
+    for (type_name, _, is_unfinished) in MARKED {
+        for record in select(tx, query(type_name, None, None), is_unfinished)? {
+            rewrite(tx, key, &record, |_| {})?;
+        }
+    }
+    let (id, type_name) = (INDEXED.to_owned(), INDEXED.to_owned());
+    tx.insert(NewObject { id, type_name, project: None, doc: json!({}), keys: Vec::new(), links: Vec::new() })
+        .map(drop)
+}
+
+/// The runs, paused generations, pending approvals, queued firings and open tasks of a project.
+pub(super) fn all(tx: &mut dyn DomainTx, project: &ProjectId) -> Result<Vec<StoredObject>, DomainError> {
+    let within = |type_name: &str, linked: Option<Link>| query(type_name, Some(project), linked);
+    let mark = |member: &str| marked("", member, 0).linked;
+    let (is_indexed, mut all) = (tx.get(INDEXED)?.is_some(), Vec::new());
+    for (type_name, member, is_unfinished) in MARKED {
+        all.extend(select(tx, within(type_name, mark(member).filter(|_| is_indexed)), is_unfinished)?);
+    }
+    all.extend(select(tx, within("approval", mark(PAUSED)), |_| true)?);
+    for kind in [Kind::EvalRun, Kind::Firing] {
+        for entry in queue::of_kind(tx, kind)? {
+            let record = tx.get(&entry.record)?.filter(|record| record.project.as_ref() == Some(project));
+            // The deletes of a destroy or a rollback cause events, whose firings must not keep it from ending.
+            all.extend(record.filter(|record| record.doc["properties"]["source"] != "event"));
+        }
+    }
+    for workflow in select(tx, within("workflow", None), |_| true)? {
+        let open = Link { field: "open_in".to_owned(), to: workflow.id };
+        all.extend(select(tx, within("task", Some(open)), |_| true)?);
+    }
+    Ok(all)
+}
