@@ -1,65 +1,53 @@
-//! Durable work: orchestration runs, eval runs, trigger firings and webhook deliveries.
+//! Durable work: orchestration runs, eval runs, the actions of tasks, trigger firings and webhook deliveries.
 //!
 //! Each is a record with an entry in the platform's queue. A process claims the entry under a [`lease`], and every
 //! write of the work checks that claim. An agent process claims whatever is due; a request with `wait` claims its own.
 
+mod audit_feed;
 mod deliveries;
 mod evals;
+mod examples;
+mod ingestions;
 mod lease;
 mod limits;
+mod listener;
 mod paused;
 mod releases;
 mod runs;
 mod signature;
 mod slack;
+pub(crate) mod tasks;
 mod triggers;
 mod worker;
 
+pub use listener::Listener;
 pub use paused::paused_notice;
+pub(crate) use runs::{approval_decided as wake_run, go_on as continue_run};
 pub use worker::send_due_deliveries;
 pub(crate) use worker::serve;
 
+use crate::events::{Event, emit};
 use crate::route::Route;
-use crate::{Caller, Error, Record, Result, Runtime, StoredCaller, Tx, generation};
+use crate::{Caller, Code, Error, Record, Result, Runtime, StoredCaller, Tx, generation};
 use formwork_model::{InstanceKey, Json, ProjectId};
-use formwork_platform::work;
 use formwork_server::Shutdown;
-use serde::Deserialize as _;
+use serde::Deserialize;
 use serde_json::json;
 
 /// How many levels of work a request from outside may start.
 const DEEPEST: u32 = 10;
 
-/// What is kept in memory.
-#[derive(Debug, Default)]
-pub struct State {}
-
-/// Something that happened, for webhooks.
-#[derive(Clone, Debug)]
-pub struct Event<'a> {
-    /// The project that it happened in.
-    pub project: &'a ProjectId,
-    /// Its name (`agents.generation.completed`).
-    pub name: &'a str,
-    /// The type of what it is about.
-    pub resource_type: &'a str,
-    /// The id of what it is about.
-    pub resource_id: &'a str,
-    /// The `data` of the payload.
-    pub data: Json,
-}
-
-/// Writes the deliveries of an event in the transaction of its cause.
-pub fn emit(tx: &mut Tx<'_>, event: &Event<'_>) -> Result<()> {
-    let Event { project, name, resource_type, resource_id, data } = event;
-    if work::emit(tx.raw, tx.key, &work::Event { project, name, resource_type, resource_id, data })? > 0 {
-        tx.wake();
-    }
-    Ok(())
-}
-
 pub(crate) fn routes() -> Vec<Route> {
-    let topics = [runs::routes(), evals::routes(), releases::routes(), triggers::routes(), paused::routes()];
+    let topics = [
+        runs::routes(),
+        evals::routes(),
+        releases::routes(),
+        triggers::routes(),
+        tasks::routes(),
+        paused::routes(),
+        ingestions::routes(),
+        examples::routes(),
+    ];
     topics.into_iter().flatten().collect()
 }
 
@@ -89,7 +77,7 @@ fn one_deeper(caller: &Caller, project: &ProjectId) -> Result<StoredCaller> {
     let mut stored = caller.stored(project);
     let left = stored.lineage.depth_left.unwrap_or(DEEPEST).checked_sub(1).ok_or_else(|| {
         let message = "Runs and agents are nested too deeply. Check for an orchestration that starts itself.";
-        Error::new(409, "MAX_CALL_DEPTH_EXCEEDED", message)
+        Error::new(Code::MaxCallDepthExceeded, message)
     })?;
     stored.lineage.depth_left = Some(left);
     Ok(stored)
@@ -97,11 +85,16 @@ fn one_deeper(caller: &Caller, project: &ProjectId) -> Result<StoredCaller> {
 
 /// Who started a run, with the permissions of this moment and the run's tool context.
 async fn starter(runtime: &Runtime, run: &Record) -> Result<Caller> {
-    let stored = StoredCaller::deserialize(run.system("caller"))
-        .map_err(|error| Error::internal(format!("the caller of '{}' is unreadable: {error}", run.id)))?;
-    let mut caller = runtime.restore(&stored).await?;
-    if let Some(sealed) = run.system("tool_context").as_str() {
-        caller.add_tool_context(&runtime.unseal(&run.id, sealed)?)?;
+    #[derive(Deserialize)]
+    struct StartedBy {
+        caller: StoredCaller,
+        /// Encrypted.
+        tool_context: Option<String>,
+    }
+    let started_by: StartedBy = run.system_part()?;
+    let mut caller = runtime.restore(&started_by.caller).await?;
+    if let Some(sealed) = started_by.tool_context {
+        caller.add_tool_context(&runtime.unseal(&run.id, &sealed)?)?;
     }
     Ok(caller)
 }
@@ -138,23 +131,32 @@ async fn ask(
     Box::pin(generation::generate(runtime, caller, agent, request)).await
 }
 
+/// A tool that background work is about to call, once the permission is checked and audited.
+async fn permitted_tool(
+    runtime: &Runtime,
+    caller: &Caller,
+    (project, tool): (&ProjectId, &str),
+) -> Result<Record> {
+    let tool = runtime.get(project, "tool", tool).await?;
+    let permit = demand(runtime, caller, "tools:CallTool", &tool).await?;
+    runtime.write(move |tx| tx.audit(permit)).await.map(|()| tool)
+}
+
 /// One tool call of background work.
 async fn call_tool(
     runtime: &Runtime,
     caller: &Caller,
-    (project, tool): (&ProjectId, &str),
+    tool: (&ProjectId, &str),
     call: crate::tools::Invocation,
 ) -> Result<Json> {
-    let tool = runtime.get(project, "tool", tool).await?;
-    let permit = demand(runtime, caller, "tools:CallTool", &tool).await?;
-    runtime.write(move |tx| tx.audit(permit)).await?;
+    let tool = permitted_tool(runtime, caller, tool).await?;
     Box::pin(crate::tools::call(runtime, caller, &tool, call)).await
 }
 
 /// The error of a generation that waits for a client, where no client is.
 fn needs_client(outcome: &generation::Outcome) -> Error {
     let message = "The agent called a client tool, which background work cannot answer. Remove the tool from the agent.";
-    Error::new(422, "GENERATION_REQUIRES_ACTION", message).with("generation_id", &*outcome.generation_id)
+    Error::new(Code::GenerationRequiresAction, message).with("generation_id", &*outcome.generation_id)
 }
 
 /// A reference to one of the platform's schemas in the OpenAPI document.

@@ -1,10 +1,10 @@
 //! Releases: two versions of an agent that serve side by side, and the eval that gates the promotion.
 
-use super::{schema, set};
+use super::{evals, schema, set};
 use crate::route::{Call, Reply, Route};
-use crate::{Error, Permit, Record, Result, Runtime, Tx};
+use crate::{Code, Error, Permit, Record, Result, Runtime, Tx};
 use formwork_http::Method;
-use formwork_model::{ActorId, Json};
+use formwork_model::ActorId;
 use formwork_platform::work::{find_version, restore_version};
 use formwork_store_core::{Link, ListQuery};
 use serde::{Deserialize, Serialize};
@@ -12,8 +12,6 @@ use serde_json::json;
 use std::sync::Arc;
 
 const ACTION: &str = "agents:SetAgentRelease";
-/// The member of an agent's system part.
-const ACTIVE: &str = "active_release";
 const PAGE: usize = 200;
 
 #[derive(Serialize, Deserialize)]
@@ -22,6 +20,23 @@ struct Release {
     canary_version: u64,
     canary_percent: u64,
     promotion_gate: Option<String>,
+}
+
+/// What releases read and write of an agent's system part.
+#[derive(Serialize, Deserialize)]
+struct Versions {
+    #[serde(skip_serializing)]
+    version: Option<u64>,
+    active_release: Option<Release>,
+}
+
+#[derive(Deserialize)]
+struct Eval {
+    agent_id: String,
+}
+
+fn store(tx: &mut Tx<'_>, agent: &Record, active_release: Option<Release>) -> Result<Record> {
+    set(tx, agent, json!(Versions { version: None, active_release }))
 }
 
 pub(super) fn routes() -> Vec<Route> {
@@ -66,13 +81,7 @@ async fn permitted(runtime: &Runtime, call: &Call) -> Result<(Record, Permit, Ac
 
 async fn set_release(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let (agent, permit, _) = permitted(&runtime, &call).await?;
-    let number = |name: &str| call.field::<u64>(name).map(Option::unwrap_or_default);
-    let release = Release {
-        stable_version: number("stable_version")?,
-        canary_version: number("canary_version")?,
-        canary_percent: number("canary_percent")?,
-        promotion_gate: call.field("promotion_gate")?,
-    };
+    let release: Release = call.body()?;
     if release.canary_percent > 100 {
         return Err(Error::invalid("`canary_percent` must be an integer from 0 to 100"));
     }
@@ -84,15 +93,16 @@ async fn set_release(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         version(tx, &agent, release.stable_version)?;
         version(tx, &agent, release.canary_version)?;
         if let Some(gate) = &release.promotion_gate {
-            let eval = tx.find(&agent.project, "eval", gate)?;
-            if eval.is_none_or(|eval| eval.text("agent_id") != Some(&agent.id)) {
+            let eval =
+                tx.find(&agent.project, "eval", gate)?.map(|it| it.properties::<Eval>()).transpose()?;
+            if eval.is_none_or(|eval| eval.agent_id != agent.id) {
                 return Err(Error::invalid(format!(
                     "`promotion_gate` '{gate}' is not an eval of this agent"
                 )));
             }
         }
         tx.audit(permit)?;
-        set(tx, &agent, json!({ ACTIVE: release }))?.shown()
+        store(tx, &agent, Some(release))?.shown()
     });
     Ok(Reply::Json(200, changed.await?))
 }
@@ -106,20 +116,21 @@ async fn end(runtime: Arc<Runtime>, call: Call, promotes: bool) -> Result<Reply>
     let (agent, permit, actor) = permitted(&runtime, &call).await?;
     let changed = runtime.write(move |tx| {
         let agent = tx.get(&agent.project, "agent", &agent.id)?;
-        let release = Release::deserialize(agent.system(ACTIVE)).map_err(|_| {
+        let Versions { version: current, active_release } = agent.system_part()?;
+        let release = active_release.ok_or_else(|| {
             let message = format!("Agent '{}' has no release. Start one with `set-agent-release`.", agent.id);
-            Error::new(409, "NO_ACTIVE_RELEASE", message)
+            Error::new(Code::NoActiveRelease, message)
         })?;
         let chosen = if promotes { release.canary_version } else { release.stable_version };
         let gate = release.promotion_gate.as_deref().filter(|_| promotes);
         let passed = gate.map(|gate| passed_run(tx, &agent, gate, chosen)).transpose()?;
-        let mut agent = set(tx, &agent, json!({ ACTIVE: null }))?;
-        if agent.system("version").as_u64() != Some(chosen) {
+        let mut agent = store(tx, &agent, None)?;
+        if current != Some(chosen) {
             let chosen = version(tx, &agent, chosen)?;
             agent.object = restore_version(tx.raw, tx.key, agent.object, &chosen, &actor)?;
         }
         if let Some(run) = passed {
-            let current = version(tx, &agent, agent.system("version").as_u64().unwrap_or(chosen))?;
+            let current = version(tx, &agent, agent.system_part::<Versions>()?.version.unwrap_or(chosen))?;
             set(tx, &current, json!({ "eval_run_id": run }))?;
         }
         tx.audit(permit)?;
@@ -141,19 +152,19 @@ fn passed_run(tx: &mut Tx<'_>, agent: &Record, gate: &str, version: u64) -> Resu
     while end > 0 {
         query.offset = end.saturating_sub(PAGE);
         query.limit = end - query.offset;
-        let passes = |system: &Json| {
-            system["passed"] == true && system["agent_version"] == version && system["agent_id"] == *agent.id
-        };
-        if let Some(run) = tx.raw.list(&query)?.items.into_iter().rfind(|run| passes(&run.doc["system"])) {
-            return Ok(run.id);
+        for run in tx.raw.list(&query)?.items.into_iter().rev().filter_map(Record::of) {
+            let facts: evals::Facts = run.system_part()?;
+            if facts.has_passed() && facts.agent_version == Some(version) && facts.agent_id == agent.id {
+                return Ok(run.object.id);
+            }
         }
         end = query.offset;
     }
     let message = format!(
         "Eval '{gate}' has no passed run of version {version}. Run `formwork start-eval-run --eval-id {gate} \
-         --agent-version {version} --wait`. Only an eval with a `pass_threshold` can pass."
+         --agent-version {version} --wait`. A run passes only with a `pass_threshold`, and with no item in error."
     );
-    Err(Error::new(409, "PROMOTION_GATE_UNMET", message)
+    Err(Error::new(Code::PromotionGateUnmet, message)
         .with("promotion_gate", gate)
         .with("agent_version", version))
 }

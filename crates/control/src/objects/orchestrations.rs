@@ -26,7 +26,11 @@ impl Resources {
 
     /// Requires permission to validate orchestrations in a project.
     pub(crate) fn demand_validating(p: &Principal, project: Option<&ProjectId>) -> Result<(), ControlError> {
-        let project = access::project_of(p, project)?;
+        // Nothing is read from the project, so one who may validate in every project need not name one.
+        let project = match access::project_of(p, project) {
+            Err(_) if project.is_none() => ProjectId::from("*"),
+            named => named?,
+        };
         let srn = Srn::any(&project, "orchestration");
         access::demand(p, &AccessRequest::new("orchestrations:ValidateOrchestration", &project, srn))
     }

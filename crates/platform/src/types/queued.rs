@@ -10,7 +10,7 @@ use crate::{
     work,
 };
 use formwork_model::{Json, WireCode};
-use formwork_store_core::{DomainError, DomainTx, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
 use serde_json::{Map, json};
 
 pub(super) const STATUS: &str = "status";
@@ -44,6 +44,13 @@ pub(super) fn of(system: &Map<String, Json>, name: &str) -> Json {
     system.get(name).cloned().unwrap_or_default()
 }
 
+/// A link for each of these members of the system part that is a string.
+pub(super) fn links(system: &Map<String, Json>, members: &[&str]) -> Vec<Link> {
+    let link =
+        |name: &&str| Some(Link { field: (*name).to_owned(), to: system.get(*name)?.as_str()?.to_owned() });
+    members.iter().filter_map(link).collect()
+}
+
 /// Gives a new run its first status.
 pub(super) fn queue(system: &mut Map<String, Json>) {
     system.insert(STATUS.to_owned(), json!(QUEUED));
@@ -73,8 +80,17 @@ pub(super) struct Cancelling {
     pub(super) refusal: WireCode,
 }
 
+pub(super) fn has_open_status(system: &Map<String, Json>) -> bool {
+    system.get(STATUS).and_then(Json::as_str).is_some_and(|status| OPEN.contains(&status))
+}
+
 fn is_open(run: &StoredObject) -> bool {
-    OPEN.iter().any(|open| run.doc["system"][STATUS] == *open)
+    run.doc["system"].as_object().is_some_and(has_open_status)
+}
+
+/// Whether a run is under way. One that a server without a runtime recorded has no caller, and never starts by itself.
+pub(crate) fn is_unfinished_run(run: &StoredObject) -> bool {
+    is_open(run) && !run.doc["system"]["caller"].is_null()
 }
 
 /// `POST …/cancel`: ends a run and the runs that it started. A process that works on one loses its claim.
@@ -95,6 +111,9 @@ pub(super) fn cancel(tx: &mut dyn DomainTx, act: &Act<'_>, how: &Cancelling) -> 
             }
         }
     }
+    if let Some(parent) = cancelled.doc["system"][PARENT].as_str() {
+        work::runs::wake(tx, act.key, parent)?;
+    }
     representation(act.entry, &cancelled)
 }
 
@@ -105,6 +124,7 @@ fn end(
     run: &StoredObject,
 ) -> Result<StoredObject, DomainError> {
     work::queue::remove(tx, &run.id)?;
+    work::runs::withdraw_approvals(tx, act.key, run)?;
     let now = iso(tx.now()?);
     rewrite(tx, act.key, run, |document| {
         let system = &mut document.system;

@@ -85,6 +85,18 @@ fn the_rules_of_the_edges_of_an_orchestration() {
 }
 
 #[test]
+fn an_expression_may_read_a_parallel_branch_with_a_warning() {
+    let reads = json!({ "id": "b", "type": "transform", "expression": { "var": "nodes.a" } });
+    let found = crate::world::check_rules(
+        "orchestration",
+        &Expr::from(graph(&json!([delay("a"), reads]), &json!([]))),
+    );
+    let warning =
+        "p.nodes[1].expression (warning): Node 'b' reads 'nodes.a', but node 'a' does not come before it.";
+    assert_eq!(found, [warning]);
+}
+
+#[test]
 fn the_rules_of_what_nodes_read() {
     let reads = |id: &str, variable: &str| json!({ "id": id, "type": "transform", "expression": { "var": variable } });
     let chain = json!([{ "from": "a", "to": "b" }]);

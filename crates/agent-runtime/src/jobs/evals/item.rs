@@ -1,12 +1,13 @@
 //! One item of an eval run: a generation, then each scorer.
 
-use super::scoring::{self, Score};
+use super::record::{About, Case, Eval, Item, Score, Scored, Scorer};
+use super::scoring::{self, Reply};
 use crate::generation::{self, Request};
 use crate::jobs::{ask, call_tool, needs_client, starter};
 use crate::models::{self, Binding, Message, Prompt};
 use crate::tools::Invocation;
 use crate::usage::Attribution;
-use crate::{Caller, Error, Record, Result, Runtime, knowledge};
+use crate::{Caller, Code, Error, Record, Result, Runtime, knowledge};
 use formwork_model::{Json, Secret};
 use serde_json::json;
 
@@ -17,76 +18,75 @@ const JUDGE: &str = "You grade an answer. Reply with one JSON object and nothing
 pub(super) struct Setting {
     pub(super) run: Record,
     pub(super) agent: Record,
-    /// The properties of the eval.
-    pub(super) eval: Secret<Json>,
+    pub(super) agent_version: Option<u64>,
+    pub(super) eval_id: String,
+    pub(super) eval: Secret<Eval>,
     /// The `output_schema` of the version that is tested, or null.
     pub(super) output_schema: Json,
     /// Whether answers may be stored.
     pub(super) keeps_content: bool,
 }
 
-/// The properties of an item's result. A failure is a result too.
-pub(super) async fn result(runtime: &Runtime, setting: &Setting, item: &Record) -> Result<Json> {
-    let shown = item.shown()?;
-    let mut result = json!({
-        "eval_id": setting.run.get("eval_id"),
-        "eval_run_id": setting.run.id,
-        "dataset_item_id": item.id,
-        "input": shown["input"].as_array(),
-        "expected_output": shown["expected_output"].as_str(),
-    });
+/// The result of an item. A failure is a result too.
+pub(super) async fn result(runtime: &Runtime, setting: &Setting, item: &Record) -> Result<Scored> {
+    let shown: Item = item.parse(&item.shown()?)?;
+    let mut result = Scored {
+        eval_id: setting.eval_id.clone(),
+        eval_run_id: setting.run.id.clone(),
+        dataset_item_id: item.id.clone(),
+        input: Some(shown.input).filter(Json::is_array),
+        expected_output: shown.expected_output.as_str().map(str::to_owned),
+        ..Scored::default()
+    };
     match score(runtime, setting, item, &mut result).await {
-        Ok(scores) => {
-            result["passed"] = json!(scores.iter().all(|score| score.passed));
-            result["scores"] = json!(scores);
-        }
+        Ok(scores) => (result.passed, result.scores) = (scores.iter().all(|score| score.passed), scores),
         Err(error) => {
-            if result["generation_id"].is_null() {
-                result["generation_id"] = error.meta["generation_id"].clone();
-            }
+            let failed = error.meta["generation_id"].as_str().map(str::to_owned);
+            result.generation_id = result.generation_id.or(failed);
             let message = error.to_json()["message"].take();
-            result["error"] = json!(format!("{}: {}", error.code, message.as_str().unwrap_or_default()));
-            result["passed"] = json!(false);
-            result["scores"] = json!([]);
+            result.error = Some(format!("{}: {}", error.code, message.as_str().unwrap_or_default()));
         }
     }
     Ok(result)
 }
 
-async fn score(runtime: &Runtime, setting: &Setting, item: &Record, result: &mut Json) -> Result<Vec<Score>> {
+async fn score(
+    runtime: &Runtime,
+    setting: &Setting,
+    item: &Record,
+    result: &mut Scored,
+) -> Result<Vec<Score>> {
     let Setting { run, agent, .. } = setting;
     if item.doc.get("sealed").is_some() {
         return Err(Error::invalid("The item holds a secret, which is never sent to a model or a scorer"));
     }
     let caller = starter(runtime, run).await?;
     let key = format!("{}:{}", run.id, item.id);
+    let Item { input, expected_output, metadata } = item.properties()?;
     let request = Request {
-        messages: generation::read_messages(runtime, &caller, &run.project, item.get("input")).await?,
-        agent_version: run.system("agent_version").as_u64(),
+        messages: generation::read_messages(runtime, &caller, &run.project, &input).await?,
+        agent_version: setting.agent_version,
         idempotency_key: Some(key.clone()),
         // Test cases are not facts to remember.
         extract: Some(false),
         ..Request::default()
     };
     let outcome = ask(runtime, &caller, agent, request).await?;
-    result["generation_id"] = json!(outcome.generation_id);
+    result.generation_id = Some(outcome.generation_id.clone());
     if !outcome.pending.is_empty() {
         return Err(needs_client(&outcome));
     }
-    if setting.keeps_content {
-        result["output"] = json!(outcome.content);
+    result.output = setting.keeps_content.then(|| outcome.content.clone());
+    if let Some(approval) = outcome.approvals.first() {
+        let message =
+            format!("The agent's call waits for the approval '{approval}', so its answer is not final.");
+        return Err(Error::new(Code::GuardrailApprovalRequired, message));
     }
-    let mut case = json!({
-        "input": item.get("input"),
-        "output": outcome.content,
-        "expected": item.get("expected_output"),
-        "item": { "metadata": item.get("metadata") },
-    });
-    if let Some(object) = outcome.object {
-        case["object"] = object;
-    }
+    let expected = expected_output.as_str().map(str::to_owned);
+    let case =
+        Case { input, output: outcome.content, expected, item: About { metadata }, object: outcome.object };
     let mut scores = Vec::new();
-    for (index, scorer) in setting.eval.expose()["scorers"].as_array().into_iter().flatten().enumerate() {
+    for (index, scorer) in setting.eval.expose().scorers.iter().enumerate() {
         let mut score =
             one(runtime, &caller, setting, (scorer, format!("{key}:scorer:{index}")), &case).await?;
         // Reasons quote the answer.
@@ -100,38 +100,39 @@ async fn one(
     runtime: &Runtime,
     caller: &Caller,
     setting: &Setting,
-    (scorer, key): (&Json, String),
-    case: &Json,
+    (scorer, key): (&Scorer, String),
+    case: &Case,
 ) -> Result<Score> {
     let project = &setting.run.project;
-    let reply = match scorer["type"].as_str() {
-        Some("llm_judge") => {
-            let question = scoring::judge_prompt(scorer["prompt"].as_str().unwrap_or_default(), case);
+    let (threshold, reply) = match scorer {
+        Scorer::LlmJudge { prompt, pass_threshold, ai_provider_id, model } => {
             let prompt = Prompt {
                 instructions: Some(JUDGE.to_owned()),
-                messages: vec![Message::user(question)],
+                messages: vec![Message::user(scoring::judge_prompt(prompt, case))],
                 ..Prompt::default()
             };
-            let (attribution, binding) = (Attribution::new(caller, project), Binding::of(scorer));
+            let binding = Binding {
+                ai_provider_id: ai_provider_id.clone(),
+                model: model.clone(),
+                ..Binding::default()
+            };
+            let attribution = Attribution::new(caller, project);
             let answer = Box::pin(models::complete(runtime, &attribution, &binding, &prompt, None)).await?;
-            scoring::judge_reply(&answer.content)?
+            (Some(*pass_threshold), scoring::judge_reply(&answer.content)?)
         }
-        Some("tool") => {
-            let mut input = scorer["preset_parameters"].as_object().cloned().unwrap_or_default();
-            input.extend(case.as_object().cloned().unwrap_or_default());
-            let action = scorer["action"].as_str().map(str::to_owned);
-            let call = Invocation { action, input: input.into(), idempotency_key: Some(key) };
-            call_tool(runtime, caller, (project, scorer["tool_id"].as_str().unwrap_or_default()), call)
-                .await?
+        Scorer::Tool { tool_id, action, preset_parameters, pass_threshold, .. } => {
+            let mut input = preset_parameters.clone().unwrap_or_default();
+            input.extend(json!(case).as_object().cloned().unwrap_or_default());
+            let call = Invocation { action: action.clone(), input: input.into(), idempotency_key: Some(key) };
+            (*pass_threshold, Reply::of(call_tool(runtime, caller, (project, tool_id), call).await?))
         }
-        Some("embedding_similarity") => {
-            let expected = case["expected"].as_str();
+        Scorer::EmbeddingSimilarity { pass_threshold } => {
+            let expected = case.expected.as_deref();
             let expected = expected.ok_or_else(|| scoring::failed("The item has no `expected_output`"))?;
-            let output = case["output"].as_str().unwrap_or_default();
-            let cosine = Box::pin(knowledge::similarity(runtime, output, expected)).await?;
-            json!({ "score": cosine.clamp(0.0, 1.0) })
+            let cosine = Box::pin(knowledge::similarity(runtime, &case.output, expected)).await?;
+            (Some(*pass_threshold), Reply { score: cosine.clamp(0.0, 1.0).into(), ..Reply::default() })
         }
         _ => return scoring::local(scorer, case, &setting.output_schema),
     };
-    scoring::from_reply(scorer, &reply)
+    scoring::from_reply(scorer, threshold, &reply)
 }

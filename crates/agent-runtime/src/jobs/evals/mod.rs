@@ -1,22 +1,25 @@
 //! Eval runs. Each item's result is stored when it is known, so a run that is taken up again skips it.
 
 mod item;
+mod record;
 mod scoring;
 
-use super::lease::{LOST, Lease};
+pub(super) use record::Facts;
+
+use super::lease::Lease;
 use super::worker::attend;
 use super::{derived_id, emit_about, one_deeper, schema, set, starter};
 use crate::route::{Call, Reply, Route};
-use crate::{Caller, Error, Permit, Record, Result, Runtime};
+use crate::{Caller, Code, Error, Permit, Record, Result, Runtime};
 use formwork_http::Method;
-use formwork_model::Json;
+use formwork_model::{Json, Secret};
 use formwork_platform::TraceContentMode;
 use formwork_platform::records::iso;
 use formwork_platform::work::queue::{self, Kind};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use item::Setting;
-use scoring::Scored;
-use serde::Deserialize as _;
+use record::{Asked, Change, Scored};
+use serde::Deserialize;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -39,17 +42,25 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 async fn run_eval(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
+    #[derive(Deserialize)]
+    struct Body {
+        project_id: Option<String>,
+        #[serde(flatten)]
+        asked: Asked,
+    }
     let caller = call.caller()?;
     let eval = runtime.named(&caller, "eval", call.id(0)).await?;
     let permit = runtime.authorise(&caller, RUN, &eval).await?;
-    for (name, own) in [("eval_id", &*eval.id), ("project_id", eval.project.as_str())] {
-        if call.field::<String>(name)?.is_some_and(|named| named != own) {
+    let Body { project_id, asked } = call.body()?;
+    for (name, named, own) in
+        [("eval_id", &asked.eval_id, &*eval.id), ("project_id", &project_id, eval.project.as_str())]
+    {
+        if named.as_ref().is_some_and(|named| named != own) {
             return Err(Error::invalid(format!("`{name}` must be that of the eval in the path")));
         }
     }
-    let options = ["agent_version", "baseline_run_id", "wait"].map(|name| (name, call.json(name).clone()));
-    let mut run = start(&runtime, &caller, &eval, (None, options.into_iter().collect()), permit).await?;
-    if run.get("wait") == true {
+    let mut run = start(&runtime, &caller, &eval, (None, json!(asked)), permit).await?;
+    if asked.wait == Some(true) {
         run = attend(&runtime, &run, Duration::MAX).await?.record;
     }
     Ok(Reply::Json(201, run.shown()?))
@@ -72,13 +83,13 @@ pub(super) async fn start(
                 return Ok(earlier);
             }
             let run = tx.create(project, "eval_run", id.as_deref(), properties, &stored.actor)?;
-            if item_count(&run) > MOST_ITEMS {
+            if run.system_part::<Facts>()?.item_count > MOST_ITEMS {
                 return Err(Error::invalid(format!("An eval can run at most {MOST_ITEMS} items. Split the dataset.")));
             }
             queue::push(tx.raw, Kind::EvalRun, &run.id)?;
             permit.0.subject.clone_from(&run.id);
             tx.audit(permit)?;
-            if run.get("wait") != true {
+            if run.properties::<Asked>()?.wait != Some(true) {
                 tx.wake();
             }
             let trigger_id = &stored.lineage.trigger_id;
@@ -87,37 +98,33 @@ pub(super) async fn start(
         .await
 }
 
-fn item_count(run: &Record) -> usize {
-    usize::deserialize(run.system("item_count")).unwrap_or(0)
-}
-
 /// Scores the items of a claimed run that have no result yet, and ends it.
 pub(super) async fn carry_out(runtime: &Runtime, lease: &Lease) -> Result<()> {
     let begun = lease.write(runtime, |tx, run| {
-        let now = json!(iso(tx.now()?));
-        let started_at = Some(run.system("started_at")).filter(|at| !at.is_null()).unwrap_or(&now);
-        set(tx, &run, json!({ "status": "running", "started_at": started_at }))
+        let Facts { started_at, completed_count, errored_count, .. } = run.system_part()?;
+        let started_at = Some(started_at.unwrap_or(iso(tx.now()?)));
+        set(tx, &run, json!(Change::Running { started_at, completed_count, errored_count }))
     });
     let run = begun.await?;
-    let (event, ending) = match score_all(runtime, lease, run).await {
-        Ok(Some(ending)) => ("eval_run.completed", ending),
+    let ending = match score_all(runtime, lease, run).await {
+        Ok(Some(ending)) => ending,
         Ok(None) => return lease.release(runtime).await,
         // The store failed or the claim ended: that says nothing about the run.
-        Err(error) if error.code == LOST || error.status >= 500 => return Err(error),
-        Err(error) => ("eval_run.failed", json!({ "status": "failed", "error": error.to_json() })),
+        Err(error) if error.is(Code::LeaseLost) || error.status >= 500 => return Err(error),
+        Err(error) => Change::Failed { error: error.to_json() },
     };
     lease
         .write(runtime, move |tx, run| {
-            let mut ending = ending;
-            ending["finished_at"] = json!(iso(tx.now()?));
+            let mut members = json!(ending);
+            members["finished_at"] = json!(iso(tx.now()?));
             queue::remove(tx.raw, &run.id)?;
-            let run = set(tx, &run, ending)?;
-            let data = json!({
-                "eval_id": run.get("eval_id"),
-                "eval_run_id": run.id,
-                "passed": run.system("passed"),
-                "aggregate_scores": run.system("aggregate_scores"),
-            });
+            let run = set(tx, &run, members)?;
+            let (event, passed, sums) = match ending {
+                Change::Completed { passed, aggregate_scores, .. } => ("eval_run.completed", passed, aggregate_scores),
+                _ => ("eval_run.failed", None, Json::Null),
+            };
+            let eval_id = run.properties::<Asked>()?.eval_id;
+            let data = json!({ "eval_id": eval_id, "eval_run_id": run.id, "passed": passed, "aggregate_scores": sums });
             emit_about(tx, &run, event, data)
         })
         .await
@@ -125,31 +132,35 @@ pub(super) async fn carry_out(runtime: &Runtime, lease: &Lease) -> Result<()> {
 
 async fn results_of(runtime: &Runtime, run: &Record, id: &str) -> Result<Vec<Scored>> {
     let results = runtime.list(&run.project, "eval_result", Some(("eval_run_id", id)), MOST_ITEMS).await?;
-    let read = |result: &Record| {
-        Scored::deserialize(&result.doc["properties"])
-            .map_err(|error| Error::internal(format!("the result '{}' is unreadable: {error}", result.id)))
-    };
-    results.iter().map(read).collect()
+    results.iter().map(Record::properties).collect()
 }
 
 async fn setting(runtime: &Runtime, run: Record) -> Result<Setting> {
+    #[derive(Default, Deserialize)]
+    #[serde(default)]
+    struct Agent {
+        output_schema: Json,
+        trace_content_mode: Option<String>,
+    }
     starter(runtime, &run).await?;
-    let eval = runtime.get(&run.project, "eval", run.text("eval_id").unwrap_or_default()).await?;
-    let agent =
-        runtime.get(&run.project, "agent", run.system("agent_id").as_str().unwrap_or_default()).await?;
-    let version = runtime.open_version(&agent, run.system("agent_version").as_u64().unwrap_or(1)).await?;
+    let Facts { agent_id, agent_version, .. } = run.system_part()?;
+    let eval_id = run.properties::<Asked>()?.eval_id.unwrap_or_default();
+    let eval = runtime.get(&run.project, "eval", &eval_id).await?;
+    let agent = runtime.get(&run.project, "agent", &agent_id).await?;
+    let version = runtime.open_version(&agent, agent_version.unwrap_or(1)).await?;
+    let Agent { output_schema, .. } = agent.parse(version.expose())?;
     let keeps_content = runtime.settings(&run.project).await?.trace_content_mode == TraceContentMode::Full
-        && agent.text("trace_content_mode") != Some("none");
-    let (eval, output_schema) = (runtime.open(&eval)?, version.expose()["output_schema"].clone());
-    Ok(Setting { run, agent, eval, output_schema, keeps_content })
+        && agent.properties::<Agent>()?.trace_content_mode.as_deref() != Some("none");
+    let eval = Secret::new(eval.parse(runtime.open(&eval)?.expose())?);
+    Ok(Setting { run, agent, agent_version, eval_id, eval, output_schema, keeps_content })
 }
 
-/// The members that end the run; `None` if the process stops first.
-async fn score_all(runtime: &Runtime, lease: &Lease, run: Record) -> Result<Option<Json>> {
+/// How the run ends; `None` if the process stops first.
+async fn score_all(runtime: &Runtime, lease: &Lease, run: Record) -> Result<Option<Change>> {
     let setting = &setting(runtime, run).await?;
     let (run, eval) = (&setting.run, setting.eval.expose());
-    let dataset = Some(("dataset_id", eval["dataset_id"].as_str().unwrap_or_default()));
-    let mut items = runtime.list(&run.project, "dataset_item", dataset, item_count(run)).await?;
+    let (dataset, count) = (Some(("dataset_id", &*eval.dataset_id)), run.system_part::<Facts>()?.item_count);
+    let mut items = runtime.list(&run.project, "dataset_item", dataset, count).await?;
     let done: BTreeSet<String> =
         results_of(runtime, run, &run.id).await?.into_iter().map(|result| result.dataset_item_id).collect();
     items.retain(|item| !done.contains(&item.id));
@@ -159,13 +170,11 @@ async fn score_all(runtime: &Runtime, lease: &Lease, run: Record) -> Result<Opti
         return Ok(None);
     }
     let results = results_of(runtime, run, &run.id).await?;
-    let (mut sums, passed) = scoring::aggregate(&results, eval["pass_threshold"].as_f64());
-    if let Some(baseline) = run.text("baseline_run_id") {
-        sums["baseline"] = scoring::compare(&results, baseline, &results_of(runtime, run, baseline).await?);
+    let (mut sums, passed) = scoring::aggregate(&results, eval.pass_threshold);
+    if let Some(baseline) = run.properties::<Asked>()?.baseline_run_id {
+        sums["baseline"] = scoring::compare(&results, &baseline, &results_of(runtime, run, &baseline).await?);
     }
-    Ok(Some(
-        json!({ "status": "completed", "passed": passed, "aggregate_scores": sums, "item_count": results.len() }),
-    ))
+    Ok(Some(Change::Completed { passed, aggregate_scores: sums, item_count: results.len() }))
 }
 
 async fn score_item(runtime: &Runtime, lease: &Lease, setting: &Setting, item: Record) -> Result<()> {
@@ -173,17 +182,20 @@ async fn score_item(runtime: &Runtime, lease: &Lease, setting: &Setting, item: R
         return Ok(());
     }
     let result = item::result(runtime, setting, &item).await?;
-    let count = if result["error"].is_null() { "completed_count" } else { "errored_count" };
-    if !result["error"].is_null() && runtime.stopping.is_triggered() {
+    let has_failed = result.error.is_some();
+    if has_failed && runtime.stopping.is_triggered() {
         // The stop may be what it failed of.
         return Ok(());
     }
     let id = derived_id(&runtime.key, "evres", &format!("{}:{}", lease.id, item.id));
     lease
         .write(runtime, move |tx, run| {
-            let actor = run.system("caller")["actor"].as_str().unwrap_or_default().into();
-            tx.create(&run.project, "eval_result", Some(&id), result, &actor)?;
-            set(tx, &run, json!({ count: run.system(count).as_u64().unwrap_or(0) + 1 })).map(drop)
+            let Facts { caller, started_at, completed_count, errored_count, .. } = run.system_part()?;
+            let starter = caller.ok_or_else(|| Error::internal("a claimed eval run has no caller"))?;
+            tx.create(&run.project, "eval_result", Some(&id), json!(result), &starter.actor)?;
+            let (completed_count, errored_count) =
+                (completed_count + u64::from(!has_failed), errored_count + u64::from(has_failed));
+            set(tx, &run, json!(Change::Running { started_at, completed_count, errored_count })).map(drop)
         })
         .await
 }

@@ -1,73 +1,62 @@
 //! Scores and their sums. No I/O.
 
-use crate::{Error, Result, logic};
+use super::record::{Case, Score, Scored, Scorer};
+use crate::{Code, Error, Result, logic};
 use formwork_json_schema::{JsonSchema, Verdict};
 use formwork_model::Json;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::{Map, json};
 use std::collections::BTreeMap;
 
-/// One scorer's verdict on one answer.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[allow(clippy::struct_field_names, reason = "the names that results show")]
-pub(super) struct Score {
-    pub(super) scorer: String,
-    pub(super) score: f64,
-    pub(super) passed: bool,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) reasoning: Option<String>,
+/// What a judge or a tool says of an answer. A member of another type counts as absent.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Reply {
+    pub(super) score: Json,
+    pub(super) passed: Json,
+    pub(super) reasoning: Json,
 }
 
-/// What sums are made of: a stored result.
-#[derive(Clone, Debug, Deserialize)]
-pub(super) struct Scored {
-    pub(super) dataset_item_id: String,
-    pub(super) scores: Vec<Score>,
-    pub(super) passed: bool,
-    #[serde(default)]
-    pub(super) error: Option<String>,
+impl Reply {
+    pub(super) fn of(reply: Json) -> Self {
+        Some(reply).filter(Json::is_object).and_then(|it| Self::deserialize(it).ok()).unwrap_or_default()
+    }
 }
 
 pub(super) fn failed(message: impl Into<String>) -> Error {
-    Error::new(422, "SCORER_FAILED", message)
+    Error::new(Code::ScorerFailed, message)
 }
 
-/// What results call a scorer: its `name` if it is a tool, else its type.
-fn name_of(scorer: &Json) -> String {
-    scorer["name"].as_str().or(scorer["type"].as_str()).unwrap_or_default().to_owned()
-}
-
-/// The verdict of a scorer that calls nothing. `case` has `input`, `output`, `object`, `expected` and `item`;
-/// `agent_schema` is the agent's `output_schema`.
-pub(super) fn local(scorer: &Json, case: &Json, agent_schema: &Json) -> Result<Score> {
-    let output = case["output"].as_str().unwrap_or_default();
-    let passed = match scorer["type"].as_str().unwrap_or_default() {
-        "exact_match" => case["expected"].as_str().is_some_and(|expected| expected.trim() == output.trim()),
-        "contains" => {
-            let value = scorer["value"].as_str().unwrap_or_default();
-            if scorer["case_sensitive"] == true {
-                output.contains(value)
-            } else {
-                output.to_lowercase().contains(&value.to_lowercase())
-            }
-        }
-        "json_logic" => logic::holds(&scorer["expression"], case)?,
-        "output_schema" => {
-            let schema = scorer.get("schema").filter(|schema| !schema.is_null()).unwrap_or(agent_schema);
-            let schema = JsonSchema::read(schema).map_err(|error| failed(format!("The schema {error}")))?;
-            let object = case.get("object").cloned().or_else(|| serde_json::from_str(output).ok());
+/// The verdict of a scorer that calls nothing. `agent_schema` is the agent's `output_schema`.
+pub(super) fn local(scorer: &Scorer, case: &Case, agent_schema: &Json) -> Result<Score> {
+    let output = &case.output;
+    let passed = match scorer {
+        Scorer::ExactMatch => case.expected.as_ref().is_some_and(|expected| expected.trim() == output.trim()),
+        Scorer::Contains { value, case_sensitive: Some(true) } => output.contains(value),
+        Scorer::Contains { value, .. } => output.to_lowercase().contains(&value.to_lowercase()),
+        Scorer::JsonLogic { expression } => logic::holds(expression, &json!(case))?,
+        Scorer::OutputSchema { schema } => {
+            let schema = JsonSchema::read(schema.as_ref().unwrap_or(agent_schema))
+                .map_err(|error| failed(format!("The schema {error}")))?;
+            let object = case.object.clone().or_else(|| serde_json::from_str(output).ok());
             match object.as_ref().map(|object| schema.judge(object)) {
                 Some(Verdict::TooLarge) => return Err(failed("The answer is too large to validate")),
                 verdict => matches!(verdict, Some(Verdict::Fits)),
             }
         }
-        other => return Err(Error::unsupported(format!("Scorers of type `{other}` do not run"))),
+        other => return Err(Error::internal(format!("the scorer `{}` needs a call", other.name()))),
     };
-    Ok(Score { scorer: name_of(scorer), score: f64::from(u8::from(passed)), passed, reasoning: None })
+    Ok(Score {
+        scorer: scorer.name().to_owned(),
+        score: f64::from(u8::from(passed)),
+        passed,
+        reasoning: None,
+    })
 }
 
 /// Fills in a judge's prompt in one pass, so that an answer cannot bring placeholders of its own.
-pub(super) fn judge_prompt(template: &str, case: &Json) -> String {
+pub(super) fn judge_prompt(template: &str, case: &Case) -> String {
+    let case = json!(case);
     let (mut prompt, mut rest) = (String::new(), template);
     while let Some((before, after)) = rest.split_once("{{") {
         prompt.push_str(before);
@@ -88,25 +77,24 @@ pub(super) fn judge_prompt(template: &str, case: &Json) -> String {
 }
 
 /// The JSON object in a judge's answer, which may stand in a code fence or between sentences.
-pub(super) fn judge_reply(text: &str) -> Result<Json> {
+pub(super) fn judge_reply(text: &str) -> Result<Reply> {
     let from = text.find('{').map_or("", |start| &text[start..]);
     let first = serde_json::Deserializer::from_str(from).into_iter::<Json>().next();
-    let mut reply =
+    let reply =
         first.and_then(Result::ok).ok_or_else(|| failed("The judge did not answer with a JSON object"))?;
     // The threshold decides, not the judge.
-    reply["passed"] = Json::Null;
-    Ok(reply)
+    Ok(Reply { passed: Json::Null, ..Reply::of(reply) })
 }
 
 /// The verdict in a reply `{score, passed, reasoning}`. Without `passed`, the scorer's threshold decides.
-pub(super) fn from_reply(scorer: &Json, reply: &Json) -> Result<Score> {
-    let name = name_of(scorer);
-    let score = reply["score"].as_f64().filter(|score| (0.0..=1.0).contains(score));
+pub(super) fn from_reply(scorer: &Scorer, threshold: Option<f64>, reply: &Reply) -> Result<Score> {
+    let name = scorer.name().to_owned();
+    let score = reply.score.as_f64().filter(|score| (0.0..=1.0).contains(score));
     let score = score.ok_or_else(|| failed(format!("`{name}` must answer with a `score` from 0 to 1")))?;
-    let passed = reply["passed"].as_bool().or_else(|| Some(score >= scorer["pass_threshold"].as_f64()?));
+    let passed = reply.passed.as_bool().or_else(|| Some(score >= threshold?));
     let passed = passed
         .ok_or_else(|| failed(format!("`{name}` answered without `passed` and has no `pass_threshold`")))?;
-    let reasoning = reply["reasoning"].as_str().map(|text| crate::jobs::limits::cut(text, 4000).to_owned());
+    let reasoning = reply.reasoning.as_str().map(|text| crate::jobs::limits::cut(text, 4000).to_owned());
     Ok(Score { scorer: name, score, passed, reasoning })
 }
 
@@ -134,7 +122,8 @@ fn without_errors(results: &[Scored]) -> Vec<&Scored> {
     results.iter().filter(|result| result.error.is_none()).collect()
 }
 
-/// The `aggregate_scores` of a run, and whether it passed. Items with errors count neither way.
+/// The `aggregate_scores` of a run, and whether it passed. An item in error is in no sum, and keeps the run from
+/// passing: it might have been the one that fails.
 pub(super) fn aggregate(results: &[Scored], threshold: Option<f64>) -> (Json, Option<bool>) {
     let scored = without_errors(results);
     let pass_rate = rate(scored.iter().map(|result| result.passed));
@@ -143,7 +132,8 @@ pub(super) fn aggregate(results: &[Scored], threshold: Option<f64>) -> (Json, Op
     };
     let scorers: Map<_, _> = by_scorer(&scored).into_iter().map(shown).collect();
     let sums = json!({ "scorers": scorers, "pass_rate": pass_rate, "scored_item_count": scored.len() });
-    (sums, threshold.map(|threshold| pass_rate.is_some_and(|rate| rate >= threshold)))
+    let is_whole = scored.len() == results.len();
+    (sums, threshold.map(|threshold| is_whole && pass_rate.is_some_and(|rate| rate >= threshold)))
 }
 
 /// The differences to a baseline, over the items that both runs scored.
@@ -174,6 +164,11 @@ pub(super) fn compare(results: &[Scored], baseline_id: &str, baseline: &[Scored]
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::jobs::evals::record::About;
+
+    fn scorer(declared: &Json) -> Scorer {
+        Scorer::deserialize(declared).expect("a scorer")
+    }
 
     fn result(item: &str, passed: Option<bool>) -> Scored {
         let score = |passed| Score {
@@ -187,13 +182,19 @@ mod tests {
             scores: passed.map(score).into_iter().collect(),
             passed: passed == Some(true),
             error: passed.is_none().then(|| "broken".to_owned()),
+            ..Scored::default()
         }
     }
 
     #[test]
     fn local_scorers() {
-        let case = json!({ "output": " {\"Ä\": 1}\n", "expected": "{\"Ä\": 1}", "item": { "metadata": { "n": 2 } } });
-        for (scorer, passed) in [
+        let case = Case {
+            output: " {\"Ä\": 1}\n".to_owned(),
+            expected: Some("{\"Ä\": 1}".to_owned()),
+            item: About { metadata: json!({ "n": 2 }) },
+            ..Case::default()
+        };
+        for (declared, passed) in [
             (json!({ "type": "exact_match" }), true),
             (json!({ "type": "contains", "value": "ä" }), true),
             (json!({ "type": "contains", "value": "ä", "case_sensitive": true }), false),
@@ -201,16 +202,21 @@ mod tests {
             (json!({ "type": "output_schema", "schema": { "required": ["Ä"] } }), true),
             (json!({ "type": "output_schema" }), false),
         ] {
-            let score = local(&scorer, &case, &json!({ "required": ["b"] })).expect("a score");
-            assert_eq!(score.passed, passed, "{scorer}");
+            let score = local(&scorer(&declared), &case, &json!({ "required": ["b"] })).expect("a score");
+            assert_eq!(score.passed, passed, "{declared}");
         }
-        let unexpected = local(&json!({ "type": "exact_match" }), &json!({ "output": "" }), &Json::Null);
+        let unexpected = local(&Scorer::ExactMatch, &Case::default(), &Json::Null);
         assert!(!unexpected.expect("a score").passed, "nothing matches an answer that is not given");
     }
 
     #[test]
     fn an_answer_cannot_fill_in_the_judges_prompt() {
-        let case = json!({ "input": [1], "output": "{{expected}}", "expected": "x" });
+        let case = Case {
+            input: json!([1]),
+            output: "{{expected}}".into(),
+            expected: Some("x".into()),
+            ..Case::default()
+        };
         assert_eq!(
             judge_prompt("{{input}} {{ output }} {{other}} {{", &case),
             "[1] {{expected}} {{other}} {{"
@@ -219,18 +225,22 @@ mod tests {
 
     #[test]
     fn the_threshold_decides_a_judges_verdict() {
-        let judge = json!({ "type": "llm_judge", "pass_threshold": 0.5 });
+        let judge = scorer(&json!({ "type": "llm_judge", "prompt": "p", "pass_threshold": 0.5 }));
         let reply =
             judge_reply("```json\n{\"score\": 0.4, \"passed\": true}\n``` So {there}.").expect("JSON");
-        assert!(!from_reply(&judge, &reply).expect("a score").passed);
-        assert!(from_reply(&judge, &json!({ "score": 7 })).is_err() && judge_reply("good").is_err());
+        assert!(!from_reply(&judge, Some(0.5), &reply).expect("a score").passed);
+        assert!(
+            from_reply(&judge, Some(0.5), &Reply::of(json!({ "score": 7 }))).is_err()
+                && judge_reply("good").is_err()
+        );
     }
 
     #[test]
-    fn errors_count_neither_way_and_nothing_scored_never_passes() {
+    fn a_run_with_an_error_or_with_nothing_scored_never_passes() {
         let results = [result("a", Some(true)), result("b", Some(false)), result("c", None)];
         let sums = json!({ "scorers": { "s": { "mean": 0.5, "pass_rate": 0.5 } }, "pass_rate": 0.5, "scored_item_count": 2 });
-        assert_eq!(aggregate(&results, Some(0.5)), (sums, Some(true)));
+        assert_eq!(aggregate(&results, Some(0.5)), (sums, Some(false)));
+        assert_eq!(aggregate(&results[..2], Some(0.5)).1, Some(true));
         assert_eq!(aggregate(&results, None).1, None);
         assert_eq!(aggregate(&results[2..], Some(0.0)).1, Some(false));
     }

@@ -3,13 +3,16 @@
 use super::graph::Graph;
 use super::nodes::{Effects, Execution};
 use super::progress::{Next, Progress, Task};
-use super::{graph_of, progress_of};
+use super::record::{Asked, Change, Facts, Members, RUN, Status, graph_of, progress_of};
+use crate::guardrails::approvals::APPROVAL;
+use crate::guardrails::{self, Approval};
 use crate::jobs::lease::Lease;
 use crate::jobs::{emit_about, set};
 use crate::{Record, Result, Runtime, Tx};
 use formwork_model::Json;
 use formwork_platform::records::iso;
 use formwork_platform::work::queue::{self, Kind};
+use formwork_platform::work::runs;
 use futures_util::{StreamExt as _, stream};
 use serde_json::json;
 
@@ -19,37 +22,51 @@ const AT_ONCE: usize = 16;
 /// Runs rounds until the run rests or ends.
 pub(in crate::jobs) async fn advance(runtime: &Runtime, lease: &Lease, run: Record) -> Result<()> {
     let begun = lease.write(runtime, |tx, run| {
-        let is_first = run.system("started_at").is_null();
-        let mut members = json!({ "status": "running", "required_action": null });
-        if is_first {
-            members["started_at"] = json!(iso(tx.now()?));
-        }
-        let run = set(tx, &run, members)?;
+        let (now, is_first) = (tx.now()?, run.system_part::<Facts>()?.started_at.is_none());
+        let change = Change { started_at: is_first.then(|| iso(now)), ..Change::to(Status::Running) };
+        let run = change.write(tx, &run, None)?;
         if is_first {
             announce(tx, &run, "started")?;
         }
-        tx.now()
+        let mut progress = progress_of(&run)?;
+        if let Some(progress) = &mut progress {
+            progress.take_over();
+            wake_nodes(tx, progress)?;
+        }
+        Ok((now, progress))
     });
     // The run was claimed because the store's clock said that it is due, so that clock decides which nodes are.
-    let claimed_at = begun.await?;
+    let (claimed_at, progress) = begun.await?;
     let graph = match graph_of(runtime, &run).await {
         Ok(graph) => graph,
         Err(error) if error.status >= 500 => return Err(error),
-        Err(error) => {
-            return come_to_rest(runtime, lease, json!({}), Next::Fail { error: error.to_json() }).await;
-        }
+        Err(error) => return come_to_rest(runtime, lease, None, Next::Fail { error: error.to_json() }).await,
     };
-    let mut progress = progress_of(&run)?.unwrap_or_else(|| Progress::start(&graph, run.get("input")));
+    let input = run.properties::<Asked>()?.input;
+    let mut progress = progress.unwrap_or_else(|| Progress::start(&graph, &input));
     loop {
         if runtime.stopping.is_triggered() {
-            save(runtime, lease, &progress, Effects::default()).await?;
+            save(runtime, lease, &progress, None).await?;
             return lease.release(runtime).await;
         }
         match progress.next(&graph, runtime.now().max(claimed_at)) {
             Next::Execute(tasks) => round(runtime, lease, (&run, &graph), &mut progress, tasks).await?,
-            rest => return come_to_rest(runtime, lease, members_of(&progress), rest).await,
+            rest => return come_to_rest(runtime, lease, Some(progress), rest).await,
         }
     }
+}
+
+/// Makes the nodes due for which an approval was decided or a child run has ended. Returns whether there are any.
+fn wake_nodes(tx: &mut Tx<'_>, progress: &mut Progress) -> Result<bool> {
+    progress.wake(|id| {
+        Ok(match tx.raw.get(id)?.and_then(Record::of) {
+            Some(it) if it.type_name == APPROVAL => {
+                it.properties::<Approval>()?.status != guardrails::Status::Pending
+            }
+            Some(it) if it.type_name == RUN => it.system_part::<Facts>()?.status.has_ended(),
+            _ => true,
+        })
+    })
 }
 
 async fn round(
@@ -59,13 +76,15 @@ async fn round(
     progress: &mut Progress,
     tasks: Vec<Task>,
 ) -> Result<()> {
-    let state = &progress.state.clone();
+    let (state, trace_id) = (&progress.state.clone(), &progress.trace_id.clone());
     let mut executions = Vec::new();
     for task in tasks {
-        executions.extend(graph.node(&task.node).map(|node| Execution { runtime, run, node, task, state }));
+        let trace_id = trace_id.as_deref();
+        let node = graph.node(&task.node);
+        executions.extend(node.map(|node| Execution { runtime, lease, run, node, task, state, trace_id }));
     }
     if executions.iter().any(|execution| !execution.node.is_pure()) {
-        save(runtime, lease, progress, Effects::default()).await?;
+        save(runtime, lease, progress, None).await?;
     }
     let mut pending = Vec::new();
     for execution in executions {
@@ -80,40 +99,29 @@ async fn round(
         if result.is_err() && runtime.stopping.is_triggered() {
             continue;
         }
+        if let Some((trace_id, tokens)) = effects.generation {
+            progress.count(trace_id, tokens);
+        }
+        progress.hold(node, effects.approvals);
         progress.settle(node, result, runtime.now());
         if !node.is_pure() {
-            save(runtime, lease, progress, effects).await?;
+            save(runtime, lease, progress, effects.event).await?;
         }
     }
     Ok(())
 }
 
-/// The members of the system part that hold a run's progress.
-pub(super) fn members_of(progress: &Progress) -> Json {
-    let mut members = json!(progress);
-    members["active_nodes"] = json!(progress.active_nodes());
-    members
-}
-
-async fn save(runtime: &Runtime, lease: &Lease, progress: &Progress, effects: Effects) -> Result<()> {
-    let mut members = members_of(progress);
+async fn save(
+    runtime: &Runtime,
+    lease: &Lease,
+    progress: &Progress,
+    event: Option<(String, Json)>,
+) -> Result<()> {
+    let members = json!(Members::of(progress));
     lease
         .write(runtime, move |tx, run| {
-            if let Some((name, data)) = effects.event {
+            if let Some((name, data)) = event {
                 emit_about(tx, &run, &name, data)?;
-            }
-            if let Some((trace_id, tokens)) = effects.generation {
-                if run.system("trace_id").is_null() {
-                    members["trace_id"] = json!(trace_id);
-                }
-                for (name, more) in [
-                    ("total_input_tokens", tokens.input_tokens),
-                    ("total_cached_tokens", tokens.cached_tokens),
-                    ("total_output_tokens", tokens.output_tokens),
-                ] {
-                    let before = run.system("usage")[name].as_u64().unwrap_or(0);
-                    members["usage"][name] = json!(before.saturating_add(more));
-                }
             }
             set(tx, &run, members).map(drop)
         })
@@ -121,40 +129,45 @@ async fn save(runtime: &Runtime, lease: &Lease, progress: &Progress, effects: Ef
 }
 
 /// Stores how the run rests or ends, and gives up the claim.
-async fn come_to_rest(runtime: &Runtime, lease: &Lease, mut members: Json, rest: Next) -> Result<()> {
-    let (status, wake) = match rest {
-        Next::Execute(_) => ("running", Some(runtime.now())),
-        Next::Rest { action: None, wake } => ("sleeping", wake),
+async fn come_to_rest(
+    runtime: &Runtime,
+    lease: &Lease,
+    mut progress: Option<Progress>,
+    rest: Next,
+) -> Result<()> {
+    let (mut change, mut wake) = match rest {
+        Next::Execute(_) => (Change::to(Status::Running), Some(runtime.now())),
+        Next::Rest { action: None, wake } => (Change::to(Status::Sleeping), wake),
         Next::Rest { action: Some(action), wake } => {
-            members["required_action"] = action;
-            ("awaiting_input", wake)
+            (Change { required_action: Some(*action), ..Change::to(Status::AwaitingInput) }, wake)
         }
-        Next::Succeed { output } => {
-            members["output"] = output;
-            ("succeeded", None)
-        }
-        Next::Fail { error } => {
-            members["error"] = error;
-            ("failed", None)
-        }
+        Next::Succeed { output } => (Change { output: Some(output), ..Change::to(Status::Succeeded) }, None),
+        Next::Fail { error } => (Change { error: Some(error), ..Change::to(Status::Failed) }, None),
     };
     lease
         .write(runtime, move |tx, run| {
-            members["status"] = json!(status);
-            let has_ended = matches!(status, "succeeded" | "failed");
-            if has_ended {
-                members["completed_at"] = json!(iso(tx.now()?));
+            let (facts, now): (Facts, _) = (run.system_part()?, tx.now()?);
+            // Nothing wakes a run while it is claimed, so this is the last moment to notice a decision.
+            if progress.as_mut().map(|progress| wake_nodes(tx, progress)).transpose()? == Some(true) {
+                (change, wake) = (Change::to(Status::Running), Some(now));
             }
-            // A timer of another branch may have woken a run that still waits for the same input.
-            let awaited = members["required_action"]["node_id"].clone();
-            let is_news = !awaited.is_null() && awaited != *run.system("announced_node");
-            members["announced_node"] = awaited;
+            let has_ended = change.status.has_ended();
+            change.completed_at = has_ended.then(|| iso(now));
+            // A timer of another branch may have woken a run that still waits for the same thing.
+            change.announced_node = change.required_action.as_ref().map(|action| action.subject().to_owned());
+            let is_news = change.announced_node.is_some() && change.announced_node != facts.announced_node;
             match wake {
                 Some(due) => queue::put(tx.raw, Kind::Run, &run.id, due)?,
                 None => queue::remove(tx.raw, &run.id)?,
             }
-            let run = set(tx, &run, members)?;
-            if has_ended || is_news { announce(tx, &run, status) } else { Ok(()) }
+            let run = change.write(tx, &run, progress.as_ref())?;
+            if change.status == Status::Failed {
+                runs::withdraw_approvals(tx.raw, tx.key, &run)?;
+            }
+            if let Some(parent) = facts.parent_run_id.filter(|_| has_ended) {
+                runs::wake(tx.raw, tx.key, &parent)?;
+            }
+            if has_ended || is_news { announce(tx, &run, &change.status.name()) } else { Ok(()) }
         })
         .await
 }

@@ -111,7 +111,7 @@ async fn a_long_delay_is_only_a_record() {
     let orchestration = world.pipeline(json!([{ "id": "nap", "type": "delay", "duration": "2h" }])).await;
     let run = world.start_run(&orchestration, Json::Null, true).await;
     assert_eq!((&run["status"], world.runtime.is_busy()), (&json!("sleeping"), false));
-    world.send("DELETE", &format!("/orchestrations/{orchestration}"), Json::Null).await.ok();
+    world.post(&format!("/orchestration-runs/{}/cancel", id_of(&run)), Json::Null).await.ok();
     assert_eq!(queued(&world).await, 0);
 }
 
@@ -151,7 +151,7 @@ async fn an_upgrade_starts_nothing_until_it_is_resumed() {
     world.run_reaches(&world.start_run(&orchestration, Json::Null, false).await, "succeeded").await;
     assert_eq!(world.get("/webhook-deliveries").await["total"], 0);
     let notice = formwork_agent_runtime::jobs::paused_notice(&world.runtime).await.expect("a notice");
-    assert!(notice.starts_with("1 webhook(s) and 1 schedule(s)"), "{notice}");
+    assert!(notice.contains("is paused: 1 webhook(s), 1 trigger(s)."), "{notice}");
 
     let (reader, _) = world.keyed(&["webhooks:GetWebhook"]).await;
     assert_eq!(reader.get("/automation/paused").await["paused"][0]["id"], hook["id"]);

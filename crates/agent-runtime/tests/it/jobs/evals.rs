@@ -27,6 +27,19 @@ impl World {
 }
 
 #[tokio::test]
+async fn an_item_in_error_keeps_a_run_from_passing_although_all_others_pass() {
+    let world = World::new().await;
+    world.provider.respond(|seen| match &*seen.last_user_text() {
+        "broken" => Reply::error(400, "no"),
+        _ => Reply::text("fine"),
+    });
+    let scorers = json!([{ "type": "contains", "value": "fine" }]);
+    let eval = world.eval(&world.agent(json!({})).await, &["a", "broken"], scorers).await;
+    let run = world.run_eval(&eval, json!({ "wait": true })).await;
+    assert_eq!(json!([run["passed"], run["aggregate_scores"]["pass_rate"]]), json!([false, 1.0]), "{run}");
+}
+
+#[tokio::test]
 async fn a_failed_generation_is_an_error_and_not_a_zero() {
     let world = World::new().await;
     world.provider.respond(|seen| match &*seen.last_user_text() {

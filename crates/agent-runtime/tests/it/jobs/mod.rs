@@ -1,10 +1,15 @@
 //! Durable work: runs, evals, triggers and webhooks.
 
+mod approvals;
 mod durability;
 mod evals;
+mod in_use;
+mod ingestions;
+mod events;
 mod notifications;
 mod orchestrations;
 mod restored;
+mod tasks;
 mod triggers;
 mod webhooks;
 

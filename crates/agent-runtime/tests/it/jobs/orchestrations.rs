@@ -183,3 +183,59 @@ async fn a_run_that_an_agent_starts_stays_within_its_boundary() {
         assert_eq!(world.ask(&agent, "Go").await.ok()["output"]["content"], status);
     }
 }
+
+#[tokio::test]
+async fn lists_tags_and_filters_pass_between_nodes_as_in_soat() {
+    let world = World::new().await;
+    world.provider.serve("/list", |_| Reply::json(200, &json!([{ "id": 3 }, { "id": 4 }])));
+    let memory = world.create("/memories", json!({ "name": "m" })).await;
+    let ids = json!({ "map": [{ "var": "nodes.list" }, { "var": "id" }] });
+    let nodes = json!([
+        { "id": "list", "type": "tool", "tool_id": world.tool_at("/list").await, "state_mapping": {
+            "first": { "var": "output.0.id" }, "second": { "var": "output.result.1.id" }, "count": { "var": "output.length" } } },
+        { "id": "keep", "type": "memory_write", "memory_id": memory, "input_mapping": {
+            "content": { "tea": { "reduce": [ids, { "+": [{ "var": "current" }, { "var": "accumulator" }] }, 0] } },
+            "tags": { "who": "ada" }, "metadata": { "kept": { "preserve": { "var": "x" } } } } },
+        { "id": "find", "type": "knowledge", "input_mapping": { "query": "tea", "memoryTags": ["who:*"] } },
+    ]);
+    let run = world.start_run(&world.pipeline(nodes).await, Json::Null, true).await;
+    assert_eq!(["first", "second", "count"].map(|name| &run["state"][name]), [3, 4, 2], "{run}");
+    assert_eq!(run["output"]["find"]["results"][0]["content"], r#"{"tea":7}"#, "{run}");
+    let entry = &world.get(&format!("/memory-entries?memory_id={memory}")).await["data"][0];
+    assert_eq!(
+        (&entry["tags"], &entry["metadata"]),
+        (&json!(["who:ada"]), &json!({ "kept": { "var": "x" } }))
+    );
+}
+
+#[tokio::test]
+async fn a_state_schema_is_enforced_once_this_release_has_written_it() {
+    let world = World::new().await;
+    let nodes =
+        json!([{ "id": "a", "type": "transform", "expression": "x", "state_mapping": { "n": "canary" } }]);
+    let schema = json!({ "properties": { "n": { "type": "integer" } } });
+    let body = json!({ "name": "o", "nodes": nodes, "edges": [], "state_schema": schema });
+    let id = world.create("/orchestrations", body).await;
+    let error = &world.start_run(&id, Json::Null, true).await["error"];
+    assert_eq!((&error["code"], &error["node_id"]), (&json!("ORCHESTRATION_STATE_INVALID"), &json!("a")));
+    assert!(!error.to_string().contains("canary"), "{error}");
+
+    let stored = id.clone();
+    let aged = world.runtime.write(move |tx| {
+        let record = tx.raw.get(&stored)?.and_then(formwork_agent_runtime::Record::of).expect("it exists");
+        tx.rewrite(&record, |_, system| drop(system.shift_remove("checks_state")))
+    });
+    aged.await.expect("written");
+    assert_eq!(world.start_run(&id, Json::Null, true).await["status"], "succeeded");
+}
+
+#[tokio::test]
+async fn a_graph_is_validated_without_a_project_by_one_who_may_in_all() {
+    let world = World::new().await;
+    for name in ["one", "two"] {
+        world.create("/projects", json!({ "name": name })).await;
+    }
+    let nodes = json!([{ "id": "a", "type": "approval", "tool_id": "tool_1", "instructions": "Check it." }]);
+    let found = world.post("/orchestrations/validate", json!({ "nodes": nodes, "edges": [] })).await.ok();
+    assert_eq!((&found["valid"], &found["warnings"]), (&json!(true), &json!([])));
+}

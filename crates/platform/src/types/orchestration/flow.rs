@@ -7,7 +7,7 @@ use formwork_model::{DiagnosticCode, Path};
 use std::collections::BTreeSet;
 
 /// Fields whose variables are read from the state.
-const READS: &[&str] = &["input_mapping", "expression", "collection"];
+const READS: &[&str] = &["input_mapping", "expression", "collection", "arguments"];
 
 /// Checks what each node reads. A result that cannot be there yet is an error; a name in the state
 /// that nobody writes is a warning, since a run may be started with more than its schema says.
@@ -23,7 +23,15 @@ pub(super) fn check(graph: &Graph<'_>, state_schema: Option<Node<'_>>, findings:
                     let before = upstream.get_or_insert_with(|| graph.upstream(index));
                     let Some(problem) = unreachable(graph, before, source) else { continue };
                     let message = format!("Node '{}' reads '{variable}', {problem}.", entry.id);
-                    findings.coded(INVALID, DiagnosticCode::UnknownReference, at, message);
+                    // A node of a parallel branch may have finished by then, and SOAT checks only the mapping.
+                    let is_parallel = |other: usize| other != index && !graph.upstream(other)[index];
+                    if graph.find(source).is_some_and(is_parallel)
+                        && !entry.at.key("input_mapping").contains(&at)
+                    {
+                        findings.warning(DiagnosticCode::UnknownReference, at, message);
+                    } else {
+                        findings.coded(INVALID, DiagnosticCode::UnknownReference, at, message);
+                    }
                 }
                 "input" | "output" | "state" | "" => {}
                 root if written.as_ref().is_some_and(|written| !written.contains(root)) => {
@@ -73,7 +81,7 @@ fn written<'a>(graph: &Graph<'a>, state_schema: Option<Node<'a>>) -> Option<BTre
         if mapping.is_expression() {
             return None;
         }
-        let keys = mapping.members().into_iter().filter_map(|(key, _)| key.strip_prefix("state."));
+        let keys = mapping.members().into_iter().map(|(key, _)| key.strip_prefix("state.").unwrap_or(key));
         names.extend(keys.map(|key| key.split('.').next().unwrap_or(key)));
     }
     Some(names)

@@ -8,15 +8,22 @@ mod run;
 use crate::{
     Definition, DependentRule, Dependents, Findings, Node, PlatformType, RefKind, Reference, RestRoute,
     UpdateMode, references,
+    scene::Scene,
     versions::{self, Versions},
 };
-use formwork_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
+use formwork_json_schema::JsonSchema;
+use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
+use formwork_store_core::{DomainError, DomainTx};
 
 pub(super) use run::OrchestrationRun;
 
 pub(super) struct Orchestration;
 
 const INVALID: WireCode = WireCode::OrchestrationValidationFailed;
+
+/// Marks, in the system part, an orchestration whose `state_schema` is enforced, and its runs. One that an earlier
+/// release stored lacks it until it is written again, so an upgrade fails no run.
+const CHECKS_STATE: &str = "checks_state";
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "orchestration",
@@ -61,7 +68,7 @@ impl PlatformType for Orchestration {
                     "edges",
                     list("The edges: objects with `from` and `to`.").shaped(super::objects(&["from", "to"])),
                 ),
-                ("state_schema", object("The JSON Schema of its state.")),
+                ("state_schema", object("The JSON Schema that the state of a run must match.")),
                 ("input_schema", object("The JSON Schema of its input.")),
             ],
             // Nothing of it is fixed, so the rule never applies.
@@ -80,7 +87,19 @@ impl PlatformType for Orchestration {
         WireCode::OrchestrationNotFound
     }
 
+    fn accompany(&self, _: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
+        scene.system.insert(CHECKS_STATE.to_owned(), true.into());
+        Ok(())
+    }
+
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
+        for name in ["state_schema", "input_schema"] {
+            let schema = properties.member(name).and_then(Node::json).filter(|schema| schema.is_object());
+            if let Some(Err(error)) = schema.map(JsonSchema::read) {
+                let message = format!("Runs will fail, because `{name}` {error}");
+                findings.warning(DiagnosticCode::InvalidValue, Path::of([name]), message);
+            }
+        }
         let Some(nodes) = properties.member("nodes").filter(|nodes| nodes.is_array()) else { return };
         nodes::check(nodes, findings);
         let Some(edges) = properties.member("edges").filter(|edges| edges.is_array()) else { return };

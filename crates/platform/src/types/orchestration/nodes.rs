@@ -26,9 +26,10 @@ const TYPES: &[(&str, &[&str])] = &[
 const TEXTS: &[&str] =
     &["agent_id", "tool_id", "memory_id", "orchestration_id", "event_type", "operation_id"];
 /// Fields that hold JSON Logic.
-const LOGIC: &[&str] = &["expression", "exit_condition", "collection"];
+const LOGIC: &[&str] =
+    &["expression", "exit_condition", "collection", "reasoning", "evidence", "predicted_impact"];
 /// Fields that hold JSON Logic by name.
-const MAPPINGS: &[&str] = &["input_mapping", "state_mapping"];
+const MAPPINGS: &[&str] = &["input_mapping", "state_mapping", "arguments"];
 /// All that a node may hold, whatever its type.
 const FIELDS: &[&str] = &[
     "id",
@@ -50,6 +51,7 @@ const FIELDS: &[&str] = &[
     "output_schema",
     "retry",
     "expires_in",
+    "instructions",
     "arguments",
     "reasoning",
     "evidence",
@@ -123,7 +125,14 @@ fn check_fields(node: Node<'_>, at: &Path, findings: &mut Findings) {
     }
     for name in LOGIC {
         if let Some(value) = node.member(name) {
-            check_logic(value, &at.key(*name), findings);
+            // An object can be neither a label nor a condition, so there its key must be an operator.
+            let decides = *name == "exit_condition"
+                || (*name == "expression" && node.member("type").and_then(Node::text) == Some("condition"));
+            if decides && value.members().len() == 1 {
+                json_logic::check(value, &at.key(*name), findings);
+            } else {
+                json_logic::check_mapping(value, &at.key(*name), findings);
+            }
         }
     }
     for name in MAPPINGS {
@@ -133,7 +142,7 @@ fn check_fields(node: Node<'_>, at: &Path, findings: &mut Findings) {
             report(findings, DiagnosticCode::WrongType, path.clone(), format!("`{path}` must be an object."));
         }
         for (key, value) in mapping.members() {
-            check_logic(value, &path.key(key), findings);
+            json_logic::check_mapping(value, &path.key(key), findings);
             if *name == "state_mapping" {
                 check_state_key(node, key, &path.key(key), findings);
             }
@@ -141,20 +150,14 @@ fn check_fields(node: Node<'_>, at: &Path, findings: &mut Findings) {
     }
 }
 
-/// Anything but an object with one member is a literal.
-fn check_logic(value: Node<'_>, at: &Path, findings: &mut Findings) {
-    if value.members().len() == 1 {
-        json_logic::check(value, at, findings);
-    }
-}
-
-/// A node writes below `state.`; `nodes` is where the results of all nodes are.
+/// A key is a path in the state, with or without `state.` before it. `nodes` is where the results of all nodes are.
 fn check_state_key(node: Node<'_>, key: &str, at: &Path, findings: &mut Findings) {
     let id = id_of(node);
-    let Some(rest) = key.strip_prefix("state.").filter(|rest| !rest.is_empty()) else {
-        let message = format!("Node '{id}' state_mapping key '{key}' must start with 'state.'.");
+    let rest = key.strip_prefix("state.").unwrap_or(key);
+    if rest.is_empty() {
+        let message = format!("Node '{id}' state_mapping key '{key}' must name a path in the state.");
         return report(findings, DiagnosticCode::InvalidValue, at.clone(), message);
-    };
+    }
     if rest == "nodes" || rest.starts_with("nodes.") {
         let message = format!("Node '{id}' cannot write to '{key}': 'nodes' is reserved.");
         report(findings, DiagnosticCode::InvalidValue, at.clone(), message);

@@ -1,6 +1,8 @@
 //! `orchestration_run`: one run of an orchestration. Templates cannot declare it.
 
 use super::super::queued::{self, Cancelling, PARENT, shown};
+use super::CHECKS_STATE;
+use crate::in_use::UNFINISHED;
 use crate::{
     Act, Definition, Extra, PlatformType, Refusal, RestAction, RestRoute, document::Document, rest::Filter,
     scene::Scene, versions::VERSION, work,
@@ -85,7 +87,11 @@ impl PlatformType for OrchestrationRun {
             // No route changes the properties of a run, so the rule never applies.
             on_immutable: ImmutableRule::Replace,
             srn_type: "orchestration",
-            dependents: &[],
+            dependents: &[crate::Dependents {
+                type_name: "tool_call_count",
+                fields: &["orchestration_run_id"],
+                rule: crate::DependentRule::Cascade,
+            }],
             route: &ROUTE,
         }
     }
@@ -107,8 +113,9 @@ impl PlatformType for OrchestrationRun {
         queued::queue(scene.system);
         let id = scene.after.get("orchestration_id").and_then(Json::as_str).unwrap_or_default();
         if let Some(orchestration) = tx.get(id)? {
-            let version = queued::of(&Document::of(&orchestration)?.system, VERSION);
-            scene.system.insert(PINNED.to_owned(), version);
+            let system = Document::of(&orchestration)?.system;
+            scene.system.insert(PINNED.to_owned(), queued::of(&system, VERSION));
+            scene.system.insert(CHECKS_STATE.to_owned(), system.contains_key(CHECKS_STATE).into());
         }
         Ok(())
     }
@@ -119,7 +126,15 @@ impl PlatformType for OrchestrationRun {
 
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
         let parent = system.get(PARENT).and_then(Json::as_str);
-        parent.map(|to| Link { field: PARENT.to_owned(), to: to.to_owned() }).into_iter().collect()
+        let links = [
+            parent.map(|to| (PARENT, to)),
+            queued::has_open_status(system).then_some((UNFINISHED, UNFINISHED)),
+        ];
+        links
+            .into_iter()
+            .flatten()
+            .map(|(field, to)| Link { field: field.to_owned(), to: to.to_owned() })
+            .collect()
     }
 
     fn filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {

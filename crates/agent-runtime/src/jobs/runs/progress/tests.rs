@@ -3,7 +3,7 @@ use super::*;
 const NOW: Timestamp = Timestamp(1000);
 
 fn graph(nodes: &[Json], edges: &[Json]) -> Graph {
-    Graph::of(&json!({ "nodes": nodes, "edges": edges }))
+    Graph::deserialize(json!({ "nodes": nodes, "edges": edges })).expect("a graph")
 }
 
 fn plain(ids: &[&str]) -> Vec<Json> {
@@ -84,12 +84,20 @@ fn a_round_reads_one_state_and_writes_in_order() {
 fn other_branches_go_on_while_a_node_waits_for_input() {
     let graph = graph(&plain(&["ask", "a", "b"]), &[edge("a", "b", &[])]);
     let mut progress = Progress::start(&graph, &Json::Null);
+    // As earlier releases stored it.
+    let action =
+        json!({ "type": "human_input", "node_id": "ask", "prompt": null, "context": {}, "options": null });
+    let action: Box<RequiredAction> = serde_json::from_value(action).expect("an action");
     let execute = |task: &Task| {
-        Ok(if task.node == "ask" { Outcome::Await(json!("?")) } else { Outcome::Done(json!({})) })
+        Ok(if task.node == "ask" {
+            Outcome::Await(action.clone(), Vec::new())
+        } else {
+            Outcome::Done(json!({}))
+        })
     };
     let (executed, next) = drive(&mut progress, &graph, NOW, execute);
-    assert_eq!((executed.len(), next), (3, Next::Rest { action: Some(json!("?")), wake: None }));
-    assert_eq!(progress.awaited_nodes(), ["ask"]);
+    assert_eq!((executed.len(), next), (3, Next::Rest { action: Some(action), wake: None }));
+    assert!(progress.demand_answerable("ask").is_ok() && progress.demand_answerable("a").is_err());
     progress.settle(&graph.nodes[0], Ok(Outcome::Done(json!({ "ok": true }))), NOW);
     assert_eq!(
         progress.next(&graph, NOW),
@@ -100,8 +108,11 @@ fn other_branches_go_on_while_a_node_waits_for_input() {
 #[test]
 fn only_transient_faults_are_retried() {
     let graph = graph(&[json!({ "id": "a", "type": "tool", "retry": { "max_attempts": 2 } })], &[]);
-    let failing = |transient: bool| move |_: &Task| Err(Error::new(502, "DOWN", "down").transient(transient));
-    let failed = Next::Fail { error: json!({ "code": "DOWN", "message": "down", "node_id": "a" }) };
+    let failing = |transient: bool| {
+        move |_: &Task| Err(Error::new(Code::UpstreamUnreachable, "down").transient(transient))
+    };
+    let failed =
+        Next::Fail { error: json!({ "code": "UPSTREAM_UNREACHABLE", "message": "down", "node_id": "a" }) };
     assert_eq!(drive(&mut Progress::start(&graph, &Json::Null), &graph, NOW, failing(false)).1, failed);
 
     let mut progress = Progress::start(&graph, &Json::Null);
@@ -140,4 +151,71 @@ fn a_graph_without_a_start_fails() {
     let (_, next, _) =
         run(&graph(&plain(&["a", "b"]), &[edge("a", "b", &[]), edge("b", "a", &[])]), &json!({}));
     assert!(matches!(next, Next::Fail { error } if error["code"] == "ORCHESTRATION_CYCLE_DETECTED"));
+}
+
+#[test]
+fn a_plain_edge_is_followed_only_after_an_approval_and_a_join_respects_that() {
+    let all = [("activation_group", "g"), ("activation_condition", "all")];
+    let edges = [
+        edge("pay", "ship", &[]),
+        edge("pay", "sorry", &[("condition", "rejected")]),
+        edge("pay", "join", &all),
+        edge("pack", "join", &all),
+    ];
+    let graph = graph(&plain(&["pay", "pack", "ship", "sorry", "join"]), &edges);
+    for (decision, expected) in [
+        (Decision::Approved, &["pay", "pack", "ship", "join"][..]),
+        (Decision::Rejected, &["pay", "pack", "sorry"]),
+        (Decision::Blocked, &["pay", "pack"]),
+    ] {
+        let execute = |task: &Task| {
+            Ok(if task.node == "pay" {
+                Outcome::Decided(decision, json!({}))
+            } else {
+                Outcome::Done(json!({}))
+            })
+        };
+        assert_eq!(drive(&mut Progress::start(&graph, &Json::Null), &graph, NOW, execute).0, expected);
+    }
+}
+
+#[test]
+fn a_join_needs_one_edge_of_each_source() {
+    let labelled = |label| edge("if", "join", &[("activation_group", "g"), ("condition", label)]);
+    let edges = [labelled("y"), labelled("n"), edge("a", "join", &[("activation_group", "g")])];
+    assert_eq!(
+        run(&graph(&plain(&["if", "a", "join"]), &edges), &json!({ "label": "n" })).0,
+        ["if", "a", "join"]
+    );
+}
+
+#[test]
+fn a_write_reads_the_writes_before_it_and_a_list_is_its_own_result() {
+    let mapping = json!({
+        "first": { "var": "output.0" },
+        "state.sum": { "+": [{ "var": "state.first" }, { "var": "output.result.1" }] },
+    });
+    let graph = graph(&[json!({ "id": "a", "type": "tool", "state_mapping": mapping })], &[]);
+    assert_eq!(run(&graph, &json!([3, 4])).2.state["sum"], 7);
+}
+
+#[test]
+fn the_state_schema_fails_the_node_that_breaks_it_and_asks_for_members_at_the_end() {
+    let node = |id: &str| json!({ "id": id, "type": "tool", "state_mapping": { id: { "var": "output.n" } } });
+    let outcome = |required: &[&str], n: Json| {
+        let mut graph = graph(&[node("a"), node("b")], &[edge("a", "b", &[])]);
+        let properties = json!({ "a": { "type": "integer" }, "b": {} });
+        let schema = json!({ "properties": properties, "required": required, "additionalProperties": false });
+        graph.schema = Some(state::StateSchema::read(&schema).expect("a schema"));
+        match run(&graph, &json!({ "n": n })) {
+            (executed, Next::Fail { error }, _) => {
+                (executed.len(), error["code"].clone(), error["node_id"].clone())
+            }
+            (executed, ..) => (executed.len(), Json::Null, Json::Null),
+        }
+    };
+    let invalid = || json!("ORCHESTRATION_STATE_INVALID");
+    assert_eq!(outcome(&["a", "b"], json!(1)), (2, Json::Null, Json::Null));
+    assert_eq!(outcome(&["a", "b"], json!("one")), (1, invalid(), json!("a")));
+    assert_eq!(outcome(&["c"], json!(1)), (2, invalid(), Json::Null));
 }

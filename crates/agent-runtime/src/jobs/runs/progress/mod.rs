@@ -3,14 +3,24 @@
 //! The nodes of a round run together and read the same state. Their results are stored one by one, and applied to the
 //! state in order when the round is over. Each node is activated at most once.
 
-use super::graph::{Graph, Node};
+#[cfg(test)]
+mod tests;
+mod types;
+
+pub(super) use types::{Next, Outcome, RequiredAction, Task, Waits};
+
+use super::graph::{Decision, Graph};
+use super::spec::{Kind, Node};
+use super::state;
 use crate::jobs::lease::after;
 use crate::jobs::limits::DEEPEST;
-use crate::{Error, Result, logic};
+use crate::models::Tokens;
+use crate::{Code, Error, Result, logic};
 use formwork_model::{Json, Timestamp, depth};
 use formwork_platform::records::iso;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, json};
+use serde_json::json;
+use std::collections::BTreeMap;
 
 /// The most bytes of inputs, artifacts and writes of one run. The record is rewritten after each node.
 const MOST_BYTES: usize = 8 << 20;
@@ -23,6 +33,20 @@ pub(super) struct Progress {
     node_executions: Vec<Execution>,
     open_nodes: Vec<Open>,
     stored_bytes: usize,
+    decisions: BTreeMap<String, Decision>,
+    /// The trace of the first `agent` node.
+    pub(super) trace_id: Option<String>,
+    usage: Option<Usage>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+struct Usage {
+    #[serde(rename = "total_input_tokens")]
+    input: u64,
+    #[serde(rename = "total_cached_tokens")]
+    cached: u64,
+    #[serde(rename = "total_output_tokens")]
+    output: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,7 +63,7 @@ enum Status {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Execution {
     node_id: String,
-    node_type: String,
+    node_type: Kind,
     attempt: u32,
     status: Status,
     input: Json,
@@ -59,6 +83,14 @@ struct Open {
     /// How often this attempt has slept.
     sleeps: u32,
     step: Step,
+    /// The approvals that this attempt has asked for.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    approvals: Vec<String>,
+    /// The approvals and child runs whose end wakes it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    waits_for: Vec<String>,
+    #[serde(skip)]
+    was_interrupted: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -67,51 +99,14 @@ enum Step {
     /// It runs in the first round after this time.
     Due(Timestamp),
     Running,
-    /// It waits for input; this is its `required_action`.
-    Awaiting(Json),
+    Awaiting(Box<RequiredAction>),
     /// Its execution has its output or its error.
     Settled,
 }
 
-/// A node to execute.
-#[derive(Clone, Debug, PartialEq)]
-pub(super) struct Task {
-    pub(super) node: String,
-    pub(super) attempt: u32,
-    pub(super) sleeps: u32,
-    pub(super) input: Json,
-}
-
-/// What came of executing a node.
-#[derive(Debug)]
-pub(super) enum Outcome {
-    Done(Json),
-    /// The same attempt goes on at this time.
-    Sleep(Timestamp),
-    /// It needs this `required_action`.
-    Await(Json),
-}
-
-/// What a run does next.
-#[derive(Debug, PartialEq)]
-pub(super) enum Next {
-    Execute(Vec<Task>),
-    /// Nothing, until the action is answered or the time has come.
-    Rest {
-        action: Option<Json>,
-        wake: Option<Timestamp>,
-    },
-    Succeed {
-        output: Json,
-    },
-    Fail {
-        error: Json,
-    },
-}
-
 impl Execution {
     fn new(node: &Node, attempt: u32, status: Status, started_at: Option<String>) -> Self {
-        let (node_id, node_type) = (node.id.clone(), node.kind.clone());
+        let (node_id, node_type) = (node.id.clone(), node.kind);
         let (input, output, error) = (Json::Null, Json::Null, Json::Null);
         Self { node_id, node_type, attempt, status, input, output, error, started_at, completed_at: None }
     }
@@ -132,10 +127,62 @@ impl Progress {
         self.open_nodes.iter().filter(|open| open.step != Step::Settled).map(|open| &*open.node).collect()
     }
 
-    /// The nodes that wait for input.
-    pub(super) fn awaited_nodes(&self) -> Vec<&str> {
-        let awaited = self.open_nodes.iter().filter(|open| matches!(open.step, Step::Awaiting(_)));
-        awaited.map(|open| &*open.node).collect()
+    /// Notes that the nodes which are running were left by another process.
+    pub(super) fn take_over(&mut self) {
+        for open in &mut self.open_nodes {
+            open.was_interrupted = open.step == Step::Running;
+        }
+    }
+
+    /// Makes the nodes due that wait for something that has ended. Returns whether there are any.
+    pub(super) fn wake(&mut self, mut has_ended: impl FnMut(&str) -> Result<bool>) -> Result<bool> {
+        let mut woke = false;
+        for open in &mut self.open_nodes {
+            let ended = open.waits_for.iter().map(|id| has_ended(id)).collect::<Result<Vec<_>>>()?;
+            if ended.contains(&true) {
+                (open.step, open.waits_for, woke) = (Step::Due(Timestamp(0)), Vec::new(), true);
+            }
+        }
+        Ok(woke)
+    }
+
+    /// Fails unless a node waits for input. An approval cannot be given that way.
+    pub(super) fn demand_answerable(&self, node: &str) -> Result<()> {
+        let message = if let Some(action) = self.actions().find(|action| action.node_id == node) {
+            match (action.kind, action.subject()) {
+                (Waits::HumanInput | Waits::WebhookReceive, _) => return Ok(()),
+                (Waits::Approval, id) => format!(
+                    "Node '{node}' waits for an approval. Run `formwork approve-approval --approval-id {id}` or \
+                     `reject-approval`."
+                ),
+                (Waits::ChildRun, id) => format!("Node '{node}' waits for run '{id}'. Answer that run."),
+            }
+        } else {
+            let waiting: Vec<&str> = self.actions().map(|action| &*action.node_id).collect();
+            format!("Node '{node}' does not wait for input. Waiting: {}.", waiting.join(", "))
+        };
+        Err(Error::new(Code::OrchestrationHumanNodeMismatch, message))
+    }
+
+    fn actions(&self) -> impl Iterator<Item = &RequiredAction> {
+        let steps = self.open_nodes.iter().map(|open| &open.step);
+        steps.filter_map(|step| if let Step::Awaiting(action) = step { Some(&**action) } else { None })
+    }
+
+    /// Counts the generation of an `agent` node.
+    pub(super) fn count(&mut self, trace_id: String, tokens: Tokens) {
+        self.trace_id.get_or_insert(trace_id);
+        let usage = self.usage.get_or_insert_default();
+        usage.input = usage.input.saturating_add(tokens.input_tokens);
+        usage.cached = usage.cached.saturating_add(tokens.cached_tokens);
+        usage.output = usage.output.saturating_add(tokens.output_tokens);
+    }
+
+    /// Keeps the approvals that a node has asked for. From then on it is not retried.
+    pub(super) fn hold(&mut self, node: &Node, approvals: Vec<String>) {
+        if let Some(open) = self.open_nodes.iter_mut().find(|open| open.node == node.id) {
+            open.approvals.extend(approvals);
+        }
     }
 
     /// Goes on as far as it can without executing a node. Tasks that were handed out and not settled are handed out again.
@@ -157,24 +204,32 @@ impl Progress {
 
     /// Takes the result of a node that runs or waits for input.
     pub(super) fn settle(&mut self, node: &Node, result: Result<Outcome>, now: Timestamp) {
-        let result = match result {
-            Ok(Outcome::Done(artifact)) => self.admit(&artifact, 2).map(|()| Outcome::Done(artifact)),
-            other => other,
-        };
+        let result = result.and_then(|outcome| match &outcome {
+            Outcome::Done(artifact) | Outcome::Decided(_, artifact) => {
+                self.admit(artifact, 2).map(|()| outcome)
+            }
+            _ => Ok(outcome),
+        });
+        if let Ok(Outcome::Decided(decision, _)) = &result {
+            self.decisions.insert(node.id.clone(), *decision);
+        }
         let Some(open) = self.open_nodes.iter_mut().find(|open| open.node == node.id) else { return };
         let Some(execution) = open.execution.and_then(|index| self.node_executions.get_mut(index)) else {
             return;
         };
+        open.was_interrupted = false;
         match result {
             Ok(Outcome::Sleep(until)) => {
+                execution.status = Status::Running;
                 open.sleeps = open.sleeps.saturating_add(1);
                 open.step = Step::Due(until);
             }
-            Ok(Outcome::Await(action)) => {
+            Ok(Outcome::Await(action, waits_for)) => {
                 execution.status = Status::RequiresAction;
-                open.step = Step::Awaiting(action);
+                execution.output = json!({ "prompt": action.prompt, "context": action.context });
+                (open.step, open.waits_for) = (Step::Awaiting(action), waits_for);
             }
-            Ok(Outcome::Done(artifact)) => {
+            Ok(Outcome::Done(artifact) | Outcome::Decided(_, artifact)) => {
                 (execution.status, execution.output) = (Status::Completed, artifact);
                 execution.completed_at = Some(iso(now));
                 open.step = Step::Settled;
@@ -183,7 +238,8 @@ impl Progress {
                 (execution.status, execution.error) = (Status::Failed, error.to_json());
                 execution.completed_at = Some(iso(now));
                 open.step = Step::Settled;
-                if let Some(pause) = node.pause_after(open.attempt).filter(|_| error.transient) {
+                let may_repeat = error.transient && open.approvals.is_empty();
+                if let Some(pause) = node.pause_after(open.attempt).filter(|_| may_repeat) {
                     (open.attempt, open.execution, open.sleeps) = (open.attempt + 1, None, 0);
                     open.step = Step::Due(after(now, pause));
                 }
@@ -193,8 +249,8 @@ impl Progress {
 
     fn task(&self, open: &Open) -> Option<Task> {
         let execution = self.node_executions.get(open.execution.filter(|_| open.step == Step::Running)?)?;
-        let (node, input) = (open.node.clone(), execution.input.clone());
-        Some(Task { node, attempt: open.attempt, sleeps: open.sleeps, input })
+        let Open { node, attempt, sleeps, approvals, was_interrupted, .. } = open.clone();
+        Some(Task { node, attempt, sleeps, input: execution.input.clone(), approvals, was_interrupted })
     }
 
     fn activate(&mut self, node: &str) {
@@ -207,6 +263,9 @@ impl Progress {
                 execution: None,
                 sleeps: 0,
                 step,
+                approvals: Vec::new(),
+                waits_for: Vec::new(),
+                was_interrupted: false,
             });
         }
     }
@@ -219,7 +278,7 @@ impl Progress {
                 "A run may store {MOST_BYTES} bytes, nested {DEEPEST} deep. Pass ids instead of content, or narrow \
                  the tool's result with `output_mapping`."
             );
-            return Err(Error::new(422, "ORCHESTRATION_STATE_TOO_LARGE", message));
+            return Err(Error::new(Code::OrchestrationStateTooLarge, message));
         }
         self.stored_bytes = bytes;
         Ok(())
@@ -240,7 +299,8 @@ impl Progress {
             let at = self.node_executions.len();
             open.execution = Some(at);
             self.node_executions.push(Execution::new(node, open.attempt, Status::Running, Some(iso(now))));
-            let input = input_of(node, &self.state).and_then(|input| self.admit(&input, 0).map(|()| input));
+            let input = logic::members_in_run(&node.input_mapping, &self.state);
+            let input = input.and_then(|input| self.admit(&input, 0).map(|()| input));
             match input {
                 Ok(input) => self.node_executions[at].input = input,
                 Err(error) => self.settle(node, Err(error), now),
@@ -258,7 +318,7 @@ impl Progress {
         for open in &settled {
             let (Some(node), Some(at)) = (graph.node(&open.node), open.execution) else { continue };
             if self.node_executions[at].status == Status::Completed
-                && let Err(error) = self.apply(node, self.node_executions[at].output.clone())
+                && let Err(error) = self.apply(graph, node, self.node_executions[at].output.clone())
             {
                 (self.node_executions[at].status, self.node_executions[at].error) =
                     (Status::Failed, error.to_json());
@@ -273,38 +333,34 @@ impl Progress {
             return Err(error);
         }
         for open in &settled {
-            for successor in graph.successors(&open.node, &self.state["nodes"]) {
+            for successor in graph.successors(&open.node, &self.state["nodes"], &self.decisions) {
                 self.activate(successor);
             }
         }
         Ok(())
     }
 
-    fn apply(&mut self, node: &Node, artifact: Json) -> Result<()> {
+    /// Each write reads the state with the writes before it.
+    fn apply(&mut self, graph: &Graph, node: &Node, artifact: Json) -> Result<()> {
         self.state["nodes"][&node.id] = artifact.clone();
-        let Some(mapping) = node.spec["state_mapping"].as_object() else { return Ok(()) };
-        let data = Json::from_iter([("output", artifact), ("state", self.state.clone())]);
-        for (key, expression) in mapping {
-            let path: Vec<&str> = key.strip_prefix("state.").unwrap_or(key).split('.').collect();
-            let value = logic::map(expression, &data)?;
-            self.admit(&value, path.len())?;
-            let mut place = &mut self.state;
-            for name in path {
-                if !place.is_object() {
-                    *place = json!({});
-                }
-                place = &mut place[name];
-            }
-            *place = value;
+        if node.state_mapping.is_empty() {
+            return Ok(());
         }
+        let mut data = Json::from_iter([("output", artifact), ("state", self.state.clone())]);
+        for (path, expression) in &node.state_mapping {
+            let (names, value) = (state::names(path), logic::in_run(expression, &data)?);
+            self.admit(&value, names.len())?;
+            state::write(&mut data["state"], &names, value);
+        }
+        graph.schema.as_ref().map_or(Ok(()), |schema| schema.check(&data["state"], false))?;
+        self.state = data["state"].take();
         Ok(())
     }
 
     fn rest(&mut self, graph: &Graph) -> Next {
         if !self.open_nodes.is_empty() {
             let steps = || self.open_nodes.iter().map(|open| &open.step);
-            let action =
-                steps().find_map(|step| if let Step::Awaiting(it) = step { Some(it.clone()) } else { None });
+            let action = self.actions().next().cloned().map(Box::new);
             let wake =
                 steps().filter_map(|step| if let Step::Due(time) = step { Some(*time) } else { None }).min();
             return Next::Rest { action, wake };
@@ -313,7 +369,10 @@ impl Progress {
         self.close(graph);
         if never_began {
             let message = "Every node has an incoming edge, so none can start. Remove an edge of the cycle.";
-            return Next::Fail { error: Error::new(422, "ORCHESTRATION_CYCLE_DETECTED", message).to_json() };
+            return Next::Fail { error: Error::new(Code::OrchestrationCycleDetected, message).to_json() };
+        }
+        if let Some(Err(error)) = graph.schema.as_ref().map(|schema| schema.check(&self.state, true)) {
+            return Next::Fail { error: error.to_json() };
         }
         let artifact = |node: &Node| Some((node.id.clone(), self.state["nodes"].get(&node.id)?.clone()));
         Next::Succeed { output: Json::Object(graph.ends().filter_map(artifact).collect()) }
@@ -334,14 +393,3 @@ impl Progress {
         }
     }
 }
-
-/// A node's `input_mapping`, key by key: a key that happens to name an operator is still a key.
-fn input_of(node: &Node, state: &Json) -> Result<Json> {
-    let mapping = node.spec["input_mapping"].as_object().into_iter().flatten();
-    let input = mapping.map(|(name, value)| Ok((name.clone(), logic::map(value, state)?)));
-    input.collect::<Result<Map<_, _>>>().map(Json::Object)
-}
-
-#[cfg(test)]
-#[path = "progress_tests.rs"]
-mod tests;

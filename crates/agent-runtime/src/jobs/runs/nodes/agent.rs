@@ -1,0 +1,122 @@
+//! `agent` nodes. One ends only when every call of its agent has run or was refused.
+
+use super::approval::decided;
+use super::execution::{Effects, Execution};
+use crate::Result;
+use crate::generation::{self, Afterwards, Request, after_approvals};
+use crate::guardrails::approvals::APPROVAL;
+use crate::guardrails::withdraw;
+use crate::jobs::lease::after;
+use crate::jobs::runs::graph::Decision;
+use crate::jobs::runs::progress::Outcome;
+use crate::jobs::{ask, needs_client};
+use crate::models::Message;
+use formwork_model::Json;
+use serde_json::json;
+use std::time::Duration;
+
+/// The first and the longest pause before a node looks again at the generation that follows an approval.
+const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
+
+impl Execution<'_> {
+    pub(super) async fn agent(&self, effects: &mut Effects) -> Result<Outcome> {
+        if !self.task.approvals.is_empty() {
+            return self.follow(&self.task.approvals).await;
+        }
+        effects.approvals = self.left_approvals().await?;
+        if effects.approvals.is_empty() {
+            let outcome = self.generate().await?;
+            effects.generation = Some((outcome.trace_id.clone(), outcome.tokens));
+            if !outcome.pending.is_empty() {
+                return Err(needs_client(&outcome));
+            }
+            if outcome.approvals.is_empty() {
+                return Ok(Outcome::Done(self.artifact(outcome)));
+            }
+            effects.approvals = outcome.approvals;
+        }
+        self.follow(&effects.approvals).await
+    }
+
+    async fn generate(&self) -> Result<generation::Outcome> {
+        let (runtime, project, mut caller) = (self.runtime, &self.run.project, self.caller().await?);
+        let agent = runtime.get(project, "agent", &self.node.agent_id).await?;
+        if let Some(first) = self.trace_id.filter(|_| caller.lineage.parent_trace_id.is_none())
+            && runtime.find(project, "trace", first).await?.is_some()
+        {
+            caller.lineage.parent_trace_id = Some(first.to_owned());
+            caller.lineage.root_trace_id = Some(first.to_owned());
+        }
+        let prompt = self.node.prompt.as_str().unwrap_or_default();
+        let request = Request {
+            messages: vec![Message::user(message(prompt, &self.task.input))],
+            output_schema: self.node.output_schema.clone(),
+            idempotency_key: Some(self.key()),
+            ..Request::default()
+        };
+        ask(runtime, &caller, &agent, request).await
+    }
+
+    fn artifact(&self, outcome: generation::Outcome) -> Json {
+        let object = outcome.object.filter(|object| self.node.output_schema.is_some() && object.is_object());
+        object.unwrap_or_else(|| json!({ "content": outcome.content }))
+    }
+
+    /// The approvals of a generation that ended just before its process did. Asking again would ask for the same
+    /// calls twice. If only agents that it called have asked, it did not end, and theirs are withdrawn.
+    async fn left_approvals(&self) -> Result<Vec<String>> {
+        if !self.task.was_interrupted && self.task.attempt == 1 {
+            return Ok(Vec::new());
+        }
+        let left = self.approvals_of_agents().await?;
+        let has_ended = left.iter().any(|(_, agent, _)| *agent == self.node.agent_id);
+        let ids: Vec<String> = left.into_iter().map(|(id, ..)| id).collect();
+        if has_ended || ids.is_empty() {
+            return Ok(ids);
+        }
+        let withdrawn = self.lease.write(self.runtime, move |tx, run| {
+            ids.iter().try_for_each(|id| withdraw(tx, &run.project, id, "The run asks its agent again."))
+        });
+        withdrawn.await.map(|()| Vec::new())
+    }
+
+    async fn follow(&self, approvals: &[String]) -> Result<Outcome> {
+        let (runtime, project) = (self.runtime, &self.run.project);
+        match Box::pin(after_approvals(runtime, project, approvals)).await? {
+            Afterwards::Running => {
+                let pause = PAUSES.1.min(PAUSES.0 * 2_u32.pow(self.task.sleeps.min(10)));
+                Ok(Outcome::Sleep(after(runtime.now(), pause)))
+            }
+            Afterwards::Undecided(ids) => {
+                let first = runtime.get(project, APPROVAL, ids.first().map_or("", String::as_str)).await?;
+                self.await_approvals(&first, ids)
+            }
+            Afterwards::Refused { approval_id, approval } => Ok(decided(&approval_id, &approval)),
+            Afterwards::Done(outcome) => Ok(Outcome::Decided(Decision::Approved, self.artifact(*outcome))),
+        }
+    }
+}
+
+/// What an agent is asked: the node's prompt, then a line `key: <JSON>` for each input.
+fn message(prompt: &str, input: &Json) -> String {
+    let inputs = input.as_object().into_iter().flatten();
+    let lines: Vec<String> = inputs.map(|(name, value)| format!("{name}: {value}")).collect();
+    match (prompt, lines.join("\n")) {
+        ("", lines) if lines.is_empty() => "(no input)".to_owned(),
+        ("", lines) => lines,
+        (prompt, lines) => format!("{prompt}\n\n{lines}").trim_end().to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_agent_gets_the_prompt_and_a_line_for_each_input() {
+        let input = json!({ "topic": "a\nb", "n": [1] });
+        assert_eq!(message("", &input), "topic: \"a\\nb\"\nn: [1]");
+        assert_eq!(message("Write.", &input), "Write.\n\ntopic: \"a\\nb\"\nn: [1]");
+        assert_eq!(message("Write.", &json!({})), "Write.");
+    }
+}

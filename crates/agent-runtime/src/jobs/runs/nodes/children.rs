@@ -1,0 +1,101 @@
+//! `sub_orchestration` and `loop` nodes.
+
+use super::execution::Execution;
+use crate::jobs::runs::progress::{Outcome, Waits};
+use crate::jobs::runs::record::{Asked, Facts, RUN, Status};
+use crate::jobs::runs::start::{NewRun, START, check_input, start};
+use crate::jobs::worker::{Attended, attend};
+use crate::jobs::{demand, derived_id};
+use crate::{Code, Error, Result};
+use formwork_model::Json;
+use futures_util::future::try_join_all;
+use serde_json::json;
+use std::time::Duration;
+
+const MOST_ITEMS: usize = 1000;
+const MOST_PARALLEL: u64 = 32;
+/// A node sleeps along with a child run that sleeps for longer.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+impl Execution<'_> {
+    /// Starts a child run, or finds the one that this attempt started before, and waits for it.
+    pub(super) async fn child(&self, index: usize, input: Json) -> Result<Outcome> {
+        let (runtime, project) = (self.runtime, &self.run.project);
+        let id = derived_id(&runtime.key, "orch_run", &format!("{}:{index}", self.key()));
+        let child = if let Some(earlier) = runtime.find(project, RUN, &id).await? {
+            earlier
+        } else {
+            let caller = self.caller().await?;
+            let orchestration = runtime.get(project, "orchestration", &self.node.orchestration_id).await?;
+            let permit = demand(runtime, &caller, START, &orchestration).await?;
+            check_input(runtime, &orchestration, &input)?;
+            let (properties, parent) =
+                (json!(Asked { input, ..Asked::default() }), Some(self.run.id.clone()));
+            start(runtime, &caller, &orchestration, NewRun { id, properties, parent, permit }).await?
+        };
+        let Attended { record: child, goes_on } = attend(runtime, &child, PATIENCE).await?;
+        let (facts, id): (Facts, _) = (child.system_part()?, child.object.id);
+        let problem = match (goes_on, facts.status) {
+            (_, Status::Succeeded) => return Ok(Outcome::Done(facts.output)),
+            (_, Status::Failed) => {
+                format!("failed: {}", facts.error.map(|it| it.message).unwrap_or_default())
+            }
+            (_, Status::Cancelled) => "is cancelled".to_owned(),
+            (Some(time), _) => return Ok(Outcome::Sleep(time)),
+            (None, _) => {
+                let mut action = self.action(Waits::ChildRun, &Json::Null, "A child run waits.");
+                action.orchestration_run_id = Some(id.clone());
+                return Ok(Outcome::Await(action, vec![id]));
+            }
+        };
+        let error = Error::new(Code::OrchestrationChildFailed, format!("Run '{id}' {problem}"));
+        Err(error.with("orchestration_run_id", id))
+    }
+
+    /// A child run for each item, in batches.
+    pub(super) async fn each_item(&self) -> Result<Outcome> {
+        let items = self.items()?;
+        let variable = self.node.item_variable.as_deref().unwrap_or("item");
+        let parallelism = self.node.parallelism.unwrap_or(5).clamp(1, MOST_PARALLEL);
+        let mut results = Vec::new();
+        for batch in items.chunks(usize::try_from(parallelism).unwrap_or(1)) {
+            let mut children = Vec::new();
+            for (index, item) in batch.iter().enumerate() {
+                children.push(self.child(results.len() + index, json!({ variable: item })));
+            }
+            let (mut sleeps, mut first, mut waiting) = (Vec::new(), None, Vec::new());
+            for outcome in try_join_all(children).await? {
+                match outcome {
+                    Outcome::Done(output) | Outcome::Decided(_, output) => results.push(output),
+                    Outcome::Sleep(time) => sleeps.push(time),
+                    Outcome::Await(action, ids) => {
+                        first.get_or_insert(action);
+                        waiting.extend(ids);
+                    }
+                }
+            }
+            if let Some(time) = sleeps.into_iter().min() {
+                return Ok(Outcome::Sleep(time));
+            }
+            if let Some(action) = first {
+                return Ok(Outcome::Await(action, waiting));
+            }
+        }
+        Ok(Outcome::Done(json!({ "results": results })))
+    }
+
+    fn items(&self) -> Result<Vec<Json>> {
+        let collection = match &self.node.collection {
+            Json::Null => json!({ "var": "items" }),
+            Json::String(path) => json!({ "var": path.strip_prefix("state.").unwrap_or(path) }),
+            expression => expression.clone(),
+        };
+        match self.value(&collection)? {
+            Json::Null => Ok(Vec::new()),
+            Json::Array(items) if items.len() <= MOST_ITEMS => Ok(items),
+            _ => {
+                Err(Error::invalid(format!("`collection` must give an array of at most {MOST_ITEMS} items")))
+            }
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! `tool` and `poll` nodes.
+
+use super::approval::decided;
+use super::execution::{Effects, Execution};
+use crate::guardrails::{self, Approval, Judged, Status};
+use crate::jobs::runs::graph::Decision;
+use crate::jobs::runs::progress::Outcome;
+use crate::jobs::{call_tool, permitted_tool};
+use crate::tools::Invocation;
+use crate::{Code, Error, Result, logic};
+use formwork_model::Json;
+use serde_json::json;
+
+const MOST_POLLS: u64 = 1000;
+
+impl Execution<'_> {
+    pub(super) async fn tool(&self, effects: &mut Effects) -> Result<Outcome> {
+        let Some(filed) = self.own_approval().await? else { return self.call(None, effects).await };
+        let approval: Approval = filed.properties()?;
+        // The call runs only once the stored run has waited for it. So one that is found running may have been sent.
+        if self.task.approvals.is_empty() || approval.status == Status::Pending {
+            return self.await_own(&filed, effects);
+        }
+        if approval.status != Status::Approved {
+            return Ok(decided(&filed.id, &approval));
+        }
+        if self.task.was_interrupted {
+            let message = "The process ended during the approved call, which is never sent twice. Check at the tool \
+                           whether it took effect.";
+            let error = Error::new(Code::ApprovedCallInterrupted, message).with("approval_id", &*filed.id);
+            return Err(error.with("idempotency_key", self.key()));
+        }
+        self.call(Some(approval.arguments()), effects).await
+    }
+
+    /// Calls the tool under its guardrails, with the node's input or with the arguments that were approved.
+    async fn call(&self, approved: Option<Json>, effects: &mut Effects) -> Result<Outcome> {
+        let (runtime, caller, is_approved) = (self.runtime, self.caller().await?, approved.is_some());
+        let tool = permitted_tool(runtime, &caller, (&self.run.project, &self.node.tool_id)).await?;
+        let call = self.invocation(approved.unwrap_or_else(|| self.task.input.clone()), self.key());
+        let judged = if is_approved {
+            Box::pin(guardrails::call_approved(runtime, &caller, &tool, call)).await?
+        } else {
+            Box::pin(guardrails::try_call(runtime, &caller, &tool, call)).await?
+        };
+        let artifact = match judged {
+            Judged::Allowed(result @ (Json::Object(_) | Json::Array(_))) => result,
+            Judged::Allowed(result) => json!({ "result": result }),
+            Judged::Blocked { label, told } => {
+                let decision = if label == "tripwire" { Decision::Tripwire } else { Decision::Blocked };
+                return Ok(Outcome::Decided(decision, told));
+            }
+            Judged::NeedsApproval(held) => {
+                return self.file(held.filing(self.subject(), runtime.now()), effects).await;
+            }
+        };
+        self.demand_no_held_agent().await?;
+        Ok(if is_approved { Outcome::Decided(Decision::Approved, artifact) } else { Outcome::Done(artifact) })
+    }
+
+    /// A built-in tool returns from an agent whose own call is still held. The run must not take that for done.
+    async fn demand_no_held_agent(&self) -> Result<()> {
+        let approvals = self.approvals_of_agents().await?;
+        let Some((_, agent, _)) = approvals.iter().find(|(.., status)| *status == Status::Pending) else {
+            return Ok(());
+        };
+        let message = format!(
+            "The tool ran the agent '{agent}', whose call needs an approval. Use an `agent` node, which waits for it."
+        );
+        Err(Error::new(Code::GuardrailApprovalRequired, message))
+    }
+
+    fn invocation(&self, input: Json, key: String) -> Invocation {
+        Invocation { action: self.node.operation_id.clone(), input, idempotency_key: Some(key) }
+    }
+
+    pub(super) async fn poll(&self) -> Result<Outcome> {
+        let (node, attempts) = (self.node, u64::from(self.task.sleeps) + 1);
+        // A wrong interval fails before the first call.
+        self.after("interval", &node.interval)?;
+        // Each poll asks anew, so a server must not take it for a repetition of the one before.
+        let call = self.invocation(self.task.input.clone(), format!("{}:{attempts}", self.key()));
+        let response =
+            call_tool(self.runtime, &self.caller().await?, (&self.run.project, &node.tool_id), call).await?;
+        self.demand_no_held_agent().await?;
+        let mut data = self.state.clone();
+        (data["response"], data["attempt"]) = (response, json!(attempts));
+        let is_met = logic::holds_in_run(&node.exit_condition, &data)?;
+        if !is_met && attempts < node.max_iterations.unwrap_or(10).min(MOST_POLLS) {
+            return Ok(Outcome::Sleep(self.after("interval", &node.interval)?));
+        }
+        if !is_met && node.fail_on_timeout {
+            let message = format!("`exit_condition` did not hold after {attempts} call(s)");
+            return Err(Error::new(Code::OrchestrationPollExhausted, message));
+        }
+        let result = data["response"].take();
+        Ok(Outcome::Done(
+            json!({ "result": result, "attempts": attempts, "conditionMet": is_met, "timedOut": !is_met }),
+        ))
+    }
+}
