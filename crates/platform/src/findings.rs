@@ -62,6 +62,15 @@ impl Findings {
         self.list.push((wire, diagnostic));
     }
 
+    /// Adds what was found in the value at `at`.
+    pub(crate) fn nest(&mut self, at: &Path, inner: Self) {
+        for (wire, mut found) in inner.list {
+            found.path = at.join(&found.path);
+            found.message = format!("In `{at}`: {}", found.message);
+            self.list.push((wire, found));
+        }
+    }
+
     pub(crate) fn warning(&mut self, code: DiagnosticCode, path: Path, message: impl Into<String>) {
         self.list.push((WireCode::ValidationFailed, Diagnostic::warning(code, path, message)));
     }

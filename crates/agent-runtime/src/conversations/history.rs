@@ -1,19 +1,18 @@
-//! A conversation's stored messages as a model's turns, and a model's reply as a stored message.
+//! A conversation's stored messages as a model's turns.
 
-use crate::generation::Outcome;
+use crate::generation::{self, FollowUp, Origin, Role, Said, SessionState};
+use crate::guardrails::approvals::APPROVAL;
+use crate::guardrails::{Approval, Status, Subject};
 use crate::models::Message;
-use crate::{Caller, Error, Record, Result, Runtime, Tx};
-use formwork_model::Json;
-use formwork_platform::{append_message, records};
+use crate::{Caller, Error, Record, Result, Runtime};
+use formwork_model::ProjectId;
 use formwork_store_core::{Link, ListQuery};
-use serde::Deserialize as _;
-use serde_json::{Map, json};
-use std::collections::{BTreeSet, HashMap};
+use serde::Deserialize;
+use serde_json::json;
+use std::collections::{HashMap, HashSet};
 
 /// The most messages that a model is shown.
 const MOST: usize = 500;
-/// Where a reply's system part keeps the tool calls and results that led to it.
-const STEPS: &str = "steps";
 
 /// Whether turns say who spoke.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -25,9 +24,28 @@ pub(super) enum Speakers {
 }
 
 /// The actor that a session or conversation is with.
-pub(super) async fn actor(runtime: &Runtime, of: &Record) -> Result<Option<Record>> {
-    let Some(id) = of.text("actor_id") else { return Ok(None) };
-    runtime.find(&of.project, "actor", id).await
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Actor {
+    #[serde(skip)]
+    pub(super) id: Option<String>,
+    pub(super) external_id: Option<String>,
+    pub(super) instructions: Option<String>,
+}
+
+impl Actor {
+    /// It has no id if there is none.
+    pub(super) async fn load(runtime: &Runtime, project: &ProjectId, id: Option<&str>) -> Result<Self> {
+        let Some(id) = id else { return Ok(Self::default()) };
+        let Some(actor) = runtime.find(project, "actor", id).await? else { return Ok(Self::default()) };
+        Ok(Self { id: Some(actor.id.clone()), ..actor.parse(runtime.open(&actor)?.expose())? })
+    }
+}
+
+#[derive(Deserialize)]
+struct Content {
+    message: Option<String>,
+    document_id: Option<String>,
 }
 
 /// The last `max_context_messages` of a conversation, as this agent sees them.
@@ -38,12 +56,47 @@ pub(super) async fn read(
     conversation_id: &str,
     speakers: Speakers,
 ) -> Result<Vec<Message>> {
-    let wanted = agent.get("max_context_messages").as_u64().and_then(|most| usize::try_from(most).ok());
+    let turns = turns(runtime, caller, agent, conversation_id, speakers).await?;
+    if turns.is_empty() {
+        return Err(Error::invalid("There is no message to reply to. Add one first"));
+    }
+    Ok(turns)
+}
+
+/// Lets the generation after an approval start from its session or conversation as that is now.
+pub(crate) async fn catch_up(runtime: &Runtime, follow_up: &mut FollowUp) -> Result<()> {
+    let (attribution, conversation) = (&follow_up.settings.attribution, &follow_up.settings.conversation_id);
+    let project = &attribution.caller.project;
+    let (conversation, speakers) = match &attribution.session_id {
+        Some(id) => {
+            let session = runtime.find(project, "session", id).await?;
+            let state = session.map(|session| session.system_part::<SessionState>()).transpose()?;
+            (state.and_then(|state| state.conversation_id), Speakers::Two)
+        }
+        None => (conversation.clone(), Speakers::Named),
+    };
+    let (Some(conversation), Some(agent)) = (conversation, &attribution.agent_id) else { return Ok(()) };
+    let (caller, agent) =
+        (runtime.restore(&attribution.caller).await?, runtime.get(project, "agent", agent).await?);
+    let turns = turns(runtime, &caller, &agent, &conversation, speakers).await?;
+    if !turns.is_empty() {
+        follow_up.history = turns;
+    }
+    Ok(())
+}
+
+async fn turns(
+    runtime: &Runtime,
+    caller: &Caller,
+    agent: &Record,
+    conversation_id: &str,
+    speakers: Speakers,
+) -> Result<Vec<Message>> {
     let mut query = ListQuery {
         type_name: "message".to_owned(),
         projects: vec![agent.project.clone()],
         linked: Some(Link { field: "conversation_id".to_owned(), to: conversation_id.to_owned() }),
-        limit: wanted.unwrap_or(MOST).clamp(1, MOST),
+        limit: generation::context_size(agent).unwrap_or(MOST).clamp(1, MOST),
         offset: 0,
     };
     let mut page = runtime.reader.objects(&query).await?;
@@ -52,75 +105,88 @@ pub(super) async fn read(
         page = runtime.reader.objects(&query).await?;
     }
     let (mut turns, mut names) = (Vec::new(), HashMap::new());
+    let mut messages = Vec::new();
     for message in page.items.into_iter().filter_map(Record::of) {
-        let text = text(runtime, caller, &message).await?;
-        let author = message.system("agent_id").as_str();
-        let is_own = speakers == Speakers::Two || author.is_none_or(|author| author == agent.id);
-        if message.system("role") == "assistant" && is_own {
-            turns.extend(Vec::<Message>::deserialize(message.system(STEPS)).unwrap_or_default());
-            turns.extend((!text.is_empty()).then(|| Message::assistant(text)));
+        messages.push((message.system_part::<Said>()?, message));
+    }
+    let replied: HashSet<String> =
+        messages.iter().filter_map(|(said, _)| said.generation_id.clone()).collect();
+    for (mut said, message) in messages {
+        let content = text(runtime, caller, &message).await?;
+        let is_own =
+            speakers == Speakers::Two || said.agent_id.as_ref().is_none_or(|author| *author == agent.id);
+        if said.role == Role::Assistant && is_own {
+            for step in &mut said.steps {
+                settle(runtime, &message.project, said.generation_id.as_deref(), &replied, step).await?;
+            }
+            turns.extend(said.steps);
+            if !content.is_empty() {
+                turns.push(Message::Assistant { content, tool_calls: Vec::new(), reasoning: said.reasoning });
+            }
             continue;
         }
-        let speaker = author.or(message.system("actor_id").as_str()).filter(|_| speakers == Speakers::Named);
-        let Some(id) = speaker else {
-            turns.push(Message::user(text));
+        if content.is_empty() && said.agent_id.is_some() {
+            continue;
+        }
+        let Some(id) = said.agent_id.or(said.actor_id).filter(|_| speakers == Speakers::Named) else {
+            turns.push(Message::user(content));
             continue;
         };
-        if !names.contains_key(id) {
-            let found = runtime.reader.object(id).await?.and_then(Record::of);
+        if !names.contains_key(&id) {
+            let found = runtime.reader.object(&id).await?.and_then(Record::of);
             let name = found.as_ref().and_then(|it| it.text("name")).unwrap_or("participant");
-            names.insert(id.to_owned(), name.to_owned());
+            names.insert(id.clone(), name.to_owned());
         }
-        turns.push(Message::user(format!("[{}]: {text}", names[id])));
-    }
-    if turns.is_empty() {
-        return Err(Error::invalid("There is no message to reply to. Add one first"));
+        turns.push(Message::user(format!("[{}]: {content}", names[&id])));
     }
     Ok(turns)
 }
 
+/// Replaces a result that says "pending" if its approval has ended, and no follow-up has `replied` or still can.
+async fn settle(
+    runtime: &Runtime,
+    project: &ProjectId,
+    generation: Option<&str>,
+    replied: &HashSet<String>,
+    step: &mut Message,
+) -> Result<()> {
+    #[derive(Deserialize)]
+    #[serde(tag = "status", rename_all = "snake_case")]
+    enum Told {
+        PendingApproval { approval_id: String },
+    }
+    let Message::Tool { content, .. } = step else { return Ok(()) };
+    let Ok(Told::PendingApproval { approval_id }) = Told::deserialize(&*content) else { return Ok(()) };
+    let Some(approval) = runtime.find(project, APPROVAL, &approval_id).await? else { return Ok(()) };
+    let Approval { subject, status, resolution_reason, follow_up_generation_id, .. } =
+        approval.properties()?;
+    let is_own =
+        matches!(&subject, Subject::ToolCall { generation_id, .. } if generation_id.as_deref() == generation);
+    if !is_own || status == Status::Pending {
+        return Ok(());
+    }
+    if let Some(id) = follow_up_generation_id {
+        let follow_up =
+            if replied.contains(&id) { None } else { runtime.find(project, "generation", &id).await? };
+        if !follow_up.is_some_and(|it| Origin::of(&it).is_ok_and(|it| it.has_failed())) {
+            return Ok(());
+        }
+    }
+    let note = match status {
+        Status::Approved => "The call was interrupted. It may have had its effect.",
+        _ => "The call did not run.",
+    };
+    *content =
+        json!({ "status": status, "approval_id": approval_id, "reason": resolution_reason, "note": note });
+    Ok(())
+}
+
 /// A message's own text, or that of the document that it shows.
 async fn text(runtime: &Runtime, caller: &Caller, message: &Record) -> Result<String> {
-    let Some(id) = message.text("document_id") else {
-        return Ok(message.text("message").unwrap_or_default().to_owned());
-    };
-    let document = runtime.find(&message.project, "document", id).await?;
+    let Content { message: text, document_id } = message.properties()?;
+    let Some(id) = document_id else { return Ok(text.unwrap_or_default()) };
+    let document = runtime.find(&message.project, "document", &id).await?;
     let document = document.filter(|document| caller.may("documents:GetDocument", document));
     let content = document.as_ref().and_then(|document| document.text("content"));
     Ok(content.map_or_else(|| format!("(The document {id} is not available.)"), str::to_owned))
-}
-
-/// Adds a completed reply to a conversation, and returns the message as the routes show it.
-pub(super) fn append(
-    tx: &mut Tx<'_>,
-    conversation_id: &str,
-    agent_id: &str,
-    reply: &Outcome,
-) -> Result<Json> {
-    let about = Map::from_iter([
-        ("role".to_owned(), json!("assistant")),
-        ("agent_id".to_owned(), json!(agent_id)),
-        ("generation_id".to_owned(), json!(reply.generation_id)),
-        (STEPS.to_owned(), json!(steps(&reply.response_messages))),
-    ]);
-    Ok(records::shown(&append_message(tx.raw, tx.key, conversation_id, &reply.content, about)?)?)
-}
-
-/// The tool calls that have results, and those results. Providers reject a history with a call that has none.
-fn steps(messages: &[Message]) -> Vec<Message> {
-    let answered: BTreeSet<&str> = messages
-        .iter()
-        .filter_map(|message| match message {
-            Message::Tool { tool_call_id, .. } => Some(tool_call_id.as_str()),
-            _ => None,
-        })
-        .collect();
-    let kept = messages.iter().cloned().filter_map(|mut message| {
-        if let Message::Assistant { tool_calls, .. } = &mut message {
-            tool_calls.retain(|call| answered.contains(call.id.as_str()));
-            tool_calls.first()?;
-        }
-        Some(message)
-    });
-    kept.collect()
 }

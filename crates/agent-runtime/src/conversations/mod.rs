@@ -4,12 +4,15 @@ mod chats;
 mod history;
 mod sessions;
 
-use crate::generation::{self, Outcome, Request, Started};
+pub(crate) use history::catch_up;
+
+use crate::generation::{self, Added, Outcome, Request, Started};
 use crate::route::{Call, Reply, Route};
 use crate::{Error, Result, Runtime};
 use formwork_http::Method;
 use formwork_model::{Json, WireCode};
 use formwork_server::Shutdown;
+use serde::Deserialize;
 use serde_json::json;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
@@ -27,6 +30,29 @@ pub struct State {
     replies: Mutex<HashMap<String, std::sync::Weak<Shutdown>>>,
 }
 
+/// The body of a request for a reply.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Body {
+    agent_id: String,
+    model: Option<String>,
+    stream: bool,
+    tool_context: Json,
+}
+
+#[derive(Deserialize)]
+struct Conversation {
+    status: Option<Status>,
+    actor_id: Option<String>,
+}
+
+#[derive(PartialEq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Status {
+    Open,
+    Closed,
+}
+
 /// How a client wants a reply.
 enum Delivery {
     Stream,
@@ -36,9 +62,9 @@ enum Delivery {
 }
 
 impl Delivery {
-    fn of(call: &Call, accepted: Json) -> Result<Self> {
-        Ok(match (call.field("stream")?, call.flag("wait")? || call.is_from_tool()) {
-            (Some(true), _) => Self::Stream,
+    fn of(call: &Call, body: &Body, accepted: Json) -> Result<Self> {
+        Ok(match (body.stream, call.flag("wait")? || call.is_from_tool()) {
+            (true, _) => Self::Stream,
             (_, true) => Self::Wait,
             _ => Self::Later(accepted),
         })
@@ -48,24 +74,23 @@ impl Delivery {
         matches!(self, Self::Stream)
     }
 
-    /// Runs a generation. `keep` stores its outcome, and returns it with the answer for a client that waits.
-    async fn run<F>(
+    /// Runs a generation. `answer` makes the answer for a client that waits, or refuses the outcome.
+    async fn run(
         self,
         runtime: &Runtime,
         started: Started,
-        keep: impl FnOnce(Result<Outcome>) -> F + Send + 'static,
-    ) -> Result<Reply>
-    where
-        F: Future<Output = Result<(Outcome, Json)>> + Send + 'static,
-    {
+        answer: impl FnOnce(&Outcome) -> Result<Json> + Send + 'static,
+    ) -> Result<Reply> {
         match self {
-            Self::Stream => Ok(started.stream(move |ended| async move { Ok(keep(ended).await?.0) })),
-            Self::Wait => Ok(Reply::Json(200, keep(started.run().await).await?.1)),
+            Self::Stream => Ok(started.stream(move |ended| {
+                std::future::ready(ended.and_then(|outcome| answer(&outcome).map(|_| outcome)))
+            })),
+            Self::Wait => Ok(Reply::Json(200, answer(&started.run().await?)?)),
             Self::Later(mut accepted) => {
                 accepted["generation_id"] = json!(started.generation_id);
                 accepted["trace_id"] = json!(started.trace_id);
                 runtime.spawn(async move {
-                    if let Err(error) = keep(started.run().await).await {
+                    if let Err(error) = started.run().await.and_then(|outcome| answer(&outcome)) {
                         tracing::info!(code = error.code, "a reply was not added to its conversation");
                     }
                 });
@@ -76,57 +101,62 @@ impl Delivery {
 }
 
 /// The part of an answer that sessions and conversations share.
-fn summary(outcome: &Outcome) -> Json {
-    json!({
+fn summary(outcome: &Outcome) -> Result<Json> {
+    if outcome.pending.is_empty() && outcome.added == Added::Nothing {
+        let error = Error::wire(WireCode::ResourceNotFound, "The conversation was deleted during the reply.");
+        return Err(error.with("generation_id", outcome.generation_id.as_str()));
+    }
+    let mut summary = json!({
         "status": outcome.status(), "generation_id": outcome.generation_id, "trace_id": outcome.trace_id,
         "required_action": outcome.required_action(),
-    })
+    });
+    outcome.annotate(&mut summary);
+    Ok(summary)
 }
 
 async fn generate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let mut caller = call.caller()?;
     let conversation = runtime.named(&caller, "conversation", call.id(0)).await?;
     let permit = runtime.authorise(&caller, GENERATE, &conversation).await?;
-    if conversation.text("status") == Some("closed") {
+    let Conversation { status, actor_id } = conversation.parse(runtime.open(&conversation)?.expose())?;
+    if status == Some(Status::Closed) {
         return Err(Error::wire(
             WireCode::SessionClosed,
             format!("Conversation '{}' is closed.", conversation.id),
         ));
     }
-    let agent_id: String = call.field("agent_id")?.unwrap_or_default();
-    let agent = runtime.get(&conversation.project, "agent", &agent_id).await?;
+    let body: Body = call.body()?;
+    let agent = runtime.get(&conversation.project, "agent", &body.agent_id).await?;
     // The request chooses the agent, so a conversation must not be a way around a ban on it.
     if caller.is_denied("agents:CreateAgentGeneration", &agent) {
         drop(runtime.authorise(&caller, "agents:CreateAgentGeneration", &agent).await?);
     }
-    caller.add_tool_context(call.json("tool_context"))?;
-    let delivery = Delivery::of(&call, json!({ "status": "accepted", "conversation_id": conversation.id }))?;
-    let actor = history::actor(&runtime, &conversation).await?;
+    caller.add_tool_context(&body.tool_context)?;
+    let delivery =
+        Delivery::of(&call, &body, json!({ "status": "accepted", "conversation_id": conversation.id }))?;
+    let actor = history::Actor::load(&runtime, &conversation.project, actor_id.as_deref()).await?;
     let request = Request {
         messages: history::read(&runtime, &caller, &agent, &conversation.id, history::Speakers::Named)
             .await?,
-        more_instructions: actor.as_ref().and_then(|actor| actor.text("instructions")).map(str::to_owned),
-        actor_id: actor.map(|actor| actor.object.id),
-        model: call.field("model")?,
+        more_instructions: actor.instructions,
+        actor_id: actor.id,
+        conversation_id: Some(conversation.id.clone()),
+        model: body.model,
         stream: delivery.streams(),
         permit: Some(permit),
         ..Request::default()
     };
     let started = generation::begin(&runtime, &caller, &agent, request).await?;
-    let handle = Arc::clone(&runtime);
-    let keep = move |ended: Result<Outcome>| async move {
-        let outcome = ended?;
-        let mut answer = summary(&outcome);
-        if outcome.pending.is_empty() {
-            let reply = outcome.clone();
-            answer["message"] =
-                handle.write(move |tx| history::append(tx, &conversation.id, &agent_id, &reply)).await?;
+    let answer = |outcome: &Outcome| {
+        let mut answer = summary(outcome)?;
+        if let Added::Message(message) = &outcome.added {
+            answer["message"] = message.clone();
             answer["content"] = json!(outcome.content);
             answer["model"] = json!(outcome.model);
         }
-        Ok((outcome, answer))
+        Ok(answer)
     };
-    delivery.run(&runtime, started, keep).await
+    delivery.run(&runtime, started, answer).await
 }
 
 pub(crate) fn routes() -> Vec<Route> {

@@ -1,30 +1,51 @@
 //! Replies in sessions. A session has one reply in the making: a new one cancels it.
 
-use super::history::{self, Speakers};
-use super::{Delivery, MODEL, STREAM, TOOL_CONTEXT, WAIT, summary};
-use crate::generation::{self, Outcome, Request, Started};
+use super::history::{self, Actor, Speakers};
+use super::{Body, Delivery, MODEL, STREAM, TOOL_CONTEXT, WAIT, summary};
+use crate::generation::{self, Added, Origin, Outcome, Request, SessionState};
 use crate::route::{Call, Reply, Route};
-use crate::{Caller, Error, Record, Result, Runtime, Tx};
+use crate::whole::Whole;
+use crate::{Caller, Code, Error, Record, Result, Runtime};
 use formwork_http::Method;
-use formwork_model::{Json, WireCode};
-use formwork_platform::{demand_open_session, records::iso};
+use formwork_model::{Json, Secret, WireCode};
+use formwork_platform::demand_open_session;
+use formwork_secret::Wipe;
 use formwork_server::Shutdown;
+use serde::Deserialize;
 use serde_json::json;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 const SEND: &str = "agents:SendSessionMessage";
 const SUBMIT: &str = "agents:SubmitSessionToolOutputs";
-/// Where the system part names the generation whose reply the session expects. Only that one is added, whichever
-/// process runs it.
-const EXPECTED: &str = "generation_id";
-const GENERATING_AT: &str = "generating_at";
 const LONGEST_DELAY: u64 = 3600;
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Session {
+    agent_id: String,
+    actor_id: Option<String>,
+    auto_generate: bool,
+    message_delay_seconds: Whole,
+    tool_context: Json,
+}
+
+impl Session {
+    fn of(runtime: &Runtime, record: &Record) -> Result<Secret<Self>> {
+        record.parse(runtime.open(record)?.expose()).map(Secret::new)
+    }
+}
+
+impl Wipe for Session {
+    fn wipe(&mut self) {
+        self.tool_context.wipe();
+    }
+}
 
 /// Cancels the reply that this process is preparing for a session, and returns the signal of the next one.
 fn supersede(runtime: &Runtime, session_id: &str) -> Arc<Shutdown> {
     let signal = Arc::new(Shutdown::new());
-    let mut replies = runtime.conversations.replies.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut replies = runtime.state::<super::State>().replies.lock().unwrap_or_else(PoisonError::into_inner);
     replies.retain(|_, signal| signal.strong_count() > 0);
     if let Some(earlier) =
         replies.insert(session_id.to_owned(), Arc::downgrade(&signal)).and_then(|it| it.upgrade())
@@ -34,18 +55,20 @@ fn supersede(runtime: &Runtime, session_id: &str) -> Arc<Shutdown> {
     signal
 }
 
-/// The caller with the session's tool context below the request's, and the keys that only the server sets.
-fn in_session(
+/// The session's actor, and the caller with the session's tool context below the request's, and the keys that only the
+/// server sets.
+async fn in_session(
     runtime: &Runtime,
     caller: &Caller,
-    session: &Record,
-    actor: Option<&Record>,
-) -> Result<Caller> {
-    let mut context = crate::tools::context::parse(&runtime.open(session)?.expose()["tool_context"])?;
+    record: &Record,
+    session: &Session,
+) -> Result<(Caller, Actor)> {
+    let actor = Actor::load(runtime, &record.project, session.actor_id.as_deref()).await?;
+    let mut context = crate::tool_context::parse(&session.tool_context)?;
     let own = [
-        ("sessionId", Some(session.id.as_str())),
-        ("actorId", actor.map(|actor| actor.id.as_str())),
-        ("actorExternalId", actor.and_then(|actor| actor.text("external_id"))),
+        ("sessionId", Some(record.id.as_str())),
+        ("actorId", actor.id.as_deref()),
+        ("actorExternalId", actor.external_id.as_deref()),
     ];
     let given = caller.tool_context.iter().map(|(key, value)| (key.as_str(), Some(value.as_str())));
     for (key, value) in given.chain(own) {
@@ -53,7 +76,7 @@ fn in_session(
         context.retain(|known, _| !known.eq_ignore_ascii_case(key));
         context.extend(value.map(|value| (key.to_owned(), value.to_owned())));
     }
-    Ok(Caller { tool_context: context, ..caller.clone() })
+    Ok((Caller { tool_context: context, ..caller.clone() }, actor))
 }
 
 /// Starts a reply to a session's messages.
@@ -65,93 +88,60 @@ async fn reply(
     delivery: Delivery,
 ) -> Result<Reply> {
     demand_open_session(session, runtime.now())?;
-    let agent = runtime.get(&session.project, "agent", session.text("agent_id").unwrap_or_default()).await?;
-    let actor = history::actor(runtime, session).await?;
-    let caller = in_session(runtime, caller, session, actor.as_ref())?;
-    let conversation = session.system("conversation_id").as_str().unwrap_or_default();
-    let messages = history::read(runtime, &caller, &agent, conversation, Speakers::Two).await?;
+    let opened = Session::of(runtime, session)?;
+    let agent = runtime.get(&session.project, "agent", &opened.expose().agent_id).await?;
+    let (caller, actor) = in_session(runtime, caller, session, opened.expose()).await?;
+    let conversation = session.system_part::<SessionState>()?.conversation_id.unwrap_or_default();
+    let messages = history::read(runtime, &caller, &agent, &conversation, Speakers::Two).await?;
     let signal = supersede(runtime, &session.id);
     let request = Request {
         messages,
-        more_instructions: actor.as_ref().and_then(|actor| actor.text("instructions")).map(str::to_owned),
-        actor_id: actor.map(|actor| actor.object.id),
+        more_instructions: actor.instructions,
+        actor_id: actor.id,
         session_id: Some(session.id.clone()),
         stream: delivery.streams(),
         cancel: Some(Shutdown::clone(&signal)),
         ..request
     };
     let started = generation::begin(runtime, &caller, &agent, request).await?;
-    follow(runtime, session, started, Some(signal), delivery).await
-}
-
-/// Marks a generation as the one that the session expects, runs it, and adds its reply.
-async fn follow(
-    runtime: &Runtime,
-    session: &Record,
-    started: Started,
-    signal: Option<Arc<Shutdown>>,
-    delivery: Delivery,
-) -> Result<Reply> {
-    let (marked, id) = (session.clone(), started.generation_id.clone());
-    let expecting = runtime.write(move |tx| {
-        let (session, now) = (tx.get(&marked.project, "session", &marked.id)?, iso(tx.now()?));
-        tx.rewrite(&session, |_, system| {
-            system.extend([(EXPECTED.to_owned(), json!(id)), (GENERATING_AT.to_owned(), json!(now))]);
-        })
-    });
-    if let Err(error) = expecting.await {
-        // Its record exists, so it must still come to an end.
-        signal.inspect(|signal| signal.trigger());
-        let _ = started.run().await;
-        return Err(error);
-    }
-    let (handle, session, id) = (runtime.handle(), session.clone(), started.generation_id.clone());
-    let keep = move |ended: Result<Outcome>| async move {
-        let outcome = ended.as_ref().ok().cloned();
-        let is_expected = handle.write(move |tx| finish(tx, &session, &id, outcome.as_ref())).await?;
+    // A newer request can find the signal for as long as this holds it.
+    let holding = move |outcome: &Outcome| {
         drop(signal);
-        let outcome = ended?;
-        if !is_expected {
-            let error =
-                Error::new(409, "GENERATION_CANCELED", "A newer request in this session replaced this one.");
-            return Err(error.with("generation_id", outcome.generation_id));
-        }
-        let mut answer = summary(&outcome);
-        if outcome.pending.is_empty() {
-            answer["message"] =
-                json!({ "role": "assistant", "content": outcome.content, "model": outcome.model });
-        }
-        Ok((outcome, answer))
+        answer(outcome)
     };
-    delivery.run(runtime, started, keep).await
+    delivery.run(runtime, started, holding).await
 }
 
-/// Adds a generation's reply, if it has one and the session still expects it. Returns whether the session does.
-fn finish(tx: &mut Tx<'_>, session: &Record, generation_id: &str, outcome: Option<&Outcome>) -> Result<bool> {
-    let session = tx.get(&session.project, "session", &session.id)?;
-    if session.system(EXPECTED) != generation_id {
-        return Ok(false);
+fn answer(outcome: &Outcome) -> Result<Json> {
+    if outcome.added == Added::Superseded {
+        let error =
+            Error::new(Code::GenerationCanceled, "A newer request in this session replaced this one.");
+        return Err(error.with("generation_id", outcome.generation_id.as_str()));
     }
-    if let Some(reply) = outcome.filter(|outcome| outcome.pending.is_empty()) {
-        let conversation = session.system("conversation_id").as_str().unwrap_or_default();
-        history::append(tx, conversation, session.text("agent_id").unwrap_or_default(), reply)?;
+    let mut answer = summary(outcome)?;
+    if outcome.pending.is_empty() {
+        answer["message"] =
+            json!({ "role": "assistant", "content": outcome.content, "model": outcome.model });
     }
-    let now = iso(tx.now()?);
-    tx.rewrite(&session, |_, system| {
-        system.shift_remove(GENERATING_AT);
-        system.insert("last_activity_at".to_owned(), json!(now));
-    })?;
-    Ok(true)
+    Ok(answer)
 }
 
 async fn generate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let mut caller = call.caller()?;
     let session = runtime.named(&caller, "session", call.id(0)).await?;
     let permit = runtime.authorise(&caller, SEND, &session).await?;
-    caller.add_tool_context(call.json("tool_context"))?;
-    let delivery = Delivery::of(&call, json!({ "status": "accepted", "session_id": session.id }))?;
-    let request = Request { model: call.field("model")?, permit: Some(permit), ..Request::default() };
+    let body: Body = call.body()?;
+    caller.add_tool_context(&body.tool_context)?;
+    let delivery = Delivery::of(&call, &body, json!({ "status": "accepted", "session_id": session.id }))?;
+    let request = Request { model: body.model, permit: Some(permit), ..Request::default() };
     reply(&runtime, &caller, &session, request, delivery).await
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Submitted {
+    generation_id: String,
+    tool_outputs: Json,
 }
 
 async fn submit(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
@@ -159,17 +149,21 @@ async fn submit(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let session = runtime.named(&caller, "session", call.id(0)).await?;
     let permit = runtime.authorise(&caller, SUBMIT, &session).await?;
     demand_open_session(&session, runtime.now())?;
-    let id: String = call.field("generation_id")?.unwrap_or_default();
-    if *session.system(EXPECTED) != id {
+    let Submitted { generation_id: id, tool_outputs } = call.body()?;
+    let is_expected = session.system_part::<SessionState>()?.generation_id.as_ref() == Some(&id);
+    // The generation after an approval is the session's too, although no request of the session started it.
+    let follows =
+        |it: Origin| it.session_id.as_ref() == Some(&session.id) && it.initiator_generation_id.is_some();
+    let paused = runtime.find(&session.project, "generation", &id).await?;
+    let Some(paused) = paused.filter(|paused| is_expected || Origin::of(paused).is_ok_and(follows)) else {
         let message = format!("Generation '{id}' is not the latest one of session '{}'.", session.id);
         return Err(Error::wire(WireCode::ResourceNotFound, message));
-    }
-    let paused = runtime.get(&session.project, "generation", &id).await?;
-    let actor = history::actor(&runtime, &session).await?;
-    let caller = in_session(&runtime, &caller, &session, actor.as_ref())?;
+    };
+    let (caller, _) =
+        in_session(&runtime, &caller, &session, Session::of(&runtime, &session)?.expose()).await?;
     runtime.write(move |tx| tx.audit(permit)).await?;
-    let started = generation::resume(&runtime, &caller, &paused, call.json("tool_outputs")).await?;
-    follow(&runtime, &session, started, None, Delivery::Wait).await
+    let started = generation::resume(&runtime, &caller, &paused, &tool_outputs).await?;
+    Delivery::Wait.run(&runtime, started, answer).await
 }
 
 /// Stores a message, and starts the reply if the session has `auto_generate`.
@@ -186,11 +180,13 @@ async fn send(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     body.entry("project_id").or_insert_with(|| json!(session.project));
     let made = runtime.control.resources().create(&caller.principal, &"message".into(), body.into()).await?;
     let mut shown = made.shown;
-    if made.existed || session.get("auto_generate") != true {
+    let Session { auto_generate, message_delay_seconds: Whole(delay), .. } =
+        session.properties().unwrap_or_default();
+    if made.existed || !auto_generate {
         return Ok(Reply::Json(if made.existed { 200 } else { 201 }, shown));
     }
-    let started = match caller.add_tool_context(call.json("tool_context")) {
-        Ok(()) => reply_by_itself(&runtime, caller, session).await,
+    let started = match call.body().and_then(|body: Body| caller.add_tool_context(&body.tool_context)) {
+        Ok(()) => reply_by_itself(&runtime, caller, session, delay.min(LONGEST_DELAY)).await,
         Err(error) => Err(error),
     };
     match started {
@@ -201,9 +197,8 @@ async fn send(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     Ok(Reply::Json(201, shown))
 }
 
-/// Starts a reply now and returns its generation's id, or after `message_delay_seconds` without a message.
-async fn reply_by_itself(runtime: &Runtime, caller: Caller, session: Record) -> Result<Json> {
-    let delay = session.get("message_delay_seconds").as_u64().unwrap_or(0).min(LONGEST_DELAY);
+/// Starts a reply now and returns its generation's id, or after `delay` seconds without a message.
+async fn reply_by_itself(runtime: &Runtime, caller: Caller, session: Record, delay: u64) -> Result<Json> {
     if delay == 0 {
         return reply_now(runtime, &caller, &session).await;
     }

@@ -1,125 +1,244 @@
 //! The settings of one version of an agent, and the rules of its loop. No I/O.
 
-use crate::models::{ToolChoice, items};
+use crate::models::{Binding, ToolChoice};
 use crate::tools::Offer;
-use crate::{Error, Result};
+use crate::whole::Whole;
+use crate::{Record, Result};
 use formwork_model::{Json, Secret};
+use formwork_secret::Wipe;
+use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 
 /// How many follow-up generations one request may lead to, unless `maxChainGenerations` says otherwise.
 const FOLLOW_UPS: u64 = 20;
 
-/// The decrypted properties of a version.
-pub(super) struct Agent(pub(super) Secret<Json>);
-
-/// The version that an active release gives. One `subject` always gets the same; without one it is chance.
-pub(super) fn released(agent_id: &str, release: &Json, subject: Option<&str>) -> Option<u64> {
-    let drawn: [u8; 32] = match subject {
-        Some(subject) => Sha256::digest(format!("{agent_id}:{subject}")).into(),
-        None => formwork_secret::random_bytes(),
-    };
-    let percentile = u32::from_be_bytes([drawn[0], drawn[1], drawn[2], drawn[3]]) % 100;
-    let is_canary = f64::from(percentile) < release["canary_percent"].as_f64()?;
-    release[if is_canary { "canary_version" } else { "stable_version" }].as_u64()
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Properties {
+    pub(super) instructions: String,
+    pub(super) temperature: Option<f64>,
+    pub(super) guardrail_ids: Vec<String>,
+    /// A policy document, or null.
+    pub(super) boundary_policy: Json,
+    /// What `knowledge` reads, or null.
+    pub(super) knowledge_config: Json,
+    /// A JSON Schema.
+    pub(super) output_schema: Option<Json>,
+    ai_provider_id: Option<String>,
+    model_route_id: Option<String>,
+    model: Option<String>,
+    max_steps: Option<Whole>,
+    tool_bindings: Vec<ToolBinding>,
+    tool_choice: Option<Choice>,
+    active_tool_ids: Vec<String>,
+    step_rules: Vec<StepRule>,
+    stop_conditions: Vec<StopCondition>,
 }
 
-fn choice(declared: &Json) -> ToolChoice {
-    match (declared["tool_name"].as_str(), declared.as_str()) {
-        (Some(name), _) => ToolChoice::Named(name.to_owned()),
-        (None, Some("required")) => ToolChoice::Required,
-        _ => ToolChoice::Auto,
+impl Wipe for Properties {
+    fn wipe(&mut self) {
+        self.instructions.wipe();
+        for binding in &mut self.tool_bindings {
+            binding.tool.wipe();
+        }
     }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct ToolBinding {
+    pub(super) tool_id: Option<String>,
+    /// The properties of an inline tool, or null.
+    pub(super) tool: Json,
+}
+
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum Choice {
+    Mode(Mode),
+    Tool { tool_name: String },
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Mode {
+    Auto,
+    None,
+    Required,
+}
+
+#[derive(Deserialize)]
+struct StepRule {
+    step: Whole,
+    tool_choice: Option<Choice>,
+    active_tool_ids: Option<Vec<String>>,
+}
+
+#[derive(Deserialize)]
+#[serde(tag = "type", rename_all = "camelCase")]
+enum StopCondition {
+    HasToolCall { tool_name: String },
+    MaxChainGenerations { max_generations: Whole },
+}
+
+/// The system part of an agent.
+#[derive(Deserialize)]
+pub(super) struct Versions {
+    pub(super) version: Option<u64>,
+    pub(super) active_release: Option<Release>,
+}
+
+#[derive(Deserialize)]
+pub(super) struct Release {
+    stable_version: u64,
+    canary_version: u64,
+    canary_percent: f64,
+}
+
+impl Release {
+    /// The version that it gives. One `subject` always gets the same; without one it is chance.
+    pub(super) fn pick(&self, agent_id: &str, subject: Option<&str>) -> u64 {
+        let drawn: [u8; 32] = match subject {
+            Some(subject) => Sha256::digest(format!("{agent_id}:{subject}")).into(),
+            None => formwork_secret::random_bytes(),
+        };
+        let percentile = u32::from_be_bytes([drawn[0], drawn[1], drawn[2], drawn[3]]) % 100;
+        if f64::from(percentile) < self.canary_percent { self.canary_version } else { self.stable_version }
+    }
+}
+
+/// How many messages the current version of an agent is shown.
+pub(crate) fn context_size(agent: &Record) -> Option<usize> {
+    #[derive(Deserialize)]
+    struct Limit {
+        max_context_messages: Whole,
+    }
+    agent.properties::<Limit>().ok().map(|limit| limit.max_context_messages.size())
+}
+
+/// A version, decrypted.
+pub(super) struct Agent {
+    /// As it is stored, for `knowledge`.
+    pub(super) opened: Secret<Json>,
+    properties: Secret<Properties>,
 }
 
 impl Agent {
-    pub(super) fn get(&self, name: &str) -> &Json {
-        &self.0.expose()[name]
+    pub(super) fn of(record: &Record, opened: Secret<Json>) -> Result<Self> {
+        Ok(Self { properties: Secret::new(record.parse(opened.expose())?), opened })
+    }
+
+    pub(super) fn properties(&self) -> &Properties {
+        self.properties.expose()
+    }
+
+    pub(super) fn binding(&self, model: Option<&String>) -> Binding {
+        let own = self.properties();
+        Binding {
+            ai_provider_id: own.ai_provider_id.clone(),
+            model_route_id: own.model_route_id.clone(),
+            model: model.or(own.model.as_ref()).cloned(),
+        }
+    }
+
+    pub(super) fn memory_id(&self) -> Option<String> {
+        #[derive(Deserialize)]
+        struct Knowledge {
+            write_memory_id: String,
+        }
+        Knowledge::deserialize(&self.properties().knowledge_config).ok().map(|it| it.write_memory_id)
     }
 
     pub(super) fn max_steps(&self) -> usize {
-        self.get("max_steps").as_u64().and_then(|most| usize::try_from(most).ok()).unwrap_or(20)
-    }
-
-    fn stop_conditions(&self, kind: &'static str) -> impl Iterator<Item = &Json> {
-        items(self.get("stop_conditions")).iter().filter(move |condition| condition["type"] == kind)
+        self.properties().max_steps.map_or(20, Whole::size)
     }
 
     pub(super) fn follow_ups(&self) -> u64 {
-        let limits =
-            self.stop_conditions("maxChainGenerations").filter_map(|it| it["max_generations"].as_u64());
+        let limits = self.properties().stop_conditions.iter().filter_map(|condition| match condition {
+            StopCondition::MaxChainGenerations { max_generations } => Some(max_generations.0),
+            StopCondition::HasToolCall { .. } => None,
+        });
         limits.min().map_or(FOLLOW_UPS, |generations| generations.saturating_sub(1))
     }
 
-    /// Whether a call of this offer ends the loop.
+    /// The names of the tools whose call ends the loop.
+    fn stops(&self) -> impl Iterator<Item = &str> {
+        self.properties().stop_conditions.iter().filter_map(|condition| match condition {
+            StopCondition::HasToolCall { tool_name } => Some(tool_name.as_str()),
+            StopCondition::MaxChainGenerations { .. } => None,
+        })
+    }
+
     pub(super) fn stops_at(&self, offer: &Offer) -> bool {
-        self.stop_conditions("hasToolCall")
-            .any(|it| it["tool_name"].as_str().is_some_and(|name| offer.is(name)))
+        self.stops().any(|name| offer.is(name))
     }
 
-    pub(super) fn check(&self) -> Result<()> {
-        if choice(self.get("tool_choice")) == ToolChoice::Auto
-            || self.stop_conditions("hasToolCall").next().is_some()
-        {
-            return Ok(());
-        }
-        let message = "The agent's `tool_choice` forces a tool call at every step, so it could never answer. Add a \
-                       `hasToolCall` entry to `stop_conditions`, or force single steps with `step_rules`.";
-        Err(Error::new(400, "FORCED_TOOL_CHOICE_CANNOT_STOP", message))
+    /// The rules of a step, counted from 1. Step 0 has none.
+    fn rules(&self, step: usize) -> impl Iterator<Item = &StepRule> {
+        self.properties().step_rules.iter().filter(move |rule| rule.step.size() == step)
     }
 
-    /// A setting for a step, counted from 1. Step 0 has no rule.
-    fn at(&self, step: usize, name: &str) -> &Json {
-        let rules = items(self.get("step_rules")).iter().filter(|rule| rule["step"] == step);
-        let mut stated = rules.map(|rule| &rule[name]);
-        stated
-            .find(|value| !value.is_null() && value.as_array().is_none_or(|list| !list.is_empty()))
-            .unwrap_or(self.get(name))
+    /// Without a stop condition, the agent's own forced choice holds only for the first step, or it could never answer.
+    fn declared_choice(&self, step: usize) -> Option<&Choice> {
+        let holds = |choice: &&Choice| {
+            matches!(choice, Choice::Mode(Mode::None)) || step == 1 || self.stops().next().is_some()
+        };
+        let own = self.properties().tool_choice.as_ref().filter(holds);
+        self.rules(step).find_map(|rule| rule.tool_choice.as_ref()).or(own)
     }
 
     pub(super) fn choice(&self, step: usize) -> ToolChoice {
-        choice(self.at(step, "tool_choice"))
+        match self.declared_choice(step) {
+            Some(Choice::Tool { tool_name }) => ToolChoice::Named(tool_name.clone()),
+            Some(Choice::Mode(Mode::Required)) => ToolChoice::Required,
+            Some(Choice::Mode(Mode::Auto | Mode::None)) | None => ToolChoice::Auto,
+        }
     }
 
     /// The offers that are active at a step.
     pub(super) fn active<'o>(&self, step: usize, offers: &'o [Offer]) -> Vec<&'o Offer> {
-        let ids = items(self.at(step, "active_tool_ids"));
-        let is_active = |offer: &&Offer| {
-            let id = offer.tool.as_ref().and_then(|tool| tool.id.as_deref());
-            ids.is_empty() || id.is_none_or(|id| ids.iter().any(|active| active == id))
-        };
+        if matches!(self.declared_choice(step), Some(Choice::Mode(Mode::None))) {
+            return Vec::new();
+        }
+        let ruled =
+            self.rules(step).filter_map(|rule| rule.active_tool_ids.as_ref()).find(|ids| !ids.is_empty());
+        let ids = ruled.unwrap_or(&self.properties().active_tool_ids);
+        let is_active = |offer: &&Offer| ids.is_empty() || offer.tool_id().is_none_or(|id| ids.contains(id));
         offers.iter().filter(is_active).collect()
     }
 
-    /// The ids of the bound tools that some step can use.
-    pub(super) fn tool_ids(&self) -> Vec<&str> {
-        let always = items(self.get("active_tool_ids"));
-        let in_rules = items(self.get("step_rules")).iter().flat_map(|rule| items(&rule["active_tool_ids"]));
-        let named: Vec<&Json> = always.iter().chain(in_rules).collect();
-        let mut ids = Vec::new();
-        for id in items(self.get("tool_bindings")).iter().map(|binding| &binding["tool_id"]) {
-            let is_used = always.is_empty() || named.contains(&id);
-            ids.extend(id.as_str().filter(|id| is_used && !ids.contains(id)));
+    /// The bound tools that some step can use, each once.
+    pub(super) fn tools(&self) -> Vec<&ToolBinding> {
+        let Properties { active_tool_ids: always, step_rules, tool_bindings, .. } = self.properties();
+        let in_rules =
+            |id| step_rules.iter().flat_map(|rule| &rule.active_tool_ids).any(|ids| ids.contains(id));
+        let mut used: Vec<&ToolBinding> = Vec::new();
+        for binding in tool_bindings {
+            let is_wanted = binding.tool_id.as_ref().is_none_or(|id| {
+                (always.is_empty() || always.contains(id) || in_rules(id))
+                    && used.iter().all(|other| other.tool_id != binding.tool_id)
+            });
+            used.extend(is_wanted.then_some(binding));
         }
-        ids
+        used
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
 
     #[test]
     fn a_release_splits_subjects_by_its_percentage_and_keeps_each_on_its_side() {
-        let canaries = |percent: u32| {
-            let release = json!({ "stable_version": 1, "canary_version": 2, "canary_percent": percent });
-            let on_canary = |n: &u32| released("agent_1", &release, Some(&format!("actor_{n}"))) == Some(2);
-            (0..1000).filter(on_canary).collect::<Vec<_>>()
+        let canaries = |canary_percent: f64| {
+            let release = Release { stable_version: 1, canary_version: 2, canary_percent };
+            (0..1000)
+                .filter(|n| release.pick("agent_1", Some(&format!("actor_{n}"))) == 2)
+                .collect::<Vec<_>>()
         };
-        assert_eq!((canaries(0).len(), canaries(100).len()), (0, 1000));
-        let (few, more) = (canaries(20), canaries(50));
+        assert_eq!((canaries(0.0).len(), canaries(100.0).len()), (0, 1000));
+        let (few, more) = (canaries(20.0), canaries(50.0));
         assert!((150..250).contains(&few.len()), "{}", few.len());
         assert!(few.iter().all(|actor| more.contains(actor)));
-        assert_eq!(released("agent_1", &Json::Null, None), None);
     }
 }

@@ -1,7 +1,7 @@
 //! What a model's last text is checked for. No I/O.
 
 use crate::egress::json_or_text;
-use crate::{Error, Result};
+use crate::{Code, Error, Result};
 use formwork_json_schema::JsonSchema;
 use formwork_model::{Json, WireCode};
 
@@ -39,7 +39,7 @@ pub(super) fn object(schema: &Json, text: &str) -> Result<Json> {
     };
     let Some(problem) = problem else { return Ok(object) };
     let message = format!("The model's answer does not follow the `output_schema`: {problem}");
-    Err(Error::new(502, "OUTPUT_SCHEMA_VALIDATION_FAILED", message))
+    Err(Error::new(Code::OutputSchemaValidationFailed, message))
 }
 
 #[cfg(test)]

@@ -3,10 +3,11 @@
 use super::Progress;
 use super::run::Run;
 use super::state::{Held, Returned, Step};
+use crate::guardrails::approvals::expiry;
 use crate::guardrails::{self, Decision, Gate, Verdict};
 use crate::models::{ToolCall, ToolSpec, as_text};
-use crate::tools::{Offer, Scope, Tool};
-use crate::{Error, Result, egress, knowledge};
+use crate::tools::{Kind, Offer, Scope, Tool};
+use crate::{Code, Error, Result, egress, knowledge};
 use formwork_model::{Json, WireCode};
 use formwork_platform::records::{iso, new_id};
 use futures_util::future::join_all;
@@ -43,18 +44,30 @@ fn returned(result: Result<Json>) -> Returned {
 }
 
 impl Run {
-    pub(super) fn memory_id(&self) -> Option<&str> {
-        self.agent.get("knowledge_config")["write_memory_id"].as_str()
-    }
-
-    /// Everything that the model can call at some step.
-    pub(super) async fn offers(&self) -> Result<Vec<Offer>> {
-        let (gate, mut offers) = (Gate::default(), Vec::new());
-        let scope = Scope::new(&self.runtime, &self.caller, self.project(), &gate);
-        for id in self.agent.tool_ids() {
-            Offer::add(&mut offers, &scope, Tool::load(&self.runtime, self.project(), id).await?).await?;
+    /// Everything that the model can call at some step, and a warning for each tool that it must do without.
+    pub(super) async fn offers(&self) -> Result<(Vec<Offer>, Vec<String>)> {
+        let (runtime, project) = (&*self.runtime, self.project());
+        let (gate, mut offers, mut warnings) = (Gate::default(), Vec::new(), Vec::new());
+        let scope = Scope::new(runtime, &self.caller, project, &gate);
+        let gone =
+            |what: &str, id: &str| format!("The {what} '{id}' was deleted, so the agent ran without it.");
+        for binding in self.agent.tools() {
+            let tool = match &binding.tool_id {
+                Some(id) => {
+                    let Some(record) = runtime.find(project, "tool", id).await? else {
+                        warnings.push(gone("tool", id));
+                        continue;
+                    };
+                    Tool::of(runtime, &record)?
+                }
+                None => Tool::inline(&binding.tool)?,
+            };
+            Offer::add(&mut offers, &mut warnings, &scope, tool).await?;
         }
-        if self.memory_id().is_some() {
+        let Some(memory) = self.agent.memory_id() else { return Ok((offers, warnings)) };
+        if runtime.find(project, "memory", &memory).await?.is_none() {
+            warnings.push(gone("memory", &memory));
+        } else {
             let content = json!({ "type": "string", "description": "One fact, in a full sentence." });
             let spec = ToolSpec {
                 name: WRITE_MEMORY.to_owned(),
@@ -63,7 +76,7 @@ impl Run {
             };
             Offer::push(&mut offers, spec, None, None);
         }
-        Ok(offers)
+        Ok((offers, warnings))
     }
 
     /// Gives the last step's calls what the client returned for them.
@@ -87,7 +100,12 @@ impl Run {
             return Ok(());
         }
         let last = self.state.steps.len() - 1;
-        let active = self.agent.active(self.rule_number(last), offers);
+        // An approved call was active when the model made it.
+        let active = if self.state.steps[last].approved {
+            offers.iter().collect()
+        } else {
+            self.agent.active(self.rule_number(last), offers)
+        };
         let handled = self.handle_all(&self.state.steps[last], &active).await?;
         for (index, handled) in handled.into_iter().enumerate() {
             let call = self.state.steps[last].calls[index].0.clone();
@@ -121,11 +139,12 @@ impl Run {
         let settings = &self.state.settings;
         let gate = Gate::of_project(&self.runtime, self.project()).await?.with_agent(
             settings.attribution.agent_id.clone(),
-            self.agent.get("guardrail_ids"),
+            &self.agent.properties().guardrail_ids,
             settings.guardrail_context.clone(),
         );
         let scope = Scope::new(&self.runtime, &caller, self.project(), &gate);
-        let scope = Scope { boundary: self.agent.get("boundary_policy"), approved: step.approved, ..scope };
+        let scope =
+            Scope { boundary: &self.agent.properties().boundary_policy, approved: step.approved, ..scope };
         let mut running = Vec::new();
         for (index, (call, _)) in step.calls.iter().enumerate() {
             self.tell(|| Progress::Call(call.clone()));
@@ -150,10 +169,10 @@ impl Run {
         }
         let approved = self.state.follows.as_ref().filter(|_| scope.approved);
         let offer = active.iter().find(|offer| match approved {
-            Some(held) => {
-                offer.tool.as_ref().and_then(|tool| tool.id.clone()) == held.tool_id
-                    && offer.action == held.action
+            Some(held @ Held { tool_id: Some(id), .. }) => {
+                offer.tool_id() == Some(id) && offer.action == held.action
             }
+            Some(_) => offer.tool_id().is_none() && offer.spec.name == call.tool_name,
             None => offer.spec.name == call.tool_name,
         });
         let Some(offer) = offer else {
@@ -173,7 +192,7 @@ impl Run {
         match (verdict.decision, tool) {
             (Decision::Approval, _) => Ok(Handled::Held(verdict)),
             (Decision::Tripwire | Decision::Blocked, _) => Ok(Handled::Done(verdict.told())),
-            (Decision::Execute, Some(tool)) if tool.kind() == "client" => Ok(Handled::Client),
+            (Decision::Execute, Some(tool)) if tool.kind() == Kind::Client => Ok(Handled::Client),
             (Decision::Execute, Some(tool)) => {
                 tool.execute(&scope, action, arguments).await.map(Handled::Done)
             }
@@ -181,10 +200,10 @@ impl Run {
                 let content = call.args["content"].as_str();
                 let content = content.ok_or_else(|| Error::invalid("The argument `content` is missing"))?;
                 let (caller, memory) =
-                    (scope.caller.bounded(scope.boundary), self.memory_id().unwrap_or_default());
-                let (attribution, agent) = (&self.state.settings.attribution, self.agent.0.expose());
+                    (scope.caller.bounded(scope.boundary), self.agent.memory_id().unwrap_or_default());
+                let (attribution, agent) = (&self.state.settings.attribution, self.agent.opened.expose());
                 let written =
-                    knowledge::write_memory(&self.runtime, &caller, attribution, agent, memory, content);
+                    knowledge::write_memory(&self.runtime, &caller, attribution, agent, &memory, content);
                 Box::pin(written).await.map(Handled::Done)
             }
         }
@@ -195,17 +214,16 @@ impl Run {
         if self.state.held.len() as u64 >= self.state.follow_ups_left {
             let message =
                 "The call needs an approval, but this request has led to as many generations as it may.";
-            return Err(Error::new(409, "GENERATION_CHAIN_EXCEEDED", message));
+            return Err(Error::new(Code::GenerationChainExceeded, message));
         }
-        let (approval_id, expires_at) =
-            (new_id("apr"), self.runtime.now().plus(verdict.expires_in.saturating_mul(1000)));
+        let (approval_id, expires_at) = (new_id("apr"), expiry(self.runtime.now(), verdict.expires_in));
         let told = json!({ "status": "pending_approval", "approval_id": approval_id, "expires_at": iso(expires_at) });
         self.state.held.push(Held {
             approval_id,
             guardrail_id: verdict.guardrail_id,
             expires_at: expires_at.0,
             call: call.clone(),
-            tool_id: offer.and_then(|offer| offer.tool.as_ref()?.id.clone()),
+            tool_id: offer.and_then(Offer::tool_id).cloned(),
             action: offer.and_then(|offer| offer.action.clone()),
             reasoning: self.state.steps.last().map(|step| step.text.clone()).unwrap_or_default(),
         });

@@ -1,5 +1,6 @@
 //! Generations: an agent's loop of model calls and tool calls, and its records.
 
+mod afterwards;
 mod agent;
 mod answer;
 mod calls;
@@ -8,22 +9,30 @@ mod routes;
 mod run;
 mod state;
 mod store;
+mod thread;
 mod tree;
 mod types;
 
+pub use afterwards::{Afterwards, after_approvals};
+pub(crate) use agent::context_size;
+pub(crate) use messages::Role;
 pub use messages::read_messages;
 pub(crate) use routes::routes;
 pub(crate) use state::FollowUp;
+pub(crate) use store::Origin;
 pub use store::fail_abandoned;
+pub use thread::Added;
+pub(crate) use thread::{Said, SessionState};
 pub use types::{Outcome, Progress, Request};
 
-use crate::models::{Binding, Message, Models, ToolCall};
+use crate::depth::{DEPTH, too_deep};
+use crate::models::{Message, Models, ToolCall};
 use crate::route::Reply;
 use crate::usage::{self, Attribution};
-use crate::{Caller, Error, Record, Result, Runtime, Tx, guardrails};
-use agent::Agent;
+use crate::{Caller, Code, Error, Record, Result, Runtime, Tx};
+use agent::{Agent, Versions};
 use formwork_model::{Json, WireCode};
-use formwork_platform::records::{PAUSED, new_id};
+use formwork_platform::records::new_id;
 use futures_util::{StreamExt as _, stream};
 use run::Run;
 use serde_json::json;
@@ -33,11 +42,9 @@ use std::time::Duration;
 use store::Opening;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
-/// How many levels of work one request may start, unless it asks for fewer.
-pub(crate) const DEPTH: u32 = 10;
 /// How many generations one process runs at once.
 const MOST_AT_ONCE: usize = 1024;
-/// How often interrupted generations and expired approvals are looked for.
+/// How often interrupted generations are looked for.
 const SWEEP: Duration = Duration::from_secs(15);
 
 /// The places for generations.
@@ -54,18 +61,10 @@ fn place(runtime: &Runtime) -> Result<OwnedSemaphorePermit> {
     if runtime.stopping.is_triggered() {
         return Err(Error::wire(WireCode::ShuttingDown, "The server is shutting down.").transient(true));
     }
-    runtime.generations.0.clone().try_acquire_owned().map_err(|_| {
+    runtime.state::<State>().0.clone().try_acquire_owned().map_err(|_| {
         let message = format!("The server is running {MOST_AT_ONCE} generations already. Try again later.");
         Error::wire(WireCode::RequestTimeout, message).transient(true)
     })
-}
-
-pub(crate) fn too_deep() -> Error {
-    Error::new(
-        409,
-        "CALL_DEPTH_EXCEEDED",
-        "Agents and tools have called each other as deep as `max_call_depth` allows.",
-    )
 }
 
 /// A generation whose checks have passed and whose record exists.
@@ -147,8 +146,7 @@ fn last_frames(ended: Result<Outcome>) -> Vec<String> {
 }
 
 async fn models_of(runtime: &Runtime, agent: &Agent, settings: &Settings) -> Result<Models> {
-    let binding = Binding::of(agent.0.expose());
-    let binding = Binding { model: settings.model.clone().or(binding.model), ..binding };
+    let binding = agent.binding(settings.model.as_ref());
     Models::of(runtime, &settings.attribution.caller.project, &binding).await
 }
 
@@ -166,21 +164,20 @@ async fn prepare(
         return Err(Error::invalid("There is no message to answer"));
     }
     let subject = request.actor_id.as_deref().or(request.session_id.as_deref());
-    let version = request
-        .agent_version
-        .or_else(|| agent::released(&record.id, record.system("active_release"), subject));
-    let agent_version = version.or(record.system("version").as_u64()).unwrap_or(1);
-    let agent = Agent(match version {
+    let Versions { version: current, active_release } = record.system_part()?;
+    let version = request.agent_version.or_else(|| Some(active_release?.pick(&record.id, subject)));
+    let agent_version = version.or(current).unwrap_or(1);
+    let opened = match version {
         Some(version) => runtime.open_version(record, version).await?,
         None => runtime.open(record)?,
-    });
-    agent.check()?;
-    let schema = request.output_schema.as_ref().unwrap_or(agent.get("output_schema"));
-    if !schema.is_null() {
+    };
+    let agent = Agent::of(record, opened)?;
+    let schema = request.output_schema.as_ref().or(agent.properties().output_schema.as_ref());
+    if let Some(schema) = schema.filter(|schema| !schema.is_null()) {
         answer::read_schema(schema)?;
         if request.stream {
             let message = "An agent with an `output_schema` cannot stream. Leave `stream` out.";
-            return Err(Error::new(400, "OUTPUT_SCHEMA_STREAMING_UNSUPPORTED", message));
+            return Err(Error::new(Code::OutputSchemaStreamingUnsupported, message));
         }
     }
     let (generation_id, trace_id) = (new_id("gen"), request.trace_id.unwrap_or_else(|| new_id("trace")));
@@ -202,6 +199,7 @@ async fn prepare(
         knowledge_config: request.knowledge_config,
         guardrail_context: request.guardrail_context,
         extract: request.extract,
+        conversation_id: request.conversation_id,
     };
     let models = models_of(runtime, &agent, &settings).await?;
     usage::admit(runtime, &settings.attribution).await?;
@@ -216,6 +214,7 @@ async fn prepare(
         steps: Vec::new(),
         held: Vec::new(),
         follows: None,
+        told: None,
         follow_ups_left: agent.follow_ups(),
         routing: Json::Null,
     };
@@ -241,6 +240,7 @@ fn run_of(
         cancel: None,
         progress: None,
         unsaved: Vec::new(),
+        warnings: Vec::new(),
         _place: place(runtime)?,
     })
 }
@@ -256,7 +256,7 @@ pub async fn begin(
     let (run, opening) = Box::pin(prepare(runtime, caller, agent, request)).await?;
     let opened = runtime.write(move |tx| {
         permit.map_or(Ok(()), |permit| tx.audit(permit))?;
-        opening.write(tx)
+        opening.write(tx, true)
     });
     opened.await?;
     Ok(Started::of(run))
@@ -280,8 +280,8 @@ pub async fn resume(
     generation: &Record,
     tool_outputs: &Json,
 ) -> Result<Started> {
-    let sealed = generation.system(PAUSED).as_str().ok_or_else(|| store::not_paused(generation))?;
-    let mut state: state::State = serde_json::from_value(runtime.unseal(&generation.id, sealed)?)
+    let sealed = Origin::of(generation)?.paused.ok_or_else(|| store::not_paused(generation))?;
+    let mut state: state::State = serde_json::from_value(runtime.unseal(&generation.id, &sealed)?)
         .map_err(|_| Error::internal("the state of a paused generation cannot be read"))?;
     let submitted = messages::read_outputs(tool_outputs, &state.unanswered())?;
     let Settings { attribution, tool_context, .. } = &mut state.settings;
@@ -300,9 +300,9 @@ pub async fn resume(
         lineage: lineage.clone(),
         tool_context: tool_context.clone(),
     };
-    let record =
-        runtime.get(&generation.project, "agent", generation.text("agent_id").unwrap_or_default()).await?;
-    let agent = Agent(runtime.open_version(&record, state.agent_version).await?);
+    let agent_id = state.settings.attribution.agent_id.as_deref().unwrap_or_default();
+    let record = runtime.get(&generation.project, "agent", agent_id).await?;
+    let agent = Agent::of(&record, runtime.open_version(&record, state.agent_version).await?)?;
     let models = models_of(runtime, &agent, &state.settings).await?;
     usage::admit(runtime, &state.settings.attribution).await?;
     let run = Run { submitted, ..run_of(runtime, caller, agent, models, state)? };
@@ -335,13 +335,20 @@ pub(crate) async fn follow_up(
     let agent_id = attribution.agent_id.unwrap_or_default();
     let agent = runtime.get(&attribution.caller.project, "agent", &agent_id).await?;
     let mut steps = Vec::new();
-    match decided {
-        Decided::Tell(text) => history.push(Message::user(text)),
+    let told = match decided {
+        Decided::Tell(text) => Some(text),
         Decided::Run(args) => {
-            let call = ToolCall { id: new_id("call"), tool_name: held.call.tool_name.clone(), args };
-            steps.push(Step { approved: true, ..Step::of_call(call) });
+            let (tool_name, approval) = (held.call.tool_name.clone(), &held.approval_id);
+            let note = format!("The call of `{tool_name}` that waited for approval {approval} was approved.");
+            steps.push(Step {
+                approved: true,
+                ..Step::of_call(ToolCall { id: new_id("call"), tool_name, args })
+            });
+            // The conversation has gone on, and some providers take no call after the model's own turn.
+            matches!(history.last(), Some(Message::Assistant { .. })).then_some(note)
         }
-    }
+    };
+    history.extend(told.iter().map(Message::user));
     let request = Request {
         messages: history,
         more_instructions: settings.more_instructions,
@@ -353,25 +360,23 @@ pub(crate) async fn follow_up(
         actor_id: attribution.actor_id,
         action_id: attribution.action_id,
         extract: settings.extract,
+        conversation_id: settings.conversation_id,
         idempotency_key: Some(held.approval_id.clone()),
         ..Request::default()
     };
     let (mut run, opening) = Box::pin(prepare(runtime, &caller, &agent, request)).await?;
-    run.state = state::State { steps, follows: Some(held), follow_ups_left, ..run.state };
+    run.state = state::State { steps, follows: Some(held), told, follow_ups_left, ..run.state };
     let id = run.state.generation_id.clone();
-    let settled = runtime.write(move |tx| opening.write(tx).and_then(|()| settle(tx, &id))).await?;
+    let settled = runtime.write(move |tx| opening.write(tx, false).and_then(|()| settle(tx, &id))).await?;
     Started::of(run).detach();
     Ok(settled)
 }
 
-/// Ends interrupted generations and expired approvals, for ever.
+/// Ends interrupted generations, for ever.
 pub(crate) async fn serve(runtime: &Runtime) {
     loop {
-        let abandoned = fail_abandoned(runtime, runtime.now()).await;
-        if let Err(error) =
-            abandoned.and(Box::pin(guardrails::expire_approvals(runtime, runtime.now())).await)
-        {
-            tracing::warn!(%error, "cannot look for interrupted generations and expired approvals");
+        if let Err(error) = fail_abandoned(runtime, runtime.now()).await {
+            tracing::warn!(%error, "cannot look for interrupted generations");
         }
         tokio::time::sleep(SWEEP).await;
     }

@@ -1,12 +1,13 @@
 //! The routes that make an agent generate.
 
-use super::{DEPTH, Request, Started, begin, read_messages, resume, store, tree};
+use super::{DEPTH, Origin, Request, Started, begin, context_size, read_messages, resume, store, tree};
 use crate::route::{Call, Reply, Route};
 use crate::tools::context;
 use crate::{Caller, Error, Record, Result, Runtime};
 use formwork_http::Method;
 use formwork_model::Json;
-use serde_json::json;
+use serde::Deserialize;
+use serde_json::{Map, json};
 use std::sync::Arc;
 
 const GENERATE: &str = "agents:CreateAgentGeneration";
@@ -61,13 +62,24 @@ pub(crate) fn routes() -> Vec<Route> {
     ]
 }
 
-/// A field that is an object, or null.
-fn object(call: &Call, name: &str) -> Result<Json> {
-    Ok(call.field::<serde_json::Map<String, Json>>(name)?.map(Json::Object).unwrap_or_default())
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Body {
+    messages: Json,
+    stream: bool,
+    tool_context: Json,
+    max_call_depth: Option<u32>,
+    trace_id: Option<String>,
+    parent_trace_id: Option<String>,
+    root_trace_id: Option<String>,
+    knowledge_config: Option<Map<String, Json>>,
+    guardrail_context: Option<Map<String, Json>>,
+    metadata: Option<Map<String, Json>>,
+    action_id: Option<String>,
+    extract: Option<bool>,
 }
 
-fn trace_id(call: &Call) -> Result<Option<String>> {
-    let id = call.field::<String>("trace_id")?;
+fn trace_id(id: Option<String>) -> Result<Option<String>> {
     let is_name = |name: &str| {
         (1..=64).contains(&name.len())
             && name.bytes().all(|c| c.is_ascii_alphanumeric() || b"_-".contains(&c))
@@ -79,23 +91,23 @@ fn trace_id(call: &Call) -> Result<Option<String>> {
 }
 
 /// Applies what a request says of its depth and its place in a tree. A request from a tool inherits its place.
-async fn descend(runtime: &Runtime, call: &Call, agent: &Record, caller: &mut Caller) -> Result<()> {
-    let depth = call.field::<u32>("max_call_depth")?.unwrap_or(DEPTH);
+async fn descend(runtime: &Runtime, body: &Body, agent: &Record, caller: &mut Caller) -> Result<()> {
+    let depth = body.max_call_depth.unwrap_or(DEPTH);
     if depth > DEPTH {
         return Err(Error::invalid(format!("`max_call_depth` can be {DEPTH} at most")));
     }
     caller.lineage.depth_left = Some(caller.lineage.depth_left.map_or(depth, |left| left.min(depth)));
-    let root = call.field::<String>("root_trace_id")?;
-    let parent = call.field::<String>("parent_trace_id")?.or(root.clone());
+    let root = body.root_trace_id.as_deref();
+    let parent = body.parent_trace_id.as_deref().or(root);
     let Some(parent) = parent.filter(|_| caller.lineage.parent_trace_id.is_none()) else { return Ok(()) };
-    let parent = runtime.get(&agent.project, "trace", &parent).await?;
-    let actual = parent.text("root_trace_id").unwrap_or(&parent.id);
+    let parent = runtime.get(&agent.project, "trace", parent).await?;
+    let actual = tree::root_of(&parent)?;
     if root.is_some_and(|root| root != actual) {
         return Err(Error::invalid(format!(
             "`root_trace_id` must be '{actual}', the root of the parent's tree"
         )));
     }
-    caller.lineage.root_trace_id = Some(actual.to_owned());
+    caller.lineage.root_trace_id = Some(actual);
     caller.lineage.parent_trace_id = Some(parent.id.clone());
     Ok(())
 }
@@ -104,25 +116,25 @@ async fn generate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let mut caller = call.caller()?;
     let agent = runtime.named(&caller, "agent", call.id(0)).await?;
     let permit = runtime.authorise(&caller, GENERATE, &agent).await?;
-    context::refuse_reserved(call.json("tool_context"))?;
-    caller.add_tool_context(call.json("tool_context"))?;
-    descend(&runtime, &call, &agent, &mut caller).await?;
-    let (wait, stream) = (call.flag("wait")?, call.field("stream")?.unwrap_or(false));
+    let body: Body = call.body()?;
+    context::refuse_reserved(&body.tool_context)?;
+    caller.add_tool_context(&body.tool_context)?;
+    descend(&runtime, &body, &agent, &mut caller).await?;
+    let (wait, stream) = (call.flag("wait")?, body.stream);
     let mut request = Request {
-        knowledge_config: object(&call, "knowledge_config")?,
-        guardrail_context: object(&call, "guardrail_context")?,
-        metadata: object(&call, "metadata")?,
-        trace_id: trace_id(&call)?,
-        action_id: call.field("action_id")?,
-        extract: call.field("extract")?,
+        knowledge_config: json!(body.knowledge_config),
+        guardrail_context: json!(body.guardrail_context),
+        metadata: json!(body.metadata),
+        trace_id: trace_id(body.trace_id)?,
+        action_id: body.action_id,
+        extract: body.extract,
         stream,
         permit: Some(permit),
         // Last, since it may call tools.
-        messages: read_messages(&runtime, &caller, &agent.project, call.json("messages")).await?,
+        messages: read_messages(&runtime, &caller, &agent.project, &body.messages).await?,
         ..Request::default()
     };
-    if let Some(most) = agent.get("max_context_messages").as_u64().and_then(|most| usize::try_from(most).ok())
-    {
+    if let Some(most) = context_size(&agent) {
         request.messages.drain(..request.messages.len().saturating_sub(most));
     }
     let started = begin(&runtime, &caller, &agent, request).await?;
@@ -142,21 +154,28 @@ async fn answer(started: Started, stream: bool) -> Result<Reply> {
     Ok(Reply::Json(200, started.run().await?.to_json()))
 }
 
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Submitted {
+    tool_outputs: Json,
+    stream: bool,
+}
+
 async fn submit(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let agent = runtime.named(&caller, "agent", call.id(0)).await?;
     let permit = runtime.authorise(&caller, GENERATE, &agent).await?;
     let generation = runtime.find(&agent.project, store::GENERATION, call.id(1)).await?;
-    let generation = generation.filter(|generation| *generation.get("agent_id") == agent.id);
+    let generation =
+        generation.filter(|generation| Origin::of(generation).is_ok_and(|it| it.agent_id == agent.id));
     let generation = generation.ok_or_else(|| Error::not_found(store::GENERATION, call.id(1)))?;
-    if let Some(session) = generation.system("session_id").as_str()
-        && generation.get("initiator_generation_id").is_null()
+    if let Origin { session_id: Some(session), initiator_generation_id: None, .. } = Origin::of(&generation)?
     {
         let message =
             format!("The generation belongs to session '{session}'. Use `submit-session-tool-outputs`.");
         return Err(Error::invalid(message));
     }
-    let stream = call.field("stream")?.unwrap_or(false);
+    let Submitted { tool_outputs, stream } = call.body()?;
     runtime.write(move |tx| tx.audit(permit)).await?;
-    answer(resume(&runtime, &caller, &generation, call.json("tool_outputs")).await?, stream).await
+    answer(resume(&runtime, &caller, &generation, &tool_outputs).await?, stream).await
 }

@@ -1,15 +1,15 @@
 //! The loop: ask the model, run its calls, repeat.
 
+use super::afterwards::{self, Left, Output};
 use super::agent::Agent;
 use super::state::{State, Step};
-use super::store::{self, Closing, GENERATION, Steps};
-use super::{Outcome, Progress, answer};
-use crate::guardrails::approvals;
+use super::store::{self, Closing, GENERATION, Status, Steps};
+use super::{Added, Outcome, Progress, answer, thread};
 use crate::knowledge::{self, Turn};
 use crate::models::{Completion, Message, Models, OnText, Prompt, Tokens, ToolCall, ToolChoice};
 use crate::tools::Offer;
 use crate::usage::ModelUse;
-use crate::{Caller, Error, Result, Runtime};
+use crate::{Caller, Code, Error, Result, Runtime};
 use formwork_model::{Json, ProjectId, WireCode};
 use formwork_platform::records::new_id;
 use formwork_server::Shutdown;
@@ -39,6 +39,7 @@ pub(super) struct Run {
     pub(super) progress: Option<mpsc::UnboundedSender<Progress>>,
     /// The model calls that have no usage event yet.
     pub(super) unsaved: Vec<ModelUse>,
+    pub(super) warnings: Vec<String>,
     pub(super) _place: OwnedSemaphorePermit,
 }
 
@@ -73,17 +74,20 @@ impl Run {
         };
         let ended = tokio::select! {
             biased;
-            () = cancel.triggered() => Err(Error::new(409, "GENERATION_CANCELED", "The generation was canceled.")),
+            () = cancel.triggered() => Err(Error::new(Code::GenerationCanceled, "The generation was canceled.")),
             ended = Box::pin(self.drive()) => ended,
             () = stopped => Err(Error::wire(WireCode::ShuttingDown, "The server is shutting down.").transient(true)),
             () = tokio::time::sleep(LONGEST) => {
-                Err(Error::new(504, "GENERATION_TIMEOUT", "The generation did not end within an hour."))
+                Err(Error::new(Code::GenerationTimeout, "The generation did not end within an hour."))
             }
             () = store::keep_alive(&runtime, &project, &id) => Err(Error::internal("a heartbeat ended")),
         };
-        let outcome = ended.map(|end| self.outcome(end));
+        let outcome = match ended {
+            Ok(end) => self.outcome(end).await,
+            Err(error) => Err(error),
+        };
         let saved = self.close(&outcome).await;
-        let outcome = outcome.and_then(|outcome| saved.map(|()| outcome));
+        let outcome = outcome.and_then(|outcome| saved.map(|added| Outcome { added, ..outcome }));
         if let Ok(outcome) = &outcome {
             self.remember(outcome);
         }
@@ -91,7 +95,8 @@ impl Run {
     }
 
     async fn drive(&mut self) -> Result<End> {
-        let offers = self.offers().await?;
+        let (offers, warnings) = self.offers().await?;
+        self.warnings = warnings;
         self.take_submitted(&offers);
         self.look_up().await?;
         loop {
@@ -112,7 +117,7 @@ impl Run {
             }
             if self.state.shown_steps().to_string().len() > LARGEST {
                 let message = format!("The steps of the generation are larger than {} MiB.", LARGEST >> 20);
-                return Err(Error::new(422, "GENERATION_TOO_LARGE", message));
+                return Err(Error::new(Code::GenerationTooLarge, message));
             }
             let steps = Steps::new(&self.state, std::mem::take(&mut self.unsaved));
             self.runtime.write(move |tx| steps.write(tx)).await?;
@@ -121,12 +126,16 @@ impl Run {
 
     /// Searches the knowledge for the last user message, before the first step.
     async fn look_up(&mut self) -> Result<()> {
-        let (config, more) = (self.agent.get("knowledge_config"), &self.state.settings.knowledge_config);
+        let (config, more) =
+            (&self.agent.properties().knowledge_config, &self.state.settings.knowledge_config);
         let is_new = self.state.steps.iter().all(|step| step.approved) && self.state.knowledge.is_none();
-        let query = self.state.input.iter().rev().find_map(|message| match message {
-            Message::User { content } => Some(content),
-            _ => None,
-        });
+        let query =
+            self.state.input.iter().rev().skip(self.state.told.iter().len()).find_map(
+                |message| match message {
+                    Message::User { content, .. } => Some(content),
+                    _ => None,
+                },
+            );
         if let Some(query) = query.filter(|_| is_new && !(config.is_null() && more.is_null())) {
             let caller = self.runtime.refresh(&self.caller, self.project()).await?;
             let found =
@@ -158,8 +167,9 @@ impl Run {
     }
 
     fn schema(&self) -> Option<Json> {
-        let schema = self.state.settings.output_schema.as_ref().unwrap_or(self.agent.get("output_schema"));
-        Some(schema.clone()).filter(|schema| !schema.is_null())
+        let schema =
+            self.state.settings.output_schema.as_ref().or(self.agent.properties().output_schema.as_ref());
+        schema.filter(|schema| !schema.is_null()).cloned()
     }
 
     fn prompt(&self) -> Prompt {
@@ -167,39 +177,39 @@ impl Run {
             format!("Give your final answer as one JSON object that follows this JSON Schema:\n{schema}")
         });
         let more = self.state.settings.more_instructions.as_deref();
-        let parts = [self.agent.get("instructions").as_str(), more, shape.as_deref()];
+        let parts = [Some(self.agent.properties().instructions.as_str()), more, shape.as_deref()];
         let parts: Vec<&str> = parts.into_iter().flatten().filter(|part| !part.is_empty()).collect();
         Prompt {
             instructions: (!parts.is_empty()).then(|| parts.join("\n\n")),
             messages: self.state.conversation(),
-            temperature: self.agent.get("temperature").as_f64(),
+            temperature: self.agent.properties().temperature,
             ..Prompt::default()
         }
     }
 
+    /// Asks the model for a step. An answer that is cut off, filtered or empty is an error, and stays in the trace.
     async fn ask(&mut self, prompt: &Prompt, aloud: bool) -> Result<Step> {
         let tell = |text: &str| self.tell(|| Progress::Text(text.to_owned()));
         let on_text: Option<OnText<'_>> = if aloud && self.progress.is_some() { Some(&tell) } else { None };
         let answered = Box::pin(self.models.ask(&self.runtime, prompt, on_text)).await?;
         self.unsaved.push(answered.used);
         self.state.routing = answered.routing;
-        let Completion { content, tool_calls, finish_reason, model, tokens } = answered.completion;
-        let mut calls: Vec<(ToolCall, _)> = Vec::new();
-        for mut call in tool_calls {
-            let mut earlier = self.state.steps.iter().flat_map(|step| &step.calls).chain(&calls);
-            if call.id.is_empty() || earlier.any(|(other, _)| other.id == call.id) {
-                call.id = new_id("call");
+        let checked = answered.completion.check();
+        let Completion { content, tool_calls, reasoning, finish_reason, model, tokens, .. } =
+            answered.completion;
+        let calls = tool_calls.into_iter().map(|call| (call, None)).collect();
+        let step = Step { text: content, reasoning, finish_reason, model, tokens, calls, approved: false };
+        match checked {
+            // A server that ignores a forced choice is asked again in another way.
+            Err(error)
+                if !(error.is(Code::ModelAnswerEmpty)
+                    && matches!(prompt.tool_choice, ToolChoice::Named(_))) =>
+            {
+                self.state.steps.push(step);
+                Err(error)
             }
-            calls.push((call, None));
+            _ => Ok(step),
         }
-        Ok(Step {
-            text: content,
-            finish_reason: finish_reason.to_owned(),
-            model,
-            tokens,
-            calls,
-            approved: false,
-        })
     }
 
     async fn next_step(&mut self, offers: &[Offer]) -> Result<Step> {
@@ -262,7 +272,7 @@ impl Run {
                 "The model wrote its call of `{name}` as text, so the tool did not run. Use a model and a server \
                  that support tool calls."
             );
-            return Err(Error::new(502, "TEXT_ENCODED_TOOL_CALL", message).with("tool_name", name));
+            return Err(Error::new(Code::TextEncodedToolCall, message).with("tool_name", name));
         }
         let Some(schema) = self.schema() else { return Ok(None) };
         match answer::object(&schema, text) {
@@ -283,72 +293,95 @@ impl Run {
         object
     }
 
-    fn outcome(&self, (stop_reason, object): End) -> Outcome {
+    async fn outcome(&self, (stop_reason, object): End) -> Result<Outcome> {
         let steps = &self.state.steps;
+        let mut approvals = Vec::new();
+        if stop_reason.is_some() && steps.iter().any(|step| !step.calls.is_empty()) {
+            approvals =
+                afterwards::of_callees(&self.runtime, self.project(), &self.state.generation_id).await?;
+            approvals.extend(self.state.held.iter().map(|held| held.approval_id.clone()));
+        }
         let mut tokens = Tokens::default();
         for step in steps {
             tokens += step.tokens;
         }
         let model = steps.iter().rev().map(|step| &step.model).find(|model| !model.is_empty());
-        Outcome {
+        Ok(Outcome {
             generation_id: self.state.generation_id.clone(),
             trace_id: self.state.trace_id.clone(),
             agent_version: self.state.agent_version,
             model: model.cloned().unwrap_or_default(),
             content: steps.last().map(|step| step.text.clone()).unwrap_or_default(),
             object,
-            finish_reason: steps.last().map(|step| step.finish_reason.clone()).unwrap_or_default(),
+            finish_reason: steps
+                .last()
+                .map(|step| step.finish_reason.as_str().to_owned())
+                .unwrap_or_default(),
             stop_reason: stop_reason.unwrap_or_default().to_owned(),
             response_messages: self.state.response_messages(),
             pending: self.pending.clone(),
+            approvals,
+            warnings: self.warnings.clone(),
+            added: Added::Nothing,
             tokens,
-        }
+        })
     }
 
-    /// Stores the steps, the usage, the end, the approvals and the event in one transaction.
-    async fn close(&mut self, outcome: &Result<Outcome>) -> Result<()> {
+    /// Stores the steps, the usage, the end, the approvals, the reply and the event in one transaction.
+    async fn close(&mut self, outcome: &Result<Outcome>) -> Result<Added> {
         let (id, routing) = (self.state.generation_id.clone(), self.state.routing.clone());
-        let mut filings = Vec::new();
+        let mut left = Left { warnings: self.warnings.clone(), ..Left::default() };
+        let (mut filings, mut answer) = (Vec::new(), None);
         let closing = match outcome {
             Err(error) => Closing::failed(error),
             Ok(outcome) if outcome.pending.is_empty() => {
-                let follow_ups = self.state.follow_ups();
-                filings.extend(follow_ups.iter().map(|it| approvals::Filing::new(&self.runtime, it)));
-                let Outcome { model, content, finish_reason, object, .. } = outcome;
-                let output = json!({ "model": model, "content": content, "finish_reason": finish_reason, "object": object });
-                let stop_reason = Some(outcome.stop_reason.clone());
-                Closing { status: outcome.status(), stop_reason, output, routing, ..Closing::default() }
+                filings.extend(self.state.follow_ups().iter().map(|it| it.filing(&self.runtime)));
+                let Outcome { model, content, finish_reason, object, stop_reason, approvals, .. } =
+                    outcome.clone();
+                answer = Some(content.clone());
+                let output = json!(Output { model, content, finish_reason, object });
+                let lineage = &self.caller.lineage;
+                let is_awaited = lineage.is_awaited || lineage.orchestration_run_id.is_some();
+                left.awaited =
+                    (is_awaited && self.state.follows.is_some()).then(|| self.runtime.seal(&id, &output));
+                left.approval_ids = approvals;
+                let stop_reason = Some(stop_reason);
+                Closing { status: Status::Completed, stop_reason, output, routing, ..Closing::default() }
             }
             Ok(outcome) => {
                 let output = json!({ "required_action": outcome.required_action() });
                 let paused = Some(self.runtime.seal(&id, &json!(self.state)));
-                Closing { status: outcome.status(), output, routing, paused, ..Closing::default() }
+                Closing { status: Status::RequiresAction, output, routing, paused, ..Closing::default() }
             }
         };
+        let reply = thread::Reply::new(&self.state, answer, outcome.is_err());
         let steps = Steps::new(&self.state, std::mem::take(&mut self.unsaved));
-        let project = self.project().clone();
+        let (project, actor) = (self.project().clone(), self.caller.actor().clone());
         let closed = self.runtime.write(move |tx| {
             steps.write(tx)?;
             // Its agent may have been deleted by force meanwhile.
-            let Some(generation) = tx.find(&project, GENERATION, &id)? else { return Ok(()) };
-            filings.into_iter().try_for_each(|filing| filing.write(tx))?;
-            closing.write(tx, &generation)
+            let Some(generation) = tx.find(&project, GENERATION, &id)? else { return Ok(Added::Nothing) };
+            for filing in filings {
+                filing.write(tx, &project, &actor)?;
+            }
+            let added = reply.map(|reply| reply.write(tx)).transpose()?.unwrap_or_default();
+            Closing { left, ..closing }.write(tx, &generation).map(|()| added)
         });
         closed.await.inspect_err(|error| tracing::error!(%error, "cannot store the end of a generation"))
     }
 
     /// Lets facts be extracted from a completed turn, in the background.
     fn remember(&self, outcome: &Outcome) {
-        if !outcome.pending.is_empty() || self.memory_id().is_none() {
+        if !outcome.pending.is_empty() || self.agent.memory_id().is_none() {
             return;
         }
         let turn = Turn {
             caller: self.caller.clone(),
             attribution: self.state.settings.attribution.clone(),
-            agent: self.agent.0.expose().clone(),
+            agent: self.agent.opened.expose().clone(),
             extract: self.state.settings.extract,
             messages: self.state.input.clone(),
-            outcome: outcome.clone(),
+            answer: outcome.content.clone(),
         };
         let runtime = self.runtime.clone();
         self.runtime.spawn(async move { Box::pin(knowledge::after_turn(&runtime, turn)).await });

@@ -1,8 +1,10 @@
 //! A generation so far. One that pauses is stored as this, encrypted.
 
-use crate::models::{Message, Tokens, ToolCall};
+use crate::Runtime;
+use crate::guardrails::{Filing, Proposed, Subject};
+use crate::models::{Finish, Message, Reasoning, Tokens, ToolCall};
 use crate::usage::Attribution;
-use formwork_model::Json;
+use formwork_model::{Json, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -18,6 +20,7 @@ pub(crate) struct Settings {
     pub(crate) knowledge_config: Json,
     pub(crate) guardrail_context: Json,
     pub(crate) extract: Option<bool>,
+    pub(crate) conversation_id: Option<String>,
 }
 
 /// What came of a tool call.
@@ -42,7 +45,9 @@ impl Returned {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Step {
     pub(super) text: String,
-    pub(super) finish_reason: String,
+    /// What the provider demands back with this answer.
+    pub(super) reasoning: Option<Reasoning>,
+    pub(super) finish_reason: Finish,
     /// Empty for a call that was made without the model.
     pub(super) model: String,
     pub(super) tokens: Tokens,
@@ -54,7 +59,7 @@ pub(super) struct Step {
 impl Step {
     /// A step that calls a tool without the model.
     pub(super) fn of_call(call: ToolCall) -> Self {
-        Self { finish_reason: "tool-calls".to_owned(), calls: vec![(call, None)], ..Self::default() }
+        Self { finish_reason: Finish::ToolCalls, calls: vec![(call, None)], ..Self::default() }
     }
 
     fn messages(&self) -> impl Iterator<Item = Message> {
@@ -63,7 +68,12 @@ impl Step {
             let (tool_call_id, tool_name) = (call.id.clone(), call.tool_name.clone());
             Some(Message::Tool { tool_call_id, tool_name, content: returned.as_ref()?.told() })
         });
-        std::iter::once(Message::Assistant { content: self.text.clone(), tool_calls }).chain(results)
+        std::iter::once(Message::Assistant {
+            content: self.text.clone(),
+            tool_calls,
+            reasoning: self.reasoning.clone(),
+        })
+        .chain(results)
     }
 
     fn shown(&self, index: usize) -> Json {
@@ -112,6 +122,33 @@ pub(crate) struct FollowUp {
     pub(crate) follow_ups_left: u64,
 }
 
+impl FollowUp {
+    /// The approval that it waits for.
+    pub(super) fn filing(&self, runtime: &Runtime) -> Filing {
+        let (held, attribution) = (&self.held, &self.settings.attribution);
+        let subject = Subject::ToolCall {
+            agent_id: attribution.agent_id.clone().unwrap_or_default(),
+            generation_id: attribution.generation_id.clone(),
+            session_id: attribution.session_id.clone(),
+            orchestration_run_id: attribution.caller.lineage.orchestration_run_id.clone(),
+            node_id: attribution.caller.lineage.node_id.clone(),
+        };
+        Filing {
+            id: held.approval_id.clone(),
+            proposed_action: Some(Proposed {
+                tool_id: held.tool_id.clone(),
+                tool_name: Some(held.call.tool_name.clone()),
+                action: held.action.clone(),
+                arguments: held.call.args.clone(),
+            }),
+            guardrail_id: Some(held.guardrail_id.clone()),
+            reasoning: Some(held.reasoning.clone()).filter(|text| !text.is_empty()),
+            sealed: Some(runtime.seal(&held.approval_id, &json!(self))),
+            ..Filing::new(subject, Timestamp(held.expires_at), 0)
+        }
+    }
+}
+
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct State {
     pub(super) generation_id: String,
@@ -127,6 +164,8 @@ pub(super) struct State {
     pub(super) held: Vec<Held>,
     /// For a follow-up: the call that was decided on.
     pub(super) follows: Option<Held>,
+    /// For a follow-up: the last message of `input`, if that tells of the decision.
+    pub(super) told: Option<String>,
     pub(super) follow_ups_left: u64,
     /// The decisions of the model route, at the last step.
     pub(super) routing: Json,

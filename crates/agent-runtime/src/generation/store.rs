@@ -1,11 +1,15 @@
 //! The records of a generation: itself and its trace. One without tool calls takes two transactions.
 
+use super::afterwards::Left;
 use super::state::State;
-use crate::jobs::{self, Event};
+use super::{messages, thread};
+use crate::events::{self, Event};
+use crate::models::as_text;
 use crate::usage::{self, Attribution, ModelUse};
-use crate::{Caller, Error, Record, Result, Runtime, Tx};
+use crate::{Caller, Code, Error, Record, Result, Runtime, Tx};
 use formwork_model::{Json, ProjectId};
-use formwork_platform::records::{PAUSED, PURGED, RUNNING, iso, marked};
+use formwork_platform::records::{self, PAUSED, PURGED, RUNNING, iso, marked};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::time::Duration;
 
@@ -16,11 +20,46 @@ pub(super) const HEARTBEAT: Duration = Duration::from_secs(30);
 /// After how many milliseconds without a sign of life a generation counts as interrupted.
 const ABANDONED: u64 = 120_000;
 
+/// How far a generation is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Status {
+    #[default]
+    InProgress,
+    RequiresAction,
+    Completed,
+    Failed,
+}
+
+/// Whose a stored generation is, and what it waits with.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Origin {
+    pub(crate) agent_id: String,
+    pub(crate) initiator_generation_id: Option<String>,
+    pub(crate) session_id: Option<String>,
+    pub(super) status: Status,
+    /// The encrypted state of one that waits for a client.
+    pub(super) paused: Option<String>,
+}
+
+impl Origin {
+    pub(crate) fn has_failed(&self) -> bool {
+        self.status == Status::Failed
+    }
+
+    pub(crate) fn of(generation: &Record) -> Result<Self> {
+        let Self { session_id, paused, .. } = generation.system_part()?;
+        Ok(Self { session_id, paused, ..generation.properties()? })
+    }
+}
+
 /// The records to make for a new generation.
 pub(super) struct Opening {
     project: ProjectId,
     ids: (String, String),
     actor: formwork_model::ActorId,
+    session_id: Option<String>,
     trace: Json,
     generation: Json,
     system: Json,
@@ -34,6 +73,7 @@ impl Opening {
             project: stored.project.clone(),
             ids: (state.generation_id.clone(), state.trace_id.clone()),
             actor: stored.actor.clone(),
+            session_id: session_id.clone(),
             trace: json!({
                 "agent_id": agent_id,
                 "parent_trace_id": lineage.parent_trace_id,
@@ -44,7 +84,7 @@ impl Opening {
                 "agent_id": agent_id,
                 "trace_id": state.trace_id,
                 "initiator_generation_id": lineage.generation_id,
-                "input": state.input,
+                "input": state.input.iter().map(messages::shown).collect::<Json>(),
                 "metadata": metadata,
             }),
             system: json!({
@@ -60,8 +100,17 @@ impl Opening {
         }
     }
 
-    pub(super) fn write(self, tx: &mut Tx<'_>) -> Result<()> {
-        let Self { project, ids: (generation_id, trace_id), actor, mut trace, mut generation, system } = self;
+    /// With `supersedes`, its session expects this generation from now on.
+    pub(super) fn write(self, tx: &mut Tx<'_>, supersedes: bool) -> Result<()> {
+        let Self {
+            project,
+            ids: (generation_id, trace_id),
+            actor,
+            session_id,
+            mut trace,
+            mut generation,
+            system,
+        } = self;
         if tx.raw.get(&trace_id)?.is_some() {
             return Err(Error::invalid(format!(
                 "The trace '{trace_id}' exists already. Leave `trace_id` out."
@@ -79,7 +128,8 @@ impl Opening {
             kept.extend(system.as_object().cloned().unwrap_or_default());
             kept.extend([("started_at".to_owned(), json!(now)), (RUNNING.to_owned(), json!(true))]);
         })?;
-        Ok(())
+        let session = session_id.filter(|_| supersedes);
+        session.map_or(Ok(()), |session| thread::expect(tx, &project, &session, &generation_id, true))
     }
 }
 
@@ -126,19 +176,20 @@ impl Steps {
 /// How a generation ends or pauses.
 #[derive(Default)]
 pub(super) struct Closing {
-    pub(super) status: &'static str,
+    pub(super) status: Status,
     pub(super) stop_reason: Option<String>,
     pub(super) output: Json,
     pub(super) error: Json,
     pub(super) routing: Json,
     /// The encrypted state of one that pauses.
     pub(super) paused: Option<String>,
+    pub(super) left: Left,
 }
 
 impl Closing {
     pub(super) fn failed(error: &Error) -> Self {
         Self {
-            status: "failed",
+            status: Status::Failed,
             error: error.to_json(),
             routing: error.meta["routing"].clone(),
             ..Self::default()
@@ -161,43 +212,50 @@ impl Closing {
             if !self.routing.is_null() {
                 system.insert("routing".to_owned(), self.routing);
             }
+            // The output itself is there, unless it is not to be kept.
+            crate::records::merge(
+                system,
+                &Left { awaited: self.left.awaited.filter(|_| !keeps_content), ..self.left },
+            );
             system.shift_remove(RUNNING);
             match self.paused {
                 Some(state) => system.insert(PAUSED.to_owned(), json!(state)),
                 None => system.insert("completed_at".to_owned(), json!(now)),
             };
         })?;
+        records::end_reply(tx.raw, tx.key, &closed)?;
         let mut data = closed.shown()?;
         if let Some(members) = data.as_object_mut() {
             members.shift_remove("input");
         }
-        let name = format!("agents.generation.{}", self.status);
+        let name = format!("agents.generation.{}", as_text(&json!(self.status)));
         let (project, resource_id) = (&closed.project, closed.id.as_str());
-        jobs::emit(tx, &Event { project, name: &name, resource_type: GENERATION, resource_id, data })
+        events::emit(tx, &Event { project, name: &name, resource_type: GENERATION, resource_id, data })
     }
 }
 
 /// Turns a paused generation into a running one. Of two requests at once, the second finds its record stale.
 pub(super) fn reopen(tx: &mut Tx<'_>, generation: &Record) -> Result<()> {
     let current = tx.get(&generation.project, GENERATION, &generation.id)?;
-    if current.system(PAUSED) != generation.system(PAUSED) {
+    let Origin { paused, session_id, .. } = Origin::of(&current)?;
+    if paused != Origin::of(generation)?.paused {
         return Err(not_paused(&current));
     }
     tx.rewrite(&current, |properties, system| {
-        properties["status"] = json!("in_progress");
+        properties["status"] = json!(Status::InProgress);
         if let Some(members) = properties.as_object_mut() {
             members.shift_remove("output");
         }
         system.shift_remove(PAUSED);
         system.insert(RUNNING.to_owned(), json!(true));
     })?;
-    Ok(())
+    session_id.map_or(Ok(()), |session| thread::expect(tx, &current.project, &session, &current.id, false))
 }
 
 pub(super) fn not_paused(generation: &Record) -> Error {
     let message = format!("Generation '{}' is not waiting for tool outputs.", generation.id);
-    Error::new(409, "GENERATION_NOT_AWAITING_OUTPUTS", message)
-        .with("status", generation.get("status").clone())
+    let status = Origin::of(generation).ok().map(|origin| origin.status);
+    Error::new(Code::GenerationNotAwaitingOutputs, message).with("status", json!(status))
 }
 
 /// Shows that a generation's process is alive, for ever.
@@ -225,7 +283,7 @@ pub async fn fail_abandoned(runtime: &Runtime, now: formwork_model::Timestamp) -
                 return Ok(());
             }
             let message = "The process that ran this generation stopped. Send the request again.";
-            Closing::failed(&Error::new(503, "GENERATION_INTERRUPTED", message)).write(tx, &seen)
+            Closing::failed(&Error::new(Code::GenerationInterrupted, message)).write(tx, &seen)
         });
         failing.await?;
     }

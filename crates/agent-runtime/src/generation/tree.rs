@@ -35,6 +35,15 @@ pub(super) fn route() -> Route {
         .answers_with(200, Some(schema))
 }
 
+/// The id of the trace that a trace's tree begins with.
+pub(super) fn root_of(trace: &Record) -> Result<String> {
+    #[derive(serde::Deserialize)]
+    struct Trace {
+        root_trace_id: Option<String>,
+    }
+    Ok(trace.properties::<Trace>()?.root_trace_id.unwrap_or_else(|| trace.id.clone()))
+}
+
 fn number(call: &Call, name: &str, default: usize) -> Result<usize> {
     let malformed = |_| Error::invalid(format!("`{name}` must be a whole number, 0 or more"));
     call.request.query.get(name).map_or(Ok(default), |text| text.parse().map_err(malformed))
@@ -57,7 +66,7 @@ async fn tree(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         .list_related(principal, &"trace".into(), id, listing, (limit, offset))
         .await?;
     let trace = runtime.named(&caller, "trace", id).await?;
-    let root = runtime.find(&trace.project, "trace", trace.text("root_trace_id").unwrap_or(id)).await?;
+    let root = runtime.find(&trace.project, "trace", &root_of(&trace)?).await?;
     let root = root.filter(|root| caller.may("traces:GetTraceTree", root)).unwrap_or(trace);
     let mut answer = nested(&runtime, &caller, root).await?;
     answer["data"] = page.items.into();

@@ -1,5 +1,6 @@
 //! What a generation is asked, and what comes of it.
 
+use super::{Added, messages};
 use crate::Permit;
 use crate::models::{Message, Tokens, ToolCall};
 use formwork_model::Json;
@@ -27,8 +28,10 @@ pub struct Request {
     pub metadata: Json,
     /// The id for its trace, which must be new.
     pub trace_id: Option<String>,
-    /// The session that it answers in.
+    /// The session that its reply is added to.
     pub session_id: Option<String>,
+    /// The conversation that its reply is added to, without a session.
+    pub conversation_id: Option<String>,
     /// The platform actor that it answers.
     pub actor_id: Option<String>,
     /// The caller's own label for usage.
@@ -84,6 +87,13 @@ pub struct Outcome {
     pub response_messages: Vec<Message>,
     /// The calls that the client must answer. If there are any, the status is `requires_action`.
     pub pending: Vec<ToolCall>,
+    /// The ids of the approvals that it, or an agent that it called, left pending. Their calls have not run: see
+    /// [`after_approvals`](super::after_approvals).
+    pub approvals: Vec<String>,
+    /// What the agent had to do without, such as a deleted tool.
+    pub warnings: Vec<String>,
+    /// What its session or conversation got.
+    pub added: Added,
     /// The tokens of all its model calls.
     pub tokens: Tokens,
 }
@@ -102,6 +112,11 @@ impl Outcome {
         json!({ "type": "submit_tool_outputs", "tool_calls": self.pending })
     }
 
+    /// `response_messages` as people may see them: without the provider's reasoning data.
+    pub fn shown_messages(&self) -> Json {
+        self.response_messages.iter().map(messages::shown).collect()
+    }
+
     /// The answer of the generate route.
     pub fn to_json(&self) -> Json {
         let mut shown =
@@ -112,12 +127,22 @@ impl Outcome {
                 "model": self.model,
                 "content": self.content,
                 "finish_reason": self.finish_reason,
-                "response_messages": self.response_messages,
+                "response_messages": self.shown_messages(),
                 "object": self.object,
             });
         } else {
             shown["required_action"] = self.required_action();
         }
+        self.annotate(&mut shown);
         shown
+    }
+
+    /// Adds `approval_ids` and `warnings` to a response, if there are any.
+    pub(crate) fn annotate(&self, shown: &mut Json) {
+        for (name, list) in [("approval_ids", &self.approvals), ("warnings", &self.warnings)] {
+            if !list.is_empty() {
+                shown[name] = json!(list);
+            }
+        }
     }
 }

@@ -1,245 +1,237 @@
-//! Approvals: tool calls that wait for a person.
+//! The record of an approval, and how one is filed. The topic `approvals` decides on it.
 
-use crate::generation::{self, Decided, FollowUp};
-use crate::jobs::{self, Event};
-use crate::route::{Call, Reply, Route};
-use crate::{Error, Permit, Record, Result, Runtime, Tx};
-use formwork_http::Method;
-use formwork_model::{ActorId, Json, ProjectId, Timestamp, WireCode};
-use formwork_platform::records::{PAUSED, iso, marked};
-use formwork_platform::work::restored;
+use crate::events::{self, Event};
+use crate::{Record, Result, Tx};
+use formwork_model::{ActorId, Json, ProjectId, Timestamp};
+use formwork_platform::records::{PAUSED, iso, new_id};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
-use std::sync::Arc;
 
-const APPROVAL: &str = "approval";
-const RESOLVE: &str = "approvals:ResolveApproval";
-/// When it expires, in the system part.
-const EXPIRES: &str = "expires_ms";
+/// The type of the records.
+pub const APPROVAL: &str = "approval";
+/// After how many seconds an approval expires, unless its guardrail or node says otherwise.
+pub const EXPIRES_IN: u64 = 24 * 3600;
 
-/// An approval to write with the end of its generation.
-pub(crate) struct Filing {
-    project: ProjectId,
-    id: String,
-    actor: ActorId,
-    properties: Json,
-    sealed: String,
-    expires_at: i64,
+/// What waits for an approval.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "origin", rename_all = "snake_case")]
+pub enum Subject {
+    /// An agent's own call. The decision starts a follow-up generation.
+    ToolCall {
+        /// The agent.
+        agent_id: String,
+        /// The generation that made the call.
+        generation_id: Option<String>,
+        /// Its session.
+        session_id: Option<String>,
+        /// The run that it is part of.
+        orchestration_run_id: Option<String>,
+        /// The node of that run.
+        node_id: Option<String>,
+    },
+    /// A node of an orchestration run.
+    Node {
+        /// The run.
+        orchestration_run_id: String,
+        /// The node.
+        node_id: String,
+    },
+    /// A transition of a workflow's task.
+    TaskTransition {
+        /// The task.
+        task_id: String,
+        /// The name of the transition.
+        task_transition: String,
+    },
+}
+
+/// The call that an approval is about.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Proposed {
+    /// The tool, if it is a stored one.
+    pub tool_id: Option<String>,
+    /// Its name.
+    pub tool_name: Option<String>,
+    /// The action of a `builtin` or `mcp` tool.
+    pub action: Option<String>,
+    /// The arguments, without the tool's presets.
+    pub arguments: Json,
+}
+
+/// The decision on an approval.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Status {
+    /// There is none yet.
+    Pending,
+    /// A person approved it.
+    Approved,
+    /// A person rejected it.
+    Rejected,
+    /// Nobody decided in time, or it was withdrawn.
+    Expired,
+}
+
+impl Status {
+    /// The name that the API shows.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Pending => "pending",
+            Self::Approved => "approved",
+            Self::Rejected => "rejected",
+            Self::Expired => "expired",
+        }
+    }
+}
+
+/// The properties of an approval: `record.properties::<Approval>()`.
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+pub struct Approval {
+    /// What waits for it.
+    #[serde(flatten)]
+    pub subject: Subject,
+    /// The decision.
+    pub status: Status,
+    /// The call, if it is about one.
+    pub proposed_action: Option<Proposed>,
+    /// Who decided.
+    pub resolved_by: Option<String>,
+    /// Why it was rejected or withdrawn.
+    pub resolution_reason: Option<String>,
+    /// The arguments that the approver gave instead of the proposed ones.
+    pub edited_arguments: Option<Json>,
+    /// The generation that the decision started.
+    pub follow_up_generation_id: Option<String>,
+}
+
+impl Approval {
+    /// The arguments to call the tool with: the approver's, or else the proposed ones.
+    pub fn arguments(&self) -> Json {
+        let proposed = self.proposed_action.as_ref().map(|proposed| &proposed.arguments);
+        self.edited_arguments.as_ref().or(proposed).cloned().unwrap_or_default()
+    }
+}
+
+/// An approval to file.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Filing {
+    /// Its id. Filing an id that exists changes nothing, so work that is repeated after a crash can derive one.
+    #[serde(skip)]
+    pub id: String,
+    /// What waits for it.
+    #[serde(flatten)]
+    pub subject: Subject,
+    /// The call, if it is about one.
+    pub proposed_action: Option<Proposed>,
+    /// The guardrail that asks for it.
+    pub guardrail_id: Option<String>,
+    /// Why it is proposed.
+    pub reasoning: Option<String>,
+    /// Facts for the approver: an object.
+    pub evidence: Option<Json>,
+    /// What it is expected to cause.
+    pub predicted_impact: Option<String>,
+    /// When it expires.
+    #[serde(skip)]
+    pub expires_at: Timestamp,
+    /// What a follow-up generation starts from, encrypted for `id`.
+    #[serde(skip)]
+    pub sealed: Option<String>,
 }
 
 impl Filing {
-    pub(crate) fn new(runtime: &Runtime, follow_up: &FollowUp) -> Self {
-        let (held, attribution) = (&follow_up.held, &follow_up.settings.attribution);
-        let properties = json!({
-            "agent_id": attribution.agent_id,
-            "generation_id": attribution.generation_id,
-            "session_id": attribution.session_id,
-            "guardrail_id": held.guardrail_id,
-            "proposed_action": {
-                "tool_id": held.tool_id,
-                "tool_name": held.call.tool_name,
-                "action": held.action,
-                "arguments": held.call.args,
-            },
-            "reasoning": Some(&held.reasoning).filter(|text| !text.is_empty()),
-            "expires_at": iso(Timestamp(held.expires_at)),
-        });
+    /// An approval with a new id and no details, which expires `expires_in` seconds after `now`.
+    pub fn new(subject: Subject, now: Timestamp, expires_in: u64) -> Self {
         Self {
-            project: attribution.caller.project.clone(),
-            id: held.approval_id.clone(),
-            actor: attribution.caller.actor.clone(),
-            properties,
-            sealed: runtime.seal(&held.approval_id, &json!(follow_up)),
-            expires_at: held.expires_at,
+            id: new_id("apr"),
+            subject,
+            proposed_action: None,
+            guardrail_id: None,
+            reasoning: None,
+            evidence: None,
+            predicted_impact: None,
+            expires_at: expiry(now, expires_in),
+            sealed: None,
         }
     }
 
-    pub(crate) fn write(self, tx: &mut Tx<'_>) -> Result<()> {
-        let approval = tx.create(&self.project, APPROVAL, Some(&self.id), self.properties, &self.actor)?;
-        let approval = tx.rewrite(&approval, |_, system| {
-            system.extend([
-                (PAUSED.to_owned(), json!(self.sealed)),
-                (EXPIRES.to_owned(), json!(self.expires_at)),
-            ]);
-        })?;
-        announce(tx, &approval, "created")
+    /// Writes the approval and its event. Call it in the transaction that makes its subject wait.
+    pub fn write(self, tx: &mut Tx<'_>, project: &ProjectId, actor: &ActorId) -> Result<Record> {
+        if let Some(filed) = tx.find(project, APPROVAL, &self.id)? {
+            return Ok(filed);
+        }
+        let mut properties = json!(self);
+        properties["expires_at"] = json!(iso(self.expires_at));
+        let approval = tx.create(project, APPROVAL, Some(&self.id), properties, actor)?;
+        let waiting =
+            Waiting { paused: Some(self.sealed.unwrap_or_default()), expires_ms: Some(self.expires_at.0) };
+        let approval = tx.rewrite(&approval, |_, system| crate::records::merge(system, &waiting))?;
+        announce(tx, &approval, "created")?;
+        Ok(approval)
     }
+}
+
+/// The time `seconds` after `now`, and ten years after it at most.
+pub(crate) fn expiry(now: Timestamp, seconds: u64) -> Timestamp {
+    now.plus(seconds.min(3650 * 24 * 3600) * 1000)
+}
+
+/// The system part of an approval.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Waiting {
+    /// It is there until the decision, and lists the approval for the expiry sweep.
+    pub(crate) paused: Option<String>,
+    pub(crate) expires_ms: Option<i64>,
+}
+
+/// What a decision sets.
+#[derive(Clone, Debug, Serialize)]
+#[expect(clippy::struct_field_names, reason = "the names are those of the properties")]
+pub(crate) struct Resolution {
+    pub(crate) status: Status,
+    pub(crate) resolved_by: Option<ActorId>,
+    pub(crate) resolution_reason: Option<String>,
+    pub(crate) edited_arguments: Option<Json>,
+    pub(crate) follow_up_generation_id: Option<String>,
+}
+
+impl Resolution {
+    pub(crate) fn of(status: Status) -> Self {
+        Self {
+            status,
+            resolved_by: None,
+            resolution_reason: None,
+            edited_arguments: None,
+            follow_up_generation_id: None,
+        }
+    }
+
+    /// Stores it on a pending approval, with its event.
+    pub(crate) fn write(&self, tx: &mut Tx<'_>, approval: &Record) -> Result<Record> {
+        let approval = tx.rewrite(approval, |properties, system| {
+            if let Some(properties) = properties.as_object_mut() {
+                crate::records::merge(properties, self);
+            }
+            system.shift_remove(PAUSED);
+        })?;
+        announce(tx, &approval, self.status.as_str())?;
+        Ok(approval)
+    }
+}
+
+/// Expires an approval whose subject no longer waits, such as a canceled run. One that is decided or gone is left alone.
+pub fn withdraw(tx: &mut Tx<'_>, project: &ProjectId, id: &str, reason: &str) -> Result<()> {
+    let Some(approval) = tx.find(project, APPROVAL, id)? else { return Ok(()) };
+    if approval.properties::<Approval>()?.status == Status::Pending {
+        Resolution { resolution_reason: Some(reason.to_owned()), ..Resolution::of(Status::Expired) }
+            .write(tx, &approval)?;
+    }
+    Ok(())
 }
 
 fn announce(tx: &mut Tx<'_>, approval: &Record, what: &str) -> Result<()> {
     let (name, data) = (format!("approvals.{what}"), json!({ "approval": approval.shown()? }));
     let (project, resource_id) = (&approval.project, approval.id.as_str());
-    jobs::emit(tx, &Event { project, name: &name, resource_type: APPROVAL, resource_id, data })
-}
-
-fn is_expired(approval: &Record, now: Timestamp) -> bool {
-    approval.system(EXPIRES).as_i64().is_some_and(|expires| expires <= now.0)
-}
-
-fn expired(approval: &Record) -> Error {
-    Error::new(
-        409,
-        "APPROVAL_EXPIRED",
-        format!("Approval '{}' has expired. Ask the agent again.", approval.id),
-    )
-}
-
-fn demand_pending(approval: &Record) -> Result<()> {
-    match approval.text("status").unwrap_or_default() {
-        "pending" => Ok(()),
-        "expired" => Err(expired(approval)),
-        status => {
-            let message = format!("Approval '{}' is already {status}.", approval.id);
-            Err(Error::new(409, "APPROVAL_ALREADY_RESOLVED", message))
-        }
-    }
-}
-
-/// A decision to store.
-struct Resolution {
-    approval: Record,
-    status: &'static str,
-    /// The other properties to set.
-    more: Json,
-    permit: Option<Permit>,
-}
-
-impl Resolution {
-    /// Stores it, unless another decision came first.
-    fn write(self, tx: &mut Tx<'_>, follow_up: Option<&str>) -> Result<Record> {
-        let approval = tx.get(&self.approval.project, APPROVAL, &self.approval.id)?;
-        demand_pending(&approval)?;
-        self.permit.map_or(Ok(()), |permit| tx.audit(permit))?;
-        let approval = tx.rewrite(&approval, |properties, system| {
-            properties["status"] = json!(self.status);
-            properties["follow_up_generation_id"] = json!(follow_up);
-            for (name, value) in self.more.as_object().into_iter().flatten() {
-                properties[name] = value.clone();
-            }
-            system.shift_remove(PAUSED);
-        })?;
-        announce(tx, &approval, self.status)?;
-        Ok(approval)
-    }
-
-    /// Stores a refusal. With `told`, the agent gets to react to it; if it cannot, the refusal still stands.
-    async fn refuse(self, runtime: &Runtime, told: Option<String>) -> Result<Record> {
-        let Some(told) = told else { return runtime.write(move |tx| self.write(tx, None)).await };
-        let (approval, more) = (self.approval.clone(), self.more.clone());
-        let plain = Self { approval, status: self.status, more, permit: self.permit.clone() };
-        let reacting = async {
-            let follow_up = follow_up_of(runtime, &self.approval)?;
-            generation::follow_up(runtime, follow_up, Decided::Tell(told), |tx, id| self.write(tx, Some(id)))
-                .await
-        };
-        match Box::pin(reacting).await {
-            Ok(approval) => Ok(approval),
-            Err(error) => {
-                tracing::warn!(approval = plain.approval.id, %error, "the agent is not told of a decision");
-                runtime.write(move |tx| plain.write(tx, None)).await
-            }
-        }
-    }
-}
-
-fn follow_up_of(runtime: &Runtime, approval: &Record) -> Result<FollowUp> {
-    let state = runtime.unseal(&approval.id, approval.system(PAUSED).as_str().unwrap_or_default())?;
-    serde_json::from_value(state).map_err(|_| Error::internal("the state of an approval cannot be read"))
-}
-
-fn not_run(approval: &Record, why: &str) -> String {
-    let tool = approval.get("proposed_action")["tool_name"].as_str().unwrap_or_default();
-    format!("The call of `{tool}` that waited for approval {} did not run: {why}", approval.id)
-}
-
-async fn expire(runtime: &Runtime, approval: Record) -> Result<Record> {
-    let agent =
-        runtime.find(&approval.project, "agent", approval.text("agent_id").unwrap_or_default()).await?;
-    let reacts = agent.is_some_and(|agent| agent.text("on_approval_expiry") == Some("react"));
-    let told = reacts.then(|| not_run(&approval, "nobody approved it in time."));
-    Resolution { approval, status: "expired", more: Json::Null, permit: None }.refuse(runtime, told).await
-}
-
-/// Expires the pending approvals whose time is over at `now`, except those that a restore has paused.
-pub async fn expire_approvals(runtime: &Runtime, now: Timestamp) -> Result<()> {
-    let mut query = marked(APPROVAL, PAUSED, 50);
-    loop {
-        let page = runtime.reader.objects(&query).await?.items;
-        if page.is_empty() {
-            return Ok(());
-        }
-        for approval in page.into_iter().filter_map(Record::of).collect::<Vec<_>>() {
-            // One that expires leaves the list. Another process may have been first.
-            let waits = !is_expired(&approval, now) || restored::is_marked(&approval);
-            if waits || expire(runtime, approval).await.is_err() {
-                query.offset += 1;
-            }
-        }
-    }
-}
-
-pub(crate) fn routes() -> Vec<Route> {
-    vec![
-        Route::new(
-            Method::POST,
-            "/approvals/{approval_id}/approve",
-            "approveApproval",
-            "Approve a tool call",
-            approve,
-        )
-        .permission(RESOLVE)
-        .body(&[("arguments", "object", "Arguments to use instead of the proposed ones.")])
-        .answers(200)
-        .refuses(&[409, 429]),
-        Route::new(
-            Method::POST,
-            "/approvals/{approval_id}/reject",
-            "rejectApproval",
-            "Reject a tool call",
-            reject,
-        )
-        .permission(RESOLVE)
-        .body(&[("reason*", "string", "Why. The agent is told this.")])
-        .answers(200)
-        .refuses(&[409]),
-    ]
-}
-
-/// The pending approval that a request decides on.
-async fn resolving(runtime: &Runtime, call: &Call, status: &'static str) -> Result<Resolution> {
-    let caller = call.caller()?;
-    let approval = runtime.named(&caller, APPROVAL, call.id(0)).await?;
-    let permit = runtime.authorise(&caller, RESOLVE, &approval).await?;
-    if call.is_from_tool() {
-        return Err(Error::wire(WireCode::Forbidden, "A tool cannot decide on an approval."));
-    }
-    demand_pending(&approval)?;
-    if is_expired(&approval, runtime.now()) {
-        return Err(expired(&expire(runtime, approval).await?));
-    }
-    Ok(Resolution { approval, status, more: json!({ "resolved_by": caller.actor() }), permit: Some(permit) })
-}
-
-async fn approve(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
-    let mut resolution = resolving(&runtime, &call, "approved").await?;
-    let edited = call.field::<serde_json::Map<String, Json>>("arguments")?.map(Json::Object);
-    resolution.more["edited_arguments"] = json!(edited);
-    let follow_up = follow_up_of(&runtime, &resolution.approval)?;
-    let decided = Decided::Run(edited.unwrap_or_else(|| follow_up.held.call.args.clone()));
-    let settled =
-        generation::follow_up(&runtime, follow_up, decided, |tx, id| resolution.write(tx, Some(id))).await;
-    // A 401 would say that the approver's own token is not valid.
-    let settled = settled.map_err(|error| match error.status {
-        401 => Error::new(409, "APPROVAL_CALLER_UNAVAILABLE", error.message),
-        _ => error,
-    });
-    Ok(Reply::Json(200, settled?.shown()?))
-}
-
-async fn reject(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
-    let mut resolution = resolving(&runtime, &call, "rejected").await?;
-    let reason = call.field::<String>("reason")?.filter(|reason| !reason.trim().is_empty());
-    let reason = reason.ok_or_else(|| Error::invalid("`reason` must not be empty"))?;
-    let told = not_run(&resolution.approval, &format!("it was rejected. The reason: {reason}"));
-    resolution.more["resolution_reason"] = json!(reason);
-    Ok(Reply::Json(200, resolution.refuse(&runtime, Some(told)).await?.shown()?))
+    events::emit(tx, &Event { project, name: &name, resource_type: APPROVAL, resource_id, data })
 }

@@ -1,10 +1,97 @@
 //! What one guardrail says of one call. No I/O.
 
-use super::Decision;
 use crate::logic;
-use crate::models::items;
+use crate::whole::Whole;
 use formwork_model::Json;
+use formwork_platform::records::variables;
+use formwork_secret::Wipe;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
+
+/// What happens to a call, from the mildest to the strictest.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Decision {
+    #[default]
+    Execute,
+    Approval,
+    Tripwire,
+    Blocked,
+}
+
+impl Decision {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Execute => "execute",
+            Self::Approval => "route_to_approval",
+            Self::Tripwire => "tripwire",
+            Self::Blocked => "blocked",
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Class {
+    A,
+    B,
+    #[default]
+    C,
+    D,
+}
+
+#[derive(Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum ContextMode {
+    #[default]
+    Merge,
+    Replace,
+}
+
+/// The properties of a guardrail.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Guardrail {
+    /// A class, or an expression that gives one.
+    class: Json,
+    default_class: Class,
+    guard: Json,
+    escalate: bool,
+    pub(super) expires_in: Option<Whole>,
+    pub(super) context_tool_id: Option<String>,
+    pub(super) context_mode: ContextMode,
+}
+
+impl Guardrail {
+    /// The variables that its expressions read.
+    pub(super) fn variables(&self) -> Vec<&str> {
+        [variables(&self.class), variables(&self.guard)].concat()
+    }
+}
+
+impl Wipe for Guardrail {
+    fn wipe(&mut self) {
+        self.class.wipe();
+        self.guard.wipe();
+    }
+}
+
+/// How a decision came about.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Ruling {
+    pub(super) class: Class,
+    /// Whether the guard holds, for class B.
+    pub(super) guard_result: Option<bool>,
+    pub(super) reason: String,
+}
+
+/// The value of a variable, if it has one.
+pub(super) fn variable<'d>(data: &'d Json, path: &str) -> Option<&'d Json> {
+    let pointer = format!("/{}", path.replace('~', "~0").replace('/', "~1").replace('.', "/"));
+    data.pointer(&pointer).filter(|value| !value.is_null())
+}
+
+fn items(arguments: &Json) -> &[Json] {
+    arguments.as_array().map_or(&[], Vec::as_slice)
+}
 
 /// The value of an expression, or why it has none. JSON Logic would compare a missing value as 0 or an empty text, so
 /// reading one is an error, unless the `var` has a default or a branch that is not taken holds it.
@@ -42,19 +129,28 @@ fn value(expression: &Json, data: &Json) -> Result<Json, String> {
 }
 
 /// The first variable without a default that the data lacks. Those of a list's elements are not looked at.
-fn first_missing<'e>(expression: &'e Json, data: &Json) -> Option<&'e str> {
+fn first_missing(expression: &Json, data: &Json) -> Option<String> {
     match expression {
         Json::Array(items) => items.iter().find_map(|item| first_missing(item, data)),
+        Json::Object(members) if members.contains_key("preserve") => None,
         Json::Object(members) => {
-            let path = match members.get("var") {
-                Some(Json::Array(arguments)) if arguments.len() == 1 => arguments[0].as_str(),
-                other => other.and_then(Json::as_str),
+            // Each argument of `??` is the default of those before it.
+            if let Some(last) = members.get("??").and_then(|arguments| items(arguments).last()) {
+                return first_missing(last, data);
+            }
+            let path = match (members.get("var"), members.get("val")) {
+                (Some(Json::Array(arguments)), _) if arguments.len() == 1 => {
+                    arguments[0].as_str().map(str::to_owned)
+                }
+                (_, Some(Json::Array(names))) => {
+                    Some(names.iter().map(logic::text).collect::<Vec<_>>().join("."))
+                }
+                (var, val) => var.or(val).and_then(Json::as_str).map(str::to_owned),
             };
-            let is_ours = |path: &&str| path.split('.').next().is_some_and(|first| data.get(first).is_some());
-            let pointer =
-                |path: &str| format!("/{}", path.replace('~', "~0").replace('/', "~1").replace('.', "/"));
+            let is_ours =
+                |path: &String| path.split('.').next().is_some_and(|first| data.get(first).is_some());
             let missing =
-                path.filter(is_ours).filter(|path| data.pointer(&pointer(path)).is_none_or(Json::is_null));
+                path.filter(is_ours).filter(|_| logic::evaluate(expression, data) == Ok(Json::Null));
             missing.or_else(|| members.values().find_map(|member| first_missing(member, data)))
         }
         _ => None,
@@ -62,42 +158,51 @@ fn first_missing<'e>(expression: &'e Json, data: &Json) -> Option<&'e str> {
 }
 
 /// The decision and its reason. `data` is an error if the guardrail's context could not be fetched.
-pub(super) fn decide(guardrail: &Json, data: Result<&Json, &str>) -> (Decision, String) {
+pub(super) fn decide(guardrail: &Guardrail, data: Result<&Json, &str>) -> (Decision, Ruling) {
     let evaluate = |expression: &Json| value(expression, data?);
-    let (class, why) = match evaluate(&guardrail["class"]) {
+    let class_of = |value: &Json| Class::deserialize(value).ok().filter(|_| value.is_string());
+    let given = match class_of(&guardrail.class) {
         // A fixed `D` needs no context, and must not become something milder without one.
-        _ if guardrail["class"] == "D" => ("D".to_owned(), String::new()),
-        Ok(Json::String(class)) if ["A", "B", "C", "D"].contains(&class.as_str()) => (class, String::new()),
-        other => {
-            let problem = other.err().unwrap_or_else(|| "`class` gave no class".to_owned());
-            (
-                guardrail["default_class"].as_str().unwrap_or("C").to_owned(),
-                format!(" by default, since {problem}"),
-            )
-        }
+        Some(Class::D) => Ok(Class::D),
+        _ => evaluate(&guardrail.class)
+            .and_then(|it| class_of(&it).ok_or_else(|| "`class` gave no class".to_owned())),
     };
-    let reason = format!("class {class}{why}");
-    match class.as_str() {
-        "A" => (Decision::Execute, reason),
-        "B" => {
-            let problem = match evaluate(&json!({ "if": [guardrail["guard"], true, false] })) {
-                Ok(Json::Bool(true)) => return (Decision::Execute, reason),
-                Ok(_) => "its guard does not hold".to_owned(),
-                Err(problem) => format!("its guard cannot be checked: {problem}"),
-            };
-            let decision =
-                if guardrail["escalate"] == true { Decision::Approval } else { Decision::Tripwire };
-            (decision, format!("{reason}, and {problem}"))
-        }
-        "D" => (Decision::Blocked, reason),
-        _ => (Decision::Approval, reason),
-    }
+    let (class, mut reason) = match given {
+        Ok(class) => (class, format!("class {class:?}")),
+        Err(problem) => (
+            guardrail.default_class,
+            format!("class {:?} by default, since {problem}", guardrail.default_class),
+        ),
+    };
+    let decision = match class {
+        Class::A => Decision::Execute,
+        Class::B => match evaluate(&json!({ "if": [guardrail.guard, true, false] })) {
+            Ok(Json::Bool(true)) => Decision::Execute,
+            unmet => {
+                reason = match unmet {
+                    Ok(_) => format!("{reason}, and its guard does not hold"),
+                    Err(problem) => format!("{reason}, and its guard cannot be checked: {problem}"),
+                };
+                if guardrail.escalate { Decision::Approval } else { Decision::Tripwire }
+            }
+        },
+        Class::C => Decision::Approval,
+        Class::D => Decision::Blocked,
+    };
+    let guard_result = (class == Class::B).then_some(decision == Decision::Execute);
+    (decision, Ruling { class, guard_result, reason })
 }
 
 #[cfg(test)]
 mod tests {
     use super::Decision::{Approval, Blocked, Execute, Tripwire};
     use super::*;
+
+    fn decide(guardrail: &Json, data: Result<&Json, &str>) -> (Decision, String) {
+        let (decision, ruling) =
+            super::decide(&Guardrail::deserialize(guardrail).expect("a guardrail"), data);
+        (decision, ruling.reason)
+    }
 
     #[test]
     fn a_missing_value_never_lets_a_call_through() {

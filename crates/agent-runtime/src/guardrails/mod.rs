@@ -1,52 +1,36 @@
 //! Guardrails on tool calls, and the approvals that they ask for.
 
-pub(crate) mod approvals;
+pub mod approvals;
+mod counts;
 mod decide;
+mod dry_run;
+mod outside;
 mod spent;
 
-pub use approvals::expire_approvals;
-pub(crate) use approvals::routes;
+pub use approvals::{Approval, EXPIRES_IN, Filing, Proposed, Status, Subject, withdraw};
+pub use outside::{HeldCall, Judged, call_approved, try_call};
 
-use crate::models::items;
+pub(crate) use decide::Decision;
+pub(crate) use dry_run::routes;
+
 use crate::tools::{Arguments, Scope, Tool};
-use crate::{Error, Result, Runtime};
-use formwork_model::{Json, ProjectId};
+use crate::{Code, Error, Record, Result, Runtime};
+use counts::Counts;
+use decide::{ContextMode, Guardrail, Ruling};
+use formwork_model::{Json, ProjectId, Secret};
 use formwork_store_core::AuditRecord;
 use serde_json::json;
 use std::time::Duration;
 
 /// How long a guardrail's context tool may take.
 const CONTEXT_TIME: Duration = Duration::from_secs(5);
-/// After how many seconds an approval expires, unless its guardrail says otherwise.
-const EXPIRES_IN: u64 = 24 * 3600;
-
-/// What happens to a call, from the mildest to the strictest.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Decision {
-    #[default]
-    Execute,
-    Approval,
-    Tripwire,
-    Blocked,
-}
-
-impl Decision {
-    fn name(self) -> &'static str {
-        match self {
-            Self::Execute => "execute",
-            Self::Approval => "route_to_approval",
-            Self::Tripwire => "tripwire",
-            Self::Blocked => "blocked",
-        }
-    }
-}
 
 /// The strictest decision on a call, and whose it is.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Verdict {
     pub(crate) decision: Decision,
     pub(crate) guardrail_id: String,
-    reason: String,
+    ruling: Ruling,
     /// For how many seconds an approval may be given.
     pub(crate) expires_in: u64,
 }
@@ -54,22 +38,23 @@ pub(crate) struct Verdict {
 impl Verdict {
     /// What a model is told of a call that did not run.
     pub(crate) fn told(&self) -> Json {
-        let reason = format!("A guardrail stopped the call: {}.", self.reason);
+        let reason = format!("A guardrail stopped the call: {}.", self.ruling.reason);
         json!({ "status": self.decision.name(), "guardrail_id": self.guardrail_id, "reason": reason })
     }
 
     /// An error unless the call may run now.
     pub(crate) fn demand(self, tool: &str) -> Result<()> {
-        let Self { decision, guardrail_id, reason, .. } = self;
+        let Self { decision, guardrail_id, ruling: Ruling { reason, .. }, .. } = self;
         let stopped = format!("The guardrail '{guardrail_id}' stopped the call of `{tool}`: {reason}.");
         let error = match decision {
             Decision::Execute => return Ok(()),
             Decision::Approval => {
-                let message =
-                    format!("{stopped} It needs an approval, which only an agent's own call can wait for.");
-                Error::new(409, "GUARDRAIL_APPROVAL_REQUIRED", message)
+                let message = format!(
+                    "{stopped} It needs an approval, which only an agent's call or a `tool` node can wait for."
+                );
+                Error::new(Code::GuardrailApprovalRequired, message)
             }
-            Decision::Tripwire | Decision::Blocked => Error::new(403, "GUARDRAIL_BLOCKED", stopped),
+            Decision::Tripwire | Decision::Blocked => Error::new(Code::GuardrailBlocked, stopped),
         };
         Err(error.with("guardrail_id", guardrail_id).with("decision", decision.name()))
     }
@@ -92,42 +77,44 @@ impl Gate {
     pub(crate) fn with_agent(
         mut self,
         agent_id: Option<String>,
-        guardrail_ids: &Json,
+        guardrail_ids: &[String],
         context: Json,
     ) -> Self {
-        self.ids.extend(items(guardrail_ids).iter().filter_map(Json::as_str).map(str::to_owned));
+        self.ids.extend_from_slice(guardrail_ids);
         Self { ids: self.ids, agent_id, context }
+    }
+
+    pub(crate) fn is_of_agent(&self) -> bool {
+        self.agent_id.is_some()
     }
 }
 
-/// Asks every guardrail of the project, the agent and the tool. A call that is stopped is in the audit log.
+/// Asks every guardrail of the project, the agent and the tool. A call that is stopped is in the audit log, and one of
+/// an agent or a run that is not stopped is counted.
 pub(crate) async fn judge(
     scope: &Scope<'_>,
     tool: Option<&Tool>,
     action: Option<&str>,
     arguments: &Arguments,
 ) -> Result<Verdict> {
-    let mut ids: Vec<&str> = scope.gate.ids.iter().map(String::as_str).collect();
-    if let Some(tool) = tool {
-        ids.extend(items(&tool.definition()["guardrail_ids"]).iter().filter_map(Json::as_str));
-    }
+    let own = tool.map_or(&[][..], |tool| &tool.definition().guardrail_ids);
+    let mut ids: Vec<&str> = scope.gate.ids.iter().chain(own).map(String::as_str).collect();
     ids.sort_unstable();
     ids.dedup();
-    let (name, tool_id) = (tool.map(Tool::name).or(action), tool.and_then(|tool| tool.id.as_deref()));
-    let mut strictest = Verdict::default();
-    for id in ids {
-        let facts = json!({
-            "action": action.or(name),
-            "tool": { "id": tool_id, "name": name },
-            "agent": { "id": scope.gate.agent_id },
-            "project": { "id": scope.project },
-        });
-        let verdict = Box::pin(ask(scope, id, json!({ "args": arguments, "runtime": facts }))).await?;
-        let is_met = scope.approved && verdict.decision == Decision::Approval;
-        if verdict.decision > strictest.decision && !is_met {
-            strictest = verdict;
-        }
+    let in_run = scope.caller.lineage.orchestration_run_id.is_some();
+    let is_counted = scope.pipelines == 0 && (scope.gate.is_of_agent() || in_run);
+    if ids.is_empty() && !is_counted {
+        return Ok(Verdict::default());
     }
+    let now = scope.runtime.now();
+    let counts = counts::add(scope, now, is_counted.into()).await?;
+    let (name, tool_id) = (tool.map(Tool::name).or(action), tool.and_then(|tool| tool.id.as_deref()));
+    let question = Question { tool_id, name, action, arguments, counts };
+    let strictest = Box::pin(question.strictest(scope, &ids)).await;
+    if is_counted && !strictest.as_ref().is_ok_and(|verdict| verdict.decision == Decision::Execute) {
+        counts::add(scope, now, -1).await?;
+    }
+    let strictest = strictest?;
     if strictest.decision != Decision::Execute {
         let record = AuditRecord {
             at: scope.runtime.now(),
@@ -138,41 +125,92 @@ pub(crate) async fn judge(
             allowed: false,
             detail: json!({
                 "decision": strictest.decision.name(),
-                "by": strictest.reason,
+                "by": strictest.ruling.reason,
                 "tool_id": tool_id,
                 "generation_id": scope.caller.lineage.generation_id,
             }),
         };
-        scope.runtime.store.audit(record).await?;
+        let lineage = &scope.caller.lineage;
+        let tripped = (strictest.decision == Decision::Tripwire).then(|| {
+            json!({
+                "toolId": tool_id, "toolName": name, "action": action, "agentId": scope.gate.agent_id,
+                "generationId": lineage.generation_id, "orchestrationRunId": lineage.orchestration_run_id,
+                "nodeId": lineage.node_id, "guardrailId": strictest.guardrail_id,
+            })
+        });
+        let (project, subject) = (scope.project.clone(), tool_id.or(name).unwrap_or_default().to_owned());
+        let stopped = scope.runtime.write(move |tx| {
+            tx.raw.audit(record)?;
+            let Some(data) = tripped else { return Ok(()) };
+            let (project, name, resource_id) = (&project, "guardrail.tripwire", &*subject);
+            crate::events::emit(
+                tx,
+                &crate::events::Event { project, name, resource_type: "guardrail", resource_id, data },
+            )
+        });
+        stopped.await?;
     }
     Ok(strictest)
 }
 
-async fn ask(scope: &Scope<'_>, id: &str, mut data: Json) -> Result<Verdict> {
-    let guardrail_id = id.to_owned();
-    let Some(record) = scope.runtime.find(scope.project, "guardrail", id).await? else {
-        let reason = "the guardrail no longer exists".to_owned();
-        return Ok(Verdict { decision: Decision::Blocked, guardrail_id, reason, expires_in: 0 });
-    };
-    let opened = scope.runtime.open(&record)?;
-    let guardrail = opened.expose();
-    data["runtime"]["usage"] = spent::read(scope, guardrail).await?;
-    let fetched = context(scope, guardrail).await.map(|context| data["context"] = context.into());
-    let fetched = fetched.map_err(|error| format!("its context tool failed with {}", error.code));
-    let (decision, reason) =
-        decide::decide(guardrail, fetched.as_ref().map(|()| &data).map_err(String::as_str));
-    Ok(Verdict {
-        decision,
-        guardrail_id,
-        reason,
-        expires_in: guardrail["expires_in"].as_u64().unwrap_or(EXPIRES_IN),
-    })
+/// A call, as guardrails are asked about it.
+struct Question<'q> {
+    tool_id: Option<&'q str>,
+    name: Option<&'q str>,
+    action: Option<&'q str>,
+    arguments: &'q Arguments,
+    counts: Counts,
+}
+
+impl Question<'_> {
+    async fn strictest(&self, scope: &Scope<'_>, ids: &[&str]) -> Result<Verdict> {
+        let mut strictest = Verdict::default();
+        for id in ids {
+            let verdict = if let Some(guardrail) = scope.runtime.find(scope.project, "guardrail", id).await? {
+                self.ask(scope, &guardrail).await?.0
+            } else {
+                let ruling =
+                    Ruling { reason: "the guardrail no longer exists".to_owned(), ..Ruling::default() };
+                Verdict { decision: Decision::Blocked, guardrail_id: (*id).to_owned(), ruling, expires_in: 0 }
+            };
+            let is_met = scope.approved && verdict.decision == Decision::Approval;
+            if verdict.decision > strictest.decision && !is_met {
+                strictest = verdict;
+            }
+        }
+        Ok(strictest)
+    }
+
+    /// One guardrail's verdict, and the values of the variables that it names.
+    async fn ask(&self, scope: &Scope<'_>, record: &Record) -> Result<(Verdict, Arguments)> {
+        let opened: Secret<Guardrail> = Secret::new(record.parse(scope.runtime.open(record)?.expose())?);
+        let guardrail = opened.expose();
+        let variables = guardrail.variables();
+        let usage = spent::read(scope, &variables).await?;
+        let context = context(scope, guardrail).await;
+        let context = context.map_err(|error| format!("its context tool failed with {}", error.code));
+        let facts = json!({
+            "action": self.action.or(self.name),
+            "tool": { "id": self.tool_id, "name": self.name },
+            "agent": { "id": scope.gate.agent_id },
+            "project": { "id": scope.project },
+            "run": { "node_attempt": scope.caller.lineage.node_attempt, "tool_calls": self.counts.of_run },
+            "activity": { "actions_1h": self.counts.last_hour, "actions_24h": self.counts.last_day },
+            "usage": usage,
+        });
+        let data = json!({ "args": self.arguments, "runtime": facts, "context": context.as_ref().ok() });
+        let (decision, ruling) =
+            decide::decide(guardrail, context.as_ref().map(|_| &data).map_err(String::as_str));
+        let read = variables.iter().map(|path| ((*path).to_owned(), json!(decide::variable(&data, path))));
+        let expires_in = guardrail.expires_in.map_or(EXPIRES_IN, |seconds| seconds.0);
+        Ok((Verdict { decision, guardrail_id: record.id.clone(), ruling, expires_in }, read.collect()))
+    }
 }
 
 /// The request's context, with the result of the guardrail's context tool over it or in its place.
-async fn context(scope: &Scope<'_>, guardrail: &Json) -> Result<Arguments> {
+async fn context(scope: &Scope<'_>, guardrail: &Guardrail) -> Result<Arguments> {
     let mut context = scope.gate.context.as_object().cloned().unwrap_or_default();
-    let Some(id) = guardrail["context_tool_id"].as_str() else { return Ok(context) };
+    let Some(id) = &guardrail.context_tool_id else { return Ok(context) };
     let tool = Tool::load(scope.runtime, scope.project, id).await?;
     let ungated = Gate::default();
     let inner = Scope {
@@ -180,11 +218,11 @@ async fn context(scope: &Scope<'_>, guardrail: &Json) -> Result<Arguments> {
         ..Scope::new(scope.runtime, scope.caller, scope.project, &ungated)
     };
     let called = tool.execute(&inner, None, tool.arguments(scope.caller, Json::Null)?);
-    let timed_out = |_| Error::new(504, crate::egress::TIMEOUT, "The context tool took too long");
+    let timed_out = |_| Error::new(Code::UpstreamTimeout, "The context tool took too long");
     let Json::Object(fetched) = tokio::time::timeout(CONTEXT_TIME, called).await.map_err(timed_out)?? else {
         return Err(Error::invalid("The result of a context tool must be an object"));
     };
-    if guardrail["context_mode"] == "replace" {
+    if guardrail.context_mode == ContextMode::Replace {
         context.clear();
     }
     context.extend(fetched);

@@ -1,11 +1,10 @@
 //! The values of `runtime.usage.*`, summed from the usage events when a guardrail reads them.
 
 use crate::Result;
-use crate::models::items;
 use crate::tools::Scope;
 use formwork_model::Json;
-use formwork_platform::records::variables;
 use formwork_store_core::{Link, ListQuery};
+use serde::Deserialize;
 use serde_json::{Map, json};
 
 /// The most events in one sum. A larger sum has no value, so the guardrail falls back to its default.
@@ -13,9 +12,21 @@ const MOST_EVENTS: usize = 20_000;
 const PAGE: usize = 500;
 const HOUR: u64 = 3_600_000;
 
-/// The values that a guardrail names.
-pub(super) async fn read(scope: &Scope<'_>, guardrail: &Json) -> Result<Json> {
-    let paths = [variables(&guardrail["class"]), variables(&guardrail["guard"])].concat();
+/// A usage event.
+#[derive(Deserialize)]
+struct Event {
+    components: Vec<Component>,
+    cost_usd: Option<f64>,
+}
+
+#[derive(Deserialize)]
+struct Component {
+    quantity: Json,
+    unit: String,
+}
+
+/// The values that these variables name.
+pub(super) async fn read(scope: &Scope<'_>, paths: &[&str]) -> Result<Json> {
     let mut values = Map::new();
     for name in paths {
         let Some(name) = name.strip_prefix("runtime.usage.").filter(|name| !values.contains_key(*name))
@@ -58,9 +69,10 @@ async fn sum(scope: &Scope<'_>, millis: u64, run: Option<&str>) -> Result<Option
             if now.since(event.created_at) > millis {
                 return Ok(Some((tokens, cost)));
             }
-            let quantities = items(&event.doc["components"]).iter().filter_map(|it| it["quantity"].as_u64());
-            tokens = quantities.fold(tokens, u64::saturating_add);
-            cost = cost.zip(event.doc["cost_usd"].as_f64()).map(|(sum, more)| sum + more);
+            let Ok(event) = Event::deserialize(&event.doc) else { return Ok(None) };
+            let in_tokens = event.components.iter().filter(|component| component.unit.contains("token"));
+            tokens = in_tokens.filter_map(|it| it.quantity.as_u64()).fold(tokens, u64::saturating_add);
+            cost = cost.zip(event.cost_usd).map(|(sum, more)| sum + more);
         }
         end = query.offset;
     }

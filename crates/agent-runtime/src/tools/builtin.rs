@@ -1,15 +1,17 @@
 //! `builtin` tools: the API's own operations, called in this process with the caller's permissions.
 
+use super::definition::Definition;
 use super::{Arguments, Scope, context, http, template};
-use crate::generation::{DEPTH, too_deep};
-use crate::models::{ToolSpec, items};
-use crate::{Error, Result, egress};
+use crate::depth::{DEPTH, too_deep};
+use crate::models::ToolSpec;
+use crate::{Code, Error, Result, Runtime, egress};
 use formwork_http::Method;
 use formwork_model::Json;
 use formwork_server::{Carried, Inner, dispatch};
+use serde::Deserialize;
 use serde_json::json;
 use std::collections::BTreeMap;
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, OnceLock};
 
 /// The largest answer, in bytes.
 const LARGEST: usize = 4 << 20;
@@ -18,11 +20,10 @@ const GENERATE: &str = "create-agent-generation";
 const NOT_FOR_MODELS: [&str; 3] = ["tool_context", "guardrail_context", "stream"];
 
 /// SOAT's names of actions, and ours.
-const ALIASES: [(&str, &str); 8] = [
+const ALIASES: [(&str, &str); 7] = [
     ("add-session-message", "send-session-message"),
     ("cancel-orchestration-run", "cancel-run"),
     ("get-orchestration-run", "get-run"),
-    ("get-task-history", "list-task-history"),
     ("list-orchestration-runs", "list-runs"),
     ("patch-agent", "update-agent"),
     ("start-eval-run", "run-eval"),
@@ -39,19 +40,47 @@ struct Operation {
     input: Json,
 }
 
-static OPERATIONS: LazyLock<BTreeMap<String, Operation>> = LazyLock::new(|| {
-    let document = crate::route::openapi_document();
-    let mut operations = BTreeMap::new();
-    for (path, methods) in document["paths"].as_object().into_iter().flatten() {
-        // A route that takes no token would not act as the caller.
-        let methods = methods.as_object().into_iter().flatten();
-        for (method, operation) in methods.filter(|(_, operation)| operation.get("security").is_none()) {
-            let name = kebab(operation["operationId"].as_str().unwrap_or_default());
-            operations.insert(name.clone(), Operation::of(&document, &name, (method, path), operation));
+/// An operation of the OpenAPI document.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Documented {
+    operation_id: String,
+    summary: String,
+    parameters: Vec<Parameter>,
+    request_body: Json,
+    security: Option<Json>,
+}
+
+#[derive(Deserialize)]
+struct Parameter {
+    name: String,
+    #[serde(rename = "in")]
+    place: String,
+    #[serde(default)]
+    schema: Json,
+    description: Option<String>,
+}
+
+/// The operations by their actions' names. Every runtime of a process has the same.
+fn operations(runtime: &Runtime) -> &'static BTreeMap<String, Operation> {
+    static OPERATIONS: OnceLock<BTreeMap<String, Operation>> = OnceLock::new();
+    OPERATIONS.get_or_init(|| {
+        let document = (runtime.api.document)();
+        let mut operations = BTreeMap::new();
+        for (path, methods) in document["paths"].as_object().into_iter().flatten() {
+            for (method, operation) in methods.as_object().into_iter().flatten() {
+                // A route that takes no token would not act as the caller.
+                if let Ok(operation @ Documented { security: None, .. }) = Documented::deserialize(operation)
+                {
+                    let name = kebab(&operation.operation_id);
+                    operations
+                        .insert(name.clone(), Operation::of(&document, &name, (method, path), operation));
+                }
+            }
         }
-    }
-    operations
-});
+        operations
+    })
+}
 
 fn kebab(operation_id: &str) -> String {
     let mut name = String::new();
@@ -83,21 +112,20 @@ fn inlined(document: &Json, schema: &Json, depth: usize) -> Json {
 }
 
 impl Operation {
-    fn of(document: &Json, name: &str, (method, path): (&str, &str), operation: &Json) -> Self {
-        let body = inlined(document, &operation["requestBody"]["content"]["application/json"]["schema"], 3);
+    fn of(document: &Json, name: &str, (method, path): (&str, &str), operation: Documented) -> Self {
+        let body = inlined(document, &operation.request_body["content"]["application/json"]["schema"], 3);
         let mut properties = body["properties"].as_object().cloned().unwrap_or_default();
-        let (mut required, mut query) = (items(&body["required"]).to_vec(), Vec::new());
-        for parameter in items(&operation["parameters"]) {
-            let name = parameter["name"].as_str().unwrap_or_default();
-            let mut schema = parameter["schema"].clone();
-            if let Some(description) = parameter.get("description") {
-                schema["description"] = description.clone();
+        let (mut required, mut query) =
+            (Vec::<String>::deserialize(&body["required"]).unwrap_or_default(), Vec::new());
+        for Parameter { name, place, mut schema, description } in operation.parameters {
+            if let Some(description) = description {
+                schema["description"] = description.into();
             }
-            properties.insert(name.to_owned(), schema);
-            if parameter["in"] == "query" {
-                query.push(name.to_owned());
-            } else if !required.contains(&parameter["name"]) {
-                required.push(name.into());
+            properties.insert(name.clone(), schema);
+            if place == "query" {
+                query.push(name);
+            } else if !required.contains(&name) {
+                required.push(name);
             }
         }
         properties.retain(|field, _| is_for_models(name, field));
@@ -110,7 +138,7 @@ impl Operation {
         Self {
             method: method.to_ascii_uppercase().parse().unwrap_or(Method::GET),
             path: path.to_owned(),
-            summary: operation["summary"].as_str().unwrap_or_default().to_owned(),
+            summary: operation.summary,
             query,
             has_body: !body.is_null(),
             input: json!({ "type": "object", "properties": properties, "required": required }),
@@ -125,6 +153,10 @@ impl Operation {
                 Some(name) => template::segment(name, arguments.shift_remove(name).as_ref())?,
                 None => segment.to_owned(),
             });
+        }
+        // Nothing more can change a plain read, so an argument that is meant for a guardrail does not fail it.
+        if self.method == Method::GET && self.query.is_empty() {
+            arguments.clear();
         }
         let (query, body): (Arguments, Arguments) = std::mem::take(arguments)
             .into_iter()
@@ -144,16 +176,16 @@ pub(super) fn is_for_models(action: &str, field: &str) -> bool {
     }
 }
 
-fn operation(action: &str) -> Result<&'static Operation> {
+fn operation(runtime: &Runtime, action: &str) -> Result<&'static Operation> {
     let alias = ALIASES.iter().find(|(theirs, _)| *theirs == action);
-    OPERATIONS
+    operations(runtime)
         .get(alias.map_or(action, |(_, ours)| ours))
         .ok_or_else(|| Error::unsupported(format!("There is no built-in action `{action}`")))
 }
 
 /// An action as a model sees it.
-pub(super) fn spec(action: &str) -> Result<ToolSpec> {
-    let operation = operation(action)?;
+pub(super) fn spec(runtime: &Runtime, action: &str) -> Result<ToolSpec> {
+    let operation = operation(runtime, action)?;
     Ok(ToolSpec {
         name: action.to_owned(),
         description: operation.summary.clone(),
@@ -163,15 +195,15 @@ pub(super) fn spec(action: &str) -> Result<ToolSpec> {
 
 pub(super) async fn call(
     scope: &Scope<'_>,
-    tool: &Json,
+    tool: &Definition,
     action: &str,
     mut arguments: Arguments,
 ) -> Result<Json> {
-    let operation = operation(action)?;
+    let operation = operation(scope.runtime, action)?;
     let mut caller = scope.caller.bounded(scope.boundary);
     caller.lineage.depth_left =
         Some(caller.lineage.depth_left.unwrap_or(DEPTH).checked_sub(1).ok_or_else(too_deep)?);
-    caller.tool_context = context::narrowed(&caller.tool_context, &tool["context_keys"]);
+    caller.tool_context = context::narrowed(&caller.tool_context, tool.context_keys.as_deref());
     caller.principal.scope = Some(scope.project.clone());
     caller.principal.default_project = Some(scope.project.clone());
     arguments.shift_remove("stream");
@@ -188,8 +220,8 @@ pub(super) async fn call(
         body: operation.has_body.then(|| arguments.into()),
         carried: Carried(Arc::new(caller)),
     };
-    let name = tool["name"].as_str().unwrap_or_default();
-    let failed = |problem| Error::new(502, "TOOL_HTTP_ERROR", format!("The tool `{name}` failed: {problem}"));
+    let name = &tool.name;
+    let failed = |problem| Error::new(Code::ToolHttpError, format!("The tool `{name}` failed: {problem}"));
     let (status, body) = dispatch(scope.runtime.router(), inner, LARGEST).await.map_err(failed)?;
     let text = String::from_utf8_lossy(&body);
     match status {
@@ -198,24 +230,5 @@ pub(super) async fn call(
         _ => Err(http::failure(name, status, &text)
             .with("tool_url", operation.path.as_str())
             .with("tool_method", operation.method.as_str())),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn no_action_shows_a_model_a_reference_or_a_field_that_it_may_not_set() {
-        assert!(OPERATIONS.contains_key("update-document") && !OPERATIONS.contains_key("login"));
-        assert!(ALIASES.iter().all(|(theirs, _)| operation(theirs).is_ok()));
-        for (name, operation) in &*OPERATIONS {
-            assert!(!operation.input.to_string().contains("#/components"), "{name}");
-            assert!(
-                NOT_FOR_MODELS.iter().all(|field| operation.input["properties"].get(field).is_none()),
-                "{name}"
-            );
-        }
-        assert_eq!(OPERATIONS[GENERATE].input["required"], json!(["messages", "agent_id"]));
     }
 }

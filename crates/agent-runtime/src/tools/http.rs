@@ -1,41 +1,44 @@
 //! `http` tools, and the requests of `mcp` tools.
 
+use super::definition::{BodyMode, Definition, Kind};
 use super::template::{self, Values};
-use super::{Arguments, Scope, context};
+use super::{Arguments, Scope, context, multipart};
+use crate::cloud_auth::Auth;
 use crate::egress::{self, Outbound};
-use crate::{Error, Result};
+use crate::redaction::{add_credential, is_credential};
+use crate::{Code, Error, Result};
 use formwork_http::{Method, Url};
 use formwork_model::{Json, Secret};
-use formwork_secret::Redactor;
+use formwork_secret::{Redactor, for_each_text, hex, random_bytes};
 use std::collections::BTreeMap;
 
 /// The most bytes of an error's body that are passed on.
 const SHOWN: usize = 4096;
 
-/// Builds the request of a tool's `execute` or `mcp`. The secrets are read now, and added to `secrets`.
+/// Builds the request of a tool's `execute` or `mcp`, and reads its `auth`. The secrets are read now, and added to
+/// `secrets`.
 pub(super) async fn request(
     scope: &Scope<'_>,
-    tool: &Json,
-    part: &str,
+    tool: &Definition,
     arguments: &mut Arguments,
     secrets: &mut Redactor,
-) -> Result<Outbound> {
-    let name = tool["name"].as_str().unwrap_or_default();
-    let url = tool[part]["url"].as_str();
+) -> Result<(Outbound, Option<Auth>)> {
+    let name = &tool.name;
+    let (part, target) = if tool.kind == Kind::Mcp { ("mcp", &tool.mcp) } else { ("execute", &tool.execute) };
+    let url = target.url.as_deref();
     let url = url.ok_or_else(|| Error::invalid(format!("The tool `{name}` has no `{part}.url`")))?;
-    let headers = tool[part]["headers"].as_object().into_iter().flatten();
-    let headers: Vec<(&String, &str)> =
-        headers.filter_map(|(name, value)| Some((name, value.as_str()?))).collect();
+    let (headers, has_auth) = (target.headers().collect::<Vec<_>>(), !target.auth.is_null());
     let mut ids = template::secret_ids(url);
     ids.extend(headers.iter().flat_map(|(_, value)| template::secret_ids(value)));
+    for_each_text(&target.auth, &mut |text| ids.extend(template::secret_ids(text)));
     let mut values = Values { secrets: BTreeMap::new(), context: &scope.caller.tool_context };
     for id in ids {
         let secret = scope.runtime.secret(scope.project, id).await?;
         secrets.add(&secret);
         values.secrets.insert(id.to_owned(), secret);
     }
-    let sent_context = context::narrowed(values.context, &tool["context_keys"]);
-    let guarded = !secrets.is_empty() || !headers.is_empty() || !sent_context.is_empty();
+    let sent_context = context::narrowed(values.context, tool.context_keys.as_deref());
+    let guarded = has_auth || !secrets.is_empty() || !headers.is_empty() || !sent_context.is_empty();
     let url = Url::parse(values.url(url, arguments, guarded)?.expose())
         .map_err(|error| Error::invalid(format!("The URL of the tool `{name}` is not valid: {error}")))?;
     if !url.username().is_empty() || url.password().is_some() {
@@ -57,37 +60,32 @@ pub(super) async fn request(
         let value = values.fill(value)?;
         request = request.header(name, value.expose())?;
         if is_credential(name) {
-            super::add_credential(secrets, value.expose());
+            add_credential(secrets, value.expose());
         }
     }
-    Ok(request)
-}
-
-/// Whether the name of a header or of a context key suggests a credential.
-fn is_credential(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    ["auth", "cookie", "key", "password", "secret", "token"].iter().any(|word| name.contains(word))
+    let auth = Secret::new(values.fill_json(&target.auth)?);
+    Ok((request, has_auth.then(|| Auth::parse(auth.expose())).transpose()?))
 }
 
 pub(super) async fn call(
     scope: &Scope<'_>,
-    tool: &Json,
+    tool: &Definition,
     mut arguments: Arguments,
     secrets: &mut Redactor,
 ) -> Result<Json> {
-    let (name, execute) = (tool["name"].as_str().unwrap_or_default(), &tool["execute"]);
-    if !execute["auth"].is_null() || execute["body_mode"] == "multipart" {
-        let setting = if execute["auth"].is_null() { "body_mode: multipart" } else { "auth" };
-        let message = format!("The tool `{name}` uses `execute.{setting}`, which Formwork cannot send");
-        return Err(Error::unsupported(message));
-    }
-    let method = execute["method"].as_str().unwrap_or("POST").to_ascii_uppercase();
+    let (name, execute) = (&tool.name, &tool.execute);
+    let method = execute.method.as_deref().unwrap_or("POST").to_ascii_uppercase();
     if !["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"].contains(&method.as_str()) {
         return Err(Error::invalid(format!("The tool `{name}` has the unknown method `{method}`")));
     }
-    let mut request = request(scope, tool, "execute", &mut arguments, secrets).await?;
+    let (mut request, auth) = request(scope, tool, &mut arguments, secrets).await?;
     request.method = method.parse().unwrap_or(Method::POST);
-    if !matches!(request.method, Method::GET | Method::HEAD | Method::DELETE) {
+    let has_body = !matches!(request.method, Method::GET | Method::HEAD | Method::DELETE);
+    if has_body && execute.body_mode == Some(BodyMode::Multipart) {
+        let boundary = hex(&random_bytes::<16>());
+        request = request.header("content-type", &format!("multipart/form-data; boundary={boundary}"))?;
+        request.body = multipart::body(&arguments, &boundary)?.into();
+    } else if has_body {
         request = request.json(&arguments.into());
     } else if !arguments.is_empty() {
         // What the tool's own URL sets, the model cannot set again.
@@ -99,7 +97,10 @@ pub(super) async fn call(
     }
     // The URL as it is declared: the filled one may hold secrets.
     let about =
-        |error: Error| error.with("tool_url", execute["url"].clone()).with("tool_method", method.as_str());
+        |error: Error| error.with("tool_url", execute.url.clone()).with("tool_method", method.as_str());
+    if let Some(auth) = auth {
+        request = Box::pin(auth.apply(scope.runtime, request, secrets)).await.map_err(about)?;
+    }
     let answer = scope.runtime.egress.send(request).await.map_err(about)?;
     let text = String::from_utf8_lossy(&answer.body);
     if !answer.status.is_success() {
@@ -110,7 +111,7 @@ pub(super) async fn call(
 
 /// The error for an answer that is not 2xx. Its body must be redacted already, since it is cut.
 pub(super) fn failure(name: &str, status: u16, body: &str) -> Error {
-    Error::new(502, "TOOL_HTTP_ERROR", format!("The tool `{name}` answered with HTTP {status}"))
+    Error::new(Code::ToolHttpError, format!("The tool `{name}` answered with HTTP {status}"))
         .with("tool_status_code", status)
         .with("tool_response_body", egress::excerpt(body, SHOWN))
         .transient(matches!(status, 408 | 429 | 500..))

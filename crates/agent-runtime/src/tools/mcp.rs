@@ -1,10 +1,12 @@
 //! `mcp` tools. `rmcp` speaks the protocol; the Streamable HTTP transport is ours, so that the egress rule and the size
 //! limit hold. Each listing and each call has a session of its own.
 
+use super::definition::Definition;
+use super::mcp_result::Answer;
 use super::{Arguments, Scope, http};
 use crate::egress::{self, Egress, Events, Outbound};
-use crate::models::{ToolSpec, items};
-use crate::{Error, Result};
+use crate::models::ToolSpec;
+use crate::{Code, Error, Result};
 use formwork_http::header::HeaderMap;
 use formwork_http::{Method, Url};
 use formwork_model::Json;
@@ -13,6 +15,7 @@ use rmcp::model::{CallToolRequestParams, ClientJsonRpcMessage, ServerJsonRpcMess
 use rmcp::service::RunningService;
 use rmcp::transport::Transport;
 use rmcp::{RoleClient, ServiceExt as _};
+use serde::Deserialize;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -53,11 +56,7 @@ impl Link {
         locked(&self.failure).take().unwrap_or_else(|| {
             let problem = self.secrets.redact(&problem.to_string()).into_owned();
             let (name, problem) = (&self.name, egress::excerpt(&problem, 4096));
-            Error::new(
-                502,
-                "MCP_TOOL_ERROR",
-                format!("The MCP server of the tool `{name}` failed: {problem}"),
-            )
+            Error::new(Code::McpToolError, format!("The MCP server of the tool `{name}` failed: {problem}"))
         })
     }
 
@@ -151,13 +150,13 @@ impl Transport<RoleClient> for Http {
 
 async fn connect(
     scope: &Scope<'_>,
-    tool: &Json,
+    tool: &Definition,
     secrets: &mut Redactor,
 ) -> Result<(RunningService<RoleClient, ()>, Arc<Link>)> {
-    let request = http::request(scope, tool, "mcp", &mut Arguments::new(), secrets).await?;
+    let (request, _) = http::request(scope, tool, &mut Arguments::new(), secrets).await?;
     let link = Arc::new(Link {
         egress: scope.runtime.egress.clone(),
-        name: tool["name"].as_str().unwrap_or_default().to_owned(),
+        name: tool.name.clone(),
         url: request.url,
         timeout: request.timeout,
         secrets: secrets.clone(),
@@ -169,30 +168,38 @@ async fn connect(
     Ok((service.map_err(|error| link.error(&error))?, link))
 }
 
-/// Whether a tool lets one of its server's actions be called.
-pub(super) fn allows(tool: &Json, action: &str) -> bool {
-    let has = |list: &Json| items(list).iter().any(|known| known == action);
-    (tool["actions"].is_null() || has(&tool["actions"])) && !has(&tool["denied_actions"])
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Listed {
+    name: String,
+    description: Option<String>,
+    input_schema: Json,
 }
 
 /// The server's actions that the tool allows.
-pub(super) async fn list(scope: &Scope<'_>, tool: &Json, secrets: &mut Redactor) -> Result<Vec<ToolSpec>> {
+pub(super) async fn list(
+    scope: &Scope<'_>,
+    tool: &Definition,
+    secrets: &mut Redactor,
+) -> Result<Vec<ToolSpec>> {
     let (service, link) = connect(scope, tool, secrets).await?;
     let listed = service.list_all_tools_with_max_pages(MOST_PAGES).await.map_err(|error| link.error(&error));
     let _ = service.cancel().await;
     let mut listed = serde_json::to_value(listed?.items).unwrap_or_default();
     egress::redact(secrets, &mut listed);
-    let specs = items(&listed).iter().map(|action| ToolSpec {
-        name: action["name"].as_str().unwrap_or_default().to_owned(),
-        description: action["description"].as_str().unwrap_or_default().to_owned(),
-        parameters: action["inputSchema"].clone(),
+    let listed =
+        Vec::<Listed>::deserialize(listed).map_err(|_| link.error(&"its list of tools is not valid"))?;
+    let specs = listed.into_iter().map(|Listed { name, description, input_schema }| ToolSpec {
+        name,
+        description: description.unwrap_or_default(),
+        parameters: input_schema,
     });
-    Ok(specs.filter(|spec| allows(tool, &spec.name)).collect())
+    Ok(specs.filter(|spec| tool.allows(&spec.name)).collect())
 }
 
 pub(super) async fn call(
     scope: &Scope<'_>,
-    tool: &Json,
+    tool: &Definition,
     action: &str,
     arguments: Arguments,
     secrets: &mut Redactor,
@@ -202,16 +209,10 @@ pub(super) async fn call(
     params.arguments = Some(arguments);
     let result = Box::pin(service.call_tool(params)).await.map_err(|error| link.error(&error));
     let _ = service.cancel().await;
-    let result = serde_json::to_value(result?).unwrap_or_default();
-    let texts: Vec<&str> =
-        items(&result["content"]).iter().filter_map(|part| part["text"].as_str()).collect();
-    if result["isError"] == true {
-        return Err(link.error(&texts.join("\n")));
+    let answer = serde_json::to_value(result?).and_then(Answer::deserialize);
+    let answer = answer.map_err(|_| link.error(&"its result is not valid"))?;
+    if answer.is_error == Some(true) {
+        return Err(link.error(&answer.text()));
     }
-    let text = if texts.is_empty() {
-        result.get("structuredContent").unwrap_or(&result["content"]).to_string()
-    } else {
-        texts.join("\n")
-    };
-    Ok(egress::json_or_text(&text))
+    Ok(answer.result(scope.gate.is_of_agent() && scope.pipelines == 0 && tool.output_mapping.is_null()))
 }

@@ -1,23 +1,30 @@
 //! Tools: `http`, `builtin`, `mcp`, `pipeline` and `client`.
 
 mod builtin;
-pub mod context;
+mod definition;
 mod http;
 mod mcp;
+mod mcp_result;
+mod multipart;
 mod offer;
 mod pipeline;
 mod template;
 
+pub(crate) use definition::Kind;
 pub(crate) use offer::Offer;
 
+pub use crate::tool_context as context;
+
 use crate::guardrails::{self, Gate};
-use crate::models::items;
+use crate::redaction::{add_credential, is_plain_header, sealed_values};
 use crate::route::{Call, Reply, Route};
-use crate::{Caller, Error, Record, Result, Runtime, egress, logic};
+use crate::{Caller, Code, Error, Record, Result, Runtime, egress, logic};
+use definition::Definition;
 use formwork_http::Method;
-use formwork_model::{Json, Path, ProjectId, Secret, WireCode};
-use formwork_secret::{Redactor, for_each_text};
+use formwork_model::{Json, ProjectId, Secret, WireCode};
+use formwork_secret::Redactor;
 use futures_util::future::BoxFuture;
+use serde::Deserialize;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,8 +35,6 @@ pub(crate) type Arguments = serde_json::Map<String, Json>;
 
 const TIME_LIMIT: Duration = Duration::from_secs(300);
 const CALL: &str = "tools:CallTool";
-/// Headers that are stored encrypted like all others, but whose values are ordinary words in an answer.
-const PLAIN_HEADERS: [&str; 4] = ["accept", "accept-language", "content-type", "user-agent"];
 
 /// One call of a tool outside an agent's loop.
 #[derive(Clone, Debug, Default)]
@@ -98,51 +103,26 @@ impl<'s> Scope<'s> {
         let limit = self.time_limit();
         tokio::time::timeout(limit, work).await.unwrap_or_else(|_| {
             let message = format!("The tool `{}` did not answer within {limit:?}", tool.name());
-            Err(Error::new(504, egress::TIMEOUT, message).transient(true))
+            Err(Error::new(Code::UpstreamTimeout, message).transient(true))
         })
     }
 }
 
-/// Adds a header's value to the secrets, and also what follows its scheme (`Bearer`).
-fn add_credential(secrets: &mut Redactor, value: &str) {
-    secrets.add(&Secret::new(value.to_owned()));
-    if let Some((_, token)) = value.split_once(' ').filter(|(_, token)| !token.contains(' ')) {
-        secrets.add(&Secret::new(token.to_owned()));
-    }
-}
-
-/// The values that a record stores encrypted, given its decrypted properties.
-pub(crate) fn sealed_values(record: &Record, opened: &Json) -> Redactor {
-    let mut secrets = Redactor::new();
-    for path in serde_json::from_value::<Vec<Path>>(record.doc["sealed"].clone()).unwrap_or_default() {
-        let pointer = path.pointer().to_ascii_lowercase();
-        let header = pointer.rsplit_once("/headers/").map(|(_, name)| name);
-        if !header.is_some_and(|name| PLAIN_HEADERS.contains(&name) || name.ends_with("-version"))
-            && let Some(value) = path.get(opened)
-        {
-            for_each_text(value, &mut |text| add_credential(&mut secrets, text));
-        }
-    }
-    secrets
-}
-
-/// A stored tool, or one that stands inside a pipeline.
+/// A stored tool, or one that stands inside a pipeline or an agent.
 pub(crate) struct Tool {
-    /// `None` inside a pipeline.
+    /// `None` for an inline tool.
     pub(crate) id: Option<String>,
-    definition: Secret<Json>,
+    definition: Secret<Definition>,
     /// What the definition holds of secrets.
     secrets: Redactor,
 }
 
 impl Tool {
-    fn of(runtime: &Runtime, record: &Record) -> Result<Self> {
-        let definition = runtime.open(record)?;
-        Ok(Self {
-            id: Some(record.id.clone()),
-            secrets: sealed_values(record, definition.expose()),
-            definition,
-        })
+    pub(crate) fn of(runtime: &Runtime, record: &Record) -> Result<Self> {
+        let opened = runtime.open(record)?;
+        let (definition, secrets) =
+            (Definition::read(opened.expose())?, sealed_values(record, opened.expose()));
+        Ok(Self { id: Some(record.id.clone()), definition, secrets })
     }
 
     pub(crate) async fn load(runtime: &Runtime, project: &ProjectId, id: &str) -> Result<Self> {
@@ -150,34 +130,38 @@ impl Tool {
         Self::of(runtime, &runtime.find(project, "tool", id).await?.ok_or_else(missing)?)
     }
 
-    fn inline(&self, definition: &Json) -> Self {
-        Self { id: None, definition: Secret::new(definition.clone()), secrets: self.secrets.clone() }
+    /// An inline tool. Its literal header values count as secrets, as those of a stored tool do.
+    pub(crate) fn inline(properties: &Json) -> Result<Self> {
+        let (definition, mut secrets) = (Definition::read(properties)?, Redactor::new());
+        let Definition { execute, mcp, .. } = definition.expose();
+        for (_, value) in execute.headers().chain(mcp.headers()).filter(|(name, _)| !is_plain_header(name)) {
+            add_credential(&mut secrets, value);
+        }
+        Ok(Self { id: None, definition, secrets })
     }
 
-    pub(crate) fn definition(&self) -> &Json {
+    pub(crate) fn definition(&self) -> &Definition {
         self.definition.expose()
     }
 
     pub(crate) fn name(&self) -> &str {
-        self.definition()["name"].as_str().unwrap_or_default()
+        &self.definition().name
     }
 
-    pub(crate) fn kind(&self) -> &str {
-        self.definition()["type"].as_str().unwrap_or("http")
+    pub(crate) fn kind(&self) -> Kind {
+        self.definition().kind
     }
 
     /// The action that is meant. It may be left out if the tool lists only one.
-    fn action<'a>(&'a self, named: Option<&'a str>) -> Result<Option<&'a str>> {
-        let (name, listed) = (self.name(), items(&self.definition()["actions"]));
-        if !matches!(self.kind(), "builtin" | "mcp") {
-            return Ok(None);
-        }
-        let only = listed.first().filter(|_| listed.len() == 1).and_then(Json::as_str);
-        let action =
-            named.or(only).ok_or_else(|| Error::invalid(format!("The tool `{name}` needs an `action`")))?;
-        let is_listed = listed.iter().any(|known| known == action);
-        let allowed = if self.kind() == "mcp" { mcp::allows(self.definition(), action) } else { is_listed };
-        if allowed {
+    pub(crate) fn action<'a>(&'a self, named: Option<&'a str>) -> Result<Option<&'a str>> {
+        let name = self.name();
+        let action = match (self.kind(), named, self.definition().actions.as_deref()) {
+            (Kind::Http | Kind::Pipeline | Kind::Client, ..) => return Ok(None),
+            (_, Some(named), _) => named,
+            (_, None, Some([only])) => only.as_str(),
+            _ => return Err(Error::invalid(format!("The tool `{name}` needs an `action`"))),
+        };
+        if self.definition().allows(action) {
             return Ok(Some(action));
         }
         Err(Error::invalid(format!("The tool `{name}` does not offer the action `{action}`")))
@@ -196,8 +180,8 @@ impl Tool {
             }
         };
         let values = template::Values { secrets: BTreeMap::new(), context: &caller.tool_context };
-        if let Json::Object(presets) = values.fill_json(&self.definition()["preset_parameters"])? {
-            arguments.extend(presets);
+        for (name, preset) in &self.definition().preset_parameters {
+            arguments.insert(name.clone(), values.fill_json(preset)?);
         }
         Ok(arguments)
     }
@@ -209,7 +193,7 @@ impl Tool {
         action: Option<&str>,
         mut given: Json,
     ) -> Result<Arguments> {
-        if let (Some(action), "builtin", Some(members)) = (action, self.kind(), given.as_object_mut()) {
+        if let (Some(action), Kind::Builtin, Some(members)) = (action, self.kind(), given.as_object_mut()) {
             members.retain(|field, _| builtin::is_for_models(action, field));
         }
         self.arguments(caller, given)
@@ -231,7 +215,7 @@ impl Tool {
     ) -> BoxFuture<'a, Result<Json>> {
         Box::pin(async move {
             let mut secrets = self.secrets.clone();
-            let input = (!self.definition()["output_mapping"].is_null()).then(|| arguments.clone());
+            let input = (!self.definition().output_mapping.is_null()).then(|| arguments.clone());
             let done =
                 scope.in_time(self, Box::pin(self.dispatch(scope, action, arguments, &mut secrets))).await;
             let mut output = done.map_err(|error| error.redacted(&secrets))?;
@@ -247,7 +231,7 @@ impl Tool {
 
     /// A result as the tool's `output_mapping` makes it.
     pub(crate) fn reshape(&self, output: &Json, input: &Arguments) -> Result<Json> {
-        match &self.definition()["output_mapping"] {
+        match &self.definition().output_mapping {
             Json::Null => Ok(output.clone()),
             mapping => logic::map(mapping, &json!({ "output": output, "input": input })),
         }
@@ -262,15 +246,14 @@ impl Tool {
     ) -> Result<Json> {
         let (tool, action) = (self.definition(), self.action(action)?.unwrap_or_default());
         match self.kind() {
-            "http" => http::call(scope, tool, arguments, secrets).await,
-            "builtin" => builtin::call(scope, tool, action, arguments).await,
-            "mcp" => mcp::call(scope, tool, action, arguments, secrets).await,
-            "pipeline" => pipeline::call(scope, self, arguments).await,
-            kind => Err(Error::new(
-                422,
-                "TOOL_CALL_NOT_SUPPORTED",
+            Kind::Http => http::call(scope, tool, arguments, secrets).await,
+            Kind::Builtin => builtin::call(scope, tool, action, arguments).await,
+            Kind::Mcp => mcp::call(scope, tool, action, arguments, secrets).await,
+            Kind::Pipeline => pipeline::call(scope, self, arguments).await,
+            Kind::Client => Err(Error::new(
+                Code::ToolCallNotSupported,
                 format!(
-                    "`{}` is a {kind} tool, which the server cannot run. Give it to an agent.",
+                    "`{}` is a client tool, which the server cannot run. Give it to an agent.",
                     self.name()
                 ),
             )),
@@ -293,13 +276,21 @@ pub(crate) fn routes() -> Vec<Route> {
     ]
 }
 
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Body {
+    action: Option<String>,
+    input: Json,
+    tool_context: Json,
+}
+
 async fn call_route(runtime: Arc<Runtime>, request: Call) -> Result<Reply> {
     let mut caller = request.caller()?;
     let tool = runtime.named(&caller, "tool", request.id(0)).await?;
     let permit = runtime.authorise(&caller, CALL, &tool).await?;
-    context::refuse_reserved(request.json("tool_context"))?;
-    caller.add_tool_context(request.json("tool_context"))?;
-    let (action, input) = (request.field("action")?, request.json("input").clone());
+    let Body { action, input, tool_context } = request.body()?;
+    context::refuse_reserved(&tool_context)?;
+    caller.add_tool_context(&tool_context)?;
     runtime.write(move |tx| tx.audit(permit)).await?;
     Ok(Reply::Json(
         200,

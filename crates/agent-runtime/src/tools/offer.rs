@@ -1,10 +1,10 @@
 //! An agent's tools as its model sees them.
 
-use super::{Scope, Tool, builtin, mcp};
-use crate::models::{ToolSpec, items};
+use super::{Arguments, Kind, Scope, Tool, builtin, mcp};
+use crate::models::ToolSpec;
 use crate::{Error, Result};
 use formwork_json_schema::JsonSchema;
-use formwork_model::{Json, sha256_hex};
+use formwork_model::{Json, WireCode, sha256_hex};
 use serde_json::json;
 use std::sync::Arc;
 
@@ -28,11 +28,16 @@ impl Offer {
         self.spec.name == name || self.declared == name
     }
 
+    /// The id of its tool, if that is a stored one.
+    pub(crate) fn tool_id(&self) -> Option<&String> {
+        self.tool.as_ref()?.id.as_ref()
+    }
+
     /// Whether the model has no argument to choose.
     pub(crate) fn is_complete(&self) -> bool {
         let schema = &self.spec.parameters;
         let is_declared = self.tool.as_ref().is_some_and(|tool| {
-            self.action.is_some() || tool.definition()["parameters"]["properties"].is_object()
+            self.action.is_some() || tool.definition().parameters["properties"].is_object()
         });
         is_declared && schema["properties"].as_object().is_some_and(serde_json::Map::is_empty)
     }
@@ -42,7 +47,7 @@ impl Offer {
     pub(crate) fn check(&self, arguments: &Json) -> Result<()> {
         let Some(tool) = self.tool.as_ref().filter(|_| self.action.is_none()) else { return Ok(()) };
         let Some(mut members) = arguments.as_object().cloned() else { return Ok(()) };
-        members.retain(|name, _| tool.definition()["preset_parameters"].get(name).is_none());
+        members.retain(|name, _| !tool.definition().preset_parameters.contains_key(name));
         let schema = JsonSchema::read(&self.spec.parameters).ok();
         match schema.and_then(|schema| crate::schema::faults(&schema, &members.into())) {
             Some(faults) => Err(Error::invalid(format!(
@@ -53,23 +58,39 @@ impl Offer {
         }
     }
 
-    /// Adds the offers of a tool. An `mcp` tool's server is asked for its actions.
-    pub(crate) async fn add(offers: &mut Vec<Self>, scope: &Scope<'_>, tool: Tool) -> Result<()> {
+    /// Adds the offers of a tool, and a warning for each that is left out. An `mcp` tool's server is asked for its
+    /// actions.
+    pub(crate) async fn add(
+        offers: &mut Vec<Self>,
+        warnings: &mut Vec<String>,
+        scope: &Scope<'_>,
+        tool: Tool,
+    ) -> Result<()> {
         let tool = Arc::new(tool);
         let definition = tool.definition();
-        let description = definition["description"].as_str().unwrap_or_default();
-        let actions = match tool.kind() {
-            "builtin" => {
-                let actions = items(&definition["actions"]).iter().filter_map(Json::as_str);
-                actions.map(builtin::spec).collect::<Result<Vec<_>>>()?
+        let description = definition.description.as_str();
+        let mut warn = |error: Error| {
+            warnings.push(format!("`{}` was not offered in full: {}", tool.name(), error.message));
+        };
+        let actions: Vec<ToolSpec> = match tool.kind() {
+            Kind::Builtin => {
+                let specs =
+                    definition.actions.iter().flatten().map(|action| builtin::spec(scope.runtime, action));
+                specs.filter_map(|spec| spec.map_err(&mut warn).ok()).collect()
             }
-            "mcp" => {
+            Kind::Mcp => {
                 let mut secrets = tool.secrets.clone();
-                let listed = scope.in_time(&tool, Box::pin(mcp::list(scope, definition, &mut secrets))).await;
-                listed.map_err(|error| error.redacted(&secrets))?
+                match scope.in_time(&tool, Box::pin(mcp::list(scope, definition, &mut secrets))).await {
+                    // A deleted secret does not come back, as a server that is down may.
+                    Err(error) if error.code == WireCode::SecretNotFound.as_str() => {
+                        warn(error);
+                        Vec::new()
+                    }
+                    listed => listed.map_err(|error| error.redacted(&secrets))?,
+                }
             }
-            _ => {
-                let parameters = visible(definition["parameters"].clone(), &definition["preset_parameters"]);
+            Kind::Http | Kind::Pipeline | Kind::Client => {
+                let parameters = visible(definition.parameters.clone(), &definition.preset_parameters);
                 let spec = ToolSpec {
                     name: tool.name().to_owned(),
                     description: description.to_owned(),
@@ -83,7 +104,7 @@ impl Offer {
             let spec = ToolSpec {
                 name: format!("{}_{}", tool.name(), action.name),
                 description: format!("{description}\n{}", action.description).trim().to_owned(),
-                parameters: visible(action.parameters, &definition["preset_parameters"]),
+                parameters: visible(action.parameters, &definition.preset_parameters),
             };
             Self::push(offers, spec, Some(tool.clone()), Some(action.name));
         }
@@ -119,14 +140,14 @@ fn fit(name: &str) -> String {
 }
 
 /// The schema of an object, without the arguments that are preset.
-fn visible(schema: Json, presets: &Json) -> Json {
+fn visible(schema: Json, presets: &Arguments) -> Json {
     let mut schema = if schema.is_object() { schema } else { json!({}) };
     schema["type"] = json!("object");
     let mut properties = schema["properties"].as_object().cloned().unwrap_or_default();
-    properties.retain(|name, _| presets.get(name).is_none());
+    properties.retain(|name, _| !presets.contains_key(name));
     schema["properties"] = properties.into();
     if let Some(required) = schema.get_mut("required").and_then(Json::as_array_mut) {
-        required.retain(|name| name.as_str().is_none_or(|name| presets.get(name).is_none()));
+        required.retain(|name| name.as_str().is_none_or(|name| !presets.contains_key(name)));
     }
     schema
 }

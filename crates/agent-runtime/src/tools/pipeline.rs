@@ -1,44 +1,46 @@
 //! `pipeline` tools: other tools in order, each with a mapping over what came before.
 
+use super::definition::Step;
 use super::{Arguments, Scope, Tool};
-use crate::models::items;
-use crate::{Error, Result, logic};
+use crate::{Code, Error, Result, logic};
 use formwork_model::Json;
 use serde_json::json;
 
 /// How deep pipelines may call pipelines.
 const DEEPEST: u32 = 5;
-const TOO_DEEP: &str = "PIPELINE_DEPTH_EXCEEDED";
 
 pub(super) async fn call(scope: &Scope<'_>, tool: &Tool, arguments: Arguments) -> Result<Json> {
     if scope.pipelines >= DEEPEST {
-        return Err(Error::new(422, TOO_DEEP, format!("Pipelines can be nested {DEEPEST} deep at most")));
+        return Err(Error::new(
+            Code::PipelineDepthExceeded,
+            format!("Pipelines can be nested {DEEPEST} deep at most"),
+        ));
     }
-    let pipeline = &tool.definition()["pipeline"];
+    let pipeline = &tool.definition().pipeline;
     let (mut data, mut last) = (json!({ "input": arguments, "steps": {} }), Json::Null);
-    for step in items(&pipeline["steps"]) {
-        let id = step["id"].as_str().unwrap_or_default();
+    for step in &pipeline.steps {
+        let id = step.id.as_str();
         let idempotency_key = scope.idempotency_key.as_ref().map(|key| format!("{key}:{id}"));
         let inner = Scope { pipelines: scope.pipelines + 1, idempotency_key, ..scope.clone() };
         last = run(&inner, tool, step, &data).await.map_err(|error| {
-            if error.code == TOO_DEEP {
+            if error.is(Code::PipelineDepthExceeded) {
                 return error;
             }
             let cause = error.to_json();
             let message =
                 format!("The pipeline step `{id}` failed: {}", cause["message"].as_str().unwrap_or_default());
-            let failed = Error::new(422, "PIPELINE_STEP_FAILED", message).transient(error.transient);
+            let failed = Error::new(Code::PipelineStepFailed, message).transient(error.transient);
             failed.with("step_id", id).with("cause", cause)
         })?;
         data["steps"][id] = last.clone();
     }
-    if pipeline["output"].is_null() { Ok(last) } else { logic::map(&pipeline["output"], &data) }
+    if pipeline.output.is_null() { Ok(last) } else { logic::map(&pipeline.output, &data) }
 }
 
-async fn run(scope: &Scope<'_>, pipeline: &Tool, step: &Json, data: &Json) -> Result<Json> {
-    let tool = match step["tool_id"].as_str() {
+async fn run(scope: &Scope<'_>, pipeline: &Tool, step: &Step, data: &Json) -> Result<Json> {
+    let tool = match &step.tool_id {
         Some(id) => Tool::load(scope.runtime, scope.project, id).await?,
-        None => pipeline.inline(&step["tool"]),
+        None => Tool { secrets: pipeline.secrets.clone(), ..Tool::inline(&step.tool)? },
     };
-    tool.call(scope, step["action"].as_str(), logic::map(&step["input"], data)?).await
+    tool.call(scope, step.action.as_deref(), logic::map(&step.input, data)?).await
 }

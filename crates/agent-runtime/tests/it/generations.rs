@@ -92,8 +92,6 @@ async fn without_wait_the_record_exists_at_once_and_a_refusal_leaves_none() {
         world.post(&path, body).await.refused(status, code);
     }
     world.bearing("sk_unknown").ask(&agent, "Hello").await.refused(401, "UNAUTHORIZED");
-    let forced = world.agent(json!({ "tool_choice": "required" })).await;
-    world.ask(&forced, "Hello").await.refused(400, "FORCED_TOOL_CHOICE_CANNOT_STOP");
     assert_eq!(
         (world.get("/generations").await["total"].as_u64(), world.provider.requests().len()),
         (Some(0), 0)

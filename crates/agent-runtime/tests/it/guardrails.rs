@@ -3,7 +3,8 @@
 use crate::generations::{bound, echo_tool, hello, id};
 use crate::tools::key_for;
 use crate::world::World;
-use formwork_agent_runtime::guardrails::expire_approvals;
+use formwork_agent_runtime::approvals::expire_approvals;
+use formwork_agent_runtime::generation::fail_abandoned;
 use formwork_model::Json;
 use formwork_scripted_provider::Reply;
 use serde_json::json;
@@ -211,4 +212,123 @@ async fn a_restored_approval_expires_only_after_it_is_resumed() {
     world.post("/automation/resume", json!({})).await.ok();
     assert_eq!(sweep().await, 3, "the agent reacts only to the one that was resumed");
     assert_eq!(world.get("/approvals?status=expired").await["total"], 2);
+}
+
+#[tokio::test]
+async fn a_sessions_model_sees_what_came_of_each_approval() {
+    let world = World::new().await;
+    let (agent, _) = refunds(&world, json!({})).await;
+    let session = format!("/sessions/{}", world.create("/sessions", json!({ "agent_id": agent })).await);
+    let say = async |text: &str| {
+        world.post(&format!("{session}/messages"), json!({ "message": text })).await.ok();
+        world.post(&format!("{session}/generate?wait=true"), json!({})).await.ok()
+    };
+    let held = async |amount: u32| {
+        world.provider.script([refund(amount)]);
+        format!("/approvals/{}", say("Refund").await["approval_ids"][0].as_str().expect("an id"))
+    };
+    let (approved, failing, rejected) = (held(101).await, held(102).await, held(103).await);
+    held(104).await;
+    say("Meanwhile").await;
+    follow_up(&world, &world.post(&format!("{approved}/approve"), json!({})).await.ok()).await;
+    assert!(world.provider.model_calls().pop().expect("a call").text.contains("Meanwhile"));
+    world.provider.script([Reply::error(400, "no")]);
+    let failed = follow_up(&world, &world.post(&format!("{failing}/approve"), json!({})).await.ok()).await;
+    assert_eq!(failed["status"], "failed");
+    follow_up(
+        &world,
+        &world.post(&format!("{rejected}/reject"), json!({ "reason": "Too much." })).await.ok(),
+    )
+    .await;
+    expire_approvals(&world.runtime, world.runtime.now().plus(48 * 3_600_000)).await.expect("swept");
+
+    say("And?").await;
+    let asked = world.provider.model_calls().pop().expect("a call");
+    let results = asked.tool_results();
+    assert_eq!(
+        json!([results[3]["status"], results[4]["body"], results[5]["body"], sent(&world)]),
+        json!(["expired", { "amount": 101 }, { "amount": 102 }, [101, 102]])
+    );
+    assert!(asked.text.contains("The reason: Too much."));
+}
+
+#[tokio::test]
+async fn the_approval_of_an_agent_that_was_called_counts_for_its_caller() {
+    let world = World::new().await;
+    let (inner, _) = refunds(&world, json!({})).await;
+    let tool = json!({ "name": "ask", "type": "builtin", "actions": ["create-agent-generation"] });
+    let outer = world.agent(json!({ "tool_bindings": bound(&[&world.create("/tools", tool).await]) })).await;
+    let delegate =
+        Reply::call("ask_create-agent-generation", json!({ "agent_id": inner, "messages": hello() }));
+    world.provider.script([delegate, refund(500)]);
+    let answer = world.ask(&outer, "Refund").await.ok();
+    assert_eq!(answer["approval_ids"], json!([world.get("/approvals").await["data"][0]["id"]]));
+}
+
+#[tokio::test]
+async fn a_limit_on_activity_holds_for_calls_at_the_same_time_and_can_be_tried_out() {
+    let Some(world) = World::on_postgres().await else { return };
+    let guard = json!({ "<": [{ "var": "runtime.activity.actions_1h" }, 2] });
+    let guardrail = world.create("/guardrails", json!({ "name": "g", "class": "B", "guard": guard })).await;
+    let (agent, _) = refunds(&world, json!({ "guardrail_ids": [guardrail] })).await;
+    let evaluate = format!("/guardrails/{guardrail}/evaluate");
+    let tried = async || {
+        let tried = world.post(&evaluate, json!({})).await.ok();
+        json!([
+            tried["decision"],
+            tried["guard_result"],
+            tried["context_snapshot"]["runtime.activity.actions_1h"]
+        ])
+    };
+    assert_eq!(tried().await, json!(["execute", true, 0]));
+    let small = json!({ "amount": 1 });
+    world
+        .provider
+        .script([refund(5000), refund(1).and_call("refund", small.clone()).and_call("refund", small)]);
+    world.ask(&agent, "Refund").await.ok();
+    assert_eq!((sent(&world), tried().await), (json!([1, 1]), json!(["tripwire", false, 2])));
+    key_for(&world, &["guardrails:GetGuardrail"])
+        .await
+        .0
+        .post(&evaluate, json!({}))
+        .await
+        .refused(403, "FORBIDDEN");
+}
+
+#[tokio::test]
+async fn a_guardrail_reads_the_calls_and_the_attempt_of_its_own_run() {
+    let world = World::new().await;
+    let guard = json!({ "and": [
+        { "<": [{ "var": "runtime.run.tool_calls" }, 1] }, { "==": [{ "var": "runtime.run.node_attempt" }, 1] },
+    ] });
+    let guardrail = world.create("/guardrails", json!({ "name": "g", "class": "B", "guard": guard })).await;
+    let (agent, _) = refunds(&world, json!({ "guardrail_ids": [guardrail] })).await;
+    let graph =
+        json!({ "name": "o", "nodes": [{ "id": "a", "type": "agent", "agent_id": agent }], "edges": [] });
+    let start = json!({ "orchestration_id": world.create("/orchestrations", graph).await, "wait": true });
+    for first in [1, 3] {
+        world.provider.script([refund(first), refund(first + 1)]);
+        world.post("/orchestration-runs", start.clone()).await.ok();
+    }
+    world.provider.script([refund(5)]);
+    world.ask(&agent, "Outside a run").await.ok();
+    assert_eq!(sent(&world), json!([1, 3]));
+}
+
+#[tokio::test]
+async fn a_session_is_told_of_an_approved_call_whose_process_died() {
+    let world = World::new().await;
+    let (agent, _) = refunds(&world, json!({})).await;
+    let session = format!("/sessions/{}", world.create("/sessions", json!({ "agent_id": agent })).await);
+    world.provider.serve("/refund", |_| Reply::raw(200, "").after(std::time::Duration::from_secs(600)));
+    world.provider.script([refund(500)]);
+    world.post(&format!("{session}/messages"), json!({ "message": "Refund" })).await.ok();
+    let generate = format!("{session}/generate?wait=true");
+    let held = world.post(&generate, json!({})).await.ok();
+    let approval = held["approval_ids"][0].as_str().expect("an id");
+    world.post(&format!("/approvals/{approval}/approve"), json!({})).await.ok();
+    fail_abandoned(&world.runtime, world.runtime.now().plus(600_000)).await.expect("swept");
+    world.post(&generate, json!({})).await.ok();
+    let told = &world.provider.model_calls()[1].tool_results()[0];
+    assert!(told["status"] == "approved" && id(told, "note").contains("may have had its effect"), "{told}");
 }

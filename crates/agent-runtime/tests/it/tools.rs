@@ -244,3 +244,63 @@ async fn an_mcp_tool_lists_and_calls_within_a_session_and_a_server_that_is_down_
         503
     );
 }
+
+#[tokio::test]
+async fn a_request_is_signed_with_stored_keys_and_a_body_can_be_multipart() {
+    let world = World::new().await;
+    let url = format!("{}/put", world.provider.origin());
+    let auth = json!({
+        "type": "aws_sigv4", "region": "eu-west-1", "service": "execute-api",
+        "access_key_id": "AKIDEXAMPLE", "secret_access_key": "long-enough", "session_token": secret(&world).await,
+    });
+    let signed =
+        world.create("/tools", json!({ "name": "s", "execute": { "url": url, "auth": auth } })).await;
+    world.provider.serve("/put", |seen| Reply::json(200, &json!(seen.headers)));
+    let echoed = call(&world, &signed, json!({ "input": { "n": 1 } })).await.ok().to_string();
+    assert!(!echoed.contains(TOKEN) && !echoed.contains("AKIDEXAMPLE"), "{echoed}");
+    let execute =
+        json!({ "url": url, "body_mode": "multipart", "headers": { "Content-Type": "application/json" } });
+    let form = world.create("/tools", json!({ "name": "f", "execute": execute })).await;
+    let file = json!({ "data_base64": "aGk=", "filename": "a.txt", "content_type": "text/plain" });
+    call(&world, &form, json!({ "input": { "file": file } })).await.ok();
+
+    let seen = world.provider.requests_to("/put");
+    let signature = seen[0].header("authorization");
+    assert!(signature.contains("Credential=AKIDEXAMPLE/") && signature.contains("/eu-west-1/execute-api/"));
+    assert_eq!(seen[0].header("x-amz-security-token"), TOKEN);
+    let boundary =
+        seen[1].header("content-type").strip_prefix("multipart/form-data; boundary=").expect("a form");
+    assert_eq!(
+        seen[1].text.replace(boundary, "B").replace("\r\n", "|"),
+        "--B|Content-Disposition: form-data; name=\"file\"; filename=\"a.txt\"|Content-Type: text/plain||hi|--B--|"
+    );
+}
+
+#[tokio::test]
+async fn an_inline_tool_runs_keeps_its_headers_secret_and_needs_the_permission_to_create_tools() {
+    let world = World::new().await;
+    world.provider.serve("/look", |seen| Reply::json(200, &json!(seen.headers)));
+    let execute =
+        json!({ "url": format!("{}/look", world.provider.origin()), "headers": { "X-Shop": TOKEN } });
+    let bindings = json!({ "tool_bindings": [{ "tool": { "name": "look", "execute": execute } }] });
+    let agent = world.agent(bindings.clone()).await;
+    world.provider.script([Reply::call("look", json!({}))]);
+    let context = json!({ "author": "Ada Lovelace", "authToken": "a-users-token" });
+    let body = json!({ "messages": crate::generations::hello(), "tool_context": context });
+    world.post(&format!("/agents/{agent}/generate?wait=true"), body).await.ok();
+    assert_eq!(world.provider.requests_to("/look")[0].header("x-shop"), TOKEN);
+    let told = &world.provider.model_calls()[1].tool_results()[0];
+    assert_eq!(
+        json!([told["x-shop"], told["x-soat-context-author"], told["x-soat-context-authtoken"]]),
+        json!(["(secret)", "Ada Lovelace", "(secret)"])
+    );
+    let path = format!("/agents/{agent}");
+    for shown in [path.clone(), format!("{path}/versions")] {
+        assert!(!world.get(&shown).await.to_string().contains(TOKEN), "{shown}");
+    }
+    let (limited, _) = key_for(&world, &["agents:*"]).await;
+    limited.send("PATCH", &path, bindings.clone()).await.refused(403, "FORBIDDEN");
+    limited.post("/agents", bindings).await.refused(403, "FORBIDDEN");
+    let nameless = json!({ "tool_bindings": [{ "tool": { "execute": execute } }] });
+    world.send("PATCH", &path, nameless).await.refused(400, "VALIDATION_FAILED");
+}

@@ -39,7 +39,7 @@ impl Resources {
         AccessRequest::new("files:UploadFile", project, Srn::any(project, FILE))
     }
 
-    /// The bytes of a file.
+    /// The bytes of a file. Those of a trace's `file_id` are its steps, for whoever may read the trace.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, also if the principal may not see them.
@@ -50,6 +50,17 @@ impl Resources {
     ) -> BoxFuture<'a, Result<FileBytes, ControlError>> {
         Box::pin(async move {
             let type_name = TypeName::from(FILE);
+            if let Some(trace) = id.strip_prefix("file_").filter(|rest| rest.starts_with("trace_")) {
+                let steps = self.get(p, &"trace".into(), trace).await?["steps"].take();
+                if !steps.is_array() {
+                    return Err(self.resource_missing(&type_name, id).await);
+                }
+                return Ok(FileBytes {
+                    bytes: steps.to_string().into_bytes(),
+                    filename: Some(format!("{trace}.json")),
+                    content_type: Some("application/json".to_owned()),
+                });
+            }
             let access = self.access(&type_name)?;
             let object = self.resource(p, &type_name, id).await?;
             let question = access.doing(p, "DownloadFile", &object);

@@ -1,9 +1,9 @@
-//! `approval`: a tool call that a guardrail holds until a person decides. The agent runtime files and resolves it.
+//! `approval`: a tool call, a node or a transition that waits until a person decides. The agent runtime files and resolves it.
 
 use crate::records::{PAUSED, marks};
-use crate::{Definition, PlatformType, RestRoute};
+use crate::{Definition, PlatformType, RestRoute, scene::Scene, work::runs::RUN_OF_APPROVAL};
 use formwork_model::{ImmutableRule, Json, Kind, PropertySchema};
-use formwork_store_core::Link;
+use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::Map;
 
 pub(super) struct Approval;
@@ -28,10 +28,15 @@ impl PlatformType for Approval {
             title: "approval",
             noun: "Approval",
             id_prefix: "apr",
-            doc: "A tool call that waits for a person's decision.",
+            doc: "A tool call, a node of a run or a transition of a task that waits for a person's decision.",
             properties: vec![
-                ("agent_id", text("The agent that made the call.").required().refers_to("agent")),
-                ("origin", text("What asks for it.").one_of(&["tool_call"]).default("tool_call")),
+                ("agent_id", text("The agent that made the call.").nullable().refers_to("agent")),
+                (
+                    "origin",
+                    text("What asks for it.")
+                        .one_of(&["tool_call", "node", "task_transition"])
+                        .default("tool_call"),
+                ),
                 (
                     "status",
                     text("The decision.")
@@ -40,13 +45,22 @@ impl PlatformType for Approval {
                 ),
                 (
                     "proposed_action",
-                    object("The call: `tool_id`, `tool_name`, `action` and `arguments`.").required(),
+                    object("The call: `tool_id`, `tool_name`, `action` and `arguments`.").nullable(),
                 ),
-                ("reasoning", text("What the model said with the call.").nullable()),
+                (
+                    "reasoning",
+                    text("Why it is proposed, such as what the model said with the call.").nullable(),
+                ),
+                ("evidence", object("Facts for the approver.").nullable()),
+                ("predicted_impact", text("What it is expected to cause.").nullable()),
                 ("expires_at", text("When it can no longer be approved.").required()),
                 ("guardrail_id", text("The guardrail that holds the call.").nullable()),
                 ("generation_id", text("The generation that made the call.").nullable()),
                 ("session_id", text("The session of that generation.").nullable()),
+                ("orchestration_run_id", text("The run that waits for it.").nullable()),
+                ("node_id", text("The node of that run.").nullable()),
+                ("task_id", text("The task that waits for it.").nullable()),
+                ("task_transition", text("The transition of that task.").nullable()),
                 ("resolved_by", text("Who decided.").nullable()),
                 ("resolution_reason", text("Why it was rejected.").nullable()),
                 (
@@ -64,6 +78,15 @@ impl PlatformType for Approval {
     }
 
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
-        marks(system, PAUSED).into_iter().collect()
+        let run = system.get(RUN_OF_APPROVAL).and_then(Json::as_str);
+        let run = run.map(|to| Link { field: RUN_OF_APPROVAL.to_owned(), to: to.to_owned() });
+        marks(system, PAUSED).into_iter().chain(run).collect()
+    }
+
+    fn accompany(&self, _: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
+        if let Some(run) = scene.after.get(RUN_OF_APPROVAL).filter(|run| !run.is_null()) {
+            scene.system.insert(RUN_OF_APPROVAL.to_owned(), run.clone());
+        }
+        Ok(())
     }
 }

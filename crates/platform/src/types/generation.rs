@@ -12,8 +12,9 @@ pub(super) struct Generation;
 /// What was said.
 pub(super) const CONTENT: &[&str] = &["input", "output", "error"];
 
-static EXTRAS: [Extra; 13] = [
+static EXTRAS: [Extra; 16] = [
     shown!(PURGED, "string"),
+    reported::REDACTED,
     shown!("agent_version", "integer"),
     shown!("started_by_principal_type", "string"),
     shown!("started_by_principal_id", "string"),
@@ -24,6 +25,8 @@ static EXTRAS: [Extra; 13] = [
     shown!("action_id", "string"),
     shown!("routing", "object"),
     shown!("extraction", "object"),
+    shown!("approval_ids", "array"),
+    shown!("warnings", "array"),
     shown!("started_at", "string"),
     shown!("completed_at", "string"),
 ];
@@ -106,7 +109,11 @@ impl PlatformType for Generation {
     }
 
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
-        reported::links(system).into_iter().chain(marks(system, RUNNING)).collect()
+        reported::links(system)
+            .into_iter()
+            .chain(marks(system, RUNNING))
+            .chain(marks(system, crate::records::PAUSED))
+            .collect()
     }
 
     fn extras(&self) -> &'static [Extra] {

@@ -12,7 +12,12 @@ pub(super) struct Trace;
 /// What was done and said.
 pub(super) const CONTENT: &[&str] = &["steps"];
 
-static EXTRAS: [Extra; 2] = [shown!(PURGED, "string"), shown!("step_count", "integer")];
+static EXTRAS: [Extra; 4] = [
+    shown!(PURGED, "string"),
+    reported::REDACTED,
+    shown!("step_count", "integer"),
+    shown!("file_id", "string"),
+];
 
 impl PlatformType for Trace {
     fn define(&self) -> Definition {
@@ -59,8 +64,10 @@ impl PlatformType for Trace {
         reported::links(system)
     }
 
-    /// A trace that was reported has no count of its own.
+    /// A trace that was reported has no count of its own. Its file is no record: the download routes serve the steps.
     fn derive(&self, properties: &Json, members: &mut Map<String, Json>) {
+        let id = members.get("id").and_then(Json::as_str).filter(|_| properties["steps"].is_array());
+        members.insert("file_id".to_owned(), id.map(|id| format!("file_{id}")).into());
         if members.get("step_count").is_none_or(Json::is_null) {
             members
                 .insert("step_count".to_owned(), properties["steps"].as_array().map_or(0, Vec::len).into());

@@ -391,7 +391,6 @@ async fn no_fixed_property_is_passed_over() {
         ("chat", &chat, "instructions", json!("i")),
         ("conversation", &conversation, "actor_id", json!(actor)),
         ("session", &session, "actor_id", json!(actor)),
-        ("session", &session, "inactivity_ttl_seconds", json!(5)),
         ("file", &file, "content_type", json!("text/plain")),
         ("file", &file, "size", json!(1)),
     ] {

@@ -67,6 +67,7 @@ async fn what_cannot_change_is_replaced() {
     let mut next = template();
     next["resources"]["Chat"]["properties"]["name"] = json!("d");
     next["resources"]["Session"]["properties"]["inactivity_ttl_seconds"] = json!(61);
+    next["resources"]["Session"]["properties"]["actor_id"] = json!({ "ref": "Persona" });
     next["resources"]["File"]["properties"]["size"] = json!(4);
     next["resources"]["Talk"]["properties"]["actor_id"] = json!({ "ref": "Persona" });
     let planned = world.changes(&formation, &next).await;

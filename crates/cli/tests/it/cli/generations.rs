@@ -184,3 +184,43 @@ fn no_secret_reaches_a_model_a_record_an_error_or_the_log_however_it_is_echoed()
     }
     assert_eq!(canary::in_files(&CANARIES, &home.data()), Vec::<String>::new());
 }
+
+#[test]
+fn a_session_gets_the_result_of_an_approved_call_and_keeps_it_through_deploys() {
+    let provider = Provider::start();
+    let model =
+        json!({ "name": "p", "provider": "custom", "default_model": "m", "base_url": provider.base_url() });
+    let execute = json!({ "url": format!("{}/pay", provider.origin()) });
+    let agent =
+        json!({ "ai_provider_id": { "ref": "Model" }, "tool_bindings": [{ "tool_id": { "ref": "Pay" } }] });
+    let mut template = json!({
+        "resources": {
+            "Model": resource("ai_provider", &model),
+            "Guard": resource("guardrail", &json!({ "name": "g", "class": "C" })),
+            "Pay": resource("tool", &json!({ "name": "pay", "execute": execute, "guardrail_ids": [{ "ref": "Guard" }] })),
+            "Agent": resource("agent", &agent),
+            "Other": resource("agent", &agent),
+            "Talk": resource("session", &json!({ "agent_id": { "ref": "Agent" } })),
+        },
+        "outputs": { "Talk": { "ref": "Talk" } },
+    });
+    let home = home_with(&provider);
+    home.write("shop.json", template.to_string());
+    let formation = home.deploy("shop", "shop.json", &[]);
+    let session = text(&formation["outputs"], "Talk");
+    provider.script([Reply::call("pay", json!({ "amount": 5 })), Reply::text("Paid.")]);
+    home.run(&["send-session-message", session, "--message", "Pay."]).ok();
+    let held = home.json(&["generate-session-response", session, "--wait"]);
+    home.run(&["approve-approval", held["approval_ids"][0].as_str().expect("an id")]).ok();
+
+    template["resources"]["Talk"]["properties"]["agent_id"] = json!({ "ref": "Other" });
+    home.write("shop.json", template.to_string());
+    let update =
+        ["update-formation", "--formation-id", text(&formation, "id"), "--template-file", "shop.json"];
+    let refused = home.run(&update).exits(1);
+    assert!(refused.stderr.contains("Replacing `Talk` would delete the session"), "{}", refused.stderr);
+
+    home.run(&["send-session-message", session, "--message", "Did it work?"]).ok();
+    home.run(&["generate-session-response", session, "--wait"]).ok();
+    assert_eq!(provider.model_calls()[2].tool_results()[1]["body"], json!({ "amount": 5 }));
+}

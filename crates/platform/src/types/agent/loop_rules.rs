@@ -8,30 +8,11 @@ use formwork_model::{DiagnosticCode, Path};
 
 pub(super) fn check(properties: Node<'_>, findings: &mut Findings) {
     check_tool_choice(properties.member("tool_choice"), &Path::of(["tool_choice"]), findings);
-    warn_of_endless_choice(properties, findings);
     for (index, condition) in items(properties, "stop_conditions").into_iter().enumerate() {
         check_stop_condition(condition, &Path::of(["stop_conditions"]).index(index), findings);
     }
     for (index, rule) in items(properties, "step_rules").into_iter().enumerate() {
         check_step_rule(rule, &Path::of(["step_rules"]).index(index), findings);
-    }
-}
-
-/// A model that must call a tool at every step never answers, so only a stop condition can end its turn.
-fn warn_of_endless_choice(properties: Node<'_>, findings: &mut Findings) {
-    let Some(choice) = properties.member("tool_choice") else { return };
-    let forces = choice.text() == Some("required") || choice.member("tool_name").is_some();
-    let may_stop = |condition: Node<'_>| {
-        let kind = condition.member("type").unwrap_or(condition);
-        kind.is_expression() || kind.text() == Some("hasToolCall")
-    };
-    let stops = properties.member("stop_conditions").is_some_and(Node::is_expression)
-        || items(properties, "stop_conditions").into_iter().any(may_stop);
-    if forces && !stops {
-        let message = "`tool_choice` forces a tool call at every step and nothing stops the agent, so its \
-                       generations will fail. Add a `hasToolCall` entry to `stop_conditions`, or force single \
-                       steps with `step_rules`";
-        findings.warning(DiagnosticCode::ConflictingProperties, Path::of(["tool_choice"]), message);
     }
 }
 
@@ -44,9 +25,10 @@ fn check_tool_choice(choice: Option<Node<'_>>, at: &Path, findings: &mut Finding
     let names_tool =
         choice.member("type").is_some_and(|kind| kind.is_expression() || kind.text() == Some("tool"))
             && choice.member("tool_name").is_some_and(Node::may_be_text);
-    if !names_tool && !matches!(choice.text(), Some("auto" | "required")) {
-        let message =
-            format!("`{at}` must be \"auto\", \"required\" or {{\"type\": \"tool\", \"tool_name\": …}}");
+    if !names_tool && !matches!(choice.text(), Some("auto" | "none" | "required")) {
+        let message = format!(
+            "`{at}` must be \"auto\", \"none\", \"required\" or {{\"type\": \"tool\", \"tool_name\": …}}"
+        );
         findings.error(DiagnosticCode::InvalidValue, at.clone(), message);
     }
     if names_tool {

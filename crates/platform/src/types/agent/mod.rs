@@ -1,7 +1,9 @@
 //! `agent`: a model with instructions and tools.
 
 mod boundary;
+mod inline;
 mod loop_rules;
+pub(super) mod needs;
 
 use super::model_choice;
 use super::{check_known, check_least, check_texts};
@@ -103,6 +105,14 @@ impl PlatformType for Agent {
         check_least(properties, "max_context_messages", 1, &Path::root(), findings);
     }
 
+    fn check_declared(&self, properties: Node<'_>, findings: &mut Findings) {
+        inline::refuse(properties, findings);
+    }
+
+    fn sensitive(&self, properties: Node<'_>) -> Vec<Path> {
+        inline::sensitive(properties)
+    }
+
     fn wire_code(&self, property: &str) -> WireCode {
         if property == "output_schema" { WireCode::InvalidOutputSchema } else { WireCode::ValidationFailed }
     }
@@ -119,6 +129,7 @@ impl PlatformType for Agent {
         for (path, kind) in nested {
             references::at(properties, path, kind, found);
         }
+        inline::references(properties, found);
     }
 
     fn admit(
@@ -166,7 +177,10 @@ fn properties() -> Vec<(&'static str, PropertySchema)> {
                 .shaped(super::objects(&["tool_id"])),
         ),
         ("max_steps", of(Kind::Integer, "The maximum number of steps in one generation.").default(20)),
-        ("tool_choice", of(Kind::Any, "`auto`, `required`, or an object that names the one tool to call.")),
+        (
+            "tool_choice",
+            of(Kind::Any, "`auto`, `none`, `required`, or an object that names the one tool to call."),
+        ),
         ("stop_conditions", of(Kind::Array, "The conditions that end a generation early.")),
         (
             "active_tool_ids",
@@ -239,10 +253,8 @@ fn check_tool_bindings(properties: Node<'_>, findings: &mut Findings) {
         if binding.is_expression() {
             continue;
         }
-        if binding.member("tool").is_some() {
-            let message = "inline `tool` bindings are not supported in formation templates; declare a tool \
-                           resource and reference it via `tool_id`";
-            findings.error(DiagnosticCode::InvalidValue, path, message);
+        if let Some(tool) = binding.member("tool") {
+            inline::check(binding, tool, &path, findings);
         } else if !binding.member("tool_id").is_some_and(Node::may_be_text) {
             let message = format!("`{path}.tool_id` is required and must be a string");
             findings.error(DiagnosticCode::MissingProperty, path, message);

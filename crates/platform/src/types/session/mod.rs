@@ -9,11 +9,14 @@ use crate::{
     document::Document,
     draft::{self, Given},
     ids::new_id,
+    rewrite::rewrite,
     scene::Scene,
     tags,
     view::iso,
 };
-use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, Timestamp, WireCode};
+use formwork_model::{
+    DiagnosticCode, ImmutableRule, InstanceKey, Json, Kind, Path, PropertySchema, Timestamp, WireCode,
+};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::{Map, json};
@@ -24,6 +27,8 @@ pub(super) struct Session;
 pub(super) const CONVERSATION_ID: &str = "conversation_id";
 /// When somebody last wrote.
 pub(super) const LAST_ACTIVITY: &str = "last_activity_at";
+/// Since when a reply is being generated.
+const GENERATING_AT: &str = "generating_at";
 /// Context keys that the platform sets itself.
 const RESERVED_CONTEXT: &[&str] = &["sessionId", "actorId", "actorExternalId"];
 /// How many sessions are looked at in one go.
@@ -71,10 +76,10 @@ static EXTRAS: [Extra; 5] = [
         value: |system| system.get(CONVERSATION_ID).cloned().unwrap_or_default(),
     },
     Extra {
-        name: "generating_at",
+        name: GENERATING_AT,
         kind: "string",
         nullable: true,
-        value: |system| system.get("generating_at").cloned().unwrap_or_default(),
+        value: |system| system.get(GENERATING_AT).cloned().unwrap_or_default(),
     },
     Extra {
         name: LAST_ACTIVITY,
@@ -124,10 +129,9 @@ impl PlatformType for Session {
                     "inactivity_ttl_seconds",
                     PropertySchema::new(
                         Kind::Integer,
-                        "After how long without a message it expires; 0 is never; cannot change.",
+                        "After how long without a message it expires; 0 is never.",
                     )
-                    .default(0)
-                    .create_only(),
+                    .default(0),
                 ),
                 (
                     "tool_context",
@@ -223,6 +227,19 @@ pub(super) fn check_tool_context(properties: Node<'_>, findings: &mut Findings) 
             findings.warning(DiagnosticCode::InvalidValue, at.key(name), message);
         }
     }
+}
+
+/// Clears `generating_at` of the session that waits for this generation, which has ended or paused.
+pub(crate) fn end_reply(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    generation: &StoredObject,
+) -> Result<(), DomainError> {
+    let session = generation.doc["system"]["session_id"].as_str().map(|id| tx.get(id)).transpose()?.flatten();
+    let Some(session) = session.filter(|it| it.doc["system"]["generation_id"] == generation.id) else {
+        return Ok(());
+    };
+    rewrite(tx, key, &session, |session| drop(session.system.shift_remove(GENERATING_AT))).map(drop)
 }
 
 /// When the session ends for want of messages; `None` is never.

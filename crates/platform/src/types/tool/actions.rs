@@ -5,29 +5,27 @@ use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 /// Operations that are not in the table of the types' routes, and SOAT's names of those that are.
-const OTHERS: &str = "abort-agent-release add-conversation-message add-session-message approve-approval \
-    attach-user-policies call-tool cancel-orchestration-run create-agent-generation \
-    create-chat-completion create-embeddings create-formation create-project create-user \
-    delete-formation delete-project delete-user download-file download-file-base64 \
-    generate-conversation-message generate-session-response get-ai-provider-prices \
-    get-approval get-current-user get-formation get-orchestration-run get-price-book \
-    get-project get-project-prices get-task-history get-usage get-usage-receipt get-user \
-    get-webhook-delivery list-approvals list-audit-entries list-eval-results \
-    list-formation-events list-formations list-orchestration-runs list-projects \
-    list-usage-meters list-users list-webhook-deliveries patch-agent plan-formation \
-    promote-agent-release redeliver-webhook-delivery reject-approval resume-orchestration-run \
-    search-knowledge set-agent-release start-eval-run start-orchestration-run \
-    submit-agent-tool-outputs submit-human-input submit-session-tool-outputs \
-    update-ai-provider-prices update-formation update-project update-project-prices \
-    upload-file-base64 upsert-price-book validate-formation validate-orchestration";
+const OTHERS: &str = "abort-agent-release acknowledge-exception add-conversation-message \
+    add-session-message approve-approval attach-user-policies call-tool cancel-orchestration-run \
+    create-agent-generation create-chat-completion create-dataset-item-from-generation create-embeddings \
+    create-formation create-project create-usage-threshold create-user delete-formation delete-project \
+    delete-usage-threshold delete-user download-file download-file-base64 evaluate-guardrail \
+    generate-conversation-message generate-session-response get-ai-provider-prices get-approval \
+    get-current-user get-document-status get-exception get-formation get-orchestration-run \
+    get-price-book get-project get-project-prices get-task-history get-usage get-usage-receipt get-user \
+    get-webhook-delivery ingest-document list-approvals list-audit-entries list-eval-results \
+    list-exceptions list-formation-events list-formations list-orchestration-runs list-projects \
+    list-usage-meters list-usage-thresholds list-users list-webhook-deliveries patch-agent \
+    plan-formation promote-agent-release redeliver-webhook-delivery reingest-document reject-approval \
+    resolve-exception resume-orchestration-run search-knowledge set-agent-release start-eval-run \
+    start-orchestration-run submit-agent-tool-outputs submit-human-input submit-session-tool-outputs \
+    update-ai-provider-prices update-formation update-project update-project-prices upload-file-base64 \
+    upsert-price-book validate-formation validate-orchestration";
 
 /// Operations of SOAT that no tool can call here. They are accepted, so that a template written for SOAT deploys.
-const ABSENT: &str = "acknowledge-exception bootstrap-user complete-ingestion-callback \
-    create-dataset-item-from-generation create-presigned-url create-usage-threshold \
-    delete-usage-threshold evaluate-guardrail export-audit-entries get-audit-entry \
-    get-document-status get-exception get-queue-stats ingest-document list-activity \
-    list-ai-provider-models list-approval-recurrences list-exceptions list-usage-thresholds \
-    login-user reingest-document remove-conversation-message resolve-exception upload-file \
+const ABSENT: &str = "bootstrap-user complete-ingestion-callback create-presigned-url \
+    export-audit-entries get-audit-entry get-queue-stats list-activity list-ai-provider-models \
+    list-approval-recurrences login-user remove-conversation-message upload-file \
     upload-file-with-token";
 
 static ALL: LazyLock<BTreeSet<String>> = LazyLock::new(|| {

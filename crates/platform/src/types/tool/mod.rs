@@ -35,7 +35,7 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-/// Agents keep the id of a tool that is gone: their next call says so. Ingestion has nobody to tell.
+/// An agent goes on without a tool that is gone, and its generations say so. Ingestion has nobody to tell.
 static DEPENDENTS: [Dependents; 1] = [Dependents {
     type_name: "ingestion_rule",
     fields: &["tool_id"],
@@ -104,7 +104,7 @@ impl PlatformType for Tool {
         check_texts(properties.member("guardrail_ids"), &Path::of(["guardrail_ids"]), findings);
         pipeline::check(properties, findings);
         if let Some(mapping) = properties.member("output_mapping") {
-            json_logic::check(mapping, &Path::of(["output_mapping"]), findings);
+            json_logic::check_mapping(mapping, &Path::of(["output_mapping"]), findings);
         }
     }
 

@@ -1,6 +1,6 @@
 //! The tool context: values of the caller that tools are sent as headers.
 
-use crate::{Error, Result};
+use crate::{Code, Error, Result};
 use formwork_model::{Json, WireCode};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,11 +51,11 @@ pub(crate) fn refuse_reserved(given: &Json) -> Result<()> {
 }
 
 /// The part of a context that a tool's `context_keys` let it be sent; all of it if there are none.
-pub(super) fn narrowed(context: &BTreeMap<String, String>, keys: &Json) -> BTreeMap<String, String> {
-    let lets = |key: &str| {
-        keys.as_array()
-            .is_none_or(|keys| keys.iter().filter_map(Json::as_str).any(|k| k.eq_ignore_ascii_case(key)))
-    };
+pub(super) fn narrowed(
+    context: &BTreeMap<String, String>,
+    keys: Option<&[String]>,
+) -> BTreeMap<String, String> {
+    let lets = |key: &str| keys.is_none_or(|keys| keys.iter().any(|known| known.eq_ignore_ascii_case(key)));
     context.iter().filter(|(key, _)| lets(key)).map(|(key, value)| (key.clone(), value.clone())).collect()
 }
 
@@ -64,6 +64,6 @@ pub(super) fn value<'c>(context: &'c BTreeMap<String, String>, key: &str) -> Res
     let found = context.iter().find(|(known, _)| known.eq_ignore_ascii_case(key));
     found.map(|(_, value)| value.as_str()).ok_or_else(|| {
         let message = format!("The tool needs the context key `{key}`. Send it in `tool_context`.");
-        Error::new(400, "MISSING_TOOL_CONTEXT_KEY", message).with("key", key)
+        Error::new(Code::MissingToolContextKey, message).with("key", key)
     })
 }

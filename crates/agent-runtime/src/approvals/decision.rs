@@ -1,0 +1,112 @@
+//! Stores a decision. One on an agent's call also starts the generation that follows it.
+
+use super::dispatch;
+use crate::generation::{self, Decided, FollowUp};
+use crate::guardrails::approvals::{APPROVAL, Resolution, Waiting};
+use crate::guardrails::{Approval, Status, Subject};
+use crate::{Code, Error, Permit, Record, Result, Runtime, Tx, conversations};
+use serde::Deserialize;
+
+pub(super) fn expired(approval: &Record) -> Error {
+    Error::new(Code::ApprovalExpired, format!("Approval '{}' has expired. Ask for it again.", approval.id))
+}
+
+pub(super) fn demand_pending(approval: &Record) -> Result<()> {
+    match approval.properties::<Approval>()?.status {
+        Status::Pending => Ok(()),
+        Status::Expired => Err(expired(approval)),
+        status => {
+            let message = format!("Approval '{}' is already {}.", approval.id, status.as_str());
+            Err(Error::new(Code::ApprovalAlreadyResolved, message))
+        }
+    }
+}
+
+#[derive(Deserialize)]
+struct Agent {
+    on_approval_expiry: Option<OnExpiry>,
+}
+
+#[derive(Deserialize, PartialEq)]
+#[serde(rename_all = "snake_case")]
+enum OnExpiry {
+    Terminate,
+    React,
+}
+
+/// A decision to store.
+#[derive(Clone)]
+pub(super) struct Decision {
+    pub(super) approval: Record,
+    pub(super) resolution: Resolution,
+    pub(super) permit: Option<Permit>,
+}
+
+impl Decision {
+    /// Stores it, unless another decision came first. An agent's call is approved only if the call can start. A
+    /// refusal stands even if the agent cannot be told of it.
+    pub(super) async fn store(self, runtime: &Runtime) -> Result<Record> {
+        let approval: Approval = self.approval.properties()?;
+        if let Subject::ToolCall { agent_id, .. } = &approval.subject
+            && let Some(decided) = self.for_agent(runtime, &approval, agent_id).await?
+        {
+            match Box::pin(self.clone().follow_up(runtime, decided)).await {
+                Err(error) if self.resolution.status != Status::Approved => {
+                    tracing::warn!(approval = self.approval.id, %error, "the agent is not told of a decision");
+                }
+                stored => return stored,
+            }
+        }
+        runtime.write(move |tx| self.write(tx)).await
+    }
+
+    /// What the agent goes on with, if it does.
+    async fn for_agent(
+        &self,
+        runtime: &Runtime,
+        approval: &Approval,
+        agent: &str,
+    ) -> Result<Option<Decided>> {
+        let proposed = approval.proposed_action.clone().unwrap_or_default();
+        let why = match (self.resolution.status, &self.resolution.resolution_reason) {
+            (Status::Approved, _) => {
+                let arguments = self.resolution.edited_arguments.clone().unwrap_or(proposed.arguments);
+                return Ok(Some(Decided::Run(arguments)));
+            }
+            (Status::Rejected, Some(reason)) => format!("it was rejected. The reason: {reason}"),
+            _ => {
+                let agent = runtime.find(&self.approval.project, "agent", agent).await?;
+                let agent = agent.map(|agent| agent.properties::<Agent>()).transpose()?;
+                if agent.and_then(|agent| agent.on_approval_expiry) != Some(OnExpiry::React) {
+                    return Ok(None);
+                }
+                "nobody approved it in time.".to_owned()
+            }
+        };
+        let (tool, id) = (proposed.tool_name.unwrap_or_default(), &self.approval.id);
+        Ok(Some(Decided::Tell(format!(
+            "The call of `{tool}` that waited for approval {id} did not run: {why}"
+        ))))
+    }
+
+    async fn follow_up(mut self, runtime: &Runtime, decided: Decided) -> Result<Record> {
+        let sealed = self.approval.system_part::<Waiting>()?.paused.unwrap_or_default();
+        let mut follow_up: FollowUp = serde_json::from_value(runtime.unseal(&self.approval.id, &sealed)?)
+            .map_err(|_| Error::internal("the state of an approval cannot be read"))?;
+        conversations::catch_up(runtime, &mut follow_up).await?;
+        generation::follow_up(runtime, follow_up, decided, move |tx, id| {
+            self.resolution.follow_up_generation_id = Some(id.to_owned());
+            self.write(tx)
+        })
+        .await
+    }
+
+    fn write(self, tx: &mut Tx<'_>) -> Result<Record> {
+        let approval = tx.get(&self.approval.project, APPROVAL, &self.approval.id)?;
+        demand_pending(&approval)?;
+        self.permit.map_or(Ok(()), |permit| tx.audit(permit))?;
+        let approval = self.resolution.write(tx, &approval)?;
+        dispatch::decided(tx, &approval)?;
+        Ok(approval)
+    }
+}

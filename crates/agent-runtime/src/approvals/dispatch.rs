@@ -1,0 +1,31 @@
+//! What a decision causes, by the approval's subject.
+
+use crate::guardrails::{Approval, Subject};
+use crate::{Record, Result, Tx};
+
+/// Passes a decision on, in the transaction that stores it. Every approval, rejection and expiry comes here once, and an
+/// error refuses the decision. An agent's follow-up generation has its record by now, and runs after the commit.
+pub(super) fn decided(tx: &mut Tx<'_>, record: &Record) -> Result<()> {
+    let approval: Approval = record.properties()?;
+    match &approval.subject {
+        Subject::ToolCall { orchestration_run_id: None, .. } => Ok(()),
+        Subject::ToolCall { orchestration_run_id: Some(run), .. }
+        | Subject::Node { orchestration_run_id: run, .. } => crate::jobs::wake_run(
+            tx,
+            &record.project,
+            run,
+            approval.status == crate::guardrails::Status::Approved,
+        ),
+        Subject::TaskTransition { .. } => crate::jobs::tasks::decided(tx, &record.id, &approval),
+    }
+}
+
+/// After a decision is stored: continues the run that waits for it, so that this needs no agent process.
+pub(super) async fn afterwards(runtime: &crate::Runtime, record: &Record) -> Result<()> {
+    if let Subject::ToolCall { orchestration_run_id: Some(run), .. }
+    | Subject::Node { orchestration_run_id: run, .. } = record.properties::<Approval>()?.subject
+    {
+        crate::jobs::continue_run(runtime, record.project.clone(), run).await;
+    }
+    Ok(())
+}

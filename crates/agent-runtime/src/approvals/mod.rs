@@ -1,0 +1,136 @@
+//! Decisions on approvals: their routes and their expiry. `guardrails` files them.
+
+mod decision;
+mod dispatch;
+
+use crate::guardrails::approvals::{APPROVAL, Resolution, Waiting};
+use crate::guardrails::{Approval, Status};
+use crate::route::{Call, Reply, Route};
+use crate::{Code, Error, Record, Result, Runtime};
+use decision::Decision;
+use formwork_http::Method;
+use formwork_model::{Json, Timestamp, WireCode};
+use formwork_platform::records::{PAUSED, marked};
+use formwork_platform::work::restored;
+use serde::Deserialize;
+use std::sync::Arc;
+use std::time::Duration;
+
+const RESOLVE: &str = "approvals:ResolveApproval";
+/// How often expired approvals are looked for.
+const SWEEP: Duration = Duration::from_secs(15);
+
+fn is_due(approval: &Record, now: Timestamp) -> bool {
+    approval.system_part::<Waiting>().is_ok_and(|it| it.expires_ms.is_some_and(|expires| expires <= now.0))
+}
+
+async fn expire(runtime: &Runtime, approval: Record) -> Result<Record> {
+    Decision { approval, resolution: Resolution::of(Status::Expired), permit: None }.store(runtime).await
+}
+
+/// Expires the pending approvals whose time is over at `now`, except those that a restore has paused.
+pub async fn expire_approvals(runtime: &Runtime, now: Timestamp) -> Result<()> {
+    let mut query = marked(APPROVAL, PAUSED, 50);
+    loop {
+        let page = runtime.reader.objects(&query).await?.items;
+        if page.is_empty() {
+            return Ok(());
+        }
+        for approval in page.into_iter().filter_map(Record::of).collect::<Vec<_>>() {
+            // One that expires leaves the list. Another process may have been first.
+            let waits = !is_due(&approval, now) || restored::is_marked(&approval);
+            if waits || expire(runtime, approval).await.is_err() {
+                query.offset += 1;
+            }
+        }
+    }
+}
+
+/// Expires approvals, for ever.
+pub(crate) async fn serve(runtime: &Runtime) {
+    loop {
+        if let Err(error) = Box::pin(expire_approvals(runtime, runtime.now())).await {
+            tracing::warn!(%error, "cannot look for expired approvals");
+        }
+        tokio::time::sleep(SWEEP).await;
+    }
+}
+
+pub(crate) fn routes() -> Vec<Route> {
+    vec![
+        Route::new(
+            Method::POST,
+            "/approvals/{approval_id}/approve",
+            "approveApproval",
+            "Approve a tool call, a node or a transition",
+            approve,
+        )
+        .permission(RESOLVE)
+        .body(&[("arguments", "object", "Arguments to use instead of the proposed ones.")])
+        .answers(200)
+        .refuses(&[409, 429]),
+        Route::new(
+            Method::POST,
+            "/approvals/{approval_id}/reject",
+            "rejectApproval",
+            "Reject a tool call, a node or a transition",
+            reject,
+        )
+        .permission(RESOLVE)
+        .body(&[("reason*", "string", "Why. The agent is told this.")])
+        .answers(200)
+        .refuses(&[409]),
+    ]
+}
+
+/// A request's decision on a pending approval.
+async fn deciding(runtime: &Runtime, call: &Call, status: Status) -> Result<Decision> {
+    let caller = call.caller()?;
+    let approval = runtime.named(&caller, APPROVAL, call.id(0)).await?;
+    let permit = runtime.authorise(&caller, RESOLVE, &approval).await?;
+    if call.is_from_tool() {
+        return Err(Error::wire(WireCode::Forbidden, "A tool cannot decide on an approval."));
+    }
+    decision::demand_pending(&approval)?;
+    if is_due(&approval, runtime.now()) {
+        return Err(decision::expired(&expire(runtime, approval).await?));
+    }
+    let resolution = Resolution { resolved_by: Some(caller.actor().clone()), ..Resolution::of(status) };
+    Ok(Decision { approval, resolution, permit: Some(permit) })
+}
+
+async fn approve(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
+    #[derive(Deserialize)]
+    struct Body {
+        arguments: Option<serde_json::Map<String, Json>>,
+    }
+    let mut decision = deciding(&runtime, &call, Status::Approved).await?;
+    let edited = call.body::<Body>()?.arguments.map(Json::Object);
+    if edited.is_some() && decision.approval.properties::<Approval>()?.proposed_action.is_none() {
+        return Err(Error::invalid("This approval is not about a tool call. Leave `arguments` out."));
+    }
+    decision.resolution.edited_arguments = edited;
+    // A 401 would say that the approver's own token is not valid.
+    let stored = decision.store(&runtime).await.map_err(|error| match error.status {
+        401 => Error::new(Code::ApprovalCallerUnavailable, error.message),
+        _ => error,
+    });
+    answer(&runtime, &stored?).await
+}
+
+async fn reject(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
+    #[derive(Deserialize)]
+    struct Body {
+        reason: Option<String>,
+    }
+    let mut decision = deciding(&runtime, &call, Status::Rejected).await?;
+    let reason = call.body::<Body>()?.reason.filter(|reason| !reason.trim().is_empty());
+    decision.resolution.resolution_reason =
+        Some(reason.ok_or_else(|| Error::invalid("`reason` must not be empty"))?);
+    answer(&runtime, &decision.store(&runtime).await?).await
+}
+
+async fn answer(runtime: &Runtime, decided: &Record) -> Result<Reply> {
+    dispatch::afterwards(runtime, decided).await?;
+    Ok(Reply::Json(200, decided.shown()?))
+}

@@ -1,0 +1,157 @@
+//! What came of the approvals that a generation left pending, for work that waits for the agent.
+
+use super::Outcome;
+use super::store::GENERATION;
+use crate::guardrails::approvals::APPROVAL;
+use crate::guardrails::{Approval, Status};
+use crate::{Code, Error, Record, Result, Runtime};
+use formwork_model::{Json, ProjectId};
+use serde::{Deserialize, Serialize};
+use std::collections::VecDeque;
+
+/// How far a generation's approvals and their follow-up generations are.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Afterwards {
+    /// A follow-up generation is running. Nothing announces its end, so ask again soon.
+    Running,
+    /// These approvals wait for a person. A follow-up can ask for new ones.
+    Undecided(Vec<String>),
+    /// A call was rejected or has expired, so it did not run.
+    Refused {
+        /// The approval's id.
+        approval_id: String,
+        /// The approval.
+        approval: Box<Approval>,
+    },
+    /// Every call was approved, and this is the outcome of the last follow-up, without its messages and tokens.
+    Done(Box<Outcome>),
+}
+
+/// The `output` of a completed generation.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Output {
+    pub(super) model: String,
+    pub(super) content: String,
+    pub(super) finish_reason: String,
+    pub(super) object: Option<Json>,
+}
+
+#[derive(Deserialize)]
+struct Generation {
+    status: super::store::Status,
+    trace_id: Option<String>,
+    stop_reason: Option<String>,
+    output: Option<Output>,
+    error: Option<Failure>,
+}
+
+#[derive(Deserialize)]
+struct Failure {
+    code: String,
+    message: String,
+}
+
+/// What a generation's system part keeps of its end.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Left {
+    #[serde(skip_serializing)]
+    pub(super) agent_version: u64,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) approval_ids: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) warnings: Vec<String>,
+    /// The encrypted output of a follow-up that a run or task waits for, where generations keep no content.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) awaited: Option<String>,
+}
+
+/// The approvals that the agents which a generation called have left pending.
+pub(super) async fn of_callees(
+    runtime: &Runtime,
+    project: &ProjectId,
+    generation: &str,
+) -> Result<Vec<String>> {
+    let mut ids = Vec::new();
+    for callee in
+        runtime.list(project, GENERATION, Some(("initiator_generation_id", generation)), usize::MAX).await?
+    {
+        ids.extend(callee.system_part::<Left>()?.approval_ids);
+    }
+    Ok(ids)
+}
+
+/// Follows [`Outcome::approvals`] through their follow-up generations. A refusal counts only once nothing else runs or
+/// waits. A follow-up that failed or waits for a client is an error that is not transient.
+pub async fn after_approvals(runtime: &Runtime, project: &ProjectId, ids: &[String]) -> Result<Afterwards> {
+    use super::store::Status::{Completed, Failed, InProgress, RequiresAction};
+    let mut open: VecDeque<String> = ids.iter().cloned().collect();
+    let (mut undecided, mut refused, mut last) = (Vec::new(), None, None::<Record>);
+    while let Some(approval_id) = open.pop_front() {
+        let approval: Approval = runtime.get(project, APPROVAL, &approval_id).await?.properties()?;
+        let (status, follow_up) = (approval.status, approval.follow_up_generation_id.clone());
+        match status {
+            Status::Pending => undecided.push(approval_id),
+            Status::Approved => {}
+            Status::Rejected | Status::Expired => {
+                refused.get_or_insert(Afterwards::Refused { approval_id, approval: Box::new(approval) });
+            }
+        }
+        let Some(id) = follow_up else { continue };
+        let record = runtime.get(project, GENERATION, &id).await?;
+        let generation: Generation = record.properties()?;
+        let error = match generation.status {
+            InProgress => return Ok(Afterwards::Running),
+            Completed => {
+                open.extend(record.system_part::<Left>()?.approval_ids);
+                last = last.into_iter().chain([record]).max_by_key(|record| record.updated_at);
+                continue;
+            }
+            // The refusal says more than the failure to react to it.
+            _ if status != Status::Approved => continue,
+            RequiresAction => Error::new(
+                Code::GenerationRequiresAction,
+                "After the approval, the agent called a client tool, which background work cannot answer.",
+            ),
+            Failed => {
+                let lost =
+                    Error::new(Code::GenerationInterrupted, "The generation after the approval failed.");
+                match generation.error {
+                    Some(Failure { code, message }) => Error { code, message, ..lost },
+                    None => lost,
+                }
+            }
+        };
+        return Err(error.with("generation_id", id));
+    }
+    match (refused, last) {
+        _ if !undecided.is_empty() => Ok(Afterwards::Undecided(undecided)),
+        (Some(refused), _) => Ok(refused),
+        (None, Some(record)) => Ok(Afterwards::Done(Box::new(outcome(runtime, &record)?))),
+        (None, None) => Err(Error::internal("an approved call has no follow-up generation")),
+    }
+}
+
+fn outcome(runtime: &Runtime, record: &Record) -> Result<Outcome> {
+    let (generation, left): (Generation, Left) = (record.properties()?, record.system_part()?);
+    let Output { model, content, finish_reason, object } = match (generation.output, left.awaited) {
+        (Some(output), _) => output,
+        (None, Some(sealed)) => record.parse(&runtime.unseal(&record.id, &sealed)?)?,
+        (None, None) => {
+            let message = format!("The content of generation '{}' was not kept.", record.id);
+            return Err(Error::wire(formwork_model::WireCode::GenerationContentUnavailable, message));
+        }
+    };
+    Ok(Outcome {
+        generation_id: record.id.clone(),
+        trace_id: generation.trace_id.unwrap_or_default(),
+        agent_version: left.agent_version,
+        model,
+        content,
+        object,
+        finish_reason,
+        stop_reason: generation.stop_reason.unwrap_or_default(),
+        ..Outcome::default()
+    })
+}

@@ -1,0 +1,144 @@
+//! A generation's session or conversation. Both change in the generation's own transactions, so a crash cannot leave
+//! a session waiting for a generation that has ended, or lose a reply.
+
+use super::messages::Role;
+use super::state::State;
+use crate::models::{Message, Reasoning};
+use crate::records::merge;
+use crate::{Result, Tx};
+use formwork_model::{Json, ProjectId};
+use formwork_platform::append_message;
+use formwork_platform::records::{self, iso};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// The system part of a session.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct SessionState {
+    pub(crate) conversation_id: Option<String>,
+    /// The generation whose reply the session expects. Only that one is added, whichever process runs it.
+    pub(crate) generation_id: Option<String>,
+    generating_at: Option<String>,
+    last_activity_at: Option<String>,
+}
+
+/// The system part of a message.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Said {
+    pub(crate) role: Role,
+    pub(crate) actor_id: Option<String>,
+    pub(crate) agent_id: Option<String>,
+    pub(crate) generation_id: Option<String>,
+    /// The tool calls and results that led to a reply.
+    pub(crate) steps: Vec<Message>,
+    /// What the provider attached to the reply's text.
+    pub(crate) reasoning: Option<Reasoning>,
+}
+
+/// Marks a session as waiting for a generation that starts, or for the one that it expects if that goes on.
+pub(super) fn expect(
+    tx: &mut Tx<'_>,
+    project: &ProjectId,
+    session: &str,
+    generation: &str,
+    is_new: bool,
+) -> Result<()> {
+    let Some(session) = tx.find(project, "session", session)? else { return Ok(()) };
+    if is_new || session.system_part::<SessionState>()?.generation_id.as_deref() == Some(generation) {
+        let (generation_id, generating_at) = (Some(generation.to_owned()), Some(iso(tx.now()?)));
+        let waiting = SessionState { generation_id, generating_at, ..SessionState::default() };
+        tx.rewrite(&session, |_, system| merge(system, &waiting))?;
+    }
+    Ok(())
+}
+
+/// What a generation that ends or pauses adds.
+pub(super) struct Reply {
+    project: ProjectId,
+    session_id: Option<String>,
+    conversation_id: Option<String>,
+    /// A follow-up is added even if the session has gone on, since its call has had its effect.
+    is_follow_up: bool,
+    said: Said,
+    /// `None` adds no message.
+    content: Option<String>,
+}
+
+/// What became of a [`Reply`].
+#[derive(Clone, Debug, Default, PartialEq)]
+pub enum Added {
+    /// There was nothing to add, or nothing to add it to.
+    #[default]
+    Nothing,
+    /// The new message, as the routes show it.
+    Message(Json),
+    /// The session expects a newer generation.
+    Superseded,
+}
+
+impl Reply {
+    /// `content` is the answer, if there is one. A follow-up that `failed` still adds what came of its decision.
+    pub(super) fn new(state: &State, content: Option<String>, failed: bool) -> Option<Self> {
+        let attribution = &state.settings.attribution;
+        attribution.session_id.as_ref().or(state.settings.conversation_id.as_ref())?;
+        let steps: Vec<Message> =
+            state.told.iter().map(Message::user).chain(answered(state.response_messages())).collect();
+        let is_follow_up = state.follows.is_some();
+        let last = state.steps.last().filter(|step| step.calls.is_empty() && !failed);
+        Some(Self {
+            project: attribution.caller.project.clone(),
+            session_id: attribution.session_id.clone(),
+            conversation_id: state.settings.conversation_id.clone(),
+            is_follow_up,
+            content: content.or((failed && is_follow_up && !steps.is_empty()).then(String::new)),
+            said: Said {
+                role: Role::Assistant,
+                actor_id: None,
+                agent_id: attribution.agent_id.clone(),
+                generation_id: Some(state.generation_id.clone()),
+                steps,
+                reasoning: last.and_then(|step| step.reasoning.clone()),
+            },
+        })
+    }
+
+    pub(super) fn write(mut self, tx: &mut Tx<'_>) -> Result<Added> {
+        if let Some(id) = &self.session_id {
+            let Some(session) = tx.find(&self.project, "session", id)? else { return Ok(Added::Nothing) };
+            let state: SessionState = session.system_part()?;
+            if !self.is_follow_up && state.generation_id != self.said.generation_id {
+                return Ok(Added::Superseded);
+            }
+            let active = SessionState { last_activity_at: Some(iso(tx.now()?)), ..SessionState::default() };
+            tx.rewrite(&session, |_, system| merge(system, &active))?;
+            self.conversation_id = state.conversation_id;
+        }
+        let (Some(id), Some(content)) = (self.conversation_id, self.content) else {
+            return Ok(Added::Nothing);
+        };
+        if tx.find(&self.project, "conversation", &id)?.is_none() {
+            return Ok(Added::Nothing);
+        }
+        let mut about = serde_json::Map::new();
+        merge(&mut about, &self.said);
+        Ok(Added::Message(records::shown(&append_message(tx.raw, tx.key, &id, &content, about)?)?))
+    }
+}
+
+/// The tool calls that have results, and those results. Providers reject a history with a call that has none.
+fn answered(messages: Vec<Message>) -> impl Iterator<Item = Message> {
+    let ids = messages.iter().filter_map(|message| match message {
+        Message::Tool { tool_call_id, .. } => Some(tool_call_id.clone()),
+        _ => None,
+    });
+    let ids: BTreeSet<String> = ids.collect();
+    messages.into_iter().filter_map(move |mut message| {
+        if let Message::Assistant { tool_calls, .. } = &mut message {
+            tool_calls.retain(|call| ids.contains(&call.id));
+            tool_calls.first()?;
+        }
+        Some(message)
+    })
+}

@@ -1,0 +1,103 @@
+//! The values of `runtime.activity.*` and `runtime.run.tool_calls`: how many tool calls agents and runs have made.
+//!
+//! A call is counted before it is judged, and taken back if it does not run. Calls at the same time, in any process,
+//! therefore never see the same count.
+
+use crate::tools::Scope;
+use crate::{Error, Result, Tx};
+use formwork_model::{ProjectId, Timestamp};
+use formwork_store_core::{Link, NewObject, ObjectChange};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::collections::BTreeMap;
+
+const TYPE: &str = "tool_call_count";
+const MINUTE: i64 = 60_000;
+const QUARTER: i64 = 15 * MINUTE;
+
+/// The calls before this one.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Counts {
+    pub(super) last_hour: u64,
+    pub(super) last_day: u64,
+    /// `None` outside an orchestration run.
+    pub(super) of_run: Option<u64>,
+}
+
+/// Calls in all, and by the number of their minute and their quarter of an hour.
+#[derive(Default, Serialize, Deserialize)]
+struct Tally {
+    total: u64,
+    minutes: BTreeMap<i64, u64>,
+    quarters: BTreeMap<i64, u64>,
+}
+
+impl Tally {
+    fn forget_before(&mut self, at: Timestamp) {
+        self.minutes.retain(|minute, _| *minute >= at.0 / MINUTE - 60);
+        self.quarters.retain(|quarter, _| *quarter >= at.0 / QUARTER - 96);
+    }
+
+    fn add(&mut self, at: Timestamp, calls: i64) {
+        let minute = self.minutes.entry(at.0 / MINUTE).or_default();
+        for count in [&mut self.total, minute, self.quarters.entry(at.0 / QUARTER).or_default()] {
+            *count = count.saturating_add_signed(calls);
+        }
+    }
+}
+
+/// Adds calls (1, 0 or -1) at a time, and returns the counts before them.
+pub(super) async fn add(scope: &Scope<'_>, at: Timestamp, calls: i64) -> Result<Counts> {
+    let (project, run) = (scope.project.clone(), scope.caller.lineage.orchestration_run_id.clone());
+    let added = scope.runtime.write(move |tx| {
+        let counts = change(tx, &project, None, at, calls)?;
+        let of_run = run.map(|run| change(tx, &project, Some(run), at, calls)).transpose()?;
+        Ok(Counts { of_run: of_run.and_then(|counts| counts.of_run), ..counts })
+    });
+    added.await
+}
+
+fn change(
+    tx: &mut Tx<'_>,
+    project: &ProjectId,
+    run: Option<String>,
+    at: Timestamp,
+    calls: i64,
+) -> Result<Counts> {
+    let id = format!("{}.tool_calls", run.as_deref().unwrap_or(project.as_str()));
+    let stored = tx.raw.get(&id)?;
+    let tally = stored.as_ref().map(|stored| Tally::deserialize(&stored.doc)).transpose();
+    let mut tally = tally.map_err(|_| Error::internal(format!("'{id}' is unreadable")))?.unwrap_or_default();
+    tally.forget_before(at);
+    let (last_hour, last_day) = (tally.minutes.values().sum(), tally.quarters.values().sum());
+    let before = Counts { last_hour, last_day, of_run: Some(tally.total) };
+    if calls == 0 {
+        return Ok(before);
+    }
+    tally.add(at, calls);
+    // A run's count is deleted with the run.
+    let links = run.map(|to| Link { field: "orchestration_run_id".to_owned(), to }).into_iter().collect();
+    let (doc, keys) = (json!(tally), Vec::new());
+    if stored.is_some() {
+        tx.raw.update(ObjectChange { id, expected_version: None, doc, keys, links })?;
+    } else {
+        let (type_name, project) = (TYPE.to_owned(), Some(project.clone()));
+        tx.raw.insert(NewObject { id, type_name, project, doc, keys, links })?;
+    }
+    Ok(before)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_call_counts_for_its_whole_window_and_then_no_longer() {
+        let mut tally = Tally::default();
+        tally.add(Timestamp(MINUTE - 1), 1);
+        for (minutes, expected) in [(60, (1, 1)), (61, (0, 1)), (1454, (0, 1)), (1455, (0, 0))] {
+            tally.forget_before(Timestamp(minutes * MINUTE));
+            assert_eq!((tally.minutes.len(), tally.quarters.len()), expected, "{minutes}");
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! `evaluate-guardrail`: what a guardrail would say of a call. No call runs, and no approval is filed.
+
+use super::{Gate, Question, counts};
+use crate::route::{Call, Reply, Route};
+use crate::tools::{Arguments, Scope};
+use crate::{Result, Runtime};
+use formwork_http::Method;
+use formwork_model::Json;
+use serde::Deserialize;
+use serde_json::json;
+use std::sync::Arc;
+
+const EVALUATE: &str = "guardrails:EvaluateGuardrail";
+
+pub(crate) fn routes() -> Vec<Route> {
+    let (path, summary) = ("/guardrails/{guardrail_id}/evaluate", "Show what a guardrail would decide");
+    let route =
+        Route::new(Method::POST, path, "evaluateGuardrail", summary, evaluate).permission(EVALUATE).body(&[
+            ("args", "object", "The arguments of the call."),
+            ("guardrail_context", "object", "What the guardrail reads as `context`."),
+            ("tool_id", "string", "The tool that the guardrail reads as `runtime.tool`."),
+        ]);
+    vec![route.answers(200)]
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Body {
+    args: Arguments,
+    guardrail_context: Arguments,
+    tool_id: Option<String>,
+}
+
+async fn evaluate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
+    let caller = call.caller()?;
+    let guardrail = runtime.named(&caller, "guardrail", call.id(0)).await?;
+    let permit = runtime.authorise(&caller, EVALUATE, &guardrail).await?;
+    let Body { args, guardrail_context, tool_id } = call.body()?;
+    let tool = match &tool_id {
+        Some(id) => Some(runtime.readable(&caller, "tools:GetTool", "tool", id).await?),
+        None => None,
+    };
+    runtime.write(move |tx| tx.audit(permit)).await?;
+    let gate = Gate { context: guardrail_context.into(), ..Gate::default() };
+    let scope = Scope::new(&runtime, &caller, &guardrail.project, &gate);
+    let name = tool.as_ref().and_then(|tool| tool.text("name"));
+    let counts = counts::add(&scope, runtime.now(), 0).await?;
+    let question = Question { tool_id: tool_id.as_deref(), name, action: None, arguments: &args, counts };
+    let (verdict, read) = Box::pin(question.ask(&scope, &guardrail)).await?;
+    Ok(Reply::Json(
+        200,
+        json!({
+            "kind": "guardrail_evaluation",
+            "guardrail_id": guardrail.id,
+            "tool": name,
+            "class": verdict.ruling.class,
+            "decision": verdict.decision.name(),
+            "guard_result": verdict.ruling.guard_result,
+            "reason": verdict.ruling.reason,
+            "context_snapshot": Json::Object(read),
+        }),
+    ))
+}

@@ -1,0 +1,94 @@
+//! Tool calls outside an agent's loop, for work that can follow a guardrail's decision or wait for an approval.
+
+use super::approvals::{Filing, Proposed, Subject};
+use super::{Decision, Gate, judge};
+use crate::tools::{Invocation, Scope, Tool};
+use crate::{Caller, Record, Result, Runtime};
+use formwork_model::{Json, Timestamp};
+use serde::{Deserialize, Serialize};
+
+/// What came of a call.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Judged {
+    /// It ran, and this is its result.
+    Allowed(Json),
+    /// It did not run.
+    Blocked {
+        /// `blocked` or `tripwire`.
+        label: &'static str,
+        /// `{status, guardrail_id, reason}`.
+        told: Json,
+    },
+    /// It did not run, and may once a person has approved it.
+    NeedsApproval(HeldCall),
+}
+
+/// A call that needs an approval.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct HeldCall {
+    /// The call.
+    pub proposed: Proposed,
+    /// The guardrail that holds it.
+    pub guardrail_id: String,
+    /// For how many seconds it may be approved.
+    pub expires_in: u64,
+}
+
+impl HeldCall {
+    /// The approval to file for it.
+    pub fn filing(self, subject: Subject, now: Timestamp) -> Filing {
+        Filing {
+            proposed_action: Some(self.proposed),
+            guardrail_id: Some(self.guardrail_id),
+            ..Filing::new(subject, now, self.expires_in)
+        }
+    }
+}
+
+/// Asks the guardrails of the project and the tool, and calls the tool if they allow it. The caller checks the
+/// permission.
+pub async fn try_call(runtime: &Runtime, caller: &Caller, tool: &Record, call: Invocation) -> Result<Judged> {
+    attempt(runtime, caller, tool, call, false).await
+}
+
+/// The same for a call that a person has approved, with [`Approval::arguments`](super::Approval::arguments) as its
+/// input. It never needs another approval, but a guardrail can still block it.
+pub async fn call_approved(
+    runtime: &Runtime,
+    caller: &Caller,
+    tool: &Record,
+    call: Invocation,
+) -> Result<Judged> {
+    attempt(runtime, caller, tool, call, true).await
+}
+
+async fn attempt(
+    runtime: &Runtime,
+    caller: &Caller,
+    record: &Record,
+    call: Invocation,
+    approved: bool,
+) -> Result<Judged> {
+    let (gate, tool) = (Gate::of_project(runtime, &record.project).await?, Tool::of(runtime, record)?);
+    let scope = Scope::new(runtime, caller, &record.project, &gate);
+    let scope = Scope { idempotency_key: call.idempotency_key, approved, ..scope };
+    let (action, arguments) =
+        (tool.action(call.action.as_deref())?, tool.arguments(caller, call.input.clone())?);
+    let verdict = judge(&scope, Some(&tool), action, &arguments).await?;
+    Ok(match verdict.decision {
+        Decision::Execute => Judged::Allowed(tool.execute(&scope, action, arguments).await?),
+        Decision::Tripwire | Decision::Blocked => {
+            Judged::Blocked { label: verdict.decision.name(), told: verdict.told() }
+        }
+        Decision::Approval => Judged::NeedsApproval(HeldCall {
+            proposed: Proposed {
+                tool_id: tool.id.clone(),
+                tool_name: Some(tool.name().to_owned()),
+                action: action.map(str::to_owned),
+                arguments: call.input,
+            },
+            guardrail_id: verdict.guardrail_id,
+            expires_in: verdict.expires_in,
+        }),
+    })
+}
