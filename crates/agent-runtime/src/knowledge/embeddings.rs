@@ -2,9 +2,9 @@
 
 use crate::egress::{Outbound, cleaned};
 use crate::route::{Call, Reply, Route};
-use crate::{Error, Result, Runtime};
+use crate::{Code, Error, Result, Runtime};
 use formwork_http::{Method, Url, parse_url};
-use formwork_model::{Json, Secret};
+use formwork_model::Secret;
 use formwork_secret::Redactor;
 use serde::Deserialize;
 use serde_json::json;
@@ -37,12 +37,32 @@ struct Item {
     embedding: Vec<f32>,
 }
 
+/// The body of an error.
+#[derive(Deserialize)]
+struct Refused {
+    error: Reason,
+}
+
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum Reason {
+    Plain(String),
+    Described { message: String },
+}
+
+/// The body of `create-embeddings`.
+#[derive(Deserialize)]
+struct Asked {
+    input: Option<String>,
+    inputs: Option<Vec<String>>,
+}
+
 fn not_configured(message: impl Into<String>) -> Error {
-    Error::new(503, "EMBEDDING_NOT_CONFIGURED", message)
+    Error::new(Code::EmbeddingNotConfigured, message)
 }
 
 fn failed(why: &str) -> Error {
-    Error::new(502, "AI_PROVIDER_ERROR", format!("The embedding model failed: {why}"))
+    Error::new(Code::AiProviderError, format!("The embedding model failed: {why}"))
 }
 
 impl Embedder {
@@ -131,28 +151,29 @@ impl Embedder {
 
     /// The provider's own message, without the key that it may quote.
     fn reason(&self, body: &[u8]) -> String {
-        let body: Json = serde_json::from_slice(body).unwrap_or_default();
-        let Some(said) = body["error"]["message"].as_str().or(body["error"].as_str()) else {
+        let Ok(Refused { error: Reason::Plain(said) | Reason::Described { message: said } }) =
+            serde_json::from_slice(body)
+        else {
             return String::new();
         };
         let mut secrets = Redactor::new();
         if let Some(key) = &self.key {
             secrets.add(key);
         }
-        format!(": {}", cleaned(&secrets, said).chars().take(300).collect::<String>())
+        format!(": {}", cleaned(&secrets, &said).chars().take(300).collect::<String>())
     }
 }
 
 async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     // The model belongs to the server, so the action is allowed if it is in any project.
-    let mut projects = crate::usage::projects_of(&runtime, &caller).await?.into_iter();
+    let mut projects = crate::listing::projects_of(&runtime, &caller).await?.into_iter();
     if !caller.principal.is_unlimited()
         && !projects.any(|project| caller.may_any(CREATE, &project, "embedding"))
     {
         return Err(Error::forbidden(CREATE, &formwork_iam::Srn::any_global("embedding")));
     }
-    let (one, many) = (call.field::<String>("input")?, call.field::<Vec<String>>("inputs")?);
+    let Asked { input: one, inputs: many } = call.body()?;
     let texts: Vec<&str> = one.iter().chain(many.iter().flatten()).map(String::as_str).collect();
     if texts.is_empty() || texts.len() > MOST_INPUTS || texts.contains(&"") {
         return Err(Error::invalid(format!(

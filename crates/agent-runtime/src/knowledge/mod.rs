@@ -6,7 +6,7 @@ mod rank;
 mod remember;
 mod vectors;
 
-pub use remember::{Turn, after_turn, write_memory};
+pub use remember::{Details, Turn, after_turn, write_entry, write_memory};
 
 use crate::route::{Call, Reply, Route};
 use crate::{Caller, Error, Record, Result, Runtime};
@@ -161,21 +161,16 @@ async fn best(
 }
 
 async fn search_route(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
+    #[derive(Deserialize)]
+    struct Within {
+        project_id: Option<String>,
+    }
     let caller = call.caller()?;
-    let project = caller.project(call.field::<String>("project_id")?.as_deref())?;
+    let project = caller.project(call.body::<Within>()?.project_id.as_deref())?;
     drop(runtime.authorise_any(&caller, SEARCH, &project, "knowledge").await?);
     runtime.settings(&project).await?;
     let results = search(&runtime, &caller, &project, &call.request.body).await?;
     Ok(Reply::Json(200, json!({ "results": results })))
-}
-
-/// Says why ingestion fails, which an unknown route would not.
-async fn ingest(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
-    let id: String = call.field("file_id")?.unwrap_or_default();
-    runtime.readable(&call.caller()?, "documents:IngestDocument", "file", &id).await?;
-    Err(Error::unsupported(
-        "Formwork does not ingest files. Convert the file to text and run `create-document`",
-    ))
 }
 
 pub(crate) fn routes() -> Vec<Route> {
@@ -201,25 +196,7 @@ pub(crate) fn routes() -> Vec<Route> {
         ("min_score", "number", "The lowest score of a result."),
         ("limit", "integer", "The number of results: 10 by default, 100 at most."),
     ]);
-    let ingest = Route::new(
-        Method::POST,
-        "/documents/ingest",
-        "ingestDocument",
-        "Ingest a file (not supported)",
-        ingest,
-    )
-    .permission("documents:IngestDocument")
-    .query("wait", "boolean", "Has no effect.")
-    .body(&[
-        ("file_id*", "string", "The file."),
-        ("project_id", "string", "Has no effect."),
-        ("path_prefix", "string", "Has no effect."),
-        ("tags", "object", "Has no effect."),
-        ("chunk_strategy", "string", "Has no effect."),
-        ("chunk_size", "integer", "Has no effect."),
-        ("chunk_overlap", "integer", "Has no effect."),
-    ]);
-    vec![search.answers(200).refuses(&[502]).patient(), embeddings::route(), ingest.refuses(&[501])]
+    vec![search.answers(200).refuses(&[502]).patient(), embeddings::route()]
 }
 
 #[cfg(test)]

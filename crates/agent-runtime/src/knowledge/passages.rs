@@ -3,7 +3,7 @@
 use crate::{Error, Record, Result, Runtime};
 use formwork_model::{Json, ProjectId};
 use formwork_platform::{glob_matches, records::iso};
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -40,17 +40,65 @@ impl Filters {
         self.has_documents() || !self.has_memories()
     }
 
-    fn is_tagged(&self, record: &Record) -> bool {
-        let mut tags = record.get("tags").as_array().into_iter().flatten().filter_map(Json::as_str);
+    fn is_tagged(&self, tags: &Json) -> bool {
+        let mut tags = tags.as_array().into_iter().flatten().filter_map(Json::as_str);
         tags.any(|tag| self.memory_tags.iter().any(|pattern| glob_matches(pattern, tag)))
     }
 
-    fn admits_document(&self, document: &Record) -> bool {
+    fn admits_document(&self, document: &Whole) -> bool {
         let is_below = |path: &str| self.document_paths.iter().any(|prefix| path.starts_with(prefix));
         !self.has_documents()
-            || self.document_ids.contains(&document.id)
-            || document.text("path").is_some_and(is_below)
+            || self.document_ids.contains(&document.record.id)
+            || document.about.path.as_deref().is_some_and(is_below)
     }
+}
+
+/// A text, or nothing if it came from a secret: that is stored encrypted, and is never shown or sent to a model.
+fn plain<'de, D: Deserializer<'de>>(value: D) -> Result<Option<String>, D::Error> {
+    Ok(if let Json::String(text) = Json::deserialize(value)? { Some(text) } else { None })
+}
+
+/// The properties of a memory or a document.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct About {
+    #[serde(deserialize_with = "plain")]
+    name: Option<String>,
+    path: Option<String>,
+    #[serde(deserialize_with = "plain")]
+    title: Option<String>,
+    #[serde(deserialize_with = "plain")]
+    filename: Option<String>,
+    tags: Json,
+}
+
+/// A document's system part.
+#[derive(Deserialize)]
+struct Backing {
+    file_id: Option<String>,
+    size: Option<u64>,
+}
+
+/// A memory or a document.
+pub(super) struct Whole {
+    pub(super) record: Record,
+    about: About,
+    backing: Backing,
+}
+
+/// The properties of an entry or a chunk.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Part {
+    #[serde(rename = "memory_id", alias = "document_id", deserialize_with = "plain")]
+    whole_id: Option<String>,
+    #[serde(deserialize_with = "plain")]
+    content: Option<String>,
+    index: Option<u64>,
+    page: Option<u64>,
+    tags: Json,
+    #[serde(deserialize_with = "plain")]
+    source_type: Option<String>,
 }
 
 /// A text that can be found.
@@ -61,21 +109,32 @@ pub(super) struct Passage {
     /// The entry or the chunk.
     pub(super) part: Record,
     /// Its memory or document.
-    pub(super) whole: Arc<Record>,
+    pub(super) whole: Arc<Whole>,
+    page: Option<u64>,
+    /// Whether a person or a template wrote it.
+    pub(super) is_manual: bool,
     pub(super) score: Option<f64>,
     /// The cosine, if the score is one.
     pub(super) similarity: Option<f64>,
 }
 
 impl Passage {
-    /// `None` for a text that came from a secret: it is stored encrypted, and is never shown or sent to a model.
-    fn of(part: Record, whole: &Arc<Record>) -> Option<Self> {
-        let key = match part.get("index") {
-            Json::Null => part.id.clone(),
-            index => format!("{}:{index}", whole.id),
-        };
-        let text = part.text("content").filter(|text| !text.trim().is_empty())?.to_owned();
-        Some(Self { key, text, part, whole: Arc::clone(whole), score: None, similarity: None })
+    /// `None` for one without a plain text.
+    fn of(part: Record, read: Part, whole: &Arc<Whole>) -> Option<Self> {
+        let Part { content, index, page, source_type, .. } = read;
+        let key = index.map_or_else(|| part.id.clone(), |index| format!("{}:{index}", whole.record.id));
+        let (text, is_manual) =
+            (content.filter(|text| !text.trim().is_empty())?, source_type.as_deref() == Some("manual"));
+        Some(Self {
+            key,
+            text,
+            part,
+            whole: Arc::clone(whole),
+            page,
+            is_manual,
+            score: None,
+            similarity: None,
+        })
     }
 
     fn is_entry(&self) -> bool {
@@ -84,33 +143,33 @@ impl Passage {
 
     /// The object whose deletion also deletes its vector.
     pub(super) fn owner(&self) -> &str {
-        if self.is_entry() { &self.part.id } else { &self.whole.id }
+        if self.is_entry() { &self.part.id } else { &self.whole.record.id }
     }
 
     /// Where it is from, for a model.
     pub(super) fn label(&self) -> String {
-        let name = ["name", "path", "title"].iter().find_map(|name| self.whole.text(name));
-        let name = name.unwrap_or(&self.whole.id);
-        match self.part.get("page") {
+        let About { name, path, title, .. } = &self.whole.about;
+        let name = name.as_ref().or(path.as_ref()).or(title.as_ref()).unwrap_or(&self.whole.record.id);
+        match self.page {
             _ if self.is_entry() => format!("Memory: {name} ({})", self.part.id),
-            Json::Null => format!("Document: {name}"),
-            page => format!("Document: {name} (page {page})"),
+            None => format!("Document: {name}"),
+            Some(page) => format!("Document: {name} (page {page})"),
         }
     }
 
     /// One of the `results` of a search.
     pub(super) fn to_json(&self) -> Json {
-        let Self { part, whole, .. } = self;
+        let (part, Whole { record: whole, about, backing }) = (&self.part, &*self.whole);
         let mut shown = if self.is_entry() {
             json!({
-                "source_type": "memory", "entry_id": part.id, "memory_id": whole.id, "memory_name": whole.text("name"),
+                "source_type": "memory", "entry_id": part.id, "memory_id": whole.id, "memory_name": about.name,
             })
         } else {
             let masked = formwork_platform::shown_properties(whole);
             json!({
-                "source_type": "document", "document_id": whole.id, "chunk_id": part.id, "page": part.get("page"),
-                "file_id": whole.system("file_id"), "project_id": whole.project, "path": whole.text("path"),
-                "filename": whole.text("filename"), "title": whole.text("title"), "size": whole.system("size"),
+                "source_type": "document", "document_id": whole.id, "chunk_id": part.id, "page": self.page,
+                "file_id": backing.file_id, "project_id": whole.project, "path": about.path,
+                "filename": about.filename, "title": about.title, "size": backing.size,
                 "metadata": masked["metadata"], "tags": masked["tags"],
             })
         };
@@ -136,12 +195,13 @@ pub(super) async fn gather(
         let named = filters.memory_tags.is_empty().then_some(filters.memory_ids.as_slice());
         let memories = wholes(runtime, project, "memory", named).await?;
         for entry in parts(runtime, project, ("memory_entry", "memory_id"), ids(&memories)).await? {
-            let Some(memory) = entry.text("memory_id").and_then(|id| memories.get(id)) else { continue };
-            let is_meant = filters.memory_ids.contains(&memory.id)
-                || filters.is_tagged(memory)
-                || filters.is_tagged(&entry);
+            let read: Part = entry.properties()?;
+            let Some(memory) = read.whole_id.as_ref().and_then(|id| memories.get(id)) else { continue };
+            let is_meant = filters.memory_ids.contains(&memory.record.id)
+                || filters.is_tagged(&memory.about.tags)
+                || filters.is_tagged(&read.tags);
             if is_meant && may("memories:GetMemoryEntry", &entry) {
-                found.extend(Passage::of(entry, memory));
+                found.extend(Passage::of(entry, read, memory));
             }
         }
     }
@@ -149,16 +209,17 @@ pub(super) async fn gather(
         let only_ids = filters.has_documents() && filters.document_paths.is_empty();
         let named = only_ids.then_some(filters.document_ids.as_slice());
         let mut documents = wholes(runtime, project, "document", named).await?;
-        documents.retain(|_, it| filters.admits_document(it) && may("documents:GetDocument", it));
+        documents.retain(|_, it| filters.admits_document(it) && may("documents:GetDocument", &it.record));
         for chunk in parts(runtime, project, ("document_chunk", "document_id"), ids(&documents)).await? {
-            let Some(document) = chunk.text("document_id").and_then(|id| documents.get(id)) else { continue };
-            found.extend(Passage::of(chunk, document));
+            let read: Part = chunk.properties()?;
+            let Some(document) = read.whole_id.as_ref().and_then(|id| documents.get(id)) else { continue };
+            found.extend(Passage::of(chunk, read, document));
         }
     }
     Ok(found)
 }
 
-type Wholes = BTreeMap<String, Arc<Record>>;
+type Wholes = BTreeMap<String, Arc<Whole>>;
 
 fn ids(wholes: &Wholes) -> Vec<&str> {
     wholes.keys().map(String::as_str).collect()
@@ -180,7 +241,11 @@ async fn wholes(
         found = bounded(runtime.list(project, type_name, None, MOST + 1).await?, type_name)?;
         found.retain(|record| named.is_none_or(|named| named.contains(&record.id)));
     }
-    Ok(found.into_iter().map(|record| (record.id.clone(), Arc::new(record))).collect())
+    let read = |record: Record| {
+        let whole = Whole { about: record.properties()?, backing: record.system_part()?, record };
+        Ok((whole.record.id.clone(), Arc::new(whole)))
+    };
+    found.into_iter().map(read).collect()
 }
 
 /// At least the objects of a type whose field names one of these ids.

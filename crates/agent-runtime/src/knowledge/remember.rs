@@ -3,11 +3,11 @@
 use super::embeddings::Embedder;
 use super::passages::{Filters, Passage, gather};
 use super::vectors;
-use crate::generation::Outcome;
 use crate::models::{self, Binding, Message, Prompt};
 use crate::usage::Attribution;
-use crate::{Caller, Error, Record, Result, Runtime};
+use crate::{Caller, Code, Error, Record, Result, Runtime};
 use formwork_model::Json;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 const CREATE: &str = "memories:CreateMemoryEntry";
@@ -25,6 +25,45 @@ const EXTRACT: &str = "List the facts in this exchange that will still be useful
                        sentence that stands on its own.";
 const AS_ARRAY: &str = "Reply with a JSON array of strings and nothing else; with [] if there are none.";
 
+/// What became of a fact.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Action {
+    Created,
+    Updated,
+    Skipped,
+}
+
+/// The properties of an agent that extraction reads.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Extracting {
+    knowledge_config: Config,
+    boundary_policy: Json,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Config {
+    write_memory_id: Option<String>,
+    extraction: Option<Extraction>,
+}
+
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum Extraction {
+    Switch(bool),
+    Settings(Settings),
+}
+
+#[derive(Default, Deserialize)]
+struct Settings {
+    enabled: Option<bool>,
+    ai_provider_id: Option<String>,
+    model: Option<String>,
+    prompt: Option<String>,
+}
+
 /// Writes an entry and answers `{action, …}`. It checks the permission; `agent` holds the properties of the writing
 /// agent, or null.
 pub async fn write_memory(
@@ -36,7 +75,33 @@ pub async fn write_memory(
     content: &str,
 ) -> Result<Json> {
     let source = if agent.is_null() { "orchestration" } else { "agent" };
-    Writer { runtime, caller, attribution, agent, source }.write(memory_id, content).await
+    let (action, entry_id) =
+        Writer { runtime, caller, attribution, agent, source, details: Details::default() }
+            .write(memory_id, content)
+            .await?;
+    Ok(json!({ "action": action, "entry_id": entry_id, "memory_id": memory_id }))
+}
+
+/// What a new entry has beside its content.
+#[derive(Debug, Default)]
+pub struct Details {
+    /// Its tags.
+    pub tags: Option<Vec<String>>,
+    /// Its metadata.
+    pub metadata: Option<serde_json::Map<String, Json>>,
+}
+
+/// Writes an entry with this `source_type` for a run, and answers with the action. It checks the permission.
+pub async fn write_entry(
+    runtime: &Runtime,
+    caller: &Caller,
+    attribution: &Attribution,
+    (memory_id, source): (&str, &'static str),
+    content: &str,
+    details: Details,
+) -> Result<Json> {
+    let writer = Writer { runtime, caller, attribution, agent: &Json::Null, source, details };
+    Ok(json!(writer.write(memory_id, content).await?.0))
 }
 
 struct Writer<'a> {
@@ -45,10 +110,12 @@ struct Writer<'a> {
     attribution: &'a Attribution,
     agent: &'a Json,
     source: &'static str,
+    details: Details,
 }
 
 impl Writer<'_> {
-    async fn write(&self, memory_id: &str, content: &str) -> Result<Json> {
+    /// Returns what was done, and to which entry.
+    async fn write(&self, memory_id: &str, content: &str) -> Result<(Action, String)> {
         let Self { runtime, caller, .. } = *self;
         let memory = runtime.get(&self.attribution.caller.project, "memory", memory_id).await?;
         let permit = runtime.authorise(caller, CREATE, &memory).await?;
@@ -56,29 +123,29 @@ impl Writer<'_> {
         if content.is_empty() || content.len() > LONGEST_FACT {
             return Err(Error::invalid(format!("`content` must be a text of 1 to {LONGEST_FACT} bytes")));
         }
-        let done = |action: &str, entry: &Record| json!({ "action": action, "entry_id": entry.id, "memory_id": memory_id });
         let actor = caller.actor().clone();
         match self.nearest(&memory, content).await? {
-            Some((near, score)) if score >= DUPLICATE => return Ok(done("skipped", &near.part)),
-            Some((near, score)) if score >= RELATED && self.may_merge(&near.part) => {
+            Some((near, score)) if score >= DUPLICATE => return Ok((Action::Skipped, near.part.object.id)),
+            Some((near, score)) if score >= RELATED && self.may_merge(&near) => {
                 let merged = self.merged(&near.text, content).await?;
                 let permit = runtime.authorise(caller, UPDATE, &near.part).await?;
                 let entry = runtime.write(move |tx| {
                     tx.audit(permit)?;
                     tx.update(near.part, json!({ "content": merged }), &actor)
                 });
-                return Ok(done("updated", &entry.await?));
+                return Ok((Action::Updated, entry.await?.object.id));
             }
             _ => {}
         }
-        let properties = json!({ "memory_id": memory_id, "content": content, "source_type": self.source });
+        let Details { tags, metadata } = &self.details;
+        let properties = json!({ "memory_id": memory_id, "content": content, "source_type": self.source, "tags": tags, "metadata": metadata });
         let generation = json!(self.attribution.generation_id);
         let entry = runtime.write(move |tx| {
             tx.audit(permit)?;
             let entry = tx.create(&memory.project, "memory_entry", None, properties, &actor)?;
             tx.rewrite(&entry, |_, system| drop(system.insert("source_generation_id".to_owned(), generation)))
         });
-        Ok(done("created", &entry.await?))
+        Ok((Action::Created, entry.await?.object.id))
     }
 
     /// The entry that is most like a text. Without embeddings only the same words count.
@@ -97,8 +164,8 @@ impl Writer<'_> {
     }
 
     /// A model never rewrites what a person or a template wrote.
-    fn may_merge(&self, entry: &Record) -> bool {
-        !self.agent.is_null() && entry.text("source_type") != Some("manual") && self.caller.may(UPDATE, entry)
+    fn may_merge(&self, entry: &Passage) -> bool {
+        !self.agent.is_null() && !entry.is_manual && self.caller.may(UPDATE, &entry.part)
     }
 
     async fn merged(&self, old: &str, new: &str) -> Result<String> {
@@ -131,21 +198,26 @@ pub struct Turn {
     /// What it was asked.
     pub messages: Vec<Message>,
     /// What it answered.
-    pub outcome: Outcome,
+    pub answer: String,
 }
 
 /// Runs in the background after each completed turn of an agent that has a `write_memory_id`. What it did, or why it
 /// failed, is kept as the generation's `extraction`.
 pub async fn after_turn(runtime: &Runtime, turn: Turn) {
-    let config = &turn.agent["knowledge_config"];
-    let settings = &config["extraction"];
-    let is_on = settings.as_bool().unwrap_or(settings.is_object() && settings["enabled"] != false);
-    let Some(memory_id) = config["write_memory_id"].as_str().filter(|_| turn.extract.unwrap_or(is_on)) else {
+    let Ok(agent) = Extracting::deserialize(crate::records::present(&turn.agent)) else {
+        return tracing::warn!("an agent's `knowledge_config` is unreadable, so no facts are extracted");
+    };
+    let (is_on, settings) = match agent.knowledge_config.extraction {
+        Some(Extraction::Settings(settings)) => (settings.enabled != Some(false), settings),
+        other => (matches!(other, Some(Extraction::Switch(true))), Settings::default()),
+    };
+    let Some(memory_id) = agent.knowledge_config.write_memory_id.filter(|_| turn.extract.unwrap_or(is_on))
+    else {
         return;
     };
-    let summary = extract(runtime, &turn, settings, memory_id).await;
+    let summary = extract(runtime, &turn, &agent.boundary_policy, settings, &memory_id).await;
     let summary = summary.unwrap_or_else(|error| json!({ "error": error.to_json() }));
-    let (project, id) = (turn.attribution.caller.project, turn.outcome.generation_id);
+    let (project, id) = (turn.attribution.caller.project, turn.attribution.generation_id.unwrap_or_default());
     let saved = runtime.write(move |tx| {
         let Some(generation) = tx.find(&project, "generation", &id)? else { return Ok(()) };
         tx.rewrite(&generation, |_, system| drop(system.insert("extraction".to_owned(), summary))).map(drop)
@@ -155,32 +227,46 @@ pub async fn after_turn(runtime: &Runtime, turn: Turn) {
     }
 }
 
-async fn extract(runtime: &Runtime, turn: &Turn, settings: &Json, memory_id: &str) -> Result<Json> {
+async fn extract(
+    runtime: &Runtime,
+    turn: &Turn,
+    boundary: &Json,
+    settings: Settings,
+    memory_id: &str,
+) -> Result<Json> {
     let Turn { attribution, agent, .. } = turn;
     let caller = runtime.refresh(&turn.caller, &attribution.caller.project).await?;
-    let caller = caller.bounded(&agent["boundary_policy"]);
-    let writer = Writer { runtime, caller: &caller, attribution, agent, source: "extraction" };
-    let mut binding = Binding::of(settings);
+    let caller = caller.bounded(boundary);
+    let writer = Writer {
+        runtime,
+        caller: &caller,
+        attribution,
+        agent,
+        source: "extraction",
+        details: Details::default(),
+    };
+    let Settings { ai_provider_id, model, prompt, .. } = settings;
+    let mut binding = Binding { ai_provider_id, model, ..Binding::default() };
     if binding.ai_provider_id.is_none() {
         let own = Binding::of(agent);
         binding = Binding { model: binding.model.or(own.model), ..own };
     }
     let asked = turn.messages.iter().rev().find_map(|message| match message {
-        Message::User { content } => Some(content.as_str()),
+        Message::User { content, .. } => Some(content.as_str()),
         _ => None,
     });
-    let exchange = format!("User: {}\nAssistant: {}", asked.unwrap_or_default(), turn.outcome.content);
-    let instructions = format!("{}\n{AS_ARRAY}", settings["prompt"].as_str().unwrap_or(EXTRACT));
+    let exchange = format!("User: {}\nAssistant: {}", asked.unwrap_or_default(), turn.answer);
+    let instructions = format!("{}\n{AS_ARRAY}", prompt.as_deref().unwrap_or(EXTRACT));
     let facts = facts_in(&writer.ask(&binding, instructions, exchange).await?).ok_or_else(|| {
-        Error::new(502, "AI_PROVIDER_ERROR", "The model did not list the facts as a JSON array of strings")
+        Error::new(Code::AiProviderError, "The model did not list the facts as a JSON array of strings")
     })?;
-    let mut summary = json!({ "candidates": facts.len(), "created": 0, "updated": 0, "skipped": 0 });
+    let mut done = Vec::new();
     for fact in &facts {
-        let written = writer.write(memory_id, fact).await?;
-        let count = &mut summary[written["action"].as_str().unwrap_or("skipped")];
-        *count = json!(count.as_u64().unwrap_or(0) + 1);
+        done.push(writer.write(memory_id, fact).await?.0);
     }
-    Ok(summary)
+    let [created, updated, skipped] = [Action::Created, Action::Updated, Action::Skipped]
+        .map(|action| done.iter().filter(|it| **it == action).count());
+    Ok(json!({ "candidates": facts.len(), "created": created, "updated": updated, "skipped": skipped }))
 }
 
 /// The array in a model's reply, which may be wrapped in prose or a code fence.

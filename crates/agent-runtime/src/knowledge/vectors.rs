@@ -6,9 +6,10 @@ use super::passages::{Passage, parts};
 use super::rank::cosine;
 use crate::{Error, Result, Runtime};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use formwork_model::{Json, ProjectId};
+use formwork_model::ProjectId;
 use formwork_platform::records::new_id;
 use formwork_store_core::{Link, NewObject, UniqueKey};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use std::collections::{BTreeSet, HashMap};
@@ -20,6 +21,15 @@ const WHOLE: &str = "whole_id";
 const OWNER: &str = "owner_id";
 /// Models reject texts beyond their context, so only this many characters are embedded.
 const LONGEST: usize = 8000;
+
+/// A stored vector.
+#[derive(Serialize, Deserialize)]
+struct Stored {
+    model: String,
+    digest: String,
+    /// Little-endian floats, in base64.
+    vector: String,
+}
 
 /// Sets each passage's score to the cosine of its vector and the query's.
 pub(super) async fn score(
@@ -34,7 +44,7 @@ pub(super) async fn score(
     let model = format!("{}/{}", embedder.name(), asked.len());
     let mut vectors = stored(runtime, project, &model, passages).await?;
     if vectors.iter().any(Option::is_none) {
-        let _only_one = runtime.knowledge.embedding.lock().await;
+        let _only_one = runtime.state::<super::State>().embedding.lock().await;
         vectors = stored(runtime, project, &model, passages).await?;
         let missing: Vec<usize> = (0..passages.len()).filter(|at| vectors[*at].is_none()).collect();
         for batch in missing.chunks(BATCH) {
@@ -69,13 +79,12 @@ async fn stored(
     model: &str,
     passages: &[Passage],
 ) -> Result<Vec<Option<Vec<f32>>>> {
-    let wholes: BTreeSet<&str> = passages.iter().map(|passage| passage.whole.id.as_str()).collect();
+    let wholes: BTreeSet<&str> = passages.iter().map(|passage| passage.whole.record.id.as_str()).collect();
     let records = parts(runtime, project, (TYPE, WHOLE), wholes.into_iter().collect()).await?;
-    let by_digest: HashMap<&str, &Json> =
-        records.iter().filter_map(|it| Some((it.doc["digest"].as_str()?, &it.doc["vector"]))).collect();
+    let stored = records.iter().filter_map(|record| Stored::deserialize(&record.doc).ok());
+    let by_digest: HashMap<String, String> = stored.map(|it| (it.digest, it.vector)).collect();
     let vector = |passage: &Passage| {
-        let bytes =
-            BASE64_STANDARD.decode(by_digest.get(digest(model, &passage.text).as_str())?.as_str()?).ok()?;
+        let bytes = BASE64_STANDARD.decode(by_digest.get(&digest(model, &passage.text))?).ok()?;
         Some(bytes.as_chunks::<4>().0.iter().map(|number| f32::from_le_bytes(*number)).collect())
     };
     Ok(passages.iter().map(vector).collect())
@@ -88,9 +97,13 @@ fn object(model: &str, passage: &Passage, vector: &[f32]) -> NewObject {
         id: new_id("emb"),
         type_name: TYPE.to_owned(),
         project: Some(passage.part.project.clone()),
-        doc: json!({ "model": model, "digest": digest(model, &passage.text), "vector": BASE64_STANDARD.encode(bytes) }),
+        doc: json!(Stored {
+            model: model.to_owned(),
+            digest: digest(model, &passage.text),
+            vector: BASE64_STANDARD.encode(bytes)
+        }),
         keys: vec![UniqueKey { key: "passage".to_owned(), value: passage.key.clone() }],
-        links: vec![link(OWNER, passage.owner()), link(WHOLE, &passage.whole.id)],
+        links: vec![link(OWNER, passage.owner()), link(WHOLE, &passage.whole.record.id)],
     }
 }
 

@@ -77,7 +77,7 @@ impl Platform {
     }
 
     /// The bytes of a file, if it is in one of these projects (`None`: in any). Those of a document's
-    /// file are the document's text.
+    /// file are the document's text, unless it was ingested.
     ///
     /// # Errors
     /// [`PlatformError`]; `RESOURCE_NOT_FOUND` too for a file that was made without bytes.
@@ -92,9 +92,10 @@ impl Platform {
         let file = Document::of(&found.ok_or_else(|| entry.not_found(id))?)?;
         let text = |name: &str| file.masked().get(name).and_then(Json::as_str).map(str::to_owned);
         let document = file.system.get(FILE_DOCUMENT).and_then(Json::as_str);
-        let bytes = match document {
-            Some(document) => reader.object(document).await?.and_then(|document| text_of(&document)),
-            None => reader.object(&content_id(id)).await?.and_then(|content| decoded(&content)),
+        let bytes = match (reader.object(&content_id(id)).await?, document) {
+            (Some(content), _) => decoded(&content),
+            (None, Some(document)) => reader.object(document).await?.and_then(|document| text_of(&document)),
+            (None, None) => None,
         };
         let none = || Refusal::new(WireCode::ResourceNotFound, format!("File '{id}' has no bytes"));
         Ok(FileBytes {
@@ -117,7 +118,7 @@ pub(crate) fn delete(tx: &mut dyn DomainTx, file: &StoredObject) -> Result<(), D
     }
 }
 
-fn content_id(file: &str) -> String {
+pub(crate) fn content_id(file: &str) -> String {
     format!("{file}.content")
 }
 

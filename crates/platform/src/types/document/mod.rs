@@ -1,6 +1,7 @@
 //! `document`: text with a backing file, split into chunks for search.
 
 mod chunks;
+pub mod ingested;
 
 use super::{check_least, file};
 use crate::{
@@ -9,15 +10,19 @@ use crate::{
     tags,
 };
 use chunks::{ChunkConfig, Strategy};
-use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema};
+use formwork_model::{
+    DiagnosticCode, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema,
+};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject};
+use ingested::Ingestion;
 use serde_json::{Map, json};
 use std::collections::BTreeSet;
 
 pub(super) struct Document;
 
 const CHUNK: &str = "document_chunk";
+const CONTENT: &str = "content";
 const FILE: &str = "file";
 /// Where the system part names the backing file.
 const FILE_ID: &str = "file_id";
@@ -54,13 +59,29 @@ pub(super) const VECTORS: Dependents =
 static DEPENDENTS: [Dependents; 2] =
     [Dependents { type_name: CHUNK, fields: &[DOCUMENT_LINK], rule: DependentRule::Cascade }, VECTORS];
 
-static EXTRAS: [Extra; 4] = [
+static EXTRAS: [Extra; 6] = [
     Extra { name: "file_id", kind: "string", nullable: false, value: |system| of_system(system, FILE_ID) },
-    Extra { name: "content_type", kind: "string", nullable: false, value: |_| json!(CONTENT_TYPE) },
+    Extra {
+        name: "content_type",
+        kind: "string",
+        nullable: false,
+        value: |system| Ingestion::within(system).map_or(json!(CONTENT_TYPE), |it| json!(it.content_type)),
+    },
     Extra { name: "size", kind: "integer", nullable: false, value: |system| of_system(system, "size") },
-    // Chunks are written with the document, so it is never seen half-way.
-    Extra { name: "status", kind: "string", nullable: false, value: |_| json!("ready") },
+    Extra { name: "status", kind: "string", nullable: false, value: |system| json!(state(system).status) },
+    Extra { name: "error", kind: "string", nullable: true, value: |system| json!(state(system).error) },
+    Extra {
+        name: "error_message",
+        kind: "string",
+        nullable: true,
+        value: |system| json!(state(system).error_message),
+    },
 ];
+
+/// A document that was created from a text is always ready: its chunks are written with it.
+fn state(system: &Map<String, Json>) -> Ingestion {
+    Ingestion::within(system).unwrap_or_default()
+}
 
 fn of_system(system: &Map<String, Json>, name: &str) -> Json {
     system.get(name).cloned().unwrap_or_default()
@@ -135,10 +156,13 @@ impl PlatformType for Document {
     }
 
     fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
-        write_file(tx, scene)?;
+        match Ingestion::within(scene.system) {
+            Some(state) => follow_edit(tx, scene, state)?,
+            None => write_file(tx, scene)?,
+        }
         if ["content", "chunk_strategy", "chunk_size", "chunk_overlap"].iter().any(|name| scene.changes(name))
         {
-            replace_chunks(tx, scene)?;
+            write_chunks(tx, scene.key, (scene.project, scene.id), scene.after, scene.is_secret(CONTENT))?;
         }
         Ok(())
     }
@@ -174,6 +198,17 @@ pub(super) fn check_chunks(properties: Node<'_>, findings: &mut Findings) {
 
 fn text_of<'a>(properties: &'a Json, name: &str) -> Option<&'a str> {
     properties.get(name).and_then(Json::as_str)
+}
+
+/// The file of an ingested document follows its path. A text that somebody writes ends an open attempt, which would
+/// overwrite it.
+fn follow_edit(tx: &mut dyn DomainTx, scene: &mut Scene<'_>, state: Ingestion) -> Result<(), DomainError> {
+    if scene.changes(CONTENT) {
+        state.ended(None).put(tx, scene.id, scene.system)?;
+    }
+    let id = scene.system.get(FILE_ID).and_then(Json::as_str).filter(|_| scene.changes("path"));
+    let Some(stored) = id.map(|id| tx.get(id)).transpose()?.flatten() else { return Ok(()) };
+    rewrite(tx, scene.key, &stored, |file| ingested::place(file, text_of(scene.after, "path"))).map(drop)
 }
 
 /// The backing file, under the document's path. It holds no text of its own.
@@ -231,36 +266,39 @@ fn describe(file: &mut StoredForm, about: &Json) {
 }
 
 /// Cuts the text anew. A secret text stays secret in its chunks.
-fn replace_chunks(tx: &mut dyn DomainTx, scene: &Scene<'_>) -> Result<(), DomainError> {
-    if scene.before.is_some() {
-        delete_chunks(tx, scene)?;
-    }
-    let content = text_of(scene.after, "content").unwrap_or_default();
-    let secrets =
-        if scene.is_secret("content") { BTreeSet::from([Path::of(["content"])]) } else { BTreeSet::new() };
-    for (index, chunk) in chunks::cut(content, config_of(scene.after)).into_iter().enumerate() {
+fn write_chunks(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    (project, document): (&ProjectId, &str),
+    properties: &Json,
+    is_secret: bool,
+) -> Result<(), DomainError> {
+    delete_chunks(tx, project, document)?;
+    let content = text_of(properties, CONTENT).unwrap_or_default();
+    let secrets = if is_secret { BTreeSet::from([Path::of([CONTENT])]) } else { BTreeSet::new() };
+    for (index, chunk) in chunks::cut(content, config_of(properties)).into_iter().enumerate() {
         let id = new_id("dchunk");
         let plain = Secret::new(json!({
-            "document_id": scene.id, "index": index, "page": chunk.page, "content": chunk.text,
+            "document_id": document, "index": index, "page": chunk.page, "content": chunk.text,
         }));
-        let doc = StoredForm::seal(scene.key, &id, &plain, &secrets, Map::new()).to_json();
+        let doc = StoredForm::seal(key, &id, &plain, &secrets, Map::new()).to_json();
         tx.insert(NewObject {
             id,
             type_name: CHUNK.to_owned(),
-            project: Some(scene.project.clone()),
+            project: Some(project.clone()),
             doc,
             keys: Vec::new(),
-            links: vec![Link { field: DOCUMENT_LINK.to_owned(), to: scene.id.to_owned() }],
+            links: vec![Link { field: DOCUMENT_LINK.to_owned(), to: document.to_owned() }],
         })?;
     }
     Ok(())
 }
 
-fn delete_chunks(tx: &mut dyn DomainTx, scene: &Scene<'_>) -> Result<(), DomainError> {
+fn delete_chunks(tx: &mut dyn DomainTx, project: &ProjectId, document: &str) -> Result<(), DomainError> {
     let query = ListQuery {
         type_name: CHUNK.to_owned(),
-        projects: vec![scene.project.clone()],
-        linked: Some(Link { field: DOCUMENT_LINK.to_owned(), to: scene.id.to_owned() }),
+        projects: vec![project.clone()],
+        linked: Some(Link { field: DOCUMENT_LINK.to_owned(), to: document.to_owned() }),
         limit: 200,
         offset: 0,
     };

@@ -1,0 +1,182 @@
+//! The routes of ingestion. Each attempt is durable work on its document.
+
+mod converter;
+mod work;
+
+pub(super) use work::carry_out;
+
+use super::{one_deeper, worker};
+use crate::ingestion::{self, Attempt, Chunking, Plan, media_type};
+use crate::route::{Call, Reply, Route};
+use crate::{Code, Error, Record, Result, Runtime};
+use formwork_http::Method;
+use formwork_model::Json;
+use formwork_platform::ingested::{self, Ingestion, Status};
+use serde::Deserialize;
+use serde_json::json;
+use std::sync::Arc;
+use std::time::Duration;
+
+const INGEST: &str = "documents:IngestDocument";
+const GET: &str = "documents:GetDocument";
+const DOCUMENT: &str = "document";
+
+#[derive(Deserialize)]
+struct Request {
+    file_id: String,
+    project_id: Option<String>,
+    path_prefix: Option<String>,
+    tags: Option<Json>,
+}
+
+/// A file, as the routes show it.
+#[derive(Deserialize)]
+struct File {
+    filename: Option<String>,
+    content_type: Option<String>,
+    path: Option<String>,
+}
+
+/// A file's system part.
+#[derive(Deserialize)]
+struct Owner {
+    document_id: Option<String>,
+}
+
+fn demand_unused(file: &Record) -> Result<()> {
+    let Owner { document_id: Some(document) } = file.system_part()? else { return Ok(()) };
+    let message = format!(
+        "File '{}' already belongs to document '{document}'. Run `reingest-document`, or upload a copy.",
+        file.id
+    );
+    Err(Error::new(Code::FileAlreadyIngested, message)
+        .with("file_id", &*file.id)
+        .with("document_id", document))
+}
+
+/// The document without its text: 201 once its attempt has ended, and 202 before.
+async fn answer(runtime: &Runtime, mut document: Record, wait: bool) -> Result<Reply> {
+    if wait {
+        document = worker::attend(runtime, &document, Duration::ZERO).await?.record;
+    }
+    let status = Ingestion::of(&document).unwrap_or_default().status;
+    let mut shown = document.shown()?;
+    if let Some(members) = shown.as_object_mut() {
+        members.shift_remove("content");
+    }
+    Ok(Reply::Json(if matches!(status, Status::Pending | Status::Processing) { 202 } else { 201 }, shown))
+}
+
+async fn ingest(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
+    let (caller, wait, request) = (call.caller()?, call.flag("wait")?, call.body::<Request>()?);
+    let chunking: Chunking = call.body()?;
+    let source = runtime.named(&caller, "file", &request.file_id).await?;
+    if request.project_id.is_some() && caller.project(request.project_id.as_deref())? != source.project {
+        return Err(Error::not_found("file", &source.id));
+    }
+    let permit = runtime.authorise_any(&caller, INGEST, &source.project, DOCUMENT).await?;
+    // The document shows the file's content, so ingesting it is reading it.
+    drop(runtime.authorise(&caller, "files:DownloadFile", &source).await?);
+    demand_unused(&source)?;
+    let File { filename, content_type, path } = source.parse(&source.shown()?)?;
+    let content_type = media_type(content_type.as_deref(), filename.as_deref());
+    Plan::of(&runtime, &source.project, &content_type).await?;
+    work::bytes_of(&runtime, &source.project, &source.id).await?;
+    let moved = |prefix: String| {
+        let parts = prefix.split('/').chain([filename.as_deref().unwrap_or(&source.id)]);
+        parts.filter(|part| !part.is_empty()).flat_map(|part| ["/", part]).collect::<String>()
+    };
+    let mut properties = chunking.properties();
+    (properties["path"], properties["tags"]) =
+        (json!(request.path_prefix.map(moved).or(path)), json!(request.tags));
+    (properties["filename"], properties["title"]) = (json!(filename), json!(filename));
+    let state = Ingestion { content_type, ..Ingestion::default() };
+    let (state, actor) =
+        (Attempt::begin(state, one_deeper(&caller, &source.project)?, chunking), caller.actor().clone());
+    let created = runtime.write(move |tx| {
+        let source = tx.get(&source.project, "file", &source.id)?;
+        demand_unused(&source)?;
+        tx.audit(permit)?;
+        tx.wake();
+        let object = ingested::create(tx.raw, tx.key, &source, (properties, &state), &actor)?;
+        Ok(Record { object, project: source.project })
+    });
+    answer(&runtime, created.await?, wait).await
+}
+
+async fn reingest(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
+    let (caller, wait, chunking) = (call.caller()?, call.flag("wait")?, call.body::<Chunking>()?);
+    let document = runtime.named(&caller, DOCUMENT, call.id(0)).await?;
+    let permit = runtime.authorise(&caller, INGEST, &document).await?;
+    if let Some(state) = Ingestion::of(&document) {
+        ingested::check(&chunking.properties())?;
+        Plan::of(&runtime, &document.project, &state.content_type).await?;
+    }
+    let stored = one_deeper(&caller, &document.project)?;
+    let begun = runtime.write(move |tx| {
+        tx.audit(permit)?;
+        let document = tx.get(&document.project, DOCUMENT, &document.id)?;
+        // A document that was created from a text has no other source, so it is only cut again.
+        let Some(before) = Ingestion::of(&document) else {
+            return tx.update(document, json!(chunking), &stored.actor);
+        };
+        tx.wake();
+        let object = Attempt::begin(before, stored, chunking).save(tx.raw, tx.key, &document)?;
+        Ok(Record { object, project: document.project })
+    });
+    answer(&runtime, begun.await?, wait).await
+}
+
+async fn status(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
+    let document = runtime.readable(&call.caller()?, GET, DOCUMENT, call.id(0)).await?;
+    Ok(Reply::Json(200, ingestion::status(&runtime, &document).await?))
+}
+
+pub(super) fn routes() -> Vec<Route> {
+    let starting = |route: Route, more: &[(&str, &str, &str)]| {
+        let chunking = [
+            ("chunk_strategy", "string", "`page`, `whole` or `size`; by default the rule's, or else `page`."),
+            ("chunk_size", "integer", "Characters per chunk, for `size`."),
+            ("chunk_overlap", "integer", "Characters that a chunk shares with the one before."),
+        ];
+        let route = route.permission(INGEST).query(
+            "wait",
+            "boolean",
+            "Wait until the document is ready or has failed.",
+        );
+        route.body(&[more, &chunking].concat()).answers(201).answers(202).refuses(&[409]).patient()
+    };
+    let (again, of_status) = ("/documents/{document_id}/ingest", "/documents/{document_id}/status");
+    let mut routes = vec![
+        starting(
+            Route::new(
+                Method::POST,
+                "/documents/ingest",
+                "ingestDocument",
+                "Turn a file into a document",
+                ingest,
+            ),
+            &[
+                ("file_id*", "string", "The file."),
+                ("project_id", "string", "The file's project."),
+                ("path_prefix", "string", "The directory of the document; the file moves there."),
+                ("tags", "object", "The document's tags."),
+            ],
+        ),
+        starting(
+            Route::new(Method::POST, again, "reingestDocument", "Ingest a document's file again", reingest),
+            &[],
+        ),
+        Route::new(
+            Method::GET,
+            of_status,
+            "getDocumentStatus",
+            "Show how far a document's ingestion is",
+            status,
+        )
+        .permission(GET)
+        .answers(200),
+    ];
+    routes.extend(converter::routes());
+    routes
+}

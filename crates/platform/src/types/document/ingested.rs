@@ -1,0 +1,197 @@
+//! Documents whose text comes from an uploaded file. The agent runtime extracts it; these functions keep the
+//! document, its file, its chunks and its queue entry in step.
+
+use super::{CONTENT, FILE_ID, chunks, config_of, file, text_of, write_chunks};
+use crate::work::queue::{self, Kind};
+use crate::{
+    Completeness, Findings, Node, Refusal, check_bag,
+    document::Document,
+    draft::CHANGED_BY,
+    ids::new_id,
+    records::entry,
+    rewrite::{clear, rewrite},
+};
+use formwork_model::{ActorId, InstanceKey, Json, WireCode};
+use formwork_store_core::{DomainError, DomainTx, NewObject, StoredObject};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, json};
+
+/// Where the system part has the [`Ingestion`].
+const STATE: &str = "ingestion";
+/// All chunks are written in one transaction, so their number and bytes are limited.
+const MOST_CHUNKS: usize = 20_000;
+const MOST_CHUNK_BYTES: usize = 32 << 20;
+
+/// How far an ingestion is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Status {
+    /// It is in the queue.
+    Pending,
+    /// A process or a converter works on it.
+    Processing,
+    /// The document has its text.
+    #[default]
+    Ready,
+    /// The last attempt failed. The text of an earlier one stays.
+    Failed,
+}
+
+/// The state of an ingested document.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Ingestion {
+    /// How far it is.
+    pub status: Status,
+    /// The file's media type.
+    pub content_type: String,
+    /// The code of the last failure.
+    pub error: Option<String>,
+    /// Its message.
+    pub error_message: Option<String>,
+    /// How many pages have text.
+    pub total_pages: Option<usize>,
+    /// The pages that have none, from 1.
+    pub skipped_pages: Vec<usize>,
+    /// What the runtime keeps of the open attempt; null if there is none.
+    pub attempt: Json,
+}
+
+impl Ingestion {
+    /// The state of a document; `None` if it was created from a text.
+    pub fn of(document: &StoredObject) -> Option<Self> {
+        Self::within(document.doc["system"].as_object()?)
+    }
+
+    pub(super) fn within(system: &Map<String, Json>) -> Option<Self> {
+        Self::deserialize(system.get(STATE)?).ok()
+    }
+
+    /// The same state after its attempt has ended.
+    #[must_use]
+    pub fn ended(self, failure: Option<(String, String)>) -> Self {
+        let status = if failure.is_some() { Status::Failed } else { Status::Ready };
+        let (error, error_message) = failure.unzip();
+        Self { status, error, error_message, attempt: Json::Null, ..self }
+    }
+
+    /// Puts it into a document's system part. Without an attempt the document leaves the queue.
+    pub(super) fn put(
+        &self,
+        tx: &mut dyn DomainTx,
+        id: &str,
+        system: &mut Map<String, Json>,
+    ) -> Result<(), DomainError> {
+        system.insert(STATE.to_owned(), json!(self));
+        match self.status {
+            Status::Pending => queue::push(tx, Kind::Ingestion, id),
+            Status::Processing => Ok(()),
+            Status::Ready | Status::Failed => queue::remove(tx, id),
+        }
+    }
+
+    /// Makes this the state of a document.
+    pub fn save(
+        &self,
+        tx: &mut dyn DomainTx,
+        key: &InstanceKey,
+        document: &StoredObject,
+    ) -> Result<StoredObject, DomainError> {
+        let mut system = Document::of(document)?.system;
+        self.put(tx, &document.id, &mut system)?;
+        rewrite(tx, key, document, |stored| stored.system = system)
+    }
+}
+
+/// Checks some properties of a document.
+pub fn check(properties: &Json) -> Result<(), DomainError> {
+    let (entry, mut findings) = (entry("document")?, Findings::default());
+    check_bag(entry, Node::Plain(properties), Completeness::Partial, &mut findings);
+    entry.kind().check(Node::Plain(properties), &mut findings);
+    Ok(findings.refuse()?)
+}
+
+/// Creates a document without text over a file that has none yet, and moves the file to the document's path.
+pub fn create(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    source: &StoredObject,
+    (mut properties, state): (Json, &Ingestion),
+    actor: &ActorId,
+) -> Result<StoredObject, DomainError> {
+    let entry = entry("document")?;
+    if let Some(members) = properties.as_object_mut() {
+        members.retain(|_, value| !value.is_null());
+        for (name, property) in &entry.stored_schema().properties {
+            if let Some(default) = &property.default {
+                members.entry(name.to_string()).or_insert_with(|| default.clone());
+            }
+        }
+    }
+    check(&properties)?;
+    properties[CONTENT] = json!("");
+    let id = new_id(entry.definition().id_prefix);
+    let source = rewrite(tx, key, source, |stored| {
+        stored.system.insert(file::DOCUMENT.to_owned(), json!(id));
+        place(stored, text_of(&properties, "path"));
+    })?;
+    let mut system = Map::new();
+    system.insert(FILE_ID.to_owned(), json!(source.id));
+    system.insert("size".to_owned(), source.doc["properties"]["size"].clone());
+    system.insert(CHANGED_BY.to_owned(), actor.as_str().into());
+    state.put(tx, &id, &mut system)?;
+    let links = entry.links(&properties, &system);
+    let doc = Document { properties, sealed: Vec::new(), system }.to_json();
+    tx.insert(NewObject {
+        id,
+        type_name: entry.name().to_owned(),
+        project: source.project,
+        doc,
+        keys: Vec::new(),
+        links,
+    })
+}
+
+/// Gives a file the path of its document. Its type and size stay those of its own bytes.
+pub(super) fn place(stored: &mut Document, path: Option<&str>) {
+    let (prefix, filename) = path.map(file::parts_of).unzip();
+    for (name, value) in [("prefix", prefix), ("filename", filename)] {
+        clear(stored, name);
+        if let Some(value) = value {
+            stored.properties[name] = json!(value);
+        }
+    }
+    let path = file::path_of(&stored.properties);
+    file::put_path(&mut stored.system, path.as_deref());
+}
+
+/// Gives a document its text, in which a form feed ends a page, and cuts it by `changes`, which are its other new
+/// properties. A refusal has written nothing.
+pub fn finish(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    document: &StoredObject,
+    (text, changes): (String, Json),
+    state: &Ingestion,
+) -> Result<StoredObject, DomainError> {
+    check(&changes)?;
+    let mut stored = Document::of(document)?;
+    let changes = changes.as_object().cloned().unwrap_or_default();
+    for (name, value) in changes.into_iter().chain([(CONTENT.to_owned(), Json::String(text))]) {
+        clear(&mut stored, &name);
+        stored.properties[name.as_str()] = value;
+    }
+    let cut =
+        chunks::cut(text_of(&stored.properties, CONTENT).unwrap_or_default(), config_of(&stored.properties));
+    if cut.len() > MOST_CHUNKS || cut.iter().map(|chunk| chunk.text.len()).sum::<usize>() > MOST_CHUNK_BYTES {
+        let message = format!(
+            "The text would have more than {MOST_CHUNKS} chunks, or 32 MiB of them. Raise `chunk_size` or lower `chunk_overlap`"
+        );
+        return Err(Refusal::new(WireCode::ValidationFailed, message).into());
+    }
+    let project =
+        document.project.as_ref().ok_or_else(|| DomainError::NotFound { id: document.id.clone() })?;
+    write_chunks(tx, key, (project, &document.id), &stored.properties, false)?;
+    state.put(tx, &document.id, &mut stored.system)?;
+    rewrite(tx, key, document, |old| *old = stored)
+}
