@@ -3,18 +3,18 @@
 mod prices;
 mod quotas;
 mod reports;
+mod thresholds;
 mod totals;
 mod window;
 
 pub use quotas::admit;
-pub(crate) use quotas::{admit_request, fill_quota};
+pub(crate) use quotas::{admit_request, count_request, fill_quota};
 
-use crate::models::Tokens;
 use crate::route::Route;
-use crate::{Caller, Result, Runtime, StoredCaller, Tx};
+use crate::{Caller, Result, StoredCaller, Tx};
 use formwork_model::ProjectId;
 use formwork_platform::records::new_id;
-use formwork_store_core::{Link, ListQuery, NewObject, StoredObject};
+use formwork_store_core::{Link, NewObject};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -28,21 +28,38 @@ const CACHED: &str = "cached_tokens";
 const OUTPUT: &str = "output_tokens";
 
 /// One measured part of an event, with the price that it had then.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 struct Component {
     #[serde(rename = "component")]
-    name: &'static str,
+    name: String,
     quantity: u64,
-    unit: &'static str,
+    unit: String,
     billable: bool,
     unit_price: Option<f64>,
     cost_usd: Option<f64>,
     price_id: Option<String>,
 }
 
-/// What is kept in memory.
-#[derive(Debug, Default)]
-pub struct State {}
+/// The record of one model call.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+struct UsageEvent {
+    orchestration_run_id: Option<String>,
+    node_id: Option<String>,
+    trigger_id: Option<String>,
+    agent_id: Option<String>,
+    actor_id: Option<String>,
+    generation_id: Option<String>,
+    trace_id: Option<String>,
+    session_id: Option<String>,
+    action_id: Option<String>,
+    ai_provider_id: String,
+    provider: String,
+    model: String,
+    meter_type: String,
+    cost_usd: Option<f64>,
+    components: Vec<Component>,
+}
 
 /// Whose usage a model call is.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,6 +92,25 @@ impl Attribution {
             actor_id: None,
             action_id: None,
         }
+    }
+}
+
+/// The tokens of one or more calls.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tokens {
+    /// Input tokens that were not read from the provider's cache.
+    pub input_tokens: u64,
+    /// Input tokens that were.
+    pub cached_tokens: u64,
+    /// Output tokens.
+    pub output_tokens: u64,
+}
+
+impl std::ops::AddAssign for Tokens {
+    fn add_assign(&mut self, more: Self) {
+        self.input_tokens = self.input_tokens.saturating_add(more.input_tokens);
+        self.cached_tokens = self.cached_tokens.saturating_add(more.cached_tokens);
+        self.output_tokens = self.output_tokens.saturating_add(more.output_tokens);
     }
 }
 
@@ -111,13 +147,25 @@ pub fn record(tx: &mut Tx<'_>, attribution: &Attribution, used: &ModelUse) -> Re
     for subject in [Some(project.as_str()), agent, actor].into_iter().flatten() {
         totals::add(tx, project, subject, now, &added)?;
     }
-    let event = json!({
-        "orchestration_run_id": lineage.orchestration_run_id, "node_id": lineage.node_id,
-        "trigger_id": lineage.trigger_id, "agent_id": agent, "actor_id": actor,
-        "generation_id": attribution.generation_id, "trace_id": attribution.trace_id,
-        "session_id": attribution.session_id, "action_id": attribution.action_id,
-        "ai_provider_id": used.ai_provider_id, "provider": used.provider, "model": used.model,
-        "meter_type": METER, "cost_usd": cost, "components": components,
+    thresholds::check(tx, project, now)?;
+    let Attribution { agent_id, generation_id, trace_id, session_id, actor_id, action_id, .. } =
+        attribution.clone();
+    let event = json!(UsageEvent {
+        orchestration_run_id: lineage.orchestration_run_id.clone(),
+        node_id: lineage.node_id.clone(),
+        trigger_id: lineage.trigger_id.clone(),
+        agent_id,
+        actor_id,
+        generation_id,
+        trace_id,
+        session_id,
+        action_id,
+        ai_provider_id: used.ai_provider_id.clone(),
+        provider: used.provider.clone(),
+        model: used.model.clone(),
+        meter_type: METER.to_owned(),
+        cost_usd: cost,
+        components,
     });
     let link =
         |field: &&str| Some(Link { field: (*field).to_owned(), to: event[*field].as_str()?.to_owned() });
@@ -127,40 +175,6 @@ pub fn record(tx: &mut Tx<'_>, attribution: &Attribution, used: &ModelUse) -> Re
     Ok(())
 }
 
-/// The projects that a credential reaches, oldest first.
-pub(crate) async fn projects_of(runtime: &Runtime, caller: &Caller) -> Result<Vec<ProjectId>> {
-    if let Some(scope) = &caller.principal.scope {
-        return Ok(vec![scope.clone()]);
-    }
-    let mut all = Vec::new();
-    let keep = |project: StoredObject| all.push(ProjectId::from(project.id));
-    scan(runtime, query("project", Vec::new(), None), keep).await?;
-    Ok(all)
-}
-
-/// The first page of a type's objects in these projects, or in all if there are none.
-fn query(type_name: &str, projects: Vec<ProjectId>, linked: Option<(&str, &str)>) -> ListQuery {
-    let linked = linked.map(|(field, to)| Link { field: field.to_owned(), to: to.to_owned() });
-    ListQuery { type_name: type_name.to_owned(), projects, linked, limit: 500, offset: 0 }
-}
-
-/// Visits everything that a query means, oldest first, with one page in memory.
-async fn scan(
-    runtime: &Runtime,
-    mut query: ListQuery,
-    mut visit: impl FnMut(StoredObject) + Send,
-) -> Result<()> {
-    loop {
-        let items = runtime.reader.objects(&query).await?.items;
-        let count = items.len();
-        items.into_iter().for_each(&mut visit);
-        if count < query.limit {
-            return Ok(());
-        }
-        query.offset += count;
-    }
-}
-
 pub(crate) fn routes() -> Vec<Route> {
-    [reports::routes(), prices::routes()].into_iter().flatten().collect()
+    [reports::routes(), prices::routes(), thresholds::routes()].into_iter().flatten().collect()
 }

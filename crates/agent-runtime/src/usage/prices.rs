@@ -1,6 +1,7 @@
 //! Prices. An AI provider's own price wins over its project's, which wins over the server's price book.
 
-use super::{CACHED, Component, INPUT, METER, ModelUse, query, scan};
+use super::{CACHED, Component, INPUT, METER, ModelUse};
+use crate::listing::{query, scan};
 use crate::route::{Call, Reply, Route};
 use crate::{Error, Record, Result, Runtime, Tx};
 use formwork_http::Method;
@@ -22,10 +23,18 @@ const SET_PROVIDER: &str = "ai-providers:ManageAiProviderPrices";
 const SET_BOOK: &str = "usage:ManagePriceBook";
 
 /// The prices in effect for one model, the winning one first.
-pub(super) struct Book(Vec<StoredObject>);
+pub(super) struct Book(Vec<(String, Price)>);
 
-fn of<'p>(price: &'p StoredObject, name: &str) -> &'p str {
-    price.doc["properties"][name].as_str().unwrap_or_default()
+/// A stored price of any tier.
+#[derive(Deserialize)]
+struct Price {
+    provider: String,
+    model: String,
+    component: String,
+    /// A number, unless it came from a secret and is encrypted.
+    #[serde(rename = "unit_price")]
+    each: Json,
+    effective_from: String,
 }
 
 impl Book {
@@ -42,12 +51,17 @@ impl Book {
         ];
         let (now, mut book) = (iso(now), Vec::new());
         for tier in tiers {
-            let mut prices = all(tx, tier)?;
-            prices.retain(|price| {
-                (of(price, "provider"), of(price, MODEL)) == (used.provider.as_str(), used.model.as_str())
-                    && of(price, "effective_from") <= now.as_str()
-            });
-            prices.sort_by(|one, other| of(other, "effective_from").cmp(of(one, "effective_from")));
+            let mut prices = Vec::new();
+            for StoredObject { id, doc, .. } in all(tx, tier)? {
+                let price = Price::deserialize(&doc["properties"]);
+                let price = price.map_err(|_| Error::internal(format!("the price '{id}' is unreadable")))?;
+                if (&price.provider, &price.model) == (&used.provider, &used.model)
+                    && price.effective_from <= now
+                {
+                    prices.push((id, price));
+                }
+            }
+            prices.sort_by(|(_, one), (_, other)| other.effective_from.cmp(&one.effective_from));
             book.extend(prices);
         }
         Ok(Self(book))
@@ -55,13 +69,14 @@ impl Book {
 
     /// A quantity with its cost. Cached tokens without a price of their own cost what other input does.
     #[expect(clippy::cast_precision_loss, reason = "counts of tokens are far below 2^52")]
-    pub(super) fn component(&self, name: &'static str, quantity: u64) -> Component {
-        let find = |name: &str| self.0.iter().find(|price| of(price, "component") == name);
+    pub(super) fn component(&self, name: &str, quantity: u64) -> Component {
+        let find = |name: &str| self.0.iter().find(|(_, price)| price.component == name);
         let price = find(name).or_else(|| find(INPUT).filter(|_| name == CACHED));
-        let unit_price = price.and_then(|price| price.doc["properties"]["unit_price"].as_f64());
+        let unit_price = price.and_then(|(_, price)| price.each.as_f64());
         let (cost_usd, price_id) =
-            (unit_price.map(|each| each * quantity as f64), price.map(|it| it.id.clone()));
-        Component { name, quantity, unit: "token", billable: true, unit_price, cost_usd, price_id }
+            (unit_price.map(|each| each * quantity as f64), price.map(|(id, _)| id.clone()));
+        let (name, unit) = (name.to_owned(), "token".to_owned());
+        Component { name, quantity, unit, billable: true, unit_price, cost_usd, price_id }
     }
 }
 
@@ -91,6 +106,17 @@ struct Given {
     effective_from: Option<String>,
 }
 
+/// An AI provider.
+#[derive(Deserialize)]
+struct Owner {
+    provider: String,
+}
+
+#[derive(Deserialize)]
+struct Body {
+    prices: Vec<Given>,
+}
+
 /// Writes a price of an AI provider, or of the server. One that is in effect never changes: costs were counted by it.
 fn set(tx: &mut Tx<'_>, owner: Option<&Record>, mut price: Given, now: Timestamp) -> Result<Json> {
     let from = price.effective_from.as_deref().map(str::parse::<jiff::Timestamp>).transpose();
@@ -99,7 +125,9 @@ fn set(tx: &mut Tx<'_>, owner: Option<&Record>, mut price: Given, now: Timestamp
     let from = from.map_or(now, |from| Timestamp(from.as_millisecond()));
     price.effective_from = Some(iso(from));
     price.meter_type.get_or_insert_with(|| METER.to_owned());
-    price.provider = owner.and_then(|it| it.text("provider")).map(str::to_owned).or(price.provider);
+    if let Some(owner) = owner {
+        price.provider = Some(owner.properties::<Owner>()?.provider);
+    }
     let names = [price.provider.as_deref().unwrap_or_default(), &price.model, &price.component, &price.unit];
     if price.unit_price < 0.0 || names.iter().any(|name| name.is_empty() || name.len() > 200) {
         return Err(Error::invalid(
@@ -146,7 +174,7 @@ fn shown(price: &StoredObject) -> Json {
 }
 
 async fn set_all(runtime: &Runtime, call: &Call, owner: Option<Record>, audit: AuditRecord) -> Result<Reply> {
-    let given: Vec<Given> = call.field("prices")?.unwrap_or_default();
+    let Body { prices: given } = call.body()?;
     if given.len() > MOST {
         return Err(Error::invalid(format!("`prices` can hold {MOST} prices at most")));
     }

@@ -1,127 +1,191 @@
 //! Enforces quotas: requests when they arrive, tokens and cost before a generation starts.
 
+use super::Attribution;
 use super::totals::{self, Total};
-use super::{Attribution, window};
-use crate::jobs::{self, Event};
-use crate::{Error, Record, Result, Runtime, Tx};
+use super::window::{Metric, Window};
+use crate::events::{self, Event};
+use crate::exceptions::{Kind, Occurrence, Place};
+use crate::{Code, Error, Record, Result, Runtime, Tx};
 use formwork_control::Principal;
-use formwork_model::{Json, Timestamp};
+use formwork_model::{ActorId, Json, ProjectId, Timestamp};
 use formwork_platform::records::iso;
-use serde_json::json;
+use formwork_store_core::AuditRecord;
+use serde::{Deserialize, Serialize};
+use serde_json::{Number, json};
 
 const TYPE: &str = "quota";
-/// Where a quota's system part keeps the window whose breach was announced.
-const ANNOUNCED: &str = "announced_window";
+
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Scope {
+    Project,
+    ApiKey,
+    Agent,
+    Actor,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Mode {
+    Enforce,
+    Monitor,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum OnUnpriced {
+    Block,
+    Allow,
+}
+
+#[derive(Deserialize)]
+struct Quota {
+    scope: Scope,
+    scope_ref: Option<String>,
+    metric: Metric,
+    window: Window,
+    limit: Number,
+    mode: Mode,
+    on_unpriced: Option<OnUnpriced>,
+}
+
+/// A quota's system part.
+#[derive(Deserialize)]
+struct Announced {
+    /// The window whose breach was announced.
+    announced_window: Option<String>,
+}
 
 /// A quota, and whose totals it limits in the case at hand.
 struct Budget {
-    quota: Record,
+    record: Record,
+    quota: Quota,
     subject: String,
 }
 
-fn field<'q>(quota: &'q Record, name: &str) -> &'q str {
-    quota.text(name).unwrap_or_default()
+fn quota_of(runtime: &Runtime, record: &Record) -> Result<Quota> {
+    record.parse(runtime.open(record)?.expose())
 }
 
-#[expect(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
-fn amount(quota: &Record, total: &Total) -> f64 {
-    match field(quota, "metric") {
-        "requests" => total.requests as f64,
-        "tokens" => total.tokens as f64,
-        _ => total.cost_usd,
+/// The budgets of the quotas that apply. `party` gives the key, agent or actor that a scope is about. Without a
+/// `scope_ref` each actor has a budget, while keys and agents share the project's.
+async fn budgets<'p>(
+    runtime: &Runtime,
+    project: &ProjectId,
+    of_requests: bool,
+    party: impl Fn(Scope) -> Option<&'p str>,
+) -> Result<Vec<Budget>> {
+    let mut budgets = Vec::new();
+    for record in runtime.list(project, TYPE, None, usize::MAX).await? {
+        let quota = quota_of(runtime, &record)?;
+        let subject = match (quota.scope, &quota.scope_ref) {
+            _ if (quota.metric == Metric::Requests) != of_requests => None,
+            (scope, Some(named)) => party(scope).filter(|party| *party == named.as_str()),
+            (Scope::Actor, None) => party(Scope::Actor),
+            _ => Some(project.as_str()),
+        };
+        budgets.extend(subject.map(|subject| Budget { subject: subject.to_owned(), record, quota }));
     }
+    Ok(budgets)
 }
 
 impl Budget {
-    /// The budget of a quota for the key, agent or actor that its scope is about, if the quota applies. Without a
-    /// `scope_ref` each actor has a budget, while keys and agents share the project's.
-    fn of(quota: Record, party: Option<&str>) -> Option<Self> {
-        let subject = match (field(&quota, "scope"), quota.text("scope_ref")) {
-            (_, Some(named)) => party.filter(|party| *party == named)?,
-            ("actor", None) => party?,
-            _ => quota.project.as_str(),
-        };
-        Some(Self { subject: subject.to_owned(), quota })
-    }
-
-    fn window(&self) -> &str {
-        field(&self.quota, "window")
-    }
-
     fn enforces(&self) -> bool {
-        field(&self.quota, "mode") != "monitor"
+        self.quota.mode == Mode::Enforce
     }
 
     fn is_spent(&self, total: &Total) -> bool {
-        self.quota.get("limit").as_f64().is_some_and(|limit| amount(&self.quota, total) >= limit)
+        self.quota.limit.as_f64().is_some_and(|limit| total.amount(self.quota.metric) >= limit)
     }
 
     fn facts(&self, now: Timestamp) -> Json {
+        let Quota { metric, limit, window, .. } = &self.quota;
         json!({
-            "quota_id": self.quota.id, "metric": self.quota.get("metric"), "limit": self.quota.get("limit"),
-            "window": self.window(), "resets_at": iso(window::resets_at(self.window(), now)),
+            "quota_id": self.record.id, "metric": metric, "limit": limit, "window": window,
+            "resets_at": iso(window.resets_at(now)),
         })
     }
 
     fn refusal(&self, now: Timestamp) -> Error {
-        let (quota, resets) = (&self.quota, window::resets_at(self.window(), now));
+        let (Quota { metric, limit, window, .. }, resets) = (&self.quota, self.quota.window.resets_at(now));
+        let [metric, window] = [json!(metric), json!(window)].map(|name| formwork_model::as_text(&name));
         let message = format!(
-            "Quota '{}' is used up: {} {} per {}. It resets at {}.",
-            quota.id,
-            quota.get("limit"),
-            field(quota, "metric"),
-            self.window(),
+            "Quota '{}' is used up: {limit} {metric} per {window}. It resets at {}.",
+            self.record.id,
             iso(resets)
         );
-        let error = Error { meta: self.facts(now), ..Error::new(429, "QUOTA_EXCEEDED", message) };
+        let error = Error { meta: self.facts(now), ..Error::new(Code::QuotaExceeded, message) };
         error.with("retry_after_seconds", (resets.0 - now.0 + 999) / 1000)
     }
 
-    fn is_announced(&self, now: Timestamp) -> bool {
-        self.quota.system(ANNOUNCED).as_str() == Some(&window::key(self.window(), now))
+    fn is_announced(&self, record: &Record, now: Timestamp) -> Result<bool> {
+        Ok(record.system_part::<Announced>()?.announced_window == Some(self.quota.window.key(now)))
     }
 
-    /// Sends `quota.exceeded`, once in each window.
-    fn announce(&self, tx: &mut Tx<'_>, total: &Total, now: Timestamp) -> Result<()> {
-        let key = json!(window::key(self.window(), now));
-        let current = tx.find(&self.quota.project, TYPE, &self.quota.id)?;
-        let Some(quota) = current.filter(|quota| *quota.system(ANNOUNCED) != key) else { return Ok(()) };
-        let mut data = self.facts(now);
-        for name in ["scope", "scope_ref", "mode"] {
-            data[name] = quota.get(name).clone();
+    /// Sends `quota.exceeded`, once in each window. A breach that refuses nothing is also written to the audit log.
+    fn announce(&self, tx: &mut Tx<'_>, actor: &ActorId, total: &Total, now: Timestamp) -> Result<()> {
+        let Some(record) = tx.find(&self.record.project, TYPE, &self.record.id)? else { return Ok(()) };
+        if self.is_announced(&record, now)? {
+            return Ok(());
         }
-        data["observed_value"] = json!(amount(&quota, total));
-        tx.rewrite(&quota, |_, system| drop(system.insert(ANNOUNCED.to_owned(), key)))?;
-        let (project, resource_id) = (&quota.project, quota.id.as_str());
-        jobs::emit(tx, &Event { project, name: "quota.exceeded", resource_type: TYPE, resource_id, data })
+        let (Quota { scope, scope_ref, mode, metric, window, .. }, mut data) = (&self.quota, self.facts(now));
+        (data["scope"], data["scope_ref"], data["mode"]) = (json!(scope), json!(scope_ref), json!(mode));
+        data["observed_value"] = json!(total.amount(*metric));
+        tx.rewrite(&record, |_, system| {
+            drop(system.insert("announced_window".to_owned(), json!(window.key(now))));
+        })?;
+        let (project, resource_id) = (&record.project, record.id.as_str());
+        if !self.enforces() {
+            tx.raw.audit(AuditRecord {
+                at: now,
+                actor: actor.to_string(),
+                project: Some(project.clone()),
+                action: "quotas:MonitorBreach".to_owned(),
+                subject: record.id.clone(),
+                allowed: true,
+                detail: data.clone(),
+            })?;
+        }
+        events::emit(tx, &Event { project, name: "quota.exceeded", resource_type: TYPE, resource_id, data })
+    }
+
+    /// Files an exception for a cost quota over usage without a price, and returns the refusal if it blocks.
+    async fn unpriced(self, runtime: &Runtime, total: &Total, now: Timestamp) -> Result<Option<Error>> {
+        let message = format!(
+            "Quota '{}' limits cost, but {} model calls in its window had no price. Set the model's prices and wait for \
+             the next window, or set the quota's `on_unpriced` to `allow`.",
+            self.record.id, total.unpriced
+        );
+        let error = Error { meta: self.facts(now), ..Error::new(Code::QuotaUnenforceable, message) };
+        let blocks = self.enforces() && self.quota.on_unpriced == Some(OnUnpriced::Block);
+        let occurrence = Occurrence {
+            kind: Kind::QuotaUnpriced,
+            title: format!("Quota '{}' misses usage that has no price", self.record.id),
+            detail: self.facts(now),
+            place: Place::default(),
+        };
+        runtime.write(move |tx| events::raise(tx, &self.record.project, occurrence)).await?;
+        Ok(blocks.then_some(error))
     }
 }
 
 /// Checks the quotas before a generation or a plain model call.
 pub async fn admit(runtime: &Runtime, attribution: &Attribution) -> Result<()> {
     let (project, now) = (&attribution.caller.project, runtime.now());
+    let (agent, actor) = (attribution.agent_id.as_deref(), attribution.actor_id.as_deref());
     let mut refusal = None;
-    for quota in runtime.list(project, TYPE, None, usize::MAX).await? {
-        let party = match (field(&quota, "metric"), field(&quota, "scope")) {
-            ("requests", _) => continue,
-            (_, "actor") => attribution.actor_id.as_deref(),
-            _ => attribution.agent_id.as_deref(),
-        };
-        let Some(budget) = Budget::of(quota, party) else { continue };
-        let total = totals::read(runtime, project, &budget.subject, budget.window(), now).await?;
+    for budget in
+        budgets(runtime, project, false, |scope| if scope == Scope::Actor { actor } else { agent }).await?
+    {
+        let total = totals::read(runtime, project, &budget.subject, budget.quota.window, now).await?;
         if budget.is_spent(&total) {
             refusal = refusal.or(budget.enforces().then(|| budget.refusal(now)));
-            if !budget.is_announced(now) {
-                runtime.write(move |tx| budget.announce(tx, &total, now)).await?;
+            if !budget.is_announced(&budget.record, now)? {
+                let caller = attribution.caller.actor.clone();
+                runtime.write(move |tx| budget.announce(tx, &caller, &total, now)).await?;
             }
-        } else if total.unpriced > 0 && budget.enforces() && field(&budget.quota, "on_unpriced") == "block" {
-            let message = format!(
-                "Quota '{}' limits cost, but {} model calls in its window had no price. Set the model's prices and \
-                 wait for the next window, or set the quota's `on_unpriced` to `allow`.",
-                budget.quota.id, total.unpriced
-            );
-            let error = Error { meta: budget.facts(now), ..Error::new(409, "QUOTA_UNENFORCEABLE", message) };
-            refusal = refusal.or(Some(error));
+        } else if total.unpriced > 0 && budget.quota.metric == Metric::CostUsd {
+            refusal = refusal.or(budget.unpriced(runtime, &total, now).await?);
         }
     }
     refusal.map_or(Ok(()), Err)
@@ -133,25 +197,27 @@ pub(crate) async fn admit_request(runtime: &Runtime, principal: &Principal) -> R
     let Some(project) = principal.scope.clone().filter(|_| principal.actor != principal.owner) else {
         return Ok(());
     };
-    let key = principal.actor.to_string();
-    let quotas = runtime.list(&project, TYPE, None, usize::MAX).await?.into_iter();
-    let quotas = quotas.filter(|quota| field(quota, "metric") == "requests");
-    let budgets: Vec<Budget> = quotas.filter_map(|quota| Budget::of(quota, Some(&key))).collect();
+    count_request(runtime, project, principal.actor.clone()).await
+}
+
+/// Counts a request of a key, or the firing of an event trigger, against a project's `requests` quotas.
+pub(crate) async fn count_request(runtime: &Runtime, project: ProjectId, key: ActorId) -> Result<()> {
+    let budgets = budgets(runtime, &project, true, |_| Some(key.as_str())).await?;
     if budgets.is_empty() {
         return Ok(());
     }
     let count = move |tx: &mut Tx<'_>| {
         let (now, mut refusal) = (tx.now()?, None);
         for budget in &budgets {
-            let total = totals::get(tx, &project, &budget.subject, budget.window(), now)?;
+            let total = totals::get(tx, &project, &budget.subject, budget.quota.window, now)?;
             if budget.is_spent(&total) {
-                budget.announce(tx, &total, now)?;
+                budget.announce(tx, &key, &total, now)?;
                 refusal = refusal.or(budget.enforces().then(|| budget.refusal(now)));
             }
         }
         // A refused request is not counted, so one key at its limit does not use up the project's.
         if refusal.is_none() {
-            for subject in [project.as_str(), &key] {
+            for subject in [project.as_str(), key.as_str()] {
                 totals::add(tx, &project, subject, now, &Total { requests: 1, ..Total::default() })?;
             }
         }
@@ -163,14 +229,14 @@ pub(crate) async fn admit_request(runtime: &Runtime, principal: &Principal) -> R
 /// Fills in the `current_usage` of a quota as the routes show it. For a budget of each actor it is the project's.
 pub(crate) async fn fill_quota(runtime: &Runtime, shown: &mut Json) -> Result<()> {
     let stored = runtime.reader.object(shown["id"].as_str().unwrap_or_default()).await?;
-    let Some(quota) = stored.and_then(Record::of) else { return Ok(()) };
-    let subject = quota.text("scope_ref").unwrap_or(quota.project.as_str());
-    let total =
-        totals::read(runtime, &quota.project, subject, field(&quota, "window"), runtime.now()).await?;
-    shown["current_usage"] = match field(&quota, "metric") {
-        "requests" => json!(total.requests),
-        "tokens" => json!(total.tokens),
-        _ => json!(total.cost_usd),
+    let Some(record) = stored.and_then(Record::of) else { return Ok(()) };
+    let quota = quota_of(runtime, &record)?;
+    let subject = quota.scope_ref.as_deref().unwrap_or(record.project.as_str());
+    let total = totals::read(runtime, &record.project, subject, quota.window, runtime.now()).await?;
+    shown["current_usage"] = match quota.metric {
+        Metric::Requests => json!(total.requests),
+        Metric::Tokens => json!(total.tokens),
+        Metric::CostUsd => json!(total.cost_usd),
     };
     Ok(())
 }

@@ -1,18 +1,26 @@
 //! Reads usage events: as a list, summed by a dimension, and as the receipt of a generation or a run.
 
-use super::{CACHED, EVENT, INDEXED, INPUT, METER, OUTPUT, projects_of, query, scan};
+use super::window::Window;
+use super::{CACHED, Component, EVENT, INDEXED, INPUT, METER, OUTPUT, UsageEvent};
+use crate::listing::{Listing, query, scan};
 use crate::route::{Call, Reply, Route};
 use crate::{Error, Result, Runtime};
 use formwork_http::Method;
 use formwork_model::{Json, Timestamp};
 use formwork_platform::records::iso;
-use formwork_store_core::StoredObject;
+use formwork_store_core::{ListQuery, StoredObject};
+use serde::Deserialize as _;
 use serde_json::json;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 const SRN_TYPE: &str = "usage";
-const LIST: &str = "usage:ListUsageMeters";
+const LIST: Listing = Listing {
+    type_name: EVENT,
+    permission: ("usage:ListUsageMeters", SRN_TYPE),
+    filters: &FILTERS,
+    indexed: &INDEXED,
+};
 const SUM: &str = "usage:GetUsage";
 const RECEIPT: &str = "usage:GetReceipt";
 const FILTERS: [&str; 9] = [
@@ -26,15 +34,19 @@ const FILTERS: [&str; 9] = [
     "action_id",
     "meter_type",
 ];
-/// Each `group_by`, and the field that it reads.
-const DIMENSIONS: [(&str, &str); 7] = [
-    ("model", "model"),
-    ("agent", "agent_id"),
-    ("run", "orchestration_run_id"),
-    ("actor", "actor_id"),
-    ("session", "session_id"),
-    ("meter_type", "meter_type"),
-    ("day", ""),
+
+/// The group of an event that happened at a time.
+type Dimension = fn(UsageEvent, Timestamp) -> Option<String>;
+
+/// Each `group_by`.
+const DIMENSIONS: [(&str, Dimension); 7] = [
+    ("model", |event, _| Some(event.model)),
+    ("agent", |event, _| event.agent_id),
+    ("run", |event, _| event.orchestration_run_id),
+    ("actor", |event, _| event.actor_id),
+    ("session", |event, _| event.session_id),
+    ("meter_type", |event, _| Some(event.meter_type)),
+    ("day", |_, at| Some(Window::Day.key(at))),
 ];
 
 /// The quantity and cost of each component. A cost is `None` while nothing has had a price.
@@ -46,12 +58,11 @@ fn plus(sum: Option<f64>, more: Option<f64>) -> Option<f64> {
 }
 
 impl Sum {
-    fn add(&mut self, event: &Json) {
-        for part in event["components"].as_array().into_iter().flatten() {
-            let (quantity, cost) =
-                self.0.entry(part["component"].as_str().unwrap_or_default().to_owned()).or_default();
-            *quantity = quantity.saturating_add(part["quantity"].as_u64().unwrap_or(0));
-            *cost = plus(*cost, part["cost_usd"].as_f64());
+    fn add(&mut self, parts: &[Component]) {
+        for part in parts {
+            let (quantity, cost) = self.0.entry(part.name.clone()).or_default();
+            *quantity = quantity.saturating_add(part.quantity);
+            *cost = plus(*cost, part.cost_usd);
         }
     }
 
@@ -74,61 +85,23 @@ impl Sum {
     }
 }
 
-fn shown(event: StoredObject) -> Json {
-    let mut shown = event.doc;
-    shown["id"] = json!(event.id);
-    shown["project_id"] = json!(event.project);
-    shown["created_at"] = json!(iso(event.created_at));
-    shown
-}
-
-/// The `limit` and `offset` of a list.
-fn paging(call: &Call) -> Result<(usize, usize)> {
-    let number = |name: &str, default: usize| {
-        let given = call.request.query.get(name).map_or(Ok(default), |text| text.parse());
-        given.map_err(|_| Error::invalid(format!("`{name}` must be a whole number, 0 or more")))
+/// Visits the usage events that a query means. One that cannot be read is an error, since a sum would be too low.
+async fn each_event(
+    runtime: &Runtime,
+    query: ListQuery,
+    mut visit: impl FnMut(StoredObject, UsageEvent) + Send,
+) -> Result<()> {
+    let mut unreadable = None;
+    let read = |object: StoredObject| match UsageEvent::deserialize(&object.doc) {
+        Ok(event) => visit(object, event),
+        Err(_) => unreadable = Some(object.id),
     };
-    match number("limit", 50)?.min(100) {
-        0 => Err(Error::invalid("`limit` must be between 1 and 100")),
-        limit => Ok((limit, number("offset", 0)?)),
-    }
-}
-
-fn paged(route: Route) -> Route {
-    route.query("limit", "integer", "How many items: 1 to 100, 50 if not given.").query(
-        "offset",
-        "integer",
-        "How many items to skip.",
-    )
+    scan(runtime, query, read).await?;
+    unreadable.map_or(Ok(()), |id| Err(Error::internal(format!("the usage event '{id}' is unreadable"))))
 }
 
 async fn list(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
-    let ((limit, offset), caller) = (paging(&call)?, call.caller()?);
-    let mut projects = match call.query("project_id") {
-        None => projects_of(&runtime, &caller).await?,
-        named => vec![caller.project(named)?],
-    };
-    projects.retain(|project| caller.may_any(LIST, project, SRN_TYPE));
-    let filters: Vec<(&str, &str)> =
-        FILTERS.iter().filter_map(|name| Some((*name, call.query(name)?))).collect();
-    let linked = INDEXED.iter().find_map(|name| Some((*name, call.query(name)?)));
-    // The store lists oldest first, so the newest are those left at the end.
-    let (mut newest, mut total) = (VecDeque::new(), 0_usize);
-    if !projects.is_empty() {
-        let keep = |event: StoredObject| {
-            if filters.iter().all(|(name, value)| event.doc[*name] == *value) {
-                total += 1;
-                newest.push_front(event.id);
-                newest.truncate(offset.saturating_add(limit));
-            }
-        };
-        scan(&runtime, query(EVENT, projects, linked), keep).await?;
-    }
-    let mut data = Vec::new();
-    for id in newest.into_iter().skip(offset) {
-        data.extend(runtime.reader.object(&id).await?.map(shown));
-    }
-    Ok(Reply::Json(200, json!({ "data": data, "total": total, "limit": limit, "offset": offset })))
+    LIST.page(&runtime, &call).await
 }
 
 fn moment(call: &Call, name: &str) -> Result<Option<Timestamp>> {
@@ -147,21 +120,21 @@ async fn sum(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     drop(runtime.authorise_any(&caller, SUM, &project, SRN_TYPE).await?);
     runtime.settings(&project).await?;
     let group_by = call.query("group_by").unwrap_or("model");
-    let Some((_, field)) = DIMENSIONS.into_iter().find(|(name, _)| *name == group_by) else {
+    let Some((_, group_of)) = DIMENSIONS.into_iter().find(|(name, _)| *name == group_by) else {
         let names = DIMENSIONS.map(|(name, _)| name).join(", ");
         return Err(Error::invalid(format!("`group_by` must be one of: {names}")));
     };
     let (from, to, meter) = (moment(&call, "from")?, moment(&call, "to")?, call.query("meter_type"));
     let (mut groups, mut totals) = (BTreeMap::<Option<String>, Sum>::new(), Sum::default());
-    let add = |StoredObject { doc, created_at: at, .. }: StoredObject| {
+    let add = |StoredObject { created_at: at, .. }: StoredObject, mut event: UsageEvent| {
         let is_within = from.is_none_or(|from| from <= at) && to.is_none_or(|to| at <= to);
-        if is_within && meter.is_none_or(|meter| doc["meter_type"] == meter) {
-            let day = (group_by == "day").then(|| super::window::key("rolling_24h", at));
-            groups.entry(day.or_else(|| doc[field].as_str().map(str::to_owned))).or_default().add(&doc);
-            totals.add(&doc);
+        if is_within && meter.is_none_or(|meter| event.meter_type == meter) {
+            let parts = std::mem::take(&mut event.components);
+            groups.entry(group_of(event, at)).or_default().add(&parts);
+            totals.add(&parts);
         }
     };
-    scan(&runtime, query(EVENT, vec![project.clone()], None), add).await?;
+    each_event(&runtime, query(EVENT, vec![project.clone()], None), add).await?;
     let groups = groups.into_iter().map(|(key, sum)| {
         let mut group = sum.to_json();
         group["key"] = json!(key);
@@ -186,14 +159,14 @@ async fn receipt(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         return Err(Error::not_found(type_name, id));
     }
     let (field, mut lines, mut sum) = (format!("{type_name}_id"), Vec::new(), Sum::default());
-    let add = |StoredObject { id, doc, .. }: StoredObject| {
-        sum.add(&doc);
+    let add = |object: StoredObject, event: UsageEvent| {
+        sum.add(&event.components);
         lines.push(json!({
-            "event_id": id, "meter_type": doc["meter_type"], "provider": doc["provider"], "model": doc["model"],
-            "cost_usd": doc["cost_usd"], "components": doc["components"],
+            "event_id": object.id, "meter_type": event.meter_type, "provider": event.provider, "model": event.model,
+            "cost_usd": event.cost_usd, "components": event.components,
         }));
     };
-    scan(&runtime, query(EVENT, vec![project], Some((&field, id))), add).await?;
+    each_event(&runtime, query(EVENT, vec![project], Some((&field, id))), add).await?;
     let receipt = json!({
         field: id, "currency": "USD", "line_items": lines,
         "by_meter_type": [{ "meter_type": METER, "cost_usd": sum.cost() }],
@@ -205,12 +178,7 @@ async fn receipt(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 
 pub(super) fn routes() -> Vec<Route> {
     let meters =
-        Route::new(Method::GET, "/usage/meters", "listUsageMeters", "List model calls, newest first", list)
-            .permission(LIST)
-            .query("project_id", "string", "List only this project's.");
-    let meters = FILTERS
-        .into_iter()
-        .fold(meters, |route, name| route.query(name, "string", "List only those with this value."));
+        Route::new(Method::GET, "/usage/meters", "listUsageMeters", "List model calls, newest first", list);
     vec![
         Route::new(Method::GET, "/usage", "getUsage", "Sum a project's tokens and cost", sum)
             .permission(SUM)
@@ -224,7 +192,7 @@ pub(super) fn routes() -> Vec<Route> {
             .query("to", "string", "The latest time.")
             .query("meter_type", "string", "Sum only this meter.")
             .answers(200),
-        paged(meters).answers(200),
+        LIST.describe(meters),
         Route::new(
             Method::GET,
             "/usage/receipt",

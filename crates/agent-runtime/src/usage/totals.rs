@@ -1,6 +1,6 @@
 //! Running totals of the current windows, so that checking a quota reads one object however much was used.
 
-use super::window::{WINDOWS, key};
+use super::window::{Metric, Window};
 use crate::{Result, Runtime, Tx};
 use formwork_model::{ProjectId, Timestamp};
 use formwork_platform::records::new_id;
@@ -21,13 +21,24 @@ pub(super) struct Total {
     pub(super) unpriced: u64,
 }
 
+impl Total {
+    #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
+    pub(super) fn amount(&self, metric: Metric) -> f64 {
+        match metric {
+            Metric::Requests => self.requests as f64,
+            Metric::Tokens => self.tokens as f64,
+            Metric::CostUsd => self.cost_usd,
+        }
+    }
+}
+
 fn unique(subject: &str) -> UniqueKey {
     UniqueKey { key: "subject".to_owned(), value: subject.to_owned() }
 }
 
 /// Totals are stored under their window's key, so those of a past window are never read.
-fn within(object: Option<&StoredObject>, window: &str, now: Timestamp) -> Total {
-    object.and_then(|it| Total::deserialize(&it.doc[key(window, now)]).ok()).unwrap_or_default()
+fn within(object: Option<&StoredObject>, window: Window, now: Timestamp) -> Total {
+    object.and_then(|it| Total::deserialize(&it.doc[window.key(now)]).ok()).unwrap_or_default()
 }
 
 /// What a subject has used in the current window.
@@ -35,7 +46,7 @@ pub(super) async fn read(
     runtime: &Runtime,
     project: &ProjectId,
     subject: &str,
-    window: &str,
+    window: Window,
     now: Timestamp,
 ) -> Result<Total> {
     let object = runtime.reader.find_object(Some(project), TYPE, &unique(subject)).await?;
@@ -47,7 +58,7 @@ pub(super) fn get(
     tx: &mut Tx<'_>,
     project: &ProjectId,
     subject: &str,
-    window: &str,
+    window: Window,
     now: Timestamp,
 ) -> Result<Total> {
     Ok(within(tx.raw.find(Some(project), TYPE, &unique(subject))?.as_ref(), window, now))
@@ -62,7 +73,7 @@ pub(super) fn add(
     more: &Total,
 ) -> Result<()> {
     let old = tx.raw.find(Some(project), TYPE, &unique(subject))?;
-    let sum = |window: &str| {
+    let sum = |window: Window| {
         let so_far = within(old.as_ref(), window, now);
         let total = Total {
             requests: so_far.requests.saturating_add(more.requests),
@@ -70,9 +81,9 @@ pub(super) fn add(
             cost_usd: so_far.cost_usd + more.cost_usd,
             unpriced: so_far.unpriced.saturating_add(more.unpriced),
         };
-        (key(window, now), json!(total))
+        (window.key(now), json!(total))
     };
-    let doc = WINDOWS.into_iter().map(sum).collect::<Map<_, _>>().into();
+    let doc = Window::ALL.into_iter().map(sum).collect::<Map<_, _>>().into();
     let (keys, links) = (vec![unique(subject)], Vec::new());
     if let Some(StoredObject { id, version, .. }) = old {
         tx.raw.update(ObjectChange { id, expected_version: Some(version), doc, keys, links })?;

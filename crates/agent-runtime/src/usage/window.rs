@@ -1,32 +1,56 @@
-//! The windows of quotas. All are fixed and in UTC: a minute, an hour, a day and a calendar month.
+//! The metrics and windows of quotas and thresholds. All windows are fixed and in UTC: a minute, an hour, a day and a calendar month.
 
 use formwork_model::Timestamp;
 use formwork_platform::records::iso;
 use jiff::{ToSpan as _, tz::Offset};
+use serde::{Deserialize, Serialize};
 
-/// The names of all windows.
-pub(super) const WINDOWS: [&str; 4] = ["rolling_1m", "rolling_1h", "rolling_24h", "calendar_month"];
-
-/// Names the window of this kind that a moment is in: the part of the time that all its moments share.
-pub(super) fn key(window: &str, now: Timestamp) -> String {
-    let shared = match window {
-        "rolling_1m" => "2026-01-31T23:59",
-        "rolling_1h" => "2026-01-31T23",
-        "rolling_24h" => "2026-01-31",
-        _ => "2026-01",
-    };
-    iso(now).chars().take(shared.len()).collect()
+/// What is counted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Metric {
+    Requests,
+    Tokens,
+    CostUsd,
 }
 
-/// When the next window of this kind begins.
-pub(super) fn resets_at(window: &str, now: Timestamp) -> Timestamp {
-    let length = match window {
-        "rolling_1m" => 60_000,
-        "rolling_1h" => 3_600_000,
-        "rolling_24h" => 86_400_000,
-        _ => return next_month(now).unwrap_or(now),
-    };
-    Timestamp((now.0.div_euclid(length) + 1) * length)
+/// Over which time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Window {
+    #[serde(rename = "rolling_1m")]
+    Minute,
+    #[serde(rename = "rolling_1h")]
+    Hour,
+    #[serde(rename = "rolling_24h")]
+    Day,
+    #[serde(rename = "calendar_month")]
+    Month,
+}
+
+impl Window {
+    pub(super) const ALL: [Self; 4] = [Self::Minute, Self::Hour, Self::Day, Self::Month];
+
+    /// Names the window that a moment is in: the part of the time that all its moments share.
+    pub(super) fn key(self, now: Timestamp) -> String {
+        let shared = match self {
+            Self::Minute => "2026-01-31T23:59",
+            Self::Hour => "2026-01-31T23",
+            Self::Day => "2026-01-31",
+            Self::Month => "2026-01",
+        };
+        iso(now).chars().take(shared.len()).collect()
+    }
+
+    /// When the next window begins.
+    pub(super) fn resets_at(self, now: Timestamp) -> Timestamp {
+        let length = match self {
+            Self::Minute => 60_000,
+            Self::Hour => 3_600_000,
+            Self::Day => 86_400_000,
+            Self::Month => return next_month(now).unwrap_or(now),
+        };
+        Timestamp((now.0.div_euclid(length) + 1) * length)
+    }
 }
 
 fn next_month(now: Timestamp) -> Option<Timestamp> {
@@ -44,11 +68,11 @@ mod tests {
         let now =
             Timestamp("2026-12-30T22:58:07Z".parse::<jiff::Timestamp>().expect("a time").as_millisecond());
         let ends = ["2026-12-30T22:59", "2026-12-30T23:00", "2026-12-31T00:00", "2027-01-01T00:00"];
-        for (window, end) in WINDOWS.into_iter().zip(ends) {
-            let reset = resets_at(window, now);
+        for (window, end) in Window::ALL.into_iter().zip(ends) {
+            let reset = window.resets_at(now);
             assert_eq!(iso(reset), format!("{end}:00.000Z"));
-            assert_eq!(key(window, Timestamp(reset.0 - 1)), key(window, now));
-            assert_ne!(key(window, reset), key(window, now));
+            assert_eq!(window.key(Timestamp(reset.0 - 1)), window.key(now));
+            assert_ne!(window.key(reset), window.key(now));
         }
     }
 }

@@ -120,3 +120,54 @@ async fn a_request_quota_counts_keys_and_no_logins() {
     world.send("DELETE", &format!("/quotas/{id}"), Json::Null).await.ok();
     key.get("/agents").await;
 }
+
+#[tokio::test]
+async fn unpriced_use_is_one_exception_until_it_is_resolved() {
+    let Some(world) = World::on_postgres().await else { return };
+    let agent = world.agent(json!({})).await;
+    let hook = json!({ "name": "w", "url": world.provider.origin(), "events": ["exceptions.created"] });
+    let hook = world.create("/webhooks", hook).await;
+    world.create("/quotas", quota("project", "cost_usd", 5)).await;
+    for _ in 0..3 {
+        world.ask(&agent, "hi").await;
+    }
+    let open = world.get("/exceptions?kind=quota_unpriced&status=open").await;
+    assert_eq!(json!([open["total"], open["data"][0]["occurrence_count"]]), json!([1, 2]));
+    let resolve = format!("/exceptions/{}/resolve", open["data"][0]["id"].as_str().expect("an id"));
+    let key = key_with(&world, json!([{ "effect": "Allow", "action": ["agents:*"] }])).await;
+    assert_eq!(key.get("/exceptions").await["total"], 0);
+    key.post(&resolve, json!({})).await.refused(403, "FORBIDDEN");
+    assert_eq!(world.post(&resolve, json!({ "note": "Priced" })).await.ok()["resolution_note"], "Priced");
+    world.post(&resolve, json!({})).await.refused(409, "EXCEPTION_ALREADY_RESOLVED");
+    world.ask(&agent, "hi").await;
+    assert_eq!(world.get(&format!("/webhook-deliveries?webhook_id={hook}")).await["total"], 2);
+}
+
+#[tokio::test]
+async fn a_threshold_and_a_monitored_quota_report_once_and_refuse_nothing() {
+    let world = World::new().await;
+    let agent = world.agent(json!({})).await;
+    let hook = json!({ "name": "w", "url": world.provider.origin(), "events": ["usage.threshold_crossed"] });
+    let sent = format!("/webhook-deliveries?webhook_id={}", world.create("/webhooks", hook).await);
+    let threshold =
+        |level: i32| json!({ "metric": "tokens", "window": "calendar_month", "threshold": level });
+    world.post("/usage/thresholds", threshold(0)).await.refused(400, "VALIDATION_FAILED");
+    let id = world.create("/usage/thresholds", threshold(30)).await;
+    let mut monitored = quota("project", "tokens", 1);
+    monitored["mode"] = json!("monitor");
+    let monitored = world.create("/quotas", monitored).await;
+    for expected in [0, 1, 1] {
+        world.ask(&agent, "hi").await.ok();
+        assert_eq!(world.get(&sent).await["total"], expected);
+    }
+    let breaches = world.get("/audit-log?action=quotas:MonitorBreach").await;
+    assert_eq!(json!([breaches["total"], breaches["data"][0]["resource_public_id"]]), json!([1, monitored]));
+    let (key, path) = (
+        key_with(&world, json!([{ "effect": "Allow", "action": ["usage:ListThresholds"] }])).await,
+        format!("/usage/thresholds/{id}"),
+    );
+    assert_eq!(key.get("/usage/thresholds").await["total"], 1);
+    key.send("DELETE", &path, Json::Null).await.refused(403, "FORBIDDEN");
+    world.send("DELETE", &path, Json::Null).await.ok();
+    assert_eq!(key.get("/usage/thresholds").await["total"], 0);
+}
