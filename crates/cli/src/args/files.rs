@@ -9,6 +9,21 @@ pub(crate) struct UploadFile {
     /// The file to upload, 5 MiB at most; `-` is standard input
     #[arg(long, value_name = "PATH")]
     pub(crate) path: PathBuf,
+    #[command(flatten)]
+    pub(crate) about: NewFile,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct UploadFileBase64 {
+    /// The file's bytes, in base64
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) content: String,
+    #[command(flatten)]
+    pub(crate) about: NewFile,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct NewFile {
     /// The project's id [default: the credential's project]
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
@@ -30,13 +45,19 @@ pub(crate) struct UploadFile {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct DownloadFile {
+pub(crate) struct FileId {
     /// The file's id (`file_…`)
     #[arg(value_name = "FILE_ID", required_unless_present = "file_id")]
     id: Option<String>,
     /// The file's id (`file_…`)
     #[arg(long, visible_alias = "id", value_name = "ID", conflicts_with = "id")]
     file_id: Option<String>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct DownloadFile {
+    #[command(flatten)]
+    pub(crate) file: FileId,
     /// The file to write; `-` is standard output [default: -]
     #[arg(long, value_name = "PATH")]
     pub(crate) output: Option<PathBuf>,
@@ -45,7 +66,7 @@ pub(crate) struct DownloadFile {
     pub(crate) force: bool,
 }
 
-impl DownloadFile {
+impl FileId {
     pub(crate) fn get(&self) -> &str {
         self.id.as_deref().or(self.file_id.as_deref()).unwrap_or_default()
     }

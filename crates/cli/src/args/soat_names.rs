@@ -1,9 +1,11 @@
 //! SOAT's names of commands and flags, where they differ from ours. Both are accepted.
 
+use super::family::{Family, called_as_soat};
+use serde_json::Value;
 use std::ffi::OsString;
 
 /// Our name of a command, and SOAT's.
-const COMMANDS: [(&str, &str); 8] = [
+const COMMANDS: [(&str, &str); 7] = [
     ("update-agent", "patch-agent"),
     ("send-session-message", "add-session-message"),
     ("start-run", "start-orchestration-run"),
@@ -11,7 +13,6 @@ const COMMANDS: [(&str, &str); 8] = [
     ("get-run", "get-orchestration-run"),
     ("cancel-run", "cancel-orchestration-run"),
     ("run-eval", "start-eval-run"),
-    ("list-task-history", "get-task-history"),
 ];
 
 /// The other names of a command.
@@ -45,6 +46,27 @@ pub(super) fn plain_force(line: &mut Vec<OsString>) {
     {
         line.remove(at);
     }
+}
+
+/// Adds `--interactive` to a `soat configure` that has no flag but `--profile`.
+pub(super) fn ask_to_configure(family: Family, line: &mut Vec<OsString>) {
+    let words: Vec<&str> = line.iter().skip(1).map(|word| word.to_str().unwrap_or_default()).collect();
+    let is_bare =
+        matches!(words[..], ["configure"] | ["configure", "--profile", _] | ["--profile", _, "configure"]);
+    if family == Family::Soat && is_bare {
+        line.push("--interactive".into());
+    }
+}
+
+/// The list that a flag's value means to `soat` if it is not JSON: that one text.
+pub(crate) fn list_of(text: &str) -> Option<Value> {
+    let is_json = text.trim_start().starts_with(['[', '{', '"']) || text == "null";
+    (called_as_soat() && !is_json && !text.is_empty()).then(|| Value::from(vec![text]))
+}
+
+/// Whether the command is `soat get-task-history`, which prints an array and not a page.
+pub(crate) fn asks_for_whole_history() -> bool {
+    called_as_soat() && std::env::args_os().any(|word| word == "get-task-history")
 }
 
 #[cfg(test)]

@@ -68,6 +68,9 @@ pub(crate) struct AttachUserPolicies {
     /// A policy's id (repeatable). The list replaces the attached policies; omit it to detach all
     #[arg(long = "policy-id", value_name = "ID")]
     pub(crate) policy_ids: Vec<String>,
+    /// The same list, as an array
+    #[arg(long = "policy-ids", value_name = "JSON", conflicts_with = "policy_ids")]
+    pub(crate) as_array: Option<String>,
 }
 
 #[derive(Debug, Args)]
@@ -75,6 +78,9 @@ pub(crate) struct ListAuditEntries {
     /// List only the entries of this project
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
+    /// List only the entries of this action, among the newest 10,000
+    #[arg(long, value_name = "ACTION")]
+    pub(crate) action: Option<String>,
     #[command(flatten)]
     pub(crate) page: Page,
 }

@@ -11,7 +11,7 @@ use formwork_diagnostics::text;
 use formwork_files::{Flush, Mode};
 use serde_json::{Map, Value, json};
 use std::fs;
-use std::io;
+use std::io::{self, BufRead as _, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
 /// The size limit of a token on standard input, in bytes.
@@ -24,16 +24,21 @@ pub(crate) fn run(global: &Global, arguments: &Configure) -> Result<Exit, Comman
         return confirm_database(url.expose(), &environment);
     }
     let profile = global.profile.as_deref().unwrap_or("default");
-    if let Some(url) = &arguments.base_url {
+    let (base_url, given) = if arguments.interactive {
+        (Some(ask("Base URL")?), Some(formwork_secret::Secret::new(ask("Token")?)))
+    } else {
+        (arguments.base_url.clone(), arguments.token.clone())
+    };
+    if let Some(url) = &base_url {
         url.parse::<ServerUrl>().map_err(SessionError::Endpoint)?;
     }
-    let given = arguments.token.as_ref().map(formwork_secret::Secret::expose);
+    let given = given.as_ref().map(formwork_secret::Secret::expose);
     let token = given.map(|token| token_of(token, &environment)).transpose()?;
     let ca_cert = arguments.ca_cert.as_deref().map(ca_cert_path).transpose()?;
     let path = file(&environment)?;
     let mut profiles = read(&path)?;
     let entry = profiles.entry(profile).or_insert_with(|| json!({}));
-    for (key, value) in [("baseUrl", arguments.base_url.clone()), ("token", token), ("caCert", ca_cert)] {
+    for (key, value) in [("baseUrl", base_url), ("token", token), ("caCert", ca_cert)] {
         if let Some(value) = value {
             entry[key] = Value::from(value);
         }
@@ -54,6 +59,17 @@ pub(crate) fn run(global: &Global, arguments: &Configure) -> Result<Exit, Comman
     write(&path, &Value::Object(profiles))?;
     json::print(&answer)?;
     Ok(Exit::Done)
+}
+
+/// Asks for one line on standard input.
+fn ask(what: &str) -> Result<String, CommandError> {
+    write!(io::stderr(), "{what}: ")?;
+    let mut line = String::new();
+    io::stdin().lock().take(MAX_TOKEN).read_line(&mut line)?;
+    match line.trim() {
+        "" => Err(CommandError::Argument("there is no answer: pass `--base-url` and `--token`".to_owned())),
+        line => Ok(line.to_owned()),
+    }
 }
 
 /// Adds a database to those that a project's `formwork.json` may name.

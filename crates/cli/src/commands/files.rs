@@ -2,7 +2,9 @@
 
 use super::basics::{borrowed, page_query, print_validation, show};
 use super::request::{Body, json_flag};
-use crate::args::{DownloadFile, ProjectPrices, UpdateProjectPrices, UploadFile, ValidateOrchestration};
+use crate::args::{
+    DownloadFile, FileId, NewFile, ProjectPrices, UpdateProjectPrices, UploadFile, ValidateOrchestration,
+};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
@@ -27,9 +29,19 @@ pub(crate) async fn upload(session: &Session, arguments: &UploadFile) -> Result<
         read(open_regular_file(path)?, path, limit)?
     };
     let own = path.file_name().and_then(|name| name.to_str()).filter(|_| !is_stdin);
+    send(session, BASE64_STANDARD.encode(bytes), &arguments.about, own).await
+}
+
+/// Uploads content in base64. `own` is the name of the local file.
+pub(crate) async fn send(
+    session: &Session,
+    content: String,
+    arguments: &NewFile,
+    own: Option<&str>,
+) -> Result<Exit, CommandError> {
     let tags = arguments.tags.as_ref().map(|tags| json_flag("--tags", tags)).transpose()?;
     let body = Body::default()
-        .with("content", Some(BASE64_STANDARD.encode(bytes)))
+        .with("content", Some(content))
         .with("project_id", arguments.project_id.as_deref())
         .with("prefix", arguments.prefix.as_deref())
         .with("filename", arguments.filename.as_deref().or(own))
@@ -40,9 +52,13 @@ pub(crate) async fn upload(session: &Session, arguments: &UploadFile) -> Result<
     show(session, HttpMethod::Post, "/files/upload/base64", &[], Some(&body)).await
 }
 
+pub(crate) fn base64_path(file: &FileId) -> String {
+    format!("/files/{}/download/base64", Client::segment(file.get()))
+}
+
 /// Downloads to a file and prints its details, or writes only the content to standard output.
 pub(crate) async fn download(session: &Session, arguments: &DownloadFile) -> Result<Exit, CommandError> {
-    let path = format!("/files/{}/download/base64", Client::segment(arguments.get()));
+    let path = base64_path(&arguments.file);
     let answer = session.client().request(HttpMethod::Get, &path, &[], None).await?;
     let file: FileDownload = decode(&answer.body.unwrap_or_default())?;
     let Ok(bytes) = BASE64_STANDARD.decode(&file.content) else {

@@ -114,6 +114,11 @@ pub(crate) fn json_flag(flag: &str, text: &str) -> Result<Value, CommandError> {
         .map_err(|error| CommandError::Argument(format!("`{flag}` is not JSON: {}", json_problem(&error))))
 }
 
+/// Parses a flag that takes a JSON array.
+pub(crate) fn list_flag(flag: &str, text: &str) -> Result<Value, CommandError> {
+    crate::args::list_of(text).map_or_else(|| json_flag(flag, text), Ok)
+}
+
 /// A body under construction: members that are not given are left out.
 #[derive(Default)]
 pub(crate) struct Body(Map<String, Value>);

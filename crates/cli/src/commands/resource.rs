@@ -1,11 +1,13 @@
 //! CRUD of the resource types.
 
 use super::basics::show;
-use crate::args::{ResourceAction, ResourceCall};
+use crate::args::{ResourceAction, ResourceCall, asks_for_whole_history, called_as_soat};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
-use formwork_api::{Client, HttpMethod};
+use crate::ui::json;
+use formwork_api::view::decode;
+use formwork_api::{Client, HttpMethod, Page};
 use formwork_platform::ActionMethod;
 use serde_json::Value;
 
@@ -19,13 +21,20 @@ pub(crate) async fn run(session: &Session, call: ResourceCall) -> Result<Exit, C
             let body = Value::Object(body.map_err(CommandError::Argument)?);
             show(session, HttpMethod::Post, path, &[], Some(&body)).await
         }
+        ResourceAction::List { query } if query.is_empty() && asks_for_whole_history() => {
+            all(session, path).await
+        }
         ResourceAction::List { query } => {
             let query: Vec<_> = query.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
             show(session, HttpMethod::Get, path, &query, None).await
         }
         ResourceAction::Related { id, path, query } => {
             let query: Vec<_> = query.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
-            show(session, HttpMethod::Get, &format!("{}/{path}", item(&id)), &query, None).await
+            let path = format!("{}/{path}", item(&id));
+            if called_as_soat() && call.route.type_name == "conversation" {
+                return messages_as_documents(session, &path, &query).await;
+            }
+            show(session, HttpMethod::Get, &path, &query, None).await
         }
         ResourceAction::Get { id } => show(session, HttpMethod::Get, &item(&id), &[], None).await,
         ResourceAction::Update { id, body } => {
@@ -48,4 +57,42 @@ pub(crate) async fn run(session: &Session, call: ResourceCall) -> Result<Exit, C
             show(session, HttpMethod::Delete, &item(&id), query, None).await
         }
     }
+}
+
+/// Prints the items of all pages as one array.
+async fn all(session: &Session, path: &str) -> Result<Exit, CommandError> {
+    let mut items = Vec::new();
+    loop {
+        let offset = items.len().to_string();
+        let query = [("limit", "100"), ("offset", offset.as_str())];
+        let answer = session.client().request(HttpMethod::Get, path, &query, None).await?;
+        let Page { data, total, .. }: Page<Value> = decode(&answer.body.unwrap_or_default())?;
+        let is_empty = data.is_empty();
+        items.extend(data);
+        if is_empty || items.len() as u64 >= total {
+            json::print(&Value::Array(items))?;
+            return Ok(Exit::Done);
+        }
+    }
+}
+
+/// Prints a page of messages, each with the id under which `get-document` shows its text. A fork shares those ids.
+async fn messages_as_documents(
+    session: &Session,
+    path: &str,
+    query: &[(&str, &str)],
+) -> Result<Exit, CommandError> {
+    let mut page =
+        session.client().request(HttpMethod::Get, path, query, None).await?.body.unwrap_or_default();
+    for message in page.get_mut("data").and_then(Value::as_array_mut).into_iter().flatten() {
+        let id = ["document_id", "copied_from", "id"]
+            .iter()
+            .find_map(|name| message[name].as_str())
+            .map(str::to_owned);
+        if let Some(id) = id {
+            message["document_id"] = id.into();
+        }
+    }
+    json::print(&page)?;
+    Ok(Exit::Done)
 }

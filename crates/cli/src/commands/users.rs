@@ -1,6 +1,7 @@
 //! Users, logins and the audit log: one request each.
 
 use super::basics::{borrowed, page_query, show};
+use super::request::list_flag;
 use crate::args::{AttachUserPolicies, CreateUser, Credentials, ListAuditEntries, Login};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -35,14 +36,17 @@ pub(crate) async fn create(session: &Session, arguments: &CreateUser) -> Result<
 
 pub(crate) async fn attach(session: &Session, arguments: &AttachUserPolicies) -> Result<Exit, CommandError> {
     let path = format!("/users/{}/policies", Client::segment(arguments.user.get()));
-    let body = json!({ "policy_ids": arguments.policy_ids });
+    let listed = arguments.as_array.as_ref().map(|ids| list_flag("--policy-ids", ids)).transpose()?;
+    let body = json!({ "policy_ids": listed.unwrap_or_else(|| json!(arguments.policy_ids)) });
     show(session, HttpMethod::Put, &path, &[], Some(&body)).await
 }
 
 pub(crate) async fn audit(session: &Session, arguments: &ListAuditEntries) -> Result<Exit, CommandError> {
     let mut query = page_query(&arguments.page);
     query.extend(arguments.project_id.iter().map(|project| ("project_id".to_owned(), project.clone())));
-    show(session, HttpMethod::Get, "/audit", &borrowed(&query), None).await
+    query.extend(arguments.action.iter().map(|action| ("action".to_owned(), action.clone())));
+    let path = if arguments.action.is_some() { "/audit-log" } else { "/audit" };
+    show(session, HttpMethod::Get, path, &borrowed(&query), None).await
 }
 
 fn body(arguments: &Credentials) -> Result<Value, CommandError> {

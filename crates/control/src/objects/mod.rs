@@ -21,6 +21,7 @@ use std::sync::Arc;
 /// Reads and writes platform resources directly, outside any deploy.
 pub struct Resources {
     projects: Arc<ProjectRecords>,
+    default_project: formwork_model::ProjectId,
     authoriser: Arc<Authoriser>,
     store: Arc<dyn Store>,
     reader: Arc<dyn Reader>,
@@ -38,6 +39,7 @@ impl Resources {
     ) -> Self {
         Self {
             projects: projects.clone(),
+            default_project: services.default_project.clone(),
             authoriser: authoriser.clone(),
             store: services.store.clone(),
             reader: services.reader.clone(),

@@ -44,12 +44,17 @@ impl Resources {
                 None => self.project_of_owner(p, type_name, &body).await?,
                 named => named,
             };
+            // In SOAT such a key reaches every project. Here each key has one, so it gets the default project.
+            let is_loose_key = type_name.as_str() == formwork_platform::ApiKeyRecord::TYPE
+                && access::project_of(p, None).is_err();
+            let named = named.or_else(|| is_loose_key.then(|| self.default_project.clone()));
             let project = self.home(p, type_name, named.as_ref(), &access).await?;
             let question = access.writing(p, Verb::Create, project.as_ref(), Target::New(&body))?;
             let permit = self.authoriser.permit(p, &question, "").await?;
             if let Some(project) = &project {
                 self.projects.demand_project(project).await?;
             }
+            self.demand_inline_tools(p, type_name, project.as_ref(), &body).await?;
             let owner = self.authoriser.owner_of_new_key(p, type_name, &body).await?;
             let record = permit.record("", owner);
             let decided = WriteCheck { record, made_in: project.clone(), about: None };
@@ -70,6 +75,23 @@ impl Resources {
             }
             Ok(made)
         })
+    }
+
+    /// A tool inside an agent can send the project's secrets anywhere, so it needs the permission to create a tool.
+    async fn demand_inline_tools(
+        &self,
+        p: &Principal,
+        type_name: &TypeName,
+        project: Option<&ProjectId>,
+        body: &Json,
+    ) -> Result<(), ControlError> {
+        let bindings = body["tool_bindings"].as_array().filter(|_| type_name.as_str() == "agent");
+        let tool =
+            bindings.into_iter().flatten().map(|binding| &binding["tool"]).find(|tool| !tool.is_null());
+        let Some(tool) = tool else { return Ok(()) };
+        let access = self.access(&"tool".into())?;
+        let question = access.writing(p, Verb::Create, project, Target::New(tool))?;
+        self.authoriser.permit(p, &question, "").await.map(drop)
     }
 
     /// The project of the object that a new one belongs to, such as a session's agent, if the principal may
@@ -255,6 +277,12 @@ impl Resources {
         id: &'a str,
     ) -> BoxFuture<'a, Result<Json, ControlError>> {
         Box::pin(async move {
+            // In SOAT a message's text is a document, so its clients read it as one.
+            if type_name.as_str() == "document" && id.starts_with("msg_") {
+                let mut message = self.get(p, &TypeName::from("message"), id).await?;
+                let members = ["id", "project_id", "content", "created_at", "updated_at"];
+                return Ok(members.into_iter().map(|name| (name, message[name].take())).collect());
+            }
             let access = self.access(type_name)?;
             if access.admin_only() && !p.is_admin() {
                 return Err(access.only_for_admins(p, Some(id)));
@@ -347,6 +375,7 @@ impl Resources {
         let object = self.resource(p, type_name, id).await?;
         let question = access.writing(p, Verb::Update, object.project.as_ref(), Target::Stored(&object))?;
         let permit = self.authoriser.permit(p, &question, id).await?;
+        self.demand_inline_tools(p, type_name, object.project.as_ref(), &body).await?;
         self.deployer.demand_unguarded(p, object.project.as_ref(), (type_name, id)).await?;
         let accompanied = self.rechecking(permit, Json::Null, p, &object);
         let caller = caller(p);

@@ -134,6 +134,12 @@ impl PlatformType for ApiKey {
         }
     }
 
+    fn advise(&self, findings: &mut Findings) {
+        let message = "No response or output shows the key of a declared `api_key`, so nothing can use it. Create a \
+                       key with `create-api-key`";
+        findings.warning(DiagnosticCode::InvalidValue, Path::root(), message);
+    }
+
     fn public(&self) -> &'static [&'static str] {
         // Whoever decides by them must be able to read them.
         &["policy_ids"]

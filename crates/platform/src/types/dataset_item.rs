@@ -1,7 +1,7 @@
 //! `dataset_item`: one case of a dataset: what the agent is told, and what it should answer.
 
 use crate::{Definition, Extra, Findings, Node, PlatformType, RestParent, RestRoute, UpdateMode};
-use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
+use formwork_model::{DiagnosticCode, ImmutableRule, Kind, Path, PropertySchema, WireCode};
 
 pub(super) struct DatasetItem;
 
@@ -29,9 +29,13 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-/// Items made from a generation name it. That takes a running agent, and there is none yet.
-static EXTRAS: [Extra; 1] =
-    [Extra { name: "source_generation_id", kind: "string", nullable: true, value: |_| Json::Null }];
+/// An item that was made from a generation names it.
+static EXTRAS: [Extra; 1] = [Extra {
+    name: "source_generation_id",
+    kind: "string",
+    nullable: true,
+    value: |system| system.get("source_generation_id").cloned().unwrap_or_default(),
+}];
 
 impl PlatformType for DatasetItem {
     fn define(&self) -> Definition {

@@ -88,7 +88,7 @@ async fn a_policy_of_a_key_must_exist() {
     let answer = world.try_create("api_key", json!({ "name": "k", "policy_ids": ["pol_none"] }), &[]).await;
     assert_eq!((refusal(&answer).1, refusal(&answer).2), ("POLICY_NOT_FOUND", "Policy not found: pol_none"));
     let found = findings("api_key", &[json!({ "name": "k", "policy_ids": [1] })]);
-    assert!(found.ends_with("p.policy_ids[0]: `policy_ids[0]` must be a string"), "{found}");
+    assert!(found.contains("p.policy_ids[0]: `policy_ids[0]` must be a string"), "{found}");
 }
 
 #[test]

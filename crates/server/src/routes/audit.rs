@@ -1,6 +1,6 @@
-//! `/audit`: the decisions on writes.
+//! `/audit` and SOAT's `/audit-log`: the decisions on writes.
 
-use super::{Answer, page};
+use super::{Answer, json, page};
 use crate::endpoint::{Endpoint, PAGING, Parameter};
 use crate::guard::Caller;
 use crate::openapi::page_of;
@@ -8,12 +8,18 @@ use crate::query::Query;
 use crate::router::App;
 use crate::views;
 use axum::extract::State;
-use axum::http::Method;
+use axum::http::{Method, StatusCode};
 use axum::routing::get;
-use formwork_model::ProjectId;
+use formwork_control::AuditEntry;
+use formwork_model::{Json, ProjectId};
+use serde_json::json;
 
 const PROJECT: Parameter =
     Parameter { name: "project_id", kind: "string", doc: "Only those of this project." };
+const ACTION: Parameter = Parameter { name: "action", kind: "string", doc: "Only those of this action." };
+/// How many of the newest entries are searched for an action, and how many are read at once.
+const SEARCHED: usize = 10_000;
+const AT_ONCE: usize = 500;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
@@ -30,6 +36,19 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .query(PAGING)
         .answers(200, page_of("AuditEntry"))
         .refuses(&[400, 401, 403]),
+        Endpoint::new(
+            Method::GET,
+            "/audit-log",
+            "searchAuditLog",
+            "List decisions by action, newest first",
+            get(search),
+        )
+        .tag("audit")
+        .permission("audit:ListAuditEntries")
+        .query([PROJECT, ACTION])
+        .query(PAGING)
+        .answers(200, json!({ "type": "object" }))
+        .refuses(&[400, 401, 403]),
     ]
 }
 
@@ -39,4 +58,43 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
     let found =
         app.control.audit_log().entries(&principal, project.as_ref(), slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, views::audit_entry)
+}
+
+async fn search(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+    let (slice, log) = (query.slice()?, app.control.audit_log());
+    let project = query.text(PROJECT.name).map(ProjectId::from);
+    let (mut found, mut total, mut truncated) = (Vec::new(), 0, false);
+    if let Some(action) = query.text(ACTION.name) {
+        let action = if action == "guardrails:Evaluate" { "guardrails:EvaluateGuardrail" } else { action };
+        for offset in (0..SEARCHED).step_by(AT_ONCE) {
+            let page = log.entries(&principal, project.as_ref(), AT_ONCE, offset).await?;
+            for entry in page.items.into_iter().filter(|entry| entry.action == action) {
+                found.extend((total >= slice.offset && found.len() < slice.limit).then_some(entry));
+                total += 1;
+            }
+            truncated = page.total > offset + AT_ONCE;
+            if !truncated {
+                break;
+            }
+        }
+    } else {
+        let page = log.entries(&principal, project.as_ref(), slice.limit, slice.offset).await?;
+        (found, total) = (page.items, page.total);
+    }
+    let data: Vec<Json> = found.into_iter().map(with_soat_names).collect();
+    let page = json!({ "data": data, "total": total, "limit": slice.limit, "offset": slice.offset, "truncated": truncated });
+    json(StatusCode::OK, &page)
+}
+
+fn with_soat_names(entry: AuditEntry) -> Json {
+    let mut shown = json!(views::audit_entry(entry));
+    for (name, ours) in [
+        ("created_at", "/at"),
+        ("principal_id", "/actor"),
+        ("resource_public_id", "/subject"),
+        ("resource_srn", "/detail/srn"),
+    ] {
+        shown[name] = shown.pointer(ours).cloned().unwrap_or_default();
+    }
+    shown
 }
