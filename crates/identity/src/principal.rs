@@ -61,6 +61,8 @@ pub struct Via {
     pub rules: Vec<String>,
     /// Whether the caller is a CI job, or work that one started.
     pub is_job: bool,
+    /// The event triggers whose firings led to the request, the first cause first.
+    pub causes: Vec<String>,
     /// Set if the credential ends or loses permissions while its request runs.
     pub cutoff: Cutoff,
     /// The client's own account of the request, for the history.
@@ -87,6 +89,9 @@ pub struct ClientReport {
     pub file: Option<String>,
     /// The user's description of the change.
     pub message: Option<String>,
+    /// The name of the coding assistant, if the request came through `formwork mcp`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mcp_client: Option<String>,
 }
 
 /// A flag that all copies of one request's principal share.
@@ -114,13 +119,24 @@ impl PartialEq for Cutoff {
 impl Eq for Cutoff {}
 
 impl Via {
+    /// The member of an audit record's detail that holds [`causes`](Self::causes).
+    pub const CAUSED_BY: &str = "caused_by";
+
     /// Whether this way of authenticating rules an action out.
     pub fn forbids(&self, action: &str) -> bool {
         self.is_job && CREDENTIAL_ACTIONS.contains(&action)
     }
 
-    /// Adds a CI job's repository, commit and run to the details of an audit entry.
+    /// Adds a CI job's repository, commit and run, and the name of an MCP client, to the details of an audit entry.
     pub fn annotate(&self, detail: &mut Json) {
+        if let Some(members) = detail.as_object_mut().filter(|_| !self.causes.is_empty()) {
+            members.insert(Self::CAUSED_BY.to_owned(), self.causes.clone().into());
+        }
+        if let Some(client) = self.report.as_ref().and_then(|report| report.mcp_client.as_deref())
+            && let Json::Object(members) = detail
+        {
+            members.insert("mcp_client".to_owned(), client.into());
+        }
         let Some(signed_on) = self.signed_on.as_ref().filter(|_| self.is_job) else { return };
         if let (Json::Object(members), Json::Object(more)) =
             (detail, serde_json::json!(signed_on.job_details()))

@@ -98,6 +98,12 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         None
     }
 
+    /// For a type with settings that earlier versions stored and did not run: whether properties have any. Such an object
+    /// is paused after an upgrade. The properties may have encrypted values.
+    fn was_inert(&self) -> Option<fn(&Json) -> bool> {
+        None
+    }
+
     /// What is answered once, to whoever makes an object over REST, and never again.
     fn revealed(&self) -> &'static [&'static str] {
         if self.signing().is_some() { &[signing::SECRET] } else { &[] }
@@ -120,6 +126,16 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     /// The static check beyond the schema: the same for templates and for REST bodies.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         let _ = (properties, findings);
+    }
+
+    /// What templates and formae may not declare, although the routes take it.
+    fn check_declared(&self, properties: Node<'_>, findings: &mut Findings) {
+        let _ = (properties, findings);
+    }
+
+    /// Warns of what declaring the type in a template cannot give.
+    fn advise(&self, findings: &mut Findings) {
+        let _ = findings;
     }
 
     /// The wire code of a wrong JSON type of this property.
@@ -286,6 +302,13 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     /// Each member is one of the extras too.
     fn derive(&self, properties: &Json, members: &mut serde_json::Map<String, Json>) {
         let _ = (properties, members);
+    }
+
+    /// Adds what REST shows of a pause after an upgrade. Each member is one of the extras too.
+    fn show_pause(&self, object: &StoredObject, members: &mut serde_json::Map<String, Json>) {
+        if self.was_inert().is_some() {
+            members.insert("paused".to_owned(), crate::work::is_paused(object).into());
+        }
     }
 
     /// What REST shows beyond id, project, times and declared properties, with the JSON Schema of
@@ -459,7 +482,9 @@ impl TypeRules for TypeEntry {
 
     fn check(&self, properties: &Expr, context: &mut CheckContext<'_>) {
         let mut findings = Findings::default();
+        self.kind.check_declared(Node::of(properties), &mut findings);
         self.kind.check(Node::of(properties), &mut findings);
+        self.kind.advise(&mut findings);
         crate::not_running::warn(self.name(), Node::of(properties), &mut findings);
         for mut diagnostic in findings.into_diagnostics() {
             diagnostic.path = context.base.join(&diagnostic.path);

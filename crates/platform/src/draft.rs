@@ -11,6 +11,7 @@ use crate::{
     scene::{Revealed, Scene},
     signing,
     versions::{LABEL, Written},
+    work::{self, lifecycle},
 };
 use formwork_model::{
     ActorId, DiagnosticCode, ImmutableRule, InstanceKey, Json, Path, ProjectId, Segment, TypeRules, WireCode,
@@ -59,6 +60,19 @@ pub(crate) struct Created {
 /// # Errors
 /// A refusal, a taken key, or a fault of the store.
 pub(crate) fn create(
+    tx: &mut dyn DomainTx,
+    entry: &TypeEntry,
+    key: &InstanceKey,
+    id: &str,
+    home: Option<&ProjectId>,
+    given: &Given,
+) -> Result<Created, DomainError> {
+    let Created { object, revealed } = insert(tx, entry, key, id, home, given)?;
+    Ok(Created { object: lifecycle::created(tx, key, object, &given.actor)?, revealed })
+}
+
+/// A [`create`] without its events.
+pub(crate) fn insert(
     tx: &mut dyn DomainTx,
     entry: &TypeEntry,
     key: &InstanceKey,
@@ -139,7 +153,9 @@ pub(crate) fn update_without(
         keys,
         links,
     };
-    tx.update(change).map_err(conflict)
+    let changed = tx.update(change).map_err(conflict)?;
+    lifecycle::changed(tx, key, &object, &changed)?;
+    Ok(changed)
 }
 
 /// Checks what came in, by itself. Of a whole bag that is not right, all is told that the type has to
@@ -453,6 +469,9 @@ impl<'a> Draft<'a> {
         };
         if self.entry.kind().signing().is_some_and(|signs| signing::lacks(&scene, signs)) {
             signing::mint(&mut scene);
+        }
+        if let Some(was_inert) = self.entry.kind().was_inert() {
+            work::mark_unless_inert(&mut scene, was_inert);
         }
         self.entry.kind().accompany(tx, &mut scene)
     }

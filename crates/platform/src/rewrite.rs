@@ -1,7 +1,7 @@
 //! Changes that the platform makes to an object by itself. They touch nothing that the type's rules
 //! speak of, so none of them is asked again.
 
-use crate::{PlatformCatalog, document::Document};
+use crate::{PlatformCatalog, document::Document, work::lifecycle};
 use formwork_model::{InstanceKey, Path};
 use formwork_store_core::{DomainError, DomainTx, ObjectChange, StoredObject};
 
@@ -20,13 +20,15 @@ pub(crate) fn rewrite(
     let opened = document.open(key, &object.id);
     let properties = opened.properties.expose();
     let entry = PlatformCatalog::shared().entry(&object.type_name);
-    tx.update(ObjectChange {
+    let changed = tx.update(ObjectChange {
         id: object.id.clone(),
         expected_version: Some(object.version),
         doc: document.to_json(),
         keys: entry.map(|entry| entry.kind().keys(properties)).unwrap_or_default(),
         links: entry.map(|entry| entry.links(properties, &document.system)).unwrap_or_default(),
-    })
+    })?;
+    lifecycle::changed(tx, key, object, &changed)?;
+    Ok(changed)
 }
 
 /// Takes a top-level property out of a document, sealed or not.

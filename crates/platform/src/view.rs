@@ -66,6 +66,7 @@ pub(crate) fn representation(entry: &TypeEntry, object: &StoredObject) -> Result
         members.insert(extra.name.to_owned(), (extra.value)(&document.system));
     }
     entry.kind().derive(&shown, &mut members);
+    entry.kind().show_pause(object, &mut members);
     members.insert("created_at".to_owned(), json!(iso(object.created_at)));
     members.insert("updated_at".to_owned(), json!(iso(object.updated_at)));
     Ok(Json::Object(members))

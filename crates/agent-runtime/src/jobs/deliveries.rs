@@ -3,13 +3,14 @@
 use super::lease::{Lease, after};
 use super::{limits, set, signature, slack};
 use crate::egress::Outbound;
-use crate::{Error, Record, Result, Runtime, Tx};
+use crate::{Code, Error, Record, Result, Runtime, Tx};
 use formwork_http::{Method, Url};
 use formwork_model::Json;
 use formwork_platform::records::{self, iso};
 use formwork_platform::work::notifications::{PrivateBody, private_body};
 use formwork_platform::work::queue::{self, Kind};
 use formwork_secret::Redactor;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::time::Duration;
 
@@ -25,10 +26,60 @@ const KEPT: usize = 2000;
 /// How many bytes are read: enough that a secret which begins in the stored part is seen whole.
 const READ: usize = 64 << 10;
 
+/// The properties of a delivery.
+#[derive(Deserialize)]
+struct Delivery {
+    webhook_id: String,
+    event_type: String,
+    payload: Json,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Status {
+    #[default]
+    Pending,
+    Success,
+    Failed,
+}
+
+/// The system part of a delivery.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Attempts {
+    status: Status,
+    status_code: Option<u16>,
+    #[serde(rename = "attempts")]
+    count: usize,
+    last_attempt_at: Option<String>,
+    next_attempt_at: Option<String>,
+    response_body: String,
+}
+
+#[derive(PartialEq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Format {
+    Json,
+    Slack,
+}
+
+/// The properties of a webhook, without its URL.
+#[derive(Deserialize)]
+struct Webhook {
+    active: Option<bool>,
+    format: Option<Format>,
+}
+
+/// The URL of a webhook. It can be read from the stored properties only if it is no secret.
+#[derive(Deserialize)]
+struct Address {
+    url: String,
+}
+
 /// Makes one attempt and stores its outcome. If the process dies in between, the attempt is made again.
 pub(super) async fn attempt(runtime: &Runtime, lease: &Lease, delivery: Record) -> Result<()> {
-    let webhook = delivery.text("webhook_id").unwrap_or_default();
-    let Some(webhook) = runtime.reader.object(webhook).await?.and_then(Record::of) else {
+    let properties: Delivery = delivery.properties()?;
+    let Some(webhook) = runtime.reader.object(&properties.webhook_id).await?.and_then(Record::of) else {
         // It was deleted while the end of an operation was being stored, so this delivery did not go with it.
         let discard = |tx: &mut Tx<'_>, delivery: Record| {
             queue::remove(tx.raw, &delivery.id)?;
@@ -36,7 +87,7 @@ pub(super) async fn attempt(runtime: &Runtime, lease: &Lease, delivery: Record) 
         };
         return lease.write(runtime, discard).await;
     };
-    let (status_code, body, may_pass_later) = match send(runtime, &webhook, &delivery).await {
+    let (status_code, body, may_pass_later) = match send(runtime, &webhook, (&delivery, &properties)).await {
         Ok((status, body)) => (Some(status), body, true),
         Err(error) => (None, error.to_string(), error.transient),
     };
@@ -44,10 +95,10 @@ pub(super) async fn attempt(runtime: &Runtime, lease: &Lease, delivery: Record) 
         runtime.variable(TEST_PAUSE).and_then(|text| text.parse().ok()).map(Duration::from_millis);
     lease
         .write(runtime, move |tx, delivery| {
-            let (now, made) = (tx.now()?, delivery.system("attempts").as_u64().unwrap_or(0));
+            let (now, made) = (tx.now()?, delivery.system_part::<Attempts>()?.count);
             let succeeded = status_code.is_some_and(|status| (200..300).contains(&status));
-            let pause = usize::try_from(made).ok().and_then(|made| PAUSES.get(made));
-            let next = pause
+            let next = PAUSES
+                .get(made)
                 .filter(|_| may_pass_later && !succeeded)
                 .map(|pause| after(now, test_pause.unwrap_or(*pause)));
             match next {
@@ -55,17 +106,17 @@ pub(super) async fn attempt(runtime: &Runtime, lease: &Lease, delivery: Record) 
                 None => queue::remove(tx.raw, &delivery.id)?,
             }
             let status = match (succeeded, next) {
-                (true, _) => "success",
-                (false, Some(_)) => "pending",
-                (false, None) => "failed",
+                (true, _) => Status::Success,
+                (false, Some(_)) => Status::Pending,
+                (false, None) => Status::Failed,
             };
-            let outcome = json!({
-                "status": status,
-                "status_code": status_code,
-                "attempts": made + 1,
-                "last_attempt_at": iso(now),
-                "next_attempt_at": next.map(iso),
-                "response_body": limits::cut(&body, KEPT),
+            let outcome = json!(Attempts {
+                status,
+                status_code,
+                count: made + 1,
+                last_attempt_at: Some(iso(now)),
+                next_attempt_at: next.map(iso),
+                response_body: limits::cut(&body, KEPT).to_owned(),
             });
             set(tx, &delivery, outcome).map(drop)
         })
@@ -73,39 +124,44 @@ pub(super) async fn attempt(runtime: &Runtime, lease: &Lease, delivery: Record) 
 }
 
 /// The status and the start of the body of the receiver's response, without the webhook's secrets.
-async fn send(runtime: &Runtime, webhook: &Record, delivery: &Record) -> Result<(u16, String)> {
-    let properties = runtime.open(webhook)?;
-    if properties.expose()["active"] == false {
-        return Err(Error::new(409, "WEBHOOK_NOT_ACTIVE", "The webhook is not active, so nothing was sent"));
+async fn send(
+    runtime: &Runtime,
+    webhook: &Record,
+    (delivery, event): (&Record, &Delivery),
+) -> Result<(u16, String)> {
+    let opened = runtime.open(webhook)?;
+    let Webhook { active, format } = webhook.parse(opened.expose())?;
+    if active == Some(false) {
+        return Err(Error::new(Code::WebhookNotActive, "The webhook is not active, so nothing was sent"));
     }
     let secret = records::signing_secret(&runtime.key, webhook).ok_or_else(|| {
         let message = "The signing secret cannot be decrypted. Run `formwork rotate-webhook-secret`.";
         Error::wire(formwork_model::WireCode::SecretNotDecryptable, message)
     })?;
-    let url = properties.expose()["url"].as_str().and_then(|url| Url::parse(url).ok());
+    let url = Url::parse(&webhook.parse::<Address>(opened.expose())?.url).ok();
     let url = url.ok_or_else(|| Error::invalid("The webhook's `url` is not a valid URL"))?;
     let mut secrets = Redactor::new();
     secrets.add(&secret);
-    let url_is_secret = webhook.text("url").is_none();
+    let url_is_secret = webhook.properties::<Address>().is_err();
     if url_is_secret {
         // A receiver may quote any part of it.
         let parts = url.as_str().split(['/', '?', '&', '=', '@', ':', '#']).chain([url.as_str()]);
         secrets.add_json(&parts.collect::<Json>());
     }
     let (payload, is_private) = match private_body(webhook, delivery) {
-        PrivateBody::None => (delivery.get("payload"), false),
+        PrivateBody::None => (&event.payload, false),
         PrivateBody::Is(body) => (body, true),
         PrivateBody::Withheld => {
             let message = "Someone else has changed the webhook since this event, so nothing was sent";
             return Err(Error::wire(formwork_model::WireCode::Forbidden, message));
         }
     };
-    let message = (properties.expose()["format"] == "slack")
+    let message = (format == Some(Format::Slack))
         .then(|| slack::message(payload, is_private, runtime.variable(PUBLIC_URL).as_deref()));
     let request = Outbound::new(Method::POST, url).json(message.as_ref().unwrap_or(payload));
     let body = request.body.clone();
     let request = request
-        .header("X-Soat-Event", delivery.text("event_type").unwrap_or_default())?
+        .header("X-Soat-Event", &event.event_type)?
         .header("X-Soat-Delivery", &delivery.id)?
         .header("Idempotency-Key", &delivery.id)?
         .header(signature::TIMED, &signature::timed(&secret, runtime.now().0 / 1000, &body))?

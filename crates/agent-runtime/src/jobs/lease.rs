@@ -1,9 +1,10 @@
 //! Claims on entries of the queue. All times are the store's, so the clocks of processes need not agree.
 
-use crate::{Error, Record, Result, Runtime, Tx};
+use crate::{Code, Error, Record, Result, Runtime, Tx};
 use formwork_model::{ProjectId, Timestamp};
 use formwork_platform::work::queue::{self, Entry, Kind};
 use formwork_platform::{ProjectSettings, records};
+use serde::Deserialize;
 use std::time::Duration;
 
 /// How long a claim lasts unless it is renewed: the longest that work waits after its process died.
@@ -11,8 +12,6 @@ const LEASE: Duration = Duration::from_secs(15);
 const RENEWAL: Duration = Duration::from_secs(3);
 /// How long a run waits before it asks again for a place in its project.
 const CROWDED: Duration = Duration::from_secs(1);
-/// The code of a write whose claim has ended. It never reaches a client.
-pub(super) const LOST: &str = "LEASE_LOST";
 
 /// A time plus a duration.
 pub(super) fn after(time: Timestamp, duration: Duration) -> Timestamp {
@@ -22,6 +21,12 @@ pub(super) fn after(time: Timestamp, duration: Duration) -> Timestamp {
 /// How long it is from one time to a later one; zero if that has passed.
 pub(super) fn until(now: Timestamp, time: Timestamp) -> Duration {
     Duration::from_millis(u64::try_from(time.0.saturating_sub(now.0)).unwrap_or(0))
+}
+
+/// The system part of a run, as far as claims read it.
+#[derive(Deserialize)]
+struct Nested {
+    parent_run_id: Option<String>,
 }
 
 /// This process's claim on one record.
@@ -50,7 +55,7 @@ impl Lease {
                     return Ok(None);
                 };
                 // A child run uses the place of its parent, which waits for it.
-                let counts = kind == Kind::Run && record.system("parent_run_id").is_null();
+                let counts = kind == Kind::Run && record.system_part::<Nested>()?.parent_run_id.is_none();
                 if counts && is_crowded(tx, &record.project)? {
                     queue::put(tx.raw, kind, &id, after(now, CROWDED))?;
                     return Ok(None);
@@ -72,7 +77,7 @@ impl Lease {
 
     fn entry(&self, tx: &mut Tx<'_>) -> Result<Entry> {
         let held = queue::get(tx.raw, &self.id)?.filter(|entry| entry.claim.as_ref() == Some(&self.claim));
-        held.ok_or_else(|| Error::new(409, LOST, "The work was cancelled or taken over"))
+        held.ok_or_else(|| Error::new(Code::LeaseLost, "The work was cancelled or taken over"))
     }
 
     /// Runs a job on the record in one transaction, if the claim still holds.
@@ -86,7 +91,7 @@ impl Lease {
             .write(move |tx| {
                 lease.entry(tx)?;
                 let record = tx.raw.get(&lease.id)?.and_then(Record::of);
-                job(tx, record.ok_or_else(|| Error::new(409, LOST, "The record was deleted"))?)
+                job(tx, record.ok_or_else(|| Error::new(Code::LeaseLost, "The record was deleted"))?)
             })
             .await
     }
@@ -109,7 +114,7 @@ impl Lease {
             });
             match tokio::time::timeout_at(deadline.max(asked + RENEWAL), renewal).await {
                 Ok(Ok(())) => deadline = asked + LEASE,
-                Ok(Err(error)) if error.code != LOST && asked < deadline => {}
+                Ok(Err(error)) if !error.is(Code::LeaseLost) && asked < deadline => {}
                 _ => return,
             }
         }

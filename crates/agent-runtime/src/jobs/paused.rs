@@ -1,23 +1,35 @@
 //! The routes of work that is paused until an operator resumes it.
 //!
-//! After an upgrade, that is the webhooks and schedules that an earlier release stored, and whoever may change one may
-//! resume it. After a restore, it is the work that the backup held, and only an admin decides on it.
+//! After an upgrade, that is the webhooks, triggers and workflows that an earlier release stored and did not run, and
+//! whoever may change one may resume it.
+//! After a restore, it is the work that the backup held, and only an admin decides on it.
 
+use super::tasks;
 use crate::route::{Call, Reply, Route};
-use crate::{Caller, Error, Record, Result, Runtime};
+use crate::{Caller, Error, Permit, Record, Result, Runtime};
 use formwork_control::{PausedWork, Verdict};
 use formwork_http::Method;
 use formwork_model::Json;
-use formwork_platform::work;
+use formwork_platform::{RestRoute, work};
 use formwork_store_core::{ListQuery, StoredObject};
+use serde::Deserialize;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Each type that can be paused, with the actions of reading and resuming one.
-const TYPES: [(&str, &str, &str); 2] = [
-    ("webhook", "webhooks:GetWebhook", "webhooks:UpdateWebhook"),
-    ("trigger", "triggers:GetTrigger", "triggers:UpdateTrigger"),
+/// The members of a paused object that show an operator what it would do.
+const SHOWN: [&str; 11] = [
+    "id",
+    "project_id",
+    "name",
+    "url",
+    "events",
+    "paused_events",
+    "cron",
+    "event_pattern",
+    "target_type",
+    "target_id",
+    "active",
 ];
 const PAGE: usize = 500;
 
@@ -38,7 +50,11 @@ pub(super) fn routes() -> Vec<Route> {
             "Resume the work that is paused since a restore or an upgrade",
             resume,
         )
-        .body(&[("ids", "array", "Resume only the work with these ids.")])
+        .body(&[(
+            "ids",
+            "array",
+            "Resume only the work with these ids. A task's id runs the action that a pause held back.",
+        )])
         .answers(200),
         Route::new(
             Method::POST,
@@ -58,11 +74,13 @@ pub(super) fn routes() -> Vec<Route> {
 /// The notice for the start of an agent process, if an upgrade has paused anything.
 pub async fn paused_notice(runtime: &Runtime) -> Option<String> {
     let paused = all_paused(runtime).await.ok().filter(|paused| !paused.is_empty())?;
-    let webhooks = paused.iter().filter(|(record, ..)| record.type_name == "webhook").count();
+    let kinds = paused.chunk_by(|(one, _), (other, _)| one.type_name == other.type_name);
+    let counts: Vec<_> =
+        kinds.map(|kind| format!("{} {}(s)", kind.len(), kind[0].1.type_name.replace('_', " "))).collect();
     Some(format!(
-        "{webhooks} webhook(s) and {} schedule(s) were deployed by an earlier version and are paused. \
-         Run `formwork list-paused-automation` to see them and `formwork resume-automation` to start them.",
-        paused.len() - webhooks
+        "An earlier version deployed automation that it did not run, which is paused: {}. Run `formwork \
+         list-paused-automation` to see it and `formwork resume-automation` to start it.",
+        counts.join(", ")
     ))
 }
 
@@ -70,16 +88,16 @@ fn is_paused_by_upgrade(object: &StoredObject) -> bool {
     work::is_paused(object) && !work::restored::is_marked(object)
 }
 
-async fn all_paused(runtime: &Runtime) -> Result<Vec<(Record, &'static str, &'static str)>> {
+async fn all_paused(runtime: &Runtime) -> Result<Vec<(Record, &'static RestRoute)>> {
     let mut paused = Vec::new();
-    for (type_name, get, update) in TYPES {
-        let (type_name, projects) = (type_name.to_owned(), Vec::new());
+    for route in work::pausable().collect::<Vec<_>>() {
+        let (type_name, projects) = (route.type_name.to_owned(), Vec::new());
         let mut query = ListQuery { type_name, projects, linked: None, limit: PAGE, offset: 0 };
         loop {
             let page = runtime.reader.objects(&query).await?.items;
             let is_last = page.len() < PAGE;
             let found = page.into_iter().filter(is_paused_by_upgrade).filter_map(Record::of);
-            paused.extend(found.map(|record| (record, get, update)));
+            paused.extend(found.map(|record| (record, route)));
             if is_last {
                 break;
             }
@@ -90,18 +108,18 @@ async fn all_paused(runtime: &Runtime) -> Result<Vec<(Record, &'static str, &'st
 }
 
 /// The paused records that a caller may read, each with the action of resuming it.
-async fn visible(runtime: &Runtime, caller: &Caller) -> Result<Vec<(Record, &'static str)>> {
+async fn visible(runtime: &Runtime, caller: &Caller) -> Result<Vec<(Record, String)>> {
     let paused = all_paused(runtime).await?.into_iter();
     Ok(paused
-        .filter(|(record, get, _)| caller.may(get, record))
-        .map(|(record, _, it)| (record, it))
+        .filter(|(record, route)| caller.may(&route.permission(route.get), record))
+        .filter_map(|(record, route)| Some((record, route.permission(route.update?))))
         .collect())
 }
 
 fn summary(record: &Record) -> Result<Json> {
     let shown = record.shown()?;
     let mut summary = json!({ "type": record.type_name, "paused_by": "upgrade" });
-    for name in ["id", "project_id", "name", "url", "events", "cron", "target_type", "target_id", "active"] {
+    for name in SHOWN {
         if let Some(value) = shown.get(name) {
             summary[name] = value.clone();
         }
@@ -127,18 +145,44 @@ async fn list(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     Ok(Reply::Json(200, json!({ "paused": paused })))
 }
 
+/// The body of a request to resume or discard.
+#[derive(Deserialize)]
+struct Choice {
+    ids: Option<BTreeSet<String>>,
+    all: Option<bool>,
+}
+
+/// Takes the tasks whose action was not run out of `ids`. A client may have done their work, so they start only by name.
+async fn held_tasks(
+    runtime: &Runtime,
+    caller: &Caller,
+    ids: &mut BTreeSet<String>,
+) -> Result<Vec<(Permit, Record)>> {
+    let mut held = Vec::new();
+    for id in ids.clone().into_iter().filter(|id| id.starts_with("task_")) {
+        let task = runtime.readable(caller, "tasks:GetTask", "task", &id).await?;
+        if work::tasks::is_held(&task) {
+            ids.remove(&id);
+            held.push((runtime.authorise(caller, "tasks:TransitionTask", &task).await?, task));
+        }
+    }
+    Ok(held)
+}
+
 /// Resumes nothing unless every id is known and permitted.
 async fn resume(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let mut paused = visible(&runtime, &caller).await?;
-    let mut others = call.field::<BTreeSet<String>>("ids")?;
+    let mut others = call.body::<Choice>()?.ids;
+    let mut held = Vec::new();
     if let Some(ids) = &mut others {
         paused.retain(|(record, _)| ids.remove(&record.id));
+        held = held_tasks(&runtime, &caller, ids).await?;
     }
     let is_restored = !runtime.control.restored_work().paused().await?.is_empty();
     let means_restored = match others.as_ref().map(BTreeSet::first) {
         Some(Some(unknown)) if !is_restored => {
-            return Err(Error::not_found("paused webhook or schedule", unknown));
+            return Err(Error::not_found("paused automation", unknown));
         }
         Some(other) => other.is_some(),
         // A caller who could resume nothing is refused, and does not get an empty success.
@@ -146,7 +190,7 @@ async fn resume(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     };
     let mut permitted = Vec::new();
     for (record, action) in paused {
-        permitted.push((runtime.authorise(&caller, action, &record).await?, record));
+        permitted.push((runtime.authorise(&caller, &action, &record).await?, record));
     }
     let mut resumed = Vec::new();
     if means_restored {
@@ -163,6 +207,15 @@ async fn resume(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
                 resumed.push(summary(&record)?);
             }
         }
+        for (permit, seen) in held {
+            let task = tx.find(&seen.project, &seen.type_name, &seen.id)?;
+            if let Some(task) = task.filter(|task| work::tasks::is_held(task)) {
+                work::tasks::start_held(tx.raw, tx.key, &task, json!(tasks::kept(&caller, &task.project)))?;
+                tx.audit(permit)?;
+                tx.wake();
+                resumed.push(summary(&task)?);
+            }
+        }
         Ok(resumed)
     });
     Ok(Reply::Json(200, json!({ "resumed": resumed.await? })))
@@ -170,8 +223,8 @@ async fn resume(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 
 async fn discard(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
-    let ids = call.field::<BTreeSet<String>>("ids")?;
-    if ids.is_some() == call.field::<bool>("all")?.unwrap_or(false) {
+    let Choice { ids, all } = call.body()?;
+    if ids.is_some() == all.unwrap_or(false) {
         return Err(Error::invalid("Give either `ids` or `all`."));
     }
     let work = runtime.control.restored_work().decide(&caller.principal, Verdict::Discard, ids).await?;

@@ -1,12 +1,13 @@
 //! Who takes work from the queue: an agent process takes all that is due, and a waiting request takes its own.
 
-use super::lease::{LOST, Lease, after, until};
-use super::{deliveries, evals, runs, triggers};
-use crate::{Record, Result, Runtime};
+use super::lease::{Lease, after, until};
+use super::{audit_feed, deliveries, evals, runs, tasks, triggers};
+use crate::{Code, Record, Result, Runtime};
 use formwork_model::Timestamp;
 use formwork_platform::work::queue::{self, Kind};
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, join_all};
+use serde::Deserialize;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
@@ -65,24 +66,45 @@ async fn take_due(runtime: &Runtime, kind: Kind, places: &Arc<Semaphore>) -> Res
 /// Works on a claimed record until it rests or the claim ends. After a fault the lease runs out, and the record comes
 /// up again. The future is boxed because a run waits for the runs that it starts.
 fn work(runtime: Arc<Runtime>, lease: Lease, record: Record) -> BoxFuture<'static, ()> {
-    Box::pin(async move {
+    Box::pin(crate::causes::scope(causes_of(&record), async move {
         let (runtime, lease) = (&*runtime, &lease);
         let working: BoxFuture<'_, Result<()>> = match lease.kind {
             Kind::Schedule => Box::pin(triggers::fire_scheduled(runtime, lease)),
             Kind::Firing => Box::pin(triggers::carry_out(runtime, lease)),
             Kind::Run => Box::pin(runs::advance(runtime, lease, record)),
             Kind::EvalRun => Box::pin(evals::carry_out(runtime, lease)),
+            Kind::Ingestion => Box::pin(super::ingestions::carry_out(runtime, lease)),
+            Kind::Task => Box::pin(tasks::advance(runtime, lease)),
+            Kind::AuditFeed => Box::pin(audit_feed::advance(runtime, lease, record)),
             Kind::Delivery => Box::pin(deliveries::attempt(runtime, lease, record)),
         };
         tokio::select! {
             done = working => {
-                if let Some(error) = done.err().filter(|error| error.code != LOST) {
+                if let Some(error) = done.err().filter(|error| !error.is(Code::LeaseLost)) {
                     tracing::warn!(record = lease.id, %error, "work was interrupted and will be taken up again");
                 }
             }
             () = lease.keep(runtime) => {}
         }
-    })
+    }))
+}
+
+/// The event triggers that led to a record's work: those of a firing, of its caller, or of an ingestion's caller.
+fn causes_of(record: &Record) -> Vec<String> {
+    let places = [
+        "/system/causes",
+        "/system/caller/lineage/causes",
+        "/system/ingestion/attempt/caller/lineage/causes",
+    ];
+    let found = places.iter().find_map(|place| record.doc.pointer(place));
+    found.and_then(|causes| Vec::deserialize(causes).ok()).unwrap_or_default()
+}
+
+/// The part of a run that says whether it waits for a person.
+#[derive(Deserialize)]
+#[serde(tag = "status", rename_all = "snake_case")]
+enum Resting {
+    AwaitingInput,
 }
 
 /// A record that somebody waited for.
@@ -108,7 +130,7 @@ pub(super) async fn attend(runtime: &Runtime, record: &Record, patience: Duratio
         let is_stopping = runtime.stopping.is_triggered();
         if is_stopping || (entry.claim.is_none() && !wait.is_zero()) {
             let record = read().await?;
-            if record.system("status") == "awaiting_input" {
+            if record.system_part::<Resting>().is_ok() {
                 return Ok(Attended { record, goes_on: None });
             }
             if is_stopping || wait > patience {
@@ -134,7 +156,9 @@ pub async fn send_due_deliveries(runtime: &Runtime) {
     /// More than one command causes, and few enough for it to exit soon.
     const MOST: usize = 256;
     // Nobody else waits for the notification in such a process, so it is still there.
-    if runtime.wake.notified().now_or_never().is_none() && !runtime.control.notifier().has_queued() {
+    let has_queued =
+        runtime.control.notifier().has_queued() || formwork_platform::work::has_queued_deliveries();
+    if runtime.wake.notified().now_or_never().is_none() && !has_queued {
         return;
     }
     let Ok(entries) = queue::earliest(&*runtime.reader, Kind::Delivery, MOST).await else { return };

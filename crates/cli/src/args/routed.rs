@@ -6,6 +6,7 @@ use super::{kebab, soat_names};
 use clap::{Arg, ArgMatches, Command};
 use formwork_api::{Client, HttpMethod};
 use formwork_model::Kind;
+use formwork_platform::{ActionBody, rest_routes};
 use formwork_server::{Admission, RouteSpec};
 use serde_json::{Map, Value};
 use std::fmt;
@@ -33,7 +34,7 @@ impl fmt::Debug for RoutedCall {
 /// The routes that have commands, each with its command's name.
 pub(super) fn routes() -> impl Iterator<Item = (String, &'static RouteSpec)> {
     #[cfg(feature = "agents")]
-    let specs = formwork_agent_runtime::route::specs();
+    let specs = formwork_agent_runtime::specs();
     #[cfg(not(feature = "agents"))]
     let specs: &[RouteSpec] = &[];
     let with_token = specs.iter().filter(|spec| spec.admission.is_versioned());
@@ -64,6 +65,14 @@ fn kind(name: Option<&str>) -> Kind {
     }
 }
 
+/// Whether the action of a resource type that a command replaces requires a flag. Its absence stays a usage error.
+fn is_required_by_replaced(command: &str, field: &str) -> bool {
+    rest_routes().iter().flat_map(|route| route.actions).any(|action| {
+        let ActionBody::Fields(fields) = action.takes else { return false };
+        fields.iter().any(|it| it.required && it.name == field) && kebab(action.operation) == command
+    })
+}
+
 pub(super) fn command(name: &str, spec: &'static RouteSpec) -> Command {
     let flag = |name: &str, doc: &str| {
         Arg::new(format!("routed.{name}")).long(kebab(name)).help(doc.trim_end_matches('.').to_owned())
@@ -83,11 +92,9 @@ pub(super) fn command(name: &str, spec: &'static RouteSpec) -> Command {
     let parents =
         ids.into_iter().map(|id| flag(id, "The id of the parent object").value_name("ID").required(true));
     let query = spec.query.iter().map(|it| with_value(kind(Some(it.kind)), flag(it.name, it.doc)));
-    let body = fields(spec).map(|(name, schema)| {
-        with_value(
-            kind(schema["type"].as_str()),
-            flag(name, schema["description"].as_str().unwrap_or_default()),
-        )
+    let body = fields(spec).map(|(field, schema)| {
+        let flag = flag(field, schema["description"].as_str().unwrap_or_default());
+        with_value(kind(schema["type"].as_str()), flag.required(is_required_by_replaced(name, field)))
     });
     command.args(parents).args(query).args(body)
 }

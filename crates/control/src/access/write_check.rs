@@ -28,6 +28,11 @@ pub(crate) struct CheckedObject {
 }
 
 impl Companion for WriteCheck {
+    fn causes(&self) -> Vec<String> {
+        serde_json::from_value(self.record.detail[formwork_identity::Via::CAUSED_BY].clone())
+            .unwrap_or_default()
+    }
+
     fn before(&self, tx: &mut dyn DomainTx) -> Result<(), DomainError> {
         self.made_in.as_ref().map_or(Ok(()), |project| demand_project(tx, project))
     }

@@ -23,7 +23,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The members of a platform record that show an operator what it would do.
-const SHOWN: [&str; 12] = [
+const SHOWN: [&str; 14] = [
     "name",
     "status",
     "cron",
@@ -36,9 +36,11 @@ const SHOWN: [&str; 12] = [
     "event_type",
     "agent_id",
     "expires_at",
+    "workflow_id",
+    "state",
 ];
 
-/// A stack's policies, a schedule, a run, a firing, a delivery or an approval that a restore has paused.
+/// A stack's policies, a schedule, a run, a task, a firing, a delivery or an approval that a restore has paused.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PausedWork {
     /// `stack_policy`, or the type of the platform's record.

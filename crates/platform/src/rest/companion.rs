@@ -7,6 +7,11 @@ use std::sync::Arc;
 /// What belongs in the transaction of a call: what must hold before its effect, and what is
 /// written with it. Both happen, with the effect, or nothing does.
 pub trait Companion: Send + Sync {
+    /// The event triggers whose firings led to the call.
+    fn causes(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Checks what must hold.
     ///
     /// # Errors
@@ -57,7 +62,7 @@ pub(super) fn accompanied(job: DomainJob, companion: Accompanied) -> DomainJob {
     let Some(companion) = companion else { return job };
     Box::new(move |tx| {
         companion.before(tx)?;
-        let answer = job(tx)?;
+        let answer = crate::work::caused_by(companion.causes(), || job(tx))?;
         companion.after(tx, &answer)?;
         Ok(answer)
     })

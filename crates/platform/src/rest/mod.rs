@@ -23,6 +23,6 @@ pub use routes::{
     rest_routes,
 };
 
-pub(crate) use body::{members, refuse_unknown};
-pub(crate) use bytes::delete as delete_bytes;
+pub(crate) use body::{members, of_create, refuse_unknown};
+pub(crate) use bytes::{content_id, delete as delete_bytes};
 pub(crate) use list::Filter;

@@ -21,6 +21,8 @@ use std::collections::BTreeSet;
 pub(super) struct Message;
 
 const ACTOR_ID: &str = "actor_id";
+/// In a fork: the message that was first written with this text.
+pub(super) const COPIED_FROM: &str = "copied_from";
 const POSITION: &str = "position";
 
 static ROUTE: RestRoute = RestRoute {
@@ -39,7 +41,7 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-static EXTRAS: [Extra; 8] = [
+static EXTRAS: [Extra; 9] = [
     Extra {
         name: "role",
         kind: "string",
@@ -63,6 +65,12 @@ static EXTRAS: [Extra; 8] = [
         value: |system| of_system(system, CONVERSATION_ID),
     },
     Extra { name: ACTOR_ID, kind: "string", nullable: true, value: |system| of_system(system, ACTOR_ID) },
+    Extra {
+        name: COPIED_FROM,
+        kind: "string",
+        nullable: true,
+        value: |system| of_system(system, COPIED_FROM),
+    },
     Extra { name: POSITION, kind: "integer", nullable: false, value: |system| of_system(system, POSITION) },
 ];
 
@@ -219,7 +227,9 @@ pub fn append_message(
     about.retain(|_, value| !value.is_null());
     let content =
         Opened { properties: Secret::new(properties), secrets: BTreeSet::new(), shut: BTreeSet::new() };
-    insert(tx, key, conversation_id, &content, about)
+    let message = insert(tx, key, conversation_id, &content, about)?;
+    crate::work::lifecycle::said(tx, key, &message)?;
+    Ok(message)
 }
 
 /// Writes a message as the last of its conversation.

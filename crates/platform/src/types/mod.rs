@@ -28,7 +28,7 @@ mod quota;
 mod reported;
 mod secret;
 mod session;
-mod task;
+pub mod task;
 mod tool;
 mod trace;
 mod trigger;
@@ -38,6 +38,7 @@ mod webhook_delivery;
 mod workflow;
 
 pub use api_key::{ApiKeyRecord, credential_lifetime};
+pub use document::ingested;
 pub use memory::glob_matches;
 pub use message::{append_message, demand_open_session};
 pub use trigger_firing::NewFiring;
@@ -49,10 +50,13 @@ use serde_json::json;
 
 pub use tool::actions::builtin_actions;
 
+pub(crate) use queued::is_unfinished_run;
+pub(crate) use agent::needs::stops_an_agent;
 pub(crate) use file::DOCUMENT as FILE_DOCUMENT;
 pub(crate) use guardrail::IN_DOCUMENT as GUARDRAIL_DOCUMENT;
+pub(crate) use session::end_reply;
 pub(crate) use reported::{PURGED_AT_ONCE, REPORTED, purge_before};
-pub(crate) use tool::{actions::is_absent as is_absent_action, for_each_tool};
+pub(crate) use tool::actions::is_absent as is_absent_action;
 
 /// All types, in the order in which messages list them.
 pub(crate) const ALL: &[&dyn PlatformType] = &[

@@ -32,6 +32,7 @@ static ROUTE: RestRoute = RestRoute {
     update: Some("UpdateTrigger"),
     delete: Some("DeleteTrigger"),
     update_modes: &[UpdateMode::Patch],
+    list_filters: &["project_id", "type", "target_type"],
     actions: &[
         RestAction::reveal("secret", "GetTriggerSecret"),
         RestAction::post("rotate-secret", "RotateTriggerSecret"),
@@ -46,7 +47,7 @@ static DEPENDENTS: [Dependents; 1] =
     [Dependents { type_name: "trigger_firing", fields: &["trigger_id"], rule: DependentRule::Cascade }];
 
 static EXTRAS: [Extra; 3] = [
-    Extra { name: PAUSED, kind: "boolean", nullable: false, value: |system| work::lacks_mark(system).into() },
+    Extra { name: PAUSED, kind: "boolean", nullable: false, value: |_| false.into() },
     Extra {
         name: CREATED_BY,
         kind: "string",
@@ -192,11 +193,8 @@ impl PlatformType for Trigger {
         work::queue::remove(tx, &object.id)
     }
 
-    /// Only a schedule fires by itself, so no other trigger is ever paused.
-    fn derive(&self, properties: &Json, members: &mut serde_json::Map<String, Json>) {
-        if properties["type"] != "schedule" {
-            members.insert(PAUSED.to_owned(), json!(false));
-        }
+    fn was_inert(&self) -> Option<fn(&Json) -> bool> {
+        Some(|properties| properties["type"] == "event")
     }
 
     fn extras(&self) -> &'static [Extra] {

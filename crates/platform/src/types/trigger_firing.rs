@@ -11,7 +11,7 @@ use crate::{
 };
 use formwork_model::{ActorId, ImmutableRule, InstanceKey, Json, Kind, PropertySchema, WireCode};
 use formwork_secret::Secret;
-use formwork_store_core::{DomainError, DomainTx, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
 use serde_json::{Map, json};
 
 pub(super) struct TriggerFiring;
@@ -67,7 +67,7 @@ impl PlatformType for TriggerFiring {
                 (
                     "source",
                     text("The source of the firing.")
-                        .one_of(&["manual", "schedule", "webhook"])
+                        .one_of(&["manual", "schedule", "webhook", "event"])
                         .default("manual"),
                 ),
                 (
@@ -95,6 +95,10 @@ impl PlatformType for TriggerFiring {
         work::queue::remove(tx, &object.id)
     }
 
+    fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
+        super::queued::links(system, &[work::MINUTE])
+    }
+
     fn extras(&self) -> &'static [Extra] {
         &EXTRAS
     }
@@ -114,7 +118,7 @@ pub(super) fn fire(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainE
 pub struct NewFiring<'a> {
     /// Its id; `None` for a random one.
     pub id: Option<&'a str>,
-    /// `manual`, `schedule` or `webhook`.
+    /// `manual`, `schedule`, `webhook` or `event`.
     pub source: &'a str,
     /// An object that is merged over the trigger's input, or null.
     pub input: &'a Json,

@@ -6,9 +6,12 @@ use crate::{
     UpdateMode, scene::Scene, signing, work,
 };
 use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema};
-use formwork_store_core::{DomainError, DomainTx};
+use formwork_store_core::{DomainError, DomainTx, StoredObject};
+use serde_json::{Map, json};
 
 pub(super) struct Webhook;
+
+const PAUSED_EVENTS: &str = "paused_events";
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "webhook",
@@ -31,12 +34,15 @@ static ROUTE: RestRoute = RestRoute {
 static DEPENDENTS: [Dependents; 1] =
     [Dependents { type_name: "webhook_delivery", fields: &["webhook_id"], rule: DependentRule::Cascade }];
 
-static EXTRAS: [Extra; 1] = [Extra {
-    name: "paused",
-    kind: "boolean",
-    nullable: false,
-    value: |system| work::lacks_mark(system).into(),
-}];
+static EXTRAS: [Extra; 2] = [
+    Extra {
+        name: "paused",
+        kind: "boolean",
+        nullable: false,
+        value: |system| work::lacks_mark(system).into(),
+    },
+    Extra { name: PAUSED_EVENTS, kind: "array", nullable: false, value: |_| json!([]) },
+];
 
 impl PlatformType for Webhook {
     fn define(&self) -> Definition {
@@ -87,10 +93,25 @@ impl PlatformType for Webhook {
         }
     }
 
-    fn accompany(&self, _tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
+    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
         work::mark_new(scene);
         work::notifications::note_subscriber(scene);
-        Ok(())
+        work::audit_feed::follow(tx, scene.id, scene.after, scene.system)
+    }
+
+    fn depart(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
+        work::queue::remove(tx, &object.id)
+    }
+
+    fn was_inert(&self) -> Option<fn(&Json) -> bool> {
+        Some(|properties| !work::once_unsent(properties).is_empty())
+    }
+
+    /// `paused` is about the whole webhook, which may still get the events that it always got.
+    fn show_pause(&self, object: &StoredObject, members: &mut Map<String, Json>) {
+        if work::is_dormant(object) {
+            members.insert(PAUSED_EVENTS.to_owned(), json!(work::once_unsent(&object.doc["properties"])));
+        }
     }
 
     fn extras(&self) -> &'static [Extra] {

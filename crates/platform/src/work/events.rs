@@ -1,20 +1,28 @@
-//! Events, and the deliveries that they cause.
+//! Events, and the deliveries and firings that they cause.
 
 use super::{
-    is_paused,
+    firings, names,
     notifications::{BODY, SUBSCRIBER},
     queue::{self, Kind},
+    upgraded,
 };
 use crate::{credentials::policy_document, document::Document, ids::new_id, view::iso};
 use formwork_iam::{Context, Layer, Policy, PolicyDocument, Srn, Subject, decide};
 use formwork_model::{InstanceKey, Json, ProjectId, Timestamp};
-use formwork_rules::Wildcards;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject, StoredObject};
 use serde_json::{Map, json};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-/// How many webhooks are read at a time.
-const PAGE: usize = 200;
+/// The deepest `data`. With the records around it, it stays within what the store reads back.
+const DEEPEST: usize = 112;
+
+static HAS_QUEUED: AtomicBool = AtomicBool::new(false);
+
+/// Whether this process has written a delivery. A command that serves itself then sends it before it exits.
+pub fn has_queued_deliveries() -> bool {
+    HAS_QUEUED.load(Ordering::Relaxed)
+}
 
 /// Something that happened in a project.
 #[derive(Clone, Copy, Debug)]
@@ -31,31 +39,47 @@ pub struct Event<'a> {
     pub data: &'a Json,
 }
 
-/// Writes and queues a delivery for each webhook that subscribes to an event. Call it in the transaction of the cause.
-/// Returns how many there are.
+/// Writes and queues a delivery for each webhook and a firing for each trigger that asks for an event. Call it in the
+/// transaction of the cause. Returns how many there are.
 pub fn emit(tx: &mut dyn DomainTx, key: &InstanceKey, event: &Event<'_>) -> Result<usize, DomainError> {
-    let mut written = 0;
-    let mut query = ListQuery {
-        type_name: "webhook".to_owned(),
-        projects: vec![event.project.clone()],
-        linked: None,
-        limit: PAGE,
-        offset: 0,
+    emit_lazily(tx, key, event, || Ok(event.data.clone()))
+}
+
+/// The same for an event whose `data` is computed only if something asks for it.
+pub(super) fn emit_lazily(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    event: &Event<'_>,
+    data: impl FnOnce() -> Result<Json, DomainError>,
+) -> Result<usize, DomainError> {
+    let all = |type_name: &str| {
+        let (type_name, projects) = (type_name.to_owned(), vec![event.project.clone()]);
+        ListQuery { type_name, projects, linked: None, limit: usize::MAX, offset: 0 }
     };
-    loop {
-        let page = tx.list(&query)?;
-        for webhook in &page.items {
-            if subscribes(tx, key, webhook, event)? {
-                let now = tx.now()?;
-                enqueue(tx, delivery(event.project, &webhook.id, &payload(event, now), now))?;
-                written += 1;
-            }
-        }
-        query.offset += page.items.len();
-        if page.items.is_empty() || query.offset >= page.total {
-            return Ok(written);
+    let (mut webhooks, mut triggers) = (Vec::new(), Vec::new());
+    for webhook in tx.list(&all("webhook"))?.items {
+        if subscribes(tx, key, &webhook, event)? {
+            webhooks.push(webhook.id);
         }
     }
+    for trigger in tx.list(&all("trigger"))?.items {
+        if firings::listens(key, &trigger, event.name)? {
+            triggers.push(trigger);
+        }
+    }
+    if webhooks.is_empty() && triggers.is_empty() {
+        return Ok(0);
+    }
+    let (now, data) = (tx.now()?, data()?);
+    let data = &if formwork_model::depth(&data) > DEEPEST { json!({ "truncated": true }) } else { data };
+    let payload = payload(&Event { data, ..*event }, now);
+    for webhook in &webhooks {
+        enqueue(tx, delivery(event.project, webhook, &payload, now))?;
+    }
+    for trigger in &triggers {
+        firings::fire(tx, key, trigger, &payload)?;
+    }
+    Ok(webhooks.len() + triggers.len())
 }
 
 fn subscribes(
@@ -83,9 +107,10 @@ pub(super) fn listens(
 ) -> Result<Option<Listener>, DomainError> {
     let opened = Document::of(webhook)?.open(key, &webhook.id);
     let properties = opened.properties.expose();
-    let mut patterns = properties["events"].as_array().into_iter().flatten().filter_map(Json::as_str);
-    let is_asked_for = patterns.any(|it| it.starts_with(start) && matches(it, name));
-    let is_active = !is_paused(webhook) && properties["active"] != false;
+    let is_asked_for = names::asks_for(properties, name, start);
+    let is_paused =
+        upgraded::is_silent(webhook) || (names::was_unsent(name) && upgraded::is_dormant(webhook));
+    let is_active = !is_paused && properties["active"] != false;
     let policy_id = properties["policy_id"].as_str().map(str::to_owned);
     Ok((is_active && is_asked_for).then_some(Listener { policy_id }))
 }
@@ -97,11 +122,6 @@ pub(super) fn is_allowed(id: &str, policy: Option<&StoredObject>, event: &Event<
     let subject = Subject::new(Layer::Policies(vec![Policy { id: id.to_owned(), document }]));
     let srn = Srn::new(event.project, event.resource_type, event.resource_id);
     decide(&subject, event.name, &srn, &Context::new()).allowed
-}
-
-/// Whether a pattern (`*`, `prefix.*` or a name) covers an event's name.
-fn matches(pattern: &str, name: &str) -> bool {
-    Wildcards::TrailingStar.matches(pattern, name)
 }
 
 /// The body of an event's deliveries.
@@ -136,6 +156,7 @@ pub(super) fn delivery(project: &ProjectId, webhook: &str, payload: &Json, now: 
 fn enqueue(tx: &mut dyn DomainTx, delivery: NewObject) -> Result<StoredObject, DomainError> {
     let delivery = tx.insert(delivery)?;
     queue::push(tx, Kind::Delivery, &delivery.id)?;
+    HAS_QUEUED.store(true, Ordering::Relaxed);
     Ok(delivery)
 }
 
@@ -152,23 +173,4 @@ pub(crate) fn redeliver(tx: &mut dyn DomainTx, earlier: &StoredObject) -> Result
         }
     }
     enqueue(tx, again)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_prefix_ends_at_a_dot() {
-        for (pattern, name, expected) in [
-            ("*", "a.b", true),
-            ("a.b", "a.b", true),
-            ("a.*", "a.b.c", true),
-            ("a.*", "ab.c", false),
-            ("a.*", "a", false),
-            ("a", "a.b", false),
-        ] {
-            assert_eq!(matches(pattern, name), expected, "{pattern} {name}");
-        }
-    }
 }

@@ -1,58 +1,38 @@
 //! Durable work: the queue that agent processes take runs, firings and deliveries from, and the events that webhooks
 //! receive. Everything here runs inside the caller's transaction, so a record and its queue entry are written together.
 
+pub mod audit_feed;
+mod causes;
 mod events;
+mod firings;
+pub(crate) mod lifecycle;
+mod names;
 pub mod notifications;
 pub mod queue;
 pub mod restored;
+pub mod runs;
+mod upgraded;
 
-pub use crate::types::NewFiring;
+pub use crate::types::{NewFiring, task as tasks};
 pub use crate::versions::{find_version, restore_version};
+pub use causes::caused_by;
 pub(crate) use events::redeliver;
-pub use events::{Event, emit};
+pub use events::{Event, emit, has_queued_deliveries};
+pub use firings::EVENTS_PER_MINUTE;
+pub(crate) use firings::MINUTE;
+pub use lifecycle::MESSAGE;
+pub(crate) use names::once_unsent;
+pub(crate) use upgraded::{acts_at, is_dormant, lacks_mark, mark_new, mark_unless_inert};
+pub use upgraded::{is_paused, pausable, resume};
 
-use crate::{cron::Cron, document::Document, rewrite::rewrite, scene::Scene, view::iso};
+use crate::{cron::Cron, document::Document, rewrite::rewrite, view::iso};
 use formwork_model::{InstanceKey, Json};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use queue::Kind;
 use serde_json::{Map, json};
 
-/// Marks, in the system part, a webhook or trigger that may act by itself. Those that an earlier release stored lack
-/// it, so an upgrade sends and starts nothing.
-const LIVE: &str = "live";
 /// When a schedule trigger fires next, in its system part.
 pub(crate) const NEXT_FIRE_AT: &str = "next_fire_at";
-
-/// Whether a system part is that of a paused webhook or trigger.
-pub(crate) fn lacks_mark(system: &Map<String, Json>) -> bool {
-    !system.contains_key(LIVE)
-}
-
-/// Marks a webhook or trigger that is being created. An update does not resume a paused one.
-pub(crate) fn mark_new(scene: &mut Scene<'_>) {
-    if scene.before.is_none() {
-        scene.system.insert(LIVE.to_owned(), json!(true));
-    }
-}
-
-/// Whether an object is a webhook, or a trigger that fires by itself, that waits for an operator to resume it.
-pub fn is_paused(object: &StoredObject) -> bool {
-    let acts_alone = match object.type_name.as_str() {
-        "webhook" => true,
-        "trigger" => object.doc["properties"]["type"] == "schedule",
-        _ => false,
-    };
-    acts_alone && object.doc["system"].get(LIVE).is_none()
-}
-
-/// Resumes a paused webhook or schedule. Events and times that passed meanwhile are not made up for.
-pub fn resume(tx: &mut dyn DomainTx, key: &InstanceKey, object: &StoredObject) -> Result<(), DomainError> {
-    let marked = rewrite(tx, key, object, |document| {
-        document.system.insert(LIVE.to_owned(), json!(true));
-        document.system.shift_remove(restored::MARK);
-    })?;
-    if marked.type_name == "trigger" { reschedule(tx, key, &marked) } else { Ok(()) }
-}
 
 /// Moves a trigger's schedule to its next time after now.
 pub fn reschedule(

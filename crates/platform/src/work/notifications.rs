@@ -31,7 +31,7 @@ pub(crate) fn note_subscriber(scene: &mut Scene<'_>) {
 /// A webhook that asks for an event.
 #[derive(Clone, Debug)]
 pub struct Subscription {
-    webhook: String,
+    pub(super) webhook: String,
     /// Whose permissions decide what it is told.
     pub subscriber: ActorId,
 }

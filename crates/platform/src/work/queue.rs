@@ -33,11 +33,26 @@ pub enum Kind {
     EvalRun,
     /// A webhook delivery.
     Delivery,
+    /// The action or the stall of a task's state.
+    Task,
+    /// The audit entries that a webhook asks for.
+    AuditFeed,
+    /// The ingestion of a document.
+    Ingestion,
 }
 
 impl Kind {
     /// All kinds.
-    pub const ALL: [Self; 5] = [Self::Schedule, Self::Firing, Self::Run, Self::EvalRun, Self::Delivery];
+    pub const ALL: [Self; 8] = [
+        Self::Schedule,
+        Self::Firing,
+        Self::Run,
+        Self::EvalRun,
+        Self::Delivery,
+        Self::Task,
+        Self::AuditFeed,
+        Self::Ingestion,
+    ];
 
     fn lane(self) -> &'static str {
         match self {
@@ -46,6 +61,9 @@ impl Kind {
             Self::Run => "queue:runs",
             Self::EvalRun => "queue:eval-runs",
             Self::Delivery => "queue:deliveries",
+            Self::Task => "queue:tasks",
+            Self::AuditFeed => "queue:audit-feeds",
+            Self::Ingestion => "queue:ingestions",
         }
     }
 }
@@ -134,6 +152,13 @@ pub(super) fn all(tx: &mut dyn DomainTx) -> Result<Vec<Entry>, DomainError> {
 /// The paused entries, oldest first.
 pub(super) fn paused(tx: &mut dyn DomainTx) -> Result<Vec<Entry>, DomainError> {
     listed(tx, Some(Link { field: "queue".to_owned(), to: PAUSED.to_owned() }))
+}
+
+/// The entries of one kind, paused or not.
+pub(crate) fn of_kind(tx: &mut dyn DomainTx, kind: Kind) -> Result<Vec<Entry>, DomainError> {
+    let mut entries = listed(tx, Some(Link { field: "queue".to_owned(), to: kind.lane().to_owned() }))?;
+    entries.extend(paused(tx)?.into_iter().filter(|entry| entry.kind == kind));
+    Ok(entries)
 }
 
 fn listed(tx: &mut dyn DomainTx, linked: Option<Link>) -> Result<Vec<Entry>, DomainError> {

@@ -4,7 +4,8 @@
 //! queue entry, so it ends when the record is cancelled or deleted.
 
 use super::queue::{self, Entry, Kind};
-use super::{LIVE, resume as resume_schedule};
+use super::upgraded::{LIVE, resume as resume_schedule};
+use super::{audit_feed, tasks};
 use crate::records::{self, PAUSED, RUNNING, marked};
 use crate::rewrite::{clear, rewrite};
 use crate::view::iso;
@@ -53,6 +54,7 @@ pub fn pause(tx: &mut dyn DomainTx, key: &InstanceKey) -> Result<(), DomainError
             document.system.shift_remove(RUNNING);
             document.system.insert("completed_at".to_owned(), json!(now));
         })?;
+        records::end_reply(tx, key, &generation)?;
     }
     Ok(())
 }
@@ -99,8 +101,18 @@ pub fn discard(
     let Some(object) = tx.get(id)? else { return Ok(()) };
     let Some(Entry { kind, .. }) = queue::get(tx, id)? else {
         // A run has neither an entry nor the mark if it was cancelled with its parent.
-        return if is_marked(&object) { discard_marked(tx, key, &object) } else { Ok(()) };
+        return if is_marked(&object) { discard_marked(tx, key, &object, actor) } else { Ok(()) };
     };
+    if let Some(state) = crate::ingested::Ingestion::of(&object) {
+        let failure = (WireCode::Canceled.as_str().to_owned(), DISCARDED.to_owned());
+        return state.ended(Some(failure)).save(tx, key, &object).map(drop);
+    }
+    let error = json!({ "code": WireCode::Canceled.as_str(), "message": DISCARDED });
+    match kind {
+        Kind::Task => return tasks::discard(tx, key, &object, (error, actor)),
+        Kind::AuditFeed => return audit_feed::restart(tx, key, &object),
+        _ => {}
+    }
     if matches!(kind, Kind::Run | Kind::EvalRun) {
         let (entry, body) = (records::entry(&object.type_name)?, &Map::new());
         let cancel =
@@ -118,7 +130,6 @@ pub fn discard(
             ]
         } else {
             document.properties["status"] = json!("failed");
-            let error = json!({ "code": WireCode::Canceled.as_str(), "message": DISCARDED });
             [("error", error), ("result", Json::Null), ("completed_at", json!(now))]
         };
         document.system.extend(ending.map(|(name, value)| (name.to_owned(), value)));
@@ -130,7 +141,11 @@ fn discard_marked(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
     object: &StoredObject,
+    actor: &ActorId,
 ) -> Result<(), DomainError> {
+    for task in tasks::awaiting(tx, &object.id)? {
+        tasks::release(tx, key, &task, (DISCARDED, actor))?;
+    }
     if object.type_name == "trigger" {
         let inactive = rewrite(tx, key, object, |document| {
             clear(document, "active");

@@ -108,32 +108,20 @@ async fn a_plan_warns_of_each_setting_that_will_not_run() {
         let properties = json!({ "ai_provider_id": { "ref": "P" }, "tool_choice": "required", "stop_conditions": stop_conditions });
         json!({ "type": "agent", "properties": properties })
     };
-    let on_enter = json!({ "dispatch": { "kind": "agent", "agent_id": { "ref": "Stops" } } });
     let resources = json!({
         "P": { "type": "ai_provider", "properties": { "name": "p", "provider": "bedrock", "default_model": "m" } },
         "Endless": agent(json!([])),
         "Stops": agent(json!([{ "type": "hasToolCall", "tool_name": "done" }])),
-        "R": { "type": "ingestion_rule", "properties": { "content_type_glob": "image/*", "agent_id": { "ref": "Stops" } } },
-        "W": { "type": "workflow", "properties": {
-            "name": "w",
-            "states": [{ "name": "a", "initial": true, "on_enter": on_enter }, { "name": "b", "terminal": true }],
-            "transitions": [{ "name": "go", "from": ["a"], "to": "b", "requires_approval": true }],
+        "R": { "type": "ingestion_rule", "properties": { "content_type_glob": "audio/*", "agent_id": { "ref": "Stops" } } },
+        "T": { "type": "trigger", "properties": {
+            "name": "t", "type": "event", "event_pattern": "stacks.*", "target_type": "agent", "target_id": { "ref": "Stops" },
         } },
     });
     assert_eq!(
         warnings(&world, resources.clone()).await,
-        [
-            "resources.P.properties.provider",
-            "resources.Endless.properties.tool_choice",
-            "resources.R.properties",
-            "resources.W.properties.states[0].on_enter",
-            "resources.W.properties.transitions[0].requires_approval",
-        ]
+        ["resources.R.properties.agent_id", "resources.T.properties.event_pattern",]
     );
     world.deployed(&json!({ "resources": resources })).await;
-    let workflow = world.get("/workflows").await.body["data"][0]["id"].clone();
-    let task = world.post("/tasks", json!({ "workflow_id": workflow })).await.body;
-    assert_eq!(task["automation_error"]["code"], "NOT_SUPPORTED");
 }
 
 #[tokio::test]

@@ -1,52 +1,59 @@
 //! Carrying a firing out, as the creator of its trigger.
 
+use super::event;
+use super::types::{Fired, Firing, Kept, Queued, Started, Status, TargetType, Trigger};
 use crate::generation::{self, Request};
 use crate::jobs::lease::Lease;
 use crate::jobs::limits::abridged;
 use crate::jobs::worker::attend;
 use crate::jobs::{ask, call_tool, demand, derived_id, evals, runs};
 use crate::tools::Invocation;
-use crate::{Caller, Error, Lineage, Record, Result, Runtime, StoredCaller, egress};
-use formwork_model::{Json, Path, WireCode};
+use crate::{Caller, Code, Error, Lineage, Record, Result, Runtime, StoredCaller, egress};
+use formwork_model::{Json, Path, Secret, WireCode};
 use formwork_platform::records::iso;
 use formwork_platform::work::queue;
 use formwork_secret::Redactor;
-use serde::Deserialize as _;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
 use std::time::Duration;
 
 /// A run that sleeps for longer counts as paused, which ends the firing.
 const PATIENCE: Duration = Duration::from_secs(60);
+/// The property of triggers and firings that holds users' own data.
+const INPUT: &str = "input";
 
-/// What a target did.
-struct Fired {
-    result_id: Option<String>,
-    status: Json,
-    output: Json,
-    /// Why the target failed, or null.
-    error: Json,
+/// The members of the input that an eval takes.
+#[derive(Serialize, Deserialize)]
+struct EvalOptions {
+    agent_version: Option<Json>,
+    baseline_run_id: Option<Json>,
 }
 
 fn invalid_input(message: impl Into<String>) -> Error {
-    Error::new(400, "TRIGGER_INPUT_INVALID", message)
+    Error::new(Code::TriggerInputInvalid, message)
+}
+
+fn demand_active(record: &Record, trigger: &Trigger) -> Result<()> {
+    if trigger.active == Some(false) {
+        return Err(Error::wire(
+            WireCode::TriggerNotActive,
+            format!("Trigger '{}' is not active.", record.id),
+        ));
+    }
+    Ok(())
 }
 
 /// Refuses a firing that could only fail, before it is recorded. `given` is an object or null.
-pub(super) async fn check(runtime: &Runtime, trigger: &Record, given: &Json) -> Result<()> {
-    let properties = runtime.open(trigger)?;
-    if properties.expose()["active"] == false {
-        return Err(Error::wire(
-            WireCode::TriggerNotActive,
-            format!("Trigger '{}' is not active.", trigger.id),
-        ));
-    }
-    creator(runtime, trigger).await?;
-    let parts = [&properties.expose()["input"], given].into_iter().filter_map(Json::as_object);
+pub(super) async fn check(runtime: &Runtime, record: &Record, given: &Json) -> Result<()> {
+    let (trigger, opened) = (Trigger::of(runtime, record)?, runtime.open(record)?);
+    demand_active(record, &trigger)?;
+    creator(runtime, record, Lineage::default()).await?;
+    let parts = [&opened.expose()[INPUT], given].into_iter().filter_map(Json::as_object);
     let input = Json::Object(parts.flat_map(Map::clone).collect());
-    match trigger.text("target_type") {
-        Some("agent") => messages(&input).map(drop),
-        Some("orchestration") => check_schema(runtime, &target(runtime, trigger).await?, &input),
-        _ => Ok(()),
+    match trigger.target_type {
+        TargetType::Agent => messages(&input).map(drop),
+        TargetType::Orchestration => check_schema(runtime, &target(runtime, record, &trigger).await?, &input),
+        TargetType::Tool | TargetType::Eval => Ok(()),
     }
 }
 
@@ -55,21 +62,14 @@ fn check_schema(runtime: &Runtime, orchestration: &Record, input: &Json) -> Resu
     checked.map_err(|error| Error { meta: error.meta, ..invalid_input(error.message) })
 }
 
-async fn target(runtime: &Runtime, trigger: &Record) -> Result<Record> {
-    let text = |name: &str| trigger.text(name).unwrap_or_default();
-    runtime.get(&trigger.project, text("target_type"), text("target_id")).await
+async fn target(runtime: &Runtime, record: &Record, trigger: &Trigger) -> Result<Record> {
+    runtime.get(&record.project, trigger.target_type.type_name(), &trigger.target_id).await
 }
 
-/// Whoever last set what the trigger does, within its policy.
-async fn creator(runtime: &Runtime, trigger: &Record) -> Result<Caller> {
-    let actor = trigger.system("created_by").as_str().unwrap_or_default();
-    let policy = runtime.open(trigger)?.expose()["policy_id"].as_str().map(str::to_owned);
-    let lineage = Lineage {
-        policy_ids: policy.into_iter().collect(),
-        trigger_id: Some(trigger.id.clone()),
-        ..Lineage::default()
-    };
-    let stored = StoredCaller { actor: actor.into(), project: trigger.project.clone(), lineage };
+/// Whoever last set what the trigger does.
+async fn creator(runtime: &Runtime, trigger: &Record, lineage: Lineage) -> Result<Caller> {
+    let actor = trigger.system_part::<Kept>()?.created_by.unwrap_or_else(|| "".into());
+    let stored = StoredCaller { actor: actor.clone(), project: trigger.project.clone(), lineage };
     runtime.restore(&stored).await.map_err(|error| match error.status {
         401 => {
             let message = format!(
@@ -77,7 +77,7 @@ async fn creator(runtime: &Runtime, trigger: &Record) -> Result<Caller> {
                  change its input, with the credential that it should use.",
                 trigger.id
             );
-            Error::new(409, "TRIGGER_CREATOR_UNAVAILABLE", message)
+            Error::new(Code::TriggerCreatorUnavailable, message)
         }
         _ => error,
     })
@@ -103,22 +103,16 @@ pub(in crate::jobs) async fn carry_out(runtime: &Runtime, lease: &Lease) -> Resu
     let begun = lease.write(runtime, |tx, firing| {
         let now = iso(tx.now()?);
         tx.rewrite(&firing, |properties, system| {
-            properties["status"] = json!("running");
+            properties["status"] = json!(Status::Running);
             system.entry("started_at").or_insert(json!(now));
         })
     });
-    let firing = begun.await?;
-    let trigger =
-        runtime.get(&firing.project, "trigger", firing.text("trigger_id").unwrap_or_default()).await?;
-    let (result, error) = match start_target(runtime, &trigger, &firing).await {
+    let (result, error) = match Box::pin(start_target(runtime, lease, begun.await?)).await {
         Err(_) if runtime.stopping.is_triggered() => return lease.release(runtime).await,
         Err(error) => (Json::Null, error.to_json()),
-        Ok(Fired { result_id, status, output, error }) => {
-            let (target_type, output) = (trigger.get("target_type"), abridged(output));
-            (
-                json!({ "target_type": target_type, "result_id": result_id, "status": status, "output": output }),
-                error,
-            )
+        Ok(mut fired) => {
+            fired.output = abridged(fired.output);
+            (json!(fired), fired.error)
         }
     };
     lease
@@ -126,7 +120,9 @@ pub(in crate::jobs) async fn carry_out(runtime: &Runtime, lease: &Lease) -> Resu
             queue::remove(tx.raw, &firing.id)?;
             let now = iso(tx.now()?);
             let ended = tx.rewrite(&firing, |properties, system| {
-                properties["status"] = json!(if error.is_null() { "succeeded" } else { "failed" });
+                properties["status"] =
+                    json!(if error.is_null() { Status::Succeeded } else { Status::Failed });
+                system.shift_remove("event");
                 system.insert("result".to_owned(), result);
                 system.insert("error".to_owned(), error);
                 system.insert("completed_at".to_owned(), json!(now));
@@ -136,38 +132,80 @@ pub(in crate::jobs) async fn carry_out(runtime: &Runtime, lease: &Lease) -> Resu
         .await
 }
 
-async fn start_target(runtime: &Runtime, trigger: &Record, firing: &Record) -> Result<Fired> {
-    let caller = creator(runtime, trigger).await?;
-    let target = target(runtime, trigger).await?;
-    if target.type_name == "tool" {
-        return call(runtime, &caller, trigger, firing).await;
+/// The input of a firing, with the data of its event once that has been admitted.
+async fn admitted_input(
+    runtime: &Runtime,
+    lease: &Lease,
+    (record, trigger): (&Record, &Trigger),
+    firing: &Record,
+) -> Result<Secret<Json>> {
+    let mut input = runtime.open(firing)?.expose()[INPUT].clone();
+    if let Some(held) = firing.system_part::<Queued>()?.event {
+        // Making a trigger inactive must stop a flood that is already queued.
+        demand_active(record, trigger)?;
+        let creator = creator(runtime, record, Lineage::default()).await?;
+        event::admit(runtime, &creator, (&record.project, &record.id), &held).await?;
+        input["data"] = held.data.clone();
+        let shown = lease.write(runtime, move |tx, firing| {
+            // An input that is encrypted as a whole has no such member.
+            tx.rewrite(&firing, |properties, _| {
+                if let Some(data) = properties[INPUT].get_mut("data") {
+                    *data = held.data;
+                }
+            })
+        });
+        shown.await?;
     }
-    if firing.doc.get("sealed").is_some() {
-        return Err(invalid_input(
+    Ok(Secret::new(input))
+}
+
+async fn start_target(runtime: &Runtime, lease: &Lease, firing: Record) -> Result<Fired> {
+    let record = runtime.get(&firing.project, "trigger", &firing.properties::<Firing>()?.trigger_id).await?;
+    let trigger = Trigger::of(runtime, &record)?;
+    let input = admitted_input(runtime, lease, (&record, &trigger), &firing).await?;
+    let lineage = Lineage {
+        policy_ids: trigger.policy_id.iter().cloned().collect(),
+        trigger_id: Some(record.id.clone()),
+        causes: firing.system_part::<Queued>()?.causes,
+        ..Lineage::default()
+    };
+    let (caller, target) =
+        (creator(runtime, &record, lineage).await?, target(runtime, &record, &trigger).await?);
+    let (target_type, input) = (trigger.target_type, input.expose());
+    let fired = |result_id, Started { status, output, error }| Fired {
+        target_type,
+        result_id,
+        status,
+        output,
+        error,
+    };
+    match target_type {
+        TargetType::Tool => {
+            let output = call(runtime, &caller, &trigger, (&firing, input)).await?;
+            Ok(fired(None, Started { status: "completed".to_owned(), output, error: Json::Null }))
+        }
+        _ if firing.doc.get("sealed").is_some() => Err(invalid_input(
             "The trigger's input holds a secret, which only a tool may receive: a model would see it, and a run would \
              store it. Put it in a `secret` resource and refer to it from the tool that needs it.",
-        ));
-    }
-    let input = firing.get("input");
-    match &*target.type_name {
-        "agent" => {
+        )),
+        TargetType::Agent => {
             let messages =
                 generation::read_messages(runtime, &caller, &firing.project, &messages(input)?).await?;
             let request =
                 Request { messages, idempotency_key: Some(firing.id.clone()), ..Request::default() };
             let outcome = ask(runtime, &caller, &target, request).await?;
-            let (status, output) = (json!(outcome.status()), json!(outcome.content));
-            Ok(Fired { result_id: Some(outcome.generation_id), status, output, error: Json::Null })
+            let (status, output) = (outcome.status().to_owned(), json!(outcome.content));
+            Ok(fired(Some(outcome.generation_id), Started { status, output, error: Json::Null }))
         }
-        "eval" => {
+        TargetType::Eval => {
             let permit = demand(runtime, &caller, evals::RUN, &target).await?;
             let id = Some(derived_id(&runtime.key, "evrun", &firing.id));
-            let options = json!({ "agent_version": input["agent_version"], "baseline_run_id": input["baseline_run_id"] });
+            let options = json!(firing.parse::<EvalOptions>(input)?);
             let run = evals::start(runtime, &caller, &target, (id, options), permit).await?;
-            let status = run.system("status").clone();
-            Ok(Fired { result_id: Some(run.object.id), status, output: Json::Null, error: Json::Null })
+            let started = Started { output: Json::Null, error: Json::Null, ..run.system_part()? };
+            Ok(fired(Some(run.object.id), started))
         }
-        _ => {
+        TargetType::Orchestration => {
             let permit = demand(runtime, &caller, runs::START, &target).await?;
             check_schema(runtime, &target, input)?;
             let id = derived_id(&runtime.key, "orch_run", &firing.id);
@@ -177,29 +215,32 @@ async fn start_target(runtime: &Runtime, trigger: &Record, firing: &Record) -> R
             if runtime.stopping.is_triggered() {
                 return Err(Error::wire(WireCode::ShuttingDown, "The server is shutting down."));
             }
-            let [status, output, error] = ["status", "output", "error"].map(|name| run.system(name).clone());
-            Ok(Fired { result_id: Some(run.object.id), status, output, error })
+            Ok(fired(Some(run.id.clone()), run.system_part()?))
         }
     }
 }
 
 /// Calls a tool. Its result is stored, so the secrets of the input are taken out of it.
-async fn call(runtime: &Runtime, caller: &Caller, trigger: &Record, firing: &Record) -> Result<Fired> {
+async fn call(
+    runtime: &Runtime,
+    caller: &Caller,
+    trigger: &Trigger,
+    (firing, input): (&Record, &Json),
+) -> Result<Json> {
     let opened = runtime.open(firing)?;
     let mut secrets = Redactor::new();
     for path in Vec::<Path>::deserialize(&firing.doc["sealed"]).unwrap_or_default() {
         secrets.add_json(path.get(opened.expose()).unwrap_or(&Json::Null));
     }
     let invocation = Invocation {
-        action: trigger.text("action").map(str::to_owned),
-        input: opened.expose()["input"].clone(),
+        action: trigger.action.clone(),
+        input: input.clone(),
         idempotency_key: Some(firing.id.clone()),
     };
-    let tool = (&firing.project, trigger.text("target_id").unwrap_or_default());
-    let mut output =
-        call_tool(runtime, caller, tool, invocation).await.map_err(|error| error.redacted(&secrets))?;
+    let called = call_tool(runtime, caller, (&firing.project, &trigger.target_id), invocation).await;
+    let mut output = called.map_err(|error| error.redacted(&secrets))?;
     egress::redact(&secrets, &mut output);
-    Ok(Fired { result_id: None, status: json!("completed"), output, error: Json::Null })
+    Ok(output)
 }
 
 #[cfg(test)]

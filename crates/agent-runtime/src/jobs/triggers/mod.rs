@@ -1,6 +1,8 @@
-//! Triggers: the three ways to fire one. [`firing`] carries a firing out.
+//! Triggers: requests and schedules that fire one. The platform fires those of events, and [`firing`] carries a firing out.
 
+mod event;
 mod firing;
+mod types;
 
 pub(super) use firing::carry_out;
 
@@ -8,22 +10,21 @@ use super::lease::Lease;
 use super::worker::attend;
 use super::{derived_id, schema, set, signature};
 use crate::route::{Call, Reply, Route};
-use crate::{Error, Record, Result, Runtime, Tx};
+use crate::{Code, Error, Record, Result, Runtime, Tx};
 use formwork_http::Method;
 use formwork_model::{ActorId, Json, WireCode};
 use formwork_platform::records;
 use formwork_platform::work::queue::{self, Kind};
 use formwork_platform::work::{self, NewFiring};
-use serde_json::json;
+use serde::Deserialize;
+use serde_json::{Map, json};
 use std::sync::Arc;
 use std::time::Duration;
+use types::{Firing, Kept, Source, Typed};
 
 const FIRE: &str = "triggers:FireTrigger";
 /// The largest body of an inbound request.
 const LARGEST: usize = 1 << 20;
-/// The member of a trigger's system part that holds its encrypted signing secret, once a request was signed with a
-/// time under that secret.
-const TIMED_ONLY: &str = "timed_signatures_of";
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
@@ -56,17 +57,20 @@ fn enqueue(tx: &mut Tx<'_>, trigger: &Record, firing: &NewFiring<'_>) -> Result<
 }
 
 async fn fire(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
+    #[derive(Deserialize)]
+    struct Body {
+        input: Option<Map<String, Json>>,
+        wait: Option<bool>,
+    }
     let caller = call.caller()?;
     let trigger = runtime.named(&caller, "trigger", call.id(0)).await?;
     let permit = runtime.authorise(&caller, FIRE, &trigger).await?;
     if let Some(first) = &caller.lineage.trigger_id {
         let message = format!("Work that trigger '{first}' started cannot fire a trigger.");
-        return Err(Error::new(403, "TRIGGER_RECURSION_FORBIDDEN", message));
+        return Err(Error::new(Code::TriggerRecursionForbidden, message));
     }
-    let (input, wait) = (call.json("input").clone(), call.field("wait")?.unwrap_or(true));
-    if !input.is_null() && !input.is_object() {
-        return Err(Error::invalid("`input` must be an object"));
-    }
+    let Body { input, wait } = call.body()?;
+    let (input, wait) = (input.map_or(Json::Null, Json::Object), wait.unwrap_or(true));
     firing::check(&runtime, &trigger, &input).await?;
     let actor = caller.actor().clone();
     let queued = runtime.write(move |tx| {
@@ -105,14 +109,13 @@ pub(super) async fn fire_scheduled(runtime: &Runtime, lease: &Lease) -> Result<(
 /// An inbound request. Its signature stands in for a token.
 async fn receive(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let found = runtime.reader.object(call.id(0)).await?.and_then(Record::of);
-    let trigger = found.filter(|found| found.type_name == "trigger" && found.text("type") == Some("webhook"));
+    let trigger = found.filter(|found| {
+        found.type_name == "trigger"
+            && found.properties::<Typed>().is_ok_and(|it| it.source == Source::Webhook)
+    });
     let trigger = trigger.ok_or_else(|| Error::not_found("trigger", call.id(0)))?;
     if call.request.raw.len() > LARGEST {
-        return Err(Error::new(
-            413,
-            "PAYLOAD_TOO_LARGE",
-            format!("The body may have at most {LARGEST} bytes"),
-        ));
+        return Err(Error::new(Code::PayloadTooLarge, format!("The body may have at most {LARGEST} bytes")));
     }
     let timed = verify(&runtime, &trigger, &call)?;
     let input = input_of(&call.request.raw)?;
@@ -120,14 +123,14 @@ async fn receive(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     // The same signed request is the same firing.
     let id = timed.map(|signed| derived_id(&runtime.key, "trg_fire", &format!("{}:{signed}", trigger.id)));
     let queued = runtime.write(move |tx| {
-        let sealed = trigger.system("signing_secret").clone();
+        let sealed = trigger.system_part::<Kept>()?.signing_secret;
         let mut trigger = tx.get(&trigger.project, "trigger", &trigger.id)?;
         if let Some(id) = &id {
             if let Some(earlier) = tx.find(&trigger.project, "trigger_firing", id)? {
                 return Ok(earlier);
             }
-            if *trigger.system(TIMED_ONLY) != sealed {
-                trigger = set(tx, &trigger, json!({ TIMED_ONLY: sealed }))?;
+            if trigger.system_part::<Kept>()?.timed_signatures_of != sealed {
+                trigger = set(tx, &trigger, json!(Kept { timed_signatures_of: sealed, ..Kept::default() }))?;
             }
         }
         tx.wake();
@@ -135,7 +138,7 @@ async fn receive(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         enqueue(tx, &trigger, &NewFiring { id: id.as_deref(), source: "webhook", input: &input, fired_by })
     });
     let firing = queued.await?;
-    let (trigger_id, status) = (firing.get("trigger_id"), firing.get("status"));
+    let Firing { trigger_id, status } = firing.properties()?;
     Ok(Reply::Json(202, json!({ "firing_id": firing.id, "trigger_id": trigger_id, "status": status })))
 }
 
@@ -151,7 +154,8 @@ fn verify<'c>(runtime: &Runtime, trigger: &Record, call: &'c Call) -> Result<Opt
             Ok(Some(given))
         }
         (Some(secret), None, Some(given)) if signature::is_plain(&secret, given, body) => {
-            if trigger.system(TIMED_ONLY) == trigger.system("signing_secret") {
+            let kept: Kept = trigger.system_part()?;
+            if kept.timed_signatures_of == kept.signing_secret {
                 return refused(format!(
                     "This trigger requires {} until its secret is rotated",
                     signature::TIMED

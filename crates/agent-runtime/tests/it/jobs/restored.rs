@@ -103,8 +103,8 @@ async fn discarded_work_ends_without_running() {
 #[tokio::test]
 async fn a_restored_generation_ends_without_an_event() {
     let world = World::new().await;
-    world.webhook_at("/hook", &["*"]).await;
     let agent = world.agent(json!({})).await;
+    world.webhook_at("/hook", &["*"]).await;
     world.provider.respond(|_| Reply::json(200, &json!({})).after(Duration::from_secs(600)));
     let body = json!({ "messages": [{ "role": "user", "content": "hi" }] });
     world.post(&format!("/agents/{agent}/generate"), body).await.ok();

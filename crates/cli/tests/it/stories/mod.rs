@@ -67,6 +67,43 @@ fn a_squad_runs_and_is_answered_without_an_agent_process() {
 }
 
 #[test]
+fn an_order_waits_for_its_approval_and_keeps_its_formation_meanwhile() {
+    let (home, provider) = set_up(include_str!("order.yaml"));
+    let agent = home.agent();
+    let deployed = home.deploy("order", "t.yaml", &[]);
+    let order = text(&deployed["outputs"], "order");
+    let run =
+        ask(&home, &format!(r#"start-run --orchestration-id {order} --input {{"prices":[3,4]}} --wait"#));
+    agent.kill();
+    let refused = home.run(&["delete-formation", "--formation-id", text(&deployed, "id")]);
+    assert!(refused.code != Some(0) && refused.stderr.contains(text(&run, "id")), "{refused:?}");
+    assert!(provider.requests_to("/pay").is_empty() && provider.requests_to("/ship").is_empty());
+
+    ask(&home, &format!("approve-approval --approval-id {}", text(&run["required_action"], "approval_id")));
+    assert_eq!(ask(&home, &format!("get-run {}", text(&run, "id")))["status"], "succeeded");
+    let paid: Vec<Value> = provider.requests_to("/pay").iter().map(|seen| seen.body.clone()).collect();
+    assert_eq!((paid, provider.requests_to("/ship").len()), (vec![json!({ "sum": 7, "items": 2 })], 1));
+}
+
+#[test]
+fn a_new_document_opens_a_task_that_is_checked_approved_and_pruned() {
+    let (home, provider) = set_up(include_str!("intake.yaml"));
+    home.deploy("intake", "t.yaml", &[]);
+    let document = ask(&home, "create-document --content hello");
+    assert_eq!(provider.requests_to("/hook").len(), 1, "a command sends what it caused");
+    let _agent = home.agent();
+    let approval = &until(&home, "list-approvals", |page| page["total"] == 1)["data"][0];
+    assert_eq!(provider.requests_to("/check")[0].body["id"], document["id"]);
+    ask(&home, &format!("approve-approval --approval-id {}", text(approval, "id")));
+    let history = ask(&home, &format!("get-task-history --task-id {}", text(approval, "task_id")));
+    assert_eq!(json!([history[0]["to_state"], history[1]["to_state"]]), json!(["checking", "published"]));
+    until(&home, "list-webhook-deliveries --status success", |page| page["total"] == 2);
+    until(&home, "list-trigger-firings --status succeeded", |page| page["total"] == 1);
+    let pruned = home.run(&["admin", "prune", "--older-than", "0s", "--usage", "--deliveries"]).ok().stderr;
+    assert!(pruned.contains("0 usage events, 2 webhook deliveries, 1 trigger firing."), "{pruned}");
+}
+
+#[test]
 fn a_canary_is_promoted_only_after_its_own_eval_run_passed() {
     let (home, provider) = set_up(include_str!("release_gate.yaml"));
     provider.respond(|seen| Reply::text(format!("{}: five days", seen.instructions())));

@@ -1,6 +1,8 @@
 //! The data that the guard of a transition reads.
 
-use crate::{Act, Node, json_logic};
+use super::standing::Standing;
+use super::transition::Move;
+use crate::{Node, json_logic};
 use formwork_model::Json;
 use serde_json::json;
 
@@ -13,24 +15,28 @@ const ROOTS: [(&str, Option<&[&str]>); 5] = [
     ("actor", Some(&[])),
 ];
 
-/// The data for an open task with these properties that is about to leave a state.
-pub(super) fn of(act: &Act<'_>, properties: &Json, state: &str) -> Json {
+/// The `task` that guards and the expressions of actions read.
+pub fn task_data(id: &str, properties: &Json, standing: &Standing) -> Json {
     json!({
-        "task": {
-            "id": act.object.id,
-            "title": properties["name"],
-            "name": properties["name"],
-            "state": state,
-            "status": "open",
-            "assignee": properties["assignee"],
-            "payload": properties["payload"],
-            // Only a dispatch sets it, and none runs here.
-            "last_result": null,
-        },
-        "transition": { "name": act.body.get("transition") },
-        "principal": { "kind": act.actor_kind, "id": act.actor },
+        "id": id,
+        "title": properties["name"],
+        "name": properties["name"],
+        "state": standing.state,
+        "status": standing.status,
+        "assignee": properties["assignee"],
         "payload": properties["payload"],
-        "actor": act.actor,
+        "last_result": standing.last_result,
+    })
+}
+
+/// The data for an open task with these properties that is about to leave its state.
+pub(super) fn of(id: &str, properties: &Json, standing: &Standing, request: &Move) -> Json {
+    json!({
+        "task": task_data(id, properties, standing),
+        "transition": { "name": request.transition },
+        "principal": { "kind": request.by.kind, "id": request.by.id() },
+        "payload": properties["payload"],
+        "actor": request.by.id(),
     })
 }
 

@@ -1,15 +1,20 @@
 //! The workflow that a task goes by, at one version.
 
+use super::action::Action;
 use crate::{
     Refusal,
     document::Document,
     versions::{PROPERTIES, VERSION},
+    work,
 };
 use formwork_json_schema::{Faults, JsonSchema, Verdict};
-use formwork_model::{InstanceKey, Json, ProjectId, WireCode};
+use formwork_model::{InstanceKey, Json, Path, ProjectId, WireCode};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
+use serde::Deserialize as _;
 use serde_json::json;
+use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// The most bytes of a payload: guards are evaluated over it while others wait.
 const MOST_PAYLOAD: usize = 64 << 10;
@@ -17,9 +22,21 @@ const MOST_PAYLOAD: usize = 64 << 10;
 const MOST_DETAILS: usize = 20;
 
 /// States, transitions and the schema of the payload.
-pub(super) struct Machine {
+pub struct Machine {
     version: u64,
     properties: Secret<Json>,
+    /// Where secrets stand, below `properties`.
+    secrets: BTreeSet<Path>,
+    /// Whether its actions, stalls and approvals run. They do not while an upgrade has paused them.
+    pub(super) acts: bool,
+}
+
+/// The secrets in the `on_enter` of a state.
+pub struct ActionSecrets {
+    /// Their values, as a list.
+    pub values: Secret<Json>,
+    /// Whether all of them are in the `input_mapping`.
+    pub are_input: bool,
 }
 
 /// A way from one state to another.
@@ -35,6 +52,19 @@ pub(super) struct Transition<'a> {
 }
 
 impl Machine {
+    /// The workflow that a task goes by.
+    pub fn of(tx: &mut dyn DomainTx, key: &InstanceKey, task: &StoredObject) -> Result<Self, DomainError> {
+        let project = task.project.as_ref().ok_or_else(|| DomainError::NotFound { id: task.id.clone() })?;
+        let workflow = task.doc["properties"]["workflow_id"].as_str().unwrap_or_default();
+        Self::pinned(
+            tx,
+            key,
+            project,
+            workflow,
+            task.doc["system"][super::PINNED].as_u64().unwrap_or_default(),
+        )
+    }
+
     /// A workflow as it is now.
     ///
     /// # Errors
@@ -67,7 +97,9 @@ impl Machine {
         let record = found.ok_or_else(|| missing(workflow))?;
         let opened = Document::of(&record)?.open_whole(key, &record.id)?;
         let properties = opened.properties.expose().get(PROPERTIES).cloned().unwrap_or_default();
-        Ok(Self { version, properties: Secret::new(properties) })
+        let system = tx.get(workflow)?.as_ref().map(Document::of).transpose()?.unwrap_or_default().system;
+        let acts = work::acts_at(&system, version);
+        Ok(Self { version, properties: Secret::new(properties), secrets: opened.secrets, acts })
     }
 
     /// Which version of the workflow it is.
@@ -94,6 +126,43 @@ impl Machine {
     /// Whether tasks end in a state.
     pub(super) fn is_terminal(&self, state: &str) -> bool {
         self.list("states").any(|found| found["name"] == state && found["terminal"] == true)
+    }
+
+    fn state(&self, name: &str) -> Option<&Json> {
+        self.list("states").find(|found| found["name"] == name)
+    }
+
+    /// Whether the workflow has a state.
+    pub fn has_state(&self, name: &str) -> bool {
+        self.state(name).is_some()
+    }
+
+    /// After how many milliseconds in a state a task counts as stalled; a century at most.
+    pub(super) fn stalled_after(&self, state: &str) -> Option<u64> {
+        let seconds = self.state(state)?["stalled_after"].as_f64()?.min(3.2e9);
+        u64::try_from(Duration::try_from_secs_f64(seconds).ok()?.as_millis()).ok()
+    }
+
+    /// The action of a state, if it has one.
+    ///
+    /// # Errors
+    /// The message for an `on_enter` that an earlier version accepted and that cannot be run. It quotes no value.
+    pub fn action(&self, state: &str) -> Result<Option<Action>, String> {
+        Option::deserialize(self.state(state).map_or(&Json::Null, |found| &found["on_enter"]))
+            .map_err(|_| format!("The `on_enter` of state '{state}' is not valid. Correct the workflow."))
+    }
+
+    /// The secrets in the action of a state; `None` if there are none.
+    pub fn secrets_of(&self, state: &str) -> Option<ActionSecrets> {
+        let index = self.list("states").position(|found| found["name"] == state)?;
+        let action = Path::of([PROPERTIES, "states"]).index(index).key("on_enter");
+        let input = action.key("dispatch").key("input_mapping");
+        let paths: Vec<_> =
+            self.secrets.iter().filter(|it| action.contains(it) || it.contains(&action)).collect();
+        let whole = Secret::new(json!({ PROPERTIES: self.properties.expose() }));
+        let values = Secret::new(paths.iter().filter_map(|path| path.get(whole.expose())).cloned().collect());
+        (!paths.is_empty())
+            .then(|| ActionSecrets { values, are_input: paths.iter().all(|it| input.contains(it)) })
     }
 
     /// Whether entering a state is meant to start work.

@@ -1,12 +1,27 @@
-//! `task`: an item that moves through the states of a workflow. Only routes create it. It moves only by transitions
-//! that a client requests; a state's `on_enter` action is not run, which the task shows.
+//! `task`: an item that moves through the states of a workflow. Only routes create it. Entering a state queues the state's
+//! action, which the agent runtime runs.
 
+mod action;
+mod entering;
 mod guard_context;
+mod history;
 mod machine;
+mod standing;
 mod transition;
 
+pub use action::{Action, Dispatch, Retry, Route, Target};
+pub use entering::{awaiting, cancel_run, create, has_ended, is_held, start_held};
+pub use guard_context::task_data;
+pub use history::Cause;
+pub use machine::{ActionSecrets, Machine};
+pub use standing::{
+    ActiveDispatch, Attempt, Automation, Gate, Placement, Principal, Standing, Status, Work, announce,
+};
+pub use transition::{Move, Moved, Mover, approve, hold, release, transition, write_payload};
+
+pub(crate) use entering::{abandon, discard, place, wake_those_awaiting};
 pub(super) use guard_context::unknown_reads;
-pub(crate) use transition::TaskTransition;
+pub(crate) use history::TaskTransition;
 
 use crate::{
     Act, ActionBody, Definition, DependentRule, Dependents, Extra, Findings, Node, PlatformType, Refusal,
@@ -14,7 +29,6 @@ use crate::{
 };
 use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx, Link};
-use machine::Machine;
 use serde_json::{Map, json};
 
 pub(crate) struct Task;
@@ -27,8 +41,8 @@ const STATUS: &str = "status";
 const LONGEST_NAME: usize = 200;
 /// Names the workflow while the task is open.
 const OPEN_IN: &str = "open_in";
-/// Says that the `on_enter` of the task's state was not run.
-const NOT_RUN: &str = "automation_error";
+/// Links a task to the run and to the approval that it waits for.
+const AWAITS: &str = "awaits";
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "task",
@@ -50,8 +64,24 @@ static ROUTE: RestRoute = RestRoute {
 static DEPENDENTS: [Dependents; 1] =
     [Dependents { type_name: "task_transition", fields: &["task_id"], rule: DependentRule::Cascade }];
 
-static EXTRAS: [Extra; 4] = [
-    Extra { name: NOT_RUN, kind: "object", nullable: true, value: |system| queued::of(system, NOT_RUN) },
+static EXTRAS: [Extra; 10] = [
+    queued::shown!("automation_error", "object"),
+    queued::shown!("automation_status", "string"),
+    queued::shown!("active_dispatch", "object"),
+    queued::shown!("last_result", "object"),
+    queued::shown!("entered_state_at", "string"),
+    Extra {
+        name: "automation_chain_depth",
+        kind: "integer",
+        nullable: false,
+        value: |system| system.get("automation_chain_depth").cloned().unwrap_or(json!(0)),
+    },
+    Extra {
+        name: "pending_transition",
+        kind: "string",
+        nullable: true,
+        value: |system| queued::of(system, "gate")["transition"].clone(),
+    },
     Extra { name: STATE, kind: "string", nullable: false, value: |system| queued::of(system, STATE) },
     Extra { name: STATUS, kind: "string", nullable: false, value: |system| queued::of(system, STATUS) },
     Extra { name: PINNED, kind: "integer", nullable: false, value: |system| queued::of(system, PINNED) },
@@ -106,10 +136,10 @@ impl PlatformType for Task {
     }
 
     fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
-        transition::transition(tx, &act)
+        transition::act(tx, &act)
     }
 
-    /// A task begins in the initial state of its workflow, as that is now.
+    /// A task goes by its workflow as that is now.
     fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
         let workflow = scene.after.get("workflow_id").and_then(Json::as_str).unwrap_or_default();
         let machine = if let Some(version) = scene.system.get(PINNED).and_then(Json::as_u64) {
@@ -117,15 +147,17 @@ impl PlatformType for Task {
         } else {
             let machine = Machine::current(tx, scene.key, scene.project, workflow)?;
             scene.system.insert(PINNED.to_owned(), json!(machine.version()));
-            enter(scene.system, &machine, workflow, machine.initial()?);
             machine
         };
         machine.admit(scene.after.get("payload").unwrap_or(&Json::Null))
     }
 
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
-        let open = system.get(OPEN_IN).and_then(Json::as_str);
-        open.map(|to| Link { field: OPEN_IN.to_owned(), to: to.to_owned() }).into_iter().collect()
+        let (dispatch, gate) = (queued::of(system, "active_dispatch"), queued::of(system, "gate"));
+        let run = dispatch["id"].as_str().filter(|_| dispatch["status"] == "running");
+        let awaited = run.into_iter().chain(gate["approval_id"].as_str());
+        let awaited = awaited.map(|to| Link { field: AWAITS.to_owned(), to: to.to_owned() });
+        queued::links(system, &[OPEN_IN]).into_iter().chain(awaited).collect()
     }
 
     fn filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
@@ -152,24 +184,5 @@ fn check_length(properties: Node<'_>, name: &str, longest: usize, findings: &mut
     if text.is_some_and(|text| text.chars().count() > longest) {
         let message = format!("`{name}` can have {longest} characters at most");
         findings.error(DiagnosticCode::InputTooLarge, Path::of([name]), message);
-    }
-}
-
-/// Puts a task in a state; in a terminal one it is closed.
-fn enter(system: &mut Map<String, Json>, machine: &Machine, workflow: &str, state: &str) {
-    let is_over = machine.is_terminal(state);
-    system.insert(STATE.to_owned(), json!(state));
-    system.insert(STATUS.to_owned(), json!(if is_over { "closed" } else { "open" }));
-    if machine.has_on_enter(state) {
-        let message =
-            format!("Formwork does not run the `on_enter` of state '{state}'. A client must do that work.");
-        system.insert(NOT_RUN.to_owned(), json!({ "code": "NOT_SUPPORTED", "message": message }));
-    } else {
-        system.shift_remove(NOT_RUN);
-    }
-    if is_over {
-        system.shift_remove(OPEN_IN);
-    } else {
-        system.insert(OPEN_IN.to_owned(), json!(workflow));
     }
 }

@@ -1,26 +1,17 @@
-//! Moving a task from one state to another, and the record that leaves.
+//! Moving a task from one state to another. Requests, actions and approvals all pass through [`transition`].
 
-use super::{PINNED, STATE, STATUS, enter, guard_context, machine::Machine, resolve_alias};
-use crate::{
-    Act, ActionField, Completeness, Definition, Findings, Node, PlatformCatalog, PlatformType, Refusal,
-    RestParent, RestRoute,
-    document::Document,
-    draft::{self, CHANGED_BY, Given},
-    ids::new_id,
-    json_logic::{self, Unevaluated},
-    rewrite::rewrite,
-    view::representation,
-};
-use formwork_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
+use super::entering::enter;
+use super::machine::Machine;
+use super::standing::{Gate, Principal, Standing, Status, announce, sealed};
+use super::{guard_context, history, resolve_alias};
+use crate::{Act, ActionField, Refusal, json_logic, records, view::representation};
+use formwork_model::{ActorId, InstanceKey, Json, Kind, WireCode};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::{Map, json};
 
 /// The operation that moves a task.
 pub(super) const OPERATION: &str = "TransitionTask";
-const NAME: &str = "task_transition";
-/// The most characters of a comment.
-const LONGEST_COMMENT: usize = 4000;
 
 /// What its body holds.
 pub(super) static FIELDS: [ActionField; 4] = [
@@ -35,172 +26,243 @@ pub(super) static FIELDS: [ActionField; 4] = [
     ActionField { name: "note", kind: Kind::String, required: false, doc: "Another name for `comment`." },
 ];
 
-/// `POST …/transitions`: the task in its new state. Its history has who moved it, and how.
-pub(super) fn transition(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
+/// Who creates or moves a task.
+#[derive(Clone)]
+pub struct Mover {
+    /// Their kind, if it is known.
+    pub kind: Option<Principal>,
+    /// The user or key; for an action, the one that it ran as.
+    pub actor: ActorId,
+    /// Who later actions run as. `None` keeps the task's.
+    pub caller: Option<Json>,
+    /// The tool context of later actions. `None` keeps the task's.
+    pub tool_context: Option<Secret<Json>>,
+    /// Whether an action or a tool makes the move, which lengthens the task's chain.
+    pub is_machine: bool,
+}
+
+impl Mover {
+    /// A caller of a server without the runtime.
+    pub(crate) fn plain(kind: Option<Principal>, actor: &ActorId, task: &StoredObject) -> Self {
+        let caller = Some(json!({ "actor": actor, "project": task.project }));
+        Self { kind, actor: actor.clone(), caller, tool_context: None, is_machine: false }
+    }
+
+    /// The `principal.id` of guards. An action has none, so it never passes for the user whom it runs as.
+    pub(super) fn id(&self) -> Option<&ActorId> {
+        (self.kind != Some(Principal::Automation)).then_some(&self.actor)
+    }
+}
+
+/// A request to take a transition.
+#[derive(Clone)]
+pub struct Move {
+    /// The transition's name.
+    pub transition: String,
+    /// Members to write to the payload.
+    pub payload: Option<Map<String, Json>>,
+    /// Why, for the history.
+    pub comment: Option<String>,
+    /// Who asks.
+    pub by: Mover,
+    /// The work whose outcome it is.
+    pub cause: history::Cause,
+}
+
+/// The outcome of a [`Move`] that is not refused.
+pub enum Moved {
+    /// The task, in its new state.
+    Done(StoredObject),
+    /// Nothing was written, because the transition to this state needs an approval: file one, and call [`hold`].
+    NeedsApproval(String),
+}
+
+/// `POST …/transitions` of a server without the runtime.
+pub(super) fn act(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
     let mut body = act.body.clone();
     body.retain(|_, value| !value.is_null());
     resolve_alias(&mut body, "note", "comment")?;
-    let task = Document::of(&act.object)?;
-    let Some(project) = act.object.project.clone() else {
-        return Err(DomainError::NotFound { id: act.object.id.clone() });
+    let text = |name: &str| body.get(name).and_then(Json::as_str).map(str::to_owned);
+    let request = Move {
+        transition: text("transition").unwrap_or_default(),
+        payload: body.get("payload").and_then(Json::as_object).cloned(),
+        comment: text("comment"),
+        by: Mover::plain(Some(act.actor_kind.into()), act.actor, &act.object),
+        cause: history::Cause::default(),
     };
-    let text = |name: &str| task.system.get(name).and_then(Json::as_str).unwrap_or_default().to_owned();
-    let (state, name) = (text(STATE), act.body["transition"].as_str().unwrap_or_default());
-    let workflow = task.properties["workflow_id"].as_str().unwrap_or_default().to_owned();
-    let version = task.system.get(PINNED).and_then(Json::as_u64).unwrap_or_default();
-    let machine = Machine::pinned(tx, act.key, &project, &workflow, version)?;
+    if let Moved::Done(task) = transition(tx, act.key, &act.object, &request)? {
+        return representation(act.entry, &task);
+    }
+    let message = format!(
+        "Transition '{}' requires approval, which a server without agents cannot ask for.",
+        request.transition
+    );
+    Err(conflict(&Machine::of(tx, act.key, &act.object)?, &Standing::of(&act.object)?, message))
+}
+
+fn conflict(machine: &Machine, standing: &Standing, message: String) -> DomainError {
+    let can_move = standing.status == Status::Open && standing.gate.is_none();
+    let possible = if can_move { machine.leading_from(&standing.state) } else { Vec::new() };
+    let meta = json!({ "state": standing.state, "possible": possible });
+    Refusal::new(WireCode::TaskTransitionConflict, message).meta(meta).into()
+}
+
+/// Takes a transition. A refusal comes before any write, so a caller may go on with its transaction.
+pub fn transition(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    task: &StoredObject,
+    request: &Move,
+) -> Result<Moved, DomainError> {
+    let (machine, standing) = (Machine::of(tx, key, task)?, Standing::of(task)?);
+    let (id, name, from) = (&task.id, &*request.transition, standing.state.clone());
     let Some(way) = machine.transition(name) else {
-        let message = format!("Workflow '{workflow}' has no transition '{name}' at version {version}.");
+        let workflow = task.doc["properties"]["workflow_id"].as_str().unwrap_or_default();
+        let message =
+            format!("Workflow '{workflow}' has no transition '{name}' at version {}.", machine.version());
         return Err(Refusal::new(WireCode::TaskTransitionNotFound, message).into());
     };
-    let is_open = text(STATUS) == "open";
-    let conflict = |message: String| {
-        let possible = if is_open { machine.leading_from(&state) } else { Vec::new() };
-        let meta = json!({ "state": state, "possible": possible });
-        DomainError::from(Refusal::new(WireCode::TaskTransitionConflict, message).meta(meta))
-    };
-    if !is_open {
-        return Err(conflict(format!("Task '{}' is closed, in state '{state}'.", act.object.id)));
-    }
-    if !way.from.contains(&&*state) {
-        return Err(conflict(format!(
-            "Task '{}' is in state '{state}', which '{name}' does not lead from.",
-            act.object.id
-        )));
-    }
-    if way.requires_approval {
-        return Err(conflict(format!(
-            "Transition '{name}' requires approval, which Formwork does not run for workflows."
-        )));
-    }
-    let object = with_payload(tx, act)?;
-    if let Some(guard) = way.guard {
-        let problem = match holds(guard, act, &object, &state)? {
-            Ok(true) => None,
-            Ok(false) => Some("does not hold".to_owned()),
-            Err(unevaluated) => Some(format!("could not be evaluated: {unevaluated}")),
-        };
-        if let Some(problem) = problem {
-            let message = format!("The guard of transition '{name}' for task '{}' {problem}.", object.id);
-            return Err(Refusal::new(WireCode::TaskGuardRejected, message).into());
+    let problem = match &standing.gate {
+        _ if standing.status == Status::Closed => Some(format!("Task '{id}' is closed, in state '{from}'.")),
+        Some(Gate { transition, approval_id, .. }) => Some(format!(
+            "Task '{id}' waits for the approval of '{transition}'. Approve or reject '{approval_id}' first."
+        )),
+        None if !way.from.contains(&&*from) => {
+            Some(format!("Task '{id}' is in state '{from}', which '{name}' does not lead from."))
         }
-    }
-    let moved = rewrite(tx, act.key, &object, |document| {
-        enter(&mut document.system, &machine, &workflow, way.to);
-        document.system.insert(CHANGED_BY.to_owned(), act.actor.as_str().into());
-    })?;
-    record(
-        tx,
-        act,
-        json!({
-            "task_id": act.object.id,
-            "transition": name,
-            "from_state": state,
-            "to_state": way.to,
-            "comment": body.get("comment"),
-            "moved_by": act.actor,
+        None => (way.requires_approval && !machine.acts).then(|| {
+            format!(
+                "Transition '{name}' requires approval, and an earlier version stored its workflow. Run `formwork \
+                 resume-automation` to enable its approvals."
+            )
         }),
-    )?;
-    representation(act.entry, &moved)
+    };
+    if let Some(message) = problem {
+        return Err(conflict(&machine, &standing, message));
+    }
+    history::check_comment(request.comment.as_deref())?;
+    let mut properties = records::opened(key, task)?.expose().clone();
+    if let Some(changes) = &request.payload {
+        properties["payload"] = merged(&properties, changes);
+        machine.admit(&properties["payload"])?;
+    }
+    if way.requires_approval && request.by.kind != Some(Principal::Approval) {
+        return Ok(Moved::NeedsApproval(way.to.to_owned()));
+    }
+    let verdict =
+        way.guard.map(|it| json_logic::holds(it, &guard_context::of(id, &properties, &standing, request)));
+    let problem = match verdict {
+        None | Some(Ok(true)) => None,
+        Some(Ok(false)) => Some("does not hold".to_owned()),
+        Some(Err(unevaluated)) => Some(format!("could not be evaluated: {unevaluated}")),
+    };
+    if let Some(problem) = problem {
+        let message = format!("The guard of transition '{name}' for task '{id}' {problem}.");
+        return Err(Refusal::new(WireCode::TaskGuardRejected, message).into());
+    }
+    let task = match &request.payload {
+        Some(changes) => &write_payload(tx, key, task, changes, &request.by.actor)?,
+        None => task,
+    };
+    let task = enter(tx, key, (task, standing), (&machine, way.to), &request.by)?;
+    let entry = history::Entry { transition: Some(name), from_state: &from, to_state: way.to };
+    entry.write(tx, key, &task, (request.comment.as_deref(), &request.by, &request.cause))?;
+    announce(tx, key, &task, "transitioned", json!({ "transition": name, "fromState": from }))?;
+    if machine.is_terminal(way.to) {
+        announce(tx, key, &task, "closed", json!({}))?;
+    }
+    Ok(Moved::Done(task))
 }
 
-/// Whether a guard holds for a task that is about to leave a state.
-fn holds(
-    guard: &Json,
-    act: &Act<'_>,
+fn merged(properties: &Json, changes: &Map<String, Json>) -> Json {
+    let mut payload = properties["payload"].as_object().cloned().unwrap_or_default();
+    payload.extend(changes.clone());
+    payload.into()
+}
+
+/// Writes members of a task's payload, by the same rules as any change of it.
+pub fn write_payload(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
     task: &StoredObject,
-    state: &str,
-) -> Result<Result<bool, Unevaluated>, DomainError> {
-    let opened = Document::of(task)?.open_whole(act.key, &task.id)?;
-    Ok(json_logic::holds(guard, &guard_context::of(act, opened.properties.expose(), state)))
+    changes: &Map<String, Json>,
+    actor: &ActorId,
+) -> Result<StoredObject, DomainError> {
+    let payload = merged(records::opened(key, task)?.expose(), changes);
+    records::update(tx, key, task.clone(), json!({ "payload": payload }), actor)
 }
 
-/// The task with what changes in its payload, by the same rules as any change of it.
-fn with_payload(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<StoredObject, DomainError> {
-    let Some(change) = act.body.get("payload").and_then(Json::as_object) else {
-        return Ok(act.object.clone());
+/// Makes a task wait for an approval. Nothing that the request brings takes effect before it is approved.
+pub fn hold(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    task: &StoredObject,
+    request: Move,
+    approval_id: String,
+) -> Result<StoredObject, DomainError> {
+    let (standing, Move { transition, payload, by, .. }) = (Standing::of(task)?, request);
+    let context = by.tool_context.map(|context| sealed(key, &task.id, &context));
+    let gate = Gate {
+        approval_id,
+        transition,
+        payload,
+        caller: by.caller.unwrap_or_else(|| standing.caller.clone()),
+        tool_context: context.unwrap_or_else(|| standing.tool_context.clone()),
     };
-    let task = Document::of(&act.object)?.open_whole(act.key, &act.object.id)?;
-    let mut payload = task.properties.expose()["payload"].as_object().cloned().unwrap_or_default();
-    payload.extend(change.clone());
-    let given = Given {
-        properties: Secret::new(json!({ "payload": payload })),
-        secret_paths: Vec::new(),
-        kept_paths: Vec::new(),
-        completeness: Completeness::Partial,
-        actor: act.actor.clone(),
-    };
-    draft::update(tx, act.entry, act.key, act.object.clone(), &given)
+    Standing { gate: Some(gate), ..standing }.save(tx, key, task)
 }
 
-/// Writes a transition into the history of its task.
-fn record(tx: &mut dyn DomainTx, act: &Act<'_>, properties: Json) -> Result<(), DomainError> {
-    let Some(entry) = PlatformCatalog::shared().entry(NAME) else {
-        return Err(DomainError::NotFound { id: act.object.id.clone() });
-    };
-    let given = Given {
-        properties: Secret::new(properties),
-        secret_paths: Vec::new(),
-        kept_paths: Vec::new(),
-        completeness: Completeness::Whole,
-        actor: act.actor.clone(),
-    };
-    let id = new_id(entry.definition().id_prefix);
-    draft::create(tx, entry, act.key, &id, act.object.project.as_ref(), &given).map(drop)
+fn decider(actor: &ActorId) -> Mover {
+    let kind = Some(Principal::Approval);
+    Mover { kind, actor: actor.clone(), caller: None, tool_context: None, is_machine: false }
 }
 
-/// `task_transition`: that a task was moved, by whom, from where and to where.
-pub(crate) struct TaskTransition;
+/// Takes the transition that a task waits with. Later actions run as whoever asked for it, not as the approver. If the
+/// transition is refused by now, the task stays, and its history and an event say why.
+pub fn approve(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    task: &StoredObject,
+    approver: &ActorId,
+) -> Result<(), DomainError> {
+    let mut standing = Standing::of(task)?;
+    let Some(gate) = standing.gate.take() else { return Ok(()) };
+    let task = standing.save(tx, key, task)?;
+    let context = Standing { tool_context: gate.tool_context, ..standing }.open_tool_context(key, &task.id);
+    let request = Move {
+        transition: gate.transition,
+        payload: gate.payload,
+        comment: Some(format!("Approved with {}.", gate.approval_id)),
+        by: Mover { caller: Some(gate.caller), tool_context: context, ..decider(approver) },
+        cause: history::Cause::default(),
+    };
+    let Err(error) = transition(tx, key, &task, &request) else { return Ok(()) };
+    let DomainError::Refused { code, message, .. } = error else { return Err(error) };
+    release(
+        tx,
+        key,
+        &task,
+        (&format!("Approved with {}, but not taken: {message}", gate.approval_id), approver),
+    )?;
+    announce(
+        tx,
+        key,
+        &task,
+        "approval_failed",
+        json!({ "transition": request.transition, "errorCode": code }),
+    )
+}
 
-static ROUTE: RestRoute = RestRoute {
-    type_name: NAME,
-    path: "/tasks/{task_id}/history",
-    id_param: "transition_id",
-    parent: Some(RestParent { type_name: "task", property: "task_id" }),
-    module: "tasks",
-    list: "ListTaskHistory",
-    get: "GetTaskTransition",
-    // The history is a part of its task.
-    gated_as: &[("ListTaskHistory", "tasks:GetTask"), ("GetTaskTransition", "tasks:GetTask")],
-    list_filters: &["task_id"],
-    ..RestRoute::USUAL
-};
-
-impl PlatformType for TaskTransition {
-    fn define(&self) -> Definition {
-        let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
-        Definition {
-            name: NAME,
-            title: "task transition",
-            noun: "Task transition",
-            id_prefix: "task_tr",
-            doc: "That a task was moved, by whom, from where and to where.",
-            properties: vec![
-                ("task_id", text("The task.").required().refers_to("task")),
-                ("transition", text("The way it went.").required()),
-                ("from_state", text("The state it was in.").required()),
-                ("to_state", text("The state it came to.").required()),
-                ("comment", text("Why.").nullable()),
-                ("note", text("Another name for `comment`.").nullable()),
-                ("moved_by", text("Who moved it.").required()),
-            ],
-            // A record is never changed, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
-            srn_type: "task",
-            dependents: &[],
-            route: &ROUTE,
-        }
-    }
-
-    fn check(&self, properties: Node<'_>, findings: &mut Findings) {
-        super::check_length(properties, "comment", LONGEST_COMMENT, findings);
-    }
-
-    fn derive(&self, properties: &Json, members: &mut Map<String, Json>) {
-        members.insert("note".to_owned(), properties["comment"].clone());
-    }
-
-    fn srn_parent(&self) -> Option<&'static str> {
-        Some("task_id")
-    }
+/// Ends a task's wait for an approval without moving it, and notes why in its history.
+pub fn release(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    task: &StoredObject,
+    (why, actor): (&str, &ActorId),
+) -> Result<(), DomainError> {
+    let standing = Standing { gate: None, ..Standing::of(task)? };
+    let task = standing.save(tx, key, task)?;
+    let why: String = why.chars().take(history::LONGEST_COMMENT).collect();
+    let entry = history::Entry { transition: None, from_state: &standing.state, to_state: &standing.state };
+    entry.write(tx, key, &task, (Some(&why), &decider(actor), &history::Cause::default()))
 }

@@ -6,7 +6,7 @@ mod states;
 
 use super::name_key;
 use crate::{
-    Definition, DependentRule, Dependents, Findings, Node, PlatformType, RefKind, Reference, Refusal,
+    Definition, DependentRule, Dependents, Extra, Findings, Node, PlatformType, RefKind, Reference, Refusal,
     RestRoute, UpdateMode, references,
     versions::{self, Versions},
 };
@@ -44,6 +44,19 @@ static DEPENDENTS: [Dependents; 2] = [
     },
     Dependents { type_name: "task", fields: &["workflow_id"], rule: DependentRule::Cascade },
 ];
+
+static EXTRAS: [Extra; 1] =
+    [Extra { name: "paused", kind: "boolean", nullable: false, value: |_| false.into() }];
+
+/// Whether a workflow has actions, stalls or approvals. An encrypted list or entry may have any.
+fn has_automation(properties: &Json) -> bool {
+    let any = |list: &str, members: &[&str]| {
+        let is_set = |entry: &Json, name: &str| !matches!(entry[name], Json::Null | Json::Bool(false));
+        let acts = |entry: &Json| entry["name"].is_null() || members.iter().any(|name| is_set(entry, name));
+        properties[list].as_array().is_none_or(|entries| entries.iter().any(acts))
+    };
+    any("states", &["on_enter", "stalled_after"]) || any("transitions", &["requires_approval"])
+}
 
 impl PlatformType for Workflow {
     fn define(&self) -> Definition {
@@ -83,6 +96,14 @@ impl PlatformType for Workflow {
 
     fn versioned(&self) -> Option<&'static Versions> {
         Some(&versions::WORKFLOW)
+    }
+
+    fn was_inert(&self) -> Option<fn(&Json) -> bool> {
+        Some(has_automation)
+    }
+
+    fn extras(&self) -> &'static [Extra] {
+        &EXTRAS
     }
 
     fn not_found(&self) -> WireCode {

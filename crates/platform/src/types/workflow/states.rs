@@ -87,6 +87,14 @@ fn check_dispatch(on_enter: Node<'_>, name: &str, at: &Path, findings: &mut Find
 fn check_retry(on_enter: Node<'_>, name: &str, at: &Path, findings: &mut Findings) {
     let Some(retry) = on_enter.member("retry").filter(|retry| !retry.is_expression()) else { return };
     let at = at.key("retry");
+    if !retry.is_object() {
+        return report(
+            findings,
+            DiagnosticCode::WrongType,
+            at,
+            format!("State '{name}' retry must be an object."),
+        );
+    }
     known(retry, &["max_attempts", "backoff_seconds", "backoff_multiplier"], &at, findings);
     let least = |value: Node<'_>, least: f64| {
         value.is_expression() || value.json().and_then(Json::as_f64).is_some_and(|number| number >= least)

@@ -1,0 +1,16 @@
+//! The event triggers whose firings led to the work that a task of the process is doing. Every transaction and every
+//! spawned task inherits them, so that an event knows its causes wherever it is emitted.
+
+tokio::task_local! {
+    static CAUSES: Vec<String>;
+}
+
+/// The triggers, the first cause first.
+pub(crate) fn current() -> Vec<String> {
+    CAUSES.try_with(Clone::clone).unwrap_or_default()
+}
+
+/// Runs work that these triggers have caused.
+pub(crate) fn scope<F: Future>(triggers: Vec<String>, work: F) -> impl Future<Output = F::Output> {
+    CAUSES.scope(triggers, work)
+}

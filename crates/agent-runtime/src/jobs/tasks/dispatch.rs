@@ -1,0 +1,174 @@
+//! One attempt at the action of a task's state, as whoever last moved the task.
+
+use crate::generation::{self, Afterwards, Outcome, Request};
+use crate::jobs::{ask, call_tool, demand, needs_client, runs};
+use crate::tools::Invocation;
+use crate::{Caller, Code, Error, Record, Result, Runtime, StoredCaller, egress, logic};
+use formwork_model::{Json, WireCode};
+use formwork_platform::work::tasks::{ActionSecrets, Dispatch, Standing, Target, task_data};
+use formwork_secret::Redactor;
+use serde::Deserialize;
+use serde_json::{Map, json};
+use std::time::Duration;
+
+/// How often a task looks at the approvals that its agent waits for.
+const APPROVALS: Duration = Duration::from_secs(3);
+/// The most bytes of an agent's messages that a result keeps.
+const MOST_OF_MESSAGES: usize = 256 << 10;
+
+/// An attempt to make.
+pub(super) struct Job {
+    pub(super) task: Record,
+    pub(super) standing: Standing,
+    pub(super) dispatch: Dispatch,
+    pub(super) secrets: Option<ActionSecrets>,
+    /// The idempotency key. It is the same when a crash repeats the attempt.
+    pub(super) key: String,
+}
+
+/// What came of an attempt.
+pub(super) enum Step {
+    /// It has a result.
+    Done { result: Json, generation_id: Option<String> },
+    /// Its run exists, and decides.
+    Started,
+    /// Its agent's calls wait for these approvals.
+    Waits { generation_id: Option<String>, approvals: Vec<String>, pause: Duration },
+    /// It failed. A final failure is not retried, because a person has decided on it or a call may have run.
+    Failed { error: Error, is_final: bool },
+}
+
+/// The data of a task's expressions.
+pub(super) fn data(task: &Record, standing: &Standing) -> Json {
+    json!({ "task": task_data(&task.id, &task.doc["properties"], standing) })
+}
+
+/// The value of each member of a mapping, which may be null.
+pub(super) fn mapped(mapping: &Json, data: &Json) -> Result<Map<String, Json>> {
+    let members = mapping.as_object().into_iter().flatten();
+    members.map(|(name, member)| Ok((name.clone(), logic::map(member, data)?))).collect()
+}
+
+pub(super) async fn perform(runtime: &Runtime, job: &Job) -> Result<Step> {
+    let Job { task, standing, dispatch, secrets, key } = job;
+    if !standing.approvals.is_empty() {
+        return after_approvals(runtime, job).await;
+    }
+    let is_tool = matches!(dispatch.target, Target::Tool { .. });
+    if secrets.as_ref().is_some_and(|secrets| !is_tool || !secrets.are_input) {
+        return Err(Error::invalid(
+            "The state's `on_enter` holds a secret, which only the `input_mapping` of a tool may have: a model would \
+             see it, and a task or run would store it. Put it in a `secret` resource and refer to it from a tool.",
+        ));
+    }
+    let caller = caller(runtime, job).await?;
+    let input = Json::Object(mapped(&dispatch.input_mapping, &data(task, standing))?);
+    match &dispatch.target {
+        Target::Agent { agent_id } => {
+            let agent = runtime.get(&task.project, "agent", agent_id).await?;
+            let messages =
+                generation::read_messages(runtime, &caller, &task.project, &messages(&input)).await?;
+            let request = Request { messages, idempotency_key: Some(key.clone()), ..Request::default() };
+            answered(ask(runtime, &caller, &agent, request).await?)
+        }
+        Target::Tool { tool_id, operation_id } => {
+            let mut hidden = Redactor::new();
+            if let Some(secrets) = secrets {
+                hidden.add_json(secrets.values.expose());
+            }
+            let call = Invocation { action: operation_id.clone(), input, idempotency_key: Some(key.clone()) };
+            let called = call_tool(runtime, &caller, (&task.project, tool_id), call).await;
+            let mut result = called.map_err(|error| error.redacted(&hidden))?;
+            egress::redact(&hidden, &mut result);
+            let result =
+                if result.is_object() || result.is_array() { result } else { json!({ "result": result }) };
+            Ok(Step::Done { result, generation_id: None })
+        }
+        Target::Orchestration { orchestration_id } => {
+            let orchestration = runtime.get(&task.project, "orchestration", orchestration_id).await?;
+            let permit = demand(runtime, &caller, runs::START, &orchestration).await?;
+            runs::check_input(runtime, &orchestration, &input)?;
+            let id = standing.awaited_run().unwrap_or_default().to_owned();
+            let new = runs::NewRun { id, properties: json!({ "input": input }), parent: None, permit };
+            runs::start(runtime, &caller, &orchestration, new).await?;
+            Ok(Step::Started)
+        }
+    }
+}
+
+/// Whoever last moved the task, with the permissions of this moment and the task's tool context.
+async fn caller(runtime: &Runtime, Job { task, standing, .. }: &Job) -> Result<Caller> {
+    let mut caller = runtime.restore(&task.parse::<StoredCaller>(&standing.caller)?).await?;
+    let context = standing.open_tool_context(&runtime.key, &task.id).ok_or_else(|| {
+        let message = "The task's tool context cannot be decrypted. Move the task with a new `tool_context`.";
+        Error::wire(WireCode::SecretNotDecryptable, message)
+    })?;
+    caller.add_tool_context(context.expose())?;
+    caller.lineage.is_awaited = true;
+    Ok(caller)
+}
+
+/// What an agent is asked: `messages`, else `prompt`, else the whole input as JSON.
+fn messages(input: &Json) -> Json {
+    #[derive(Deserialize)]
+    #[serde(untagged)]
+    enum Asked {
+        Messages { messages: Vec<Json> },
+        Prompt { prompt: String },
+    }
+    let content = match Asked::deserialize(input) {
+        Ok(Asked::Messages { messages }) => return messages.into(),
+        Ok(Asked::Prompt { prompt }) if !prompt.is_empty() => prompt,
+        _ => input.to_string(),
+    };
+    json!([{ "role": "user", "content": content }])
+}
+
+fn answered(outcome: Outcome) -> Result<Step> {
+    if !outcome.pending.is_empty() {
+        return Err(needs_client(&outcome));
+    }
+    let response_messages = outcome.shown_messages();
+    let Outcome { generation_id, model, content, finish_reason, object, approvals, .. } = outcome;
+    let generation_id = Some(generation_id);
+    if !approvals.is_empty() {
+        return Ok(Step::Waits { generation_id, approvals, pause: APPROVALS });
+    }
+    let messages = Some(response_messages).filter(|all| all.to_string().len() <= MOST_OF_MESSAGES);
+    let result = json!({
+        "model": model, "content": content, "finish_reason": finish_reason, "object": object,
+        "response_messages": messages,
+    });
+    Ok(Step::Done { result, generation_id })
+}
+
+/// An agent whose call waits for an approval has not done its work, so the task waits too.
+async fn after_approvals(runtime: &Runtime, Job { task, standing, .. }: &Job) -> Result<Step> {
+    match generation::after_approvals(runtime, &task.project, &standing.approvals).await? {
+        Afterwards::Running | Afterwards::Undecided(_) => {
+            let generation_id = standing.active_dispatch.as_ref().and_then(|dispatch| dispatch.id.clone());
+            Ok(Step::Waits { generation_id, approvals: standing.approvals.clone(), pause: APPROVALS })
+        }
+        Afterwards::Refused { approval_id, approval } => {
+            let message = format!(
+                "The agent's call did not run: approval '{approval_id}' is {}.",
+                approval.status.as_str()
+            );
+            Err(Error::new(Code::TaskActionFailed, message).with("approval_id", approval_id))
+        }
+        Afterwards::Done(outcome) => answered(*outcome),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_agent_gets_messages_else_the_prompt_else_the_json() {
+        let user = |content: &str| json!([{ "role": "user", "content": content }]);
+        assert_eq!(messages(&json!({ "messages": user("a"), "prompt": "b" })), user("a"));
+        assert_eq!(messages(&json!({ "prompt": "b" })), user("b"));
+        assert_eq!(messages(&json!({ "prompt": 1 })), user(r#"{"prompt":1}"#));
+    }
+}

@@ -1,0 +1,98 @@
+//! The automation of workflows: the action and the stall of a task's state, and transitions that need an approval.
+//!
+//! The platform moves a task and queues it. [`advance`] then makes one attempt at its action, and `outcome` stores the
+//! result and takes the next transition in one transaction.
+
+mod dispatch;
+mod moves;
+mod outcome;
+mod routes;
+
+pub(crate) use moves::decided;
+pub(super) use routes::{kept, routes};
+
+use super::derived_id;
+use super::lease::{Lease, until};
+use crate::{Code, Record, Result, Runtime, Tx};
+use dispatch::{Job, Step};
+use formwork_model::{ActorId, Timestamp, WireCode};
+use formwork_platform::work::tasks::{self, ActiveDispatch, Automation, Machine, Standing, Work};
+use serde_json::json;
+
+/// Does what is due for a claimed task.
+pub(super) async fn advance(runtime: &Runtime, lease: &Lease) -> Result<()> {
+    let Some(job) = lease.write(runtime, begin).await? else { return Ok(()) };
+    let step = tokio::select! {
+        step = Box::pin(dispatch::perform(runtime, &job)) => step,
+        fault = stall_meanwhile(runtime, lease, job.standing.stalls_at) => return fault,
+    };
+    let step = match step {
+        Err(_) if runtime.stopping.is_triggered() => return lease.release(runtime).await,
+        // A fault of the store says nothing about the attempt, which is made again when the lease has run out.
+        Err(error) if error.transient && error.code == WireCode::InternalError.as_str() => return Err(error),
+        Err(error) => Step::Failed { error, is_final: !job.standing.approvals.is_empty() },
+        Ok(step) => step,
+    };
+    let settled = lease.write(runtime, move |tx, task| outcome::settle(tx, &task, step)).await;
+    match (settled, job.standing.awaited_run()) {
+        // The task may have moved on before its run existed, and so without cancelling it.
+        (Err(error), Some(run)) if error.is(Code::LeaseLost) => {
+            let (run, task) = (run.to_owned(), ActorId::from(&*lease.id));
+            let cancel = move |tx: &mut Tx<'_>| {
+                let is_awaited = !tasks::awaiting(tx.raw, &run)?.is_empty();
+                Ok(if is_awaited { Ok(()) } else { tasks::cancel_run(tx.raw, tx.key, &run, &task) }?)
+            };
+            runtime.write(cancel).await
+        }
+        (settled, _) => settled,
+    }
+}
+
+/// Announces a stall that is due, and returns the attempt to make, if there is one.
+fn begin(tx: &mut Tx<'_>, task: Record) -> Result<Option<Job>> {
+    let now = tx.now()?;
+    let task =
+        if Standing::of(&task)?.stalls_at.is_some_and(|due| due <= now) { stall(tx, &task)? } else { task };
+    let mut standing = Standing::of(&task)?;
+    if standing.awaited_run().map(|run| tx.raw.get(run)).transpose()?.flatten().is_some() {
+        return outcome::settle(tx, &task, Step::Started).map(|()| None);
+    }
+    let machine = Machine::of(tx.raw, tx.key, &task)?;
+    let is_due = standing.awaited_run().is_some() || standing.attempt.is_some_and(|it| it.due <= now);
+    let (Some(attempt), Ok(Some(action)), true) = (standing.attempt, machine.action(&standing.state), is_due)
+    else {
+        standing.schedule(tx.raw, &task.id)?;
+        return Ok(None);
+    };
+    let key = format!("{}:{}:{}", task.id, standing.visits, attempt.number);
+    let mut task = task;
+    if standing.approvals.is_empty() {
+        let kind = action.dispatch.target.work();
+        // The run's id is stored before the run, so that a move can cancel it and a takeover finds it.
+        let id = (kind == Work::OrchestrationRun).then(|| derived_id(tx.key, "orch_run", &key));
+        let (id, attempt) =
+            (standing.awaited_run().map(str::to_owned).or(id), action.retry.map(|_| attempt.number));
+        standing.active_dispatch = Some(ActiveDispatch { kind, id, status: Automation::Running, attempt });
+        task.object = standing.save(tx.raw, tx.key, &task)?;
+    }
+    let secrets = machine.secrets_of(&standing.state);
+    Ok(Some(Job { task, standing, dispatch: action.dispatch, secrets, key }))
+}
+
+/// Sends `tasks.stalled`, once for each stay in a state.
+fn stall(tx: &mut Tx<'_>, task: &Record) -> Result<Record> {
+    let standing = Standing { stalls_at: None, ..Standing::of(task)? };
+    let object = standing.save(tx.raw, tx.key, task)?;
+    tasks::announce(tx.raw, tx.key, &object, "stalled", json!({ "state": standing.state }))?;
+    tx.wake();
+    Ok(Record { object, project: task.project.clone() })
+}
+
+/// Announces a stall that becomes due while an attempt runs. It returns only with an error.
+async fn stall_meanwhile(runtime: &Runtime, lease: &Lease, due: Option<Timestamp>) -> Result<()> {
+    if let Some(due) = due {
+        tokio::time::sleep(until(runtime.now(), due)).await;
+        lease.write(runtime, |tx, task| stall(tx, &task)).await?;
+    }
+    std::future::pending().await
+}

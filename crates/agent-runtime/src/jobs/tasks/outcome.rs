@@ -1,0 +1,209 @@
+//! Stores what came of an attempt, and takes the transition for it.
+
+use super::dispatch::{Step, data, mapped};
+use super::moves;
+use crate::jobs::lease::after;
+use crate::jobs::limits::{DEEPEST, abridged, cut};
+use crate::{Code, Error, Record, Result, StoredCaller, Tx, logic};
+use formwork_model::{Json, WireCode, depth};
+use formwork_platform::work::tasks::{
+    self, Action, Attempt, Automation, Cause, Machine, Move, Mover, Principal, Standing, Target,
+};
+use serde::Deserialize;
+use serde_json::json;
+use std::time::Duration;
+
+/// The most bytes of a result.
+const LARGEST: usize = 1 << 20;
+/// A run's end wakes its task. The task stays in the queue meanwhile, so that a restore pauses it.
+const RUN_CHECK: Duration = Duration::from_secs(3600);
+
+/// The system part of a run that has ended.
+#[derive(Deserialize)]
+struct EndedRun {
+    status: String,
+    #[serde(default)]
+    state: Json,
+    error: Option<Failure>,
+}
+
+#[derive(Deserialize)]
+struct Failure {
+    message: Option<String>,
+}
+
+/// A task whose attempt has come to something.
+struct Settling {
+    task: Record,
+    standing: Standing,
+    action: Action,
+    cause: Cause,
+}
+
+/// Ends the claim on the task.
+pub(super) fn settle(tx: &mut Tx<'_>, task: &Record, step: Step) -> Result<()> {
+    let standing = Standing::of(task)?;
+    let action = Machine::of(tx.raw, tx.key, task)?.action(&standing.state).ok().flatten();
+    let action =
+        action.ok_or_else(|| Error::internal(format!("the state of '{}' has no action", task.id)))?;
+    let tool_id =
+        if let Target::Tool { tool_id, .. } = &action.dispatch.target { Some(tool_id.clone()) } else { None };
+    let mut it =
+        Settling { task: task.clone(), standing, action, cause: Cause { tool_id, ..Cause::default() } };
+    tx.wake();
+    match step {
+        Step::Done { result, generation_id } => {
+            it.cause.generation_id = generation_id;
+            it.complete(tx, result)
+        }
+        Step::Started => it.follow_run(tx),
+        Step::Waits { generation_id, approvals, pause } => {
+            (it.cause.generation_id, it.standing.approvals) = (generation_id, approvals);
+            it.wait(tx, pause)
+        }
+        Step::Failed { error, is_final } => {
+            let waited =
+                it.standing.active_dispatch.as_ref().and_then(|it| it.id.clone()).filter(|_| is_final);
+            it.cause.generation_id = error.meta["generation_id"].as_str().map(str::to_owned).or(waited);
+            it.fail(tx, &error, is_final)
+        }
+    }
+}
+
+/// An error of the request or the data, as opposed to a fault of the store.
+fn refusal(error: Error) -> Result<Error> {
+    if error.code == WireCode::InternalError.as_str() { Err(error) } else { Ok(error) }
+}
+
+impl Settling {
+    fn follow_run(mut self, tx: &mut Tx<'_>) -> Result<()> {
+        let id = self.standing.awaited_run().unwrap_or_default().to_owned();
+        let run = tx.find(&self.task.project, "orchestration_run", &id)?;
+        self.cause.orchestration_run_id = Some(id.clone());
+        let (status, why) = match run {
+            Some(run) if !tasks::has_ended(&run) => return self.wait(tx, RUN_CHECK),
+            Some(run) => match run.system_part()? {
+                EndedRun { status, state, .. } if status == "succeeded" => return self.complete(tx, state),
+                EndedRun { status, error, .. } => (status, error.and_then(|error| error.message)),
+            },
+            None => ("deleted".to_owned(), None),
+        };
+        let why = why.map_or_else(|| ".".to_owned(), |why| format!(": {why}"));
+        let error = Error::new(Code::TaskActionFailed, format!("Run '{id}' ended as {status}{why}"));
+        // A run that a person has cancelled must not be started again.
+        self.fail(tx, &error.with("orchestration_run_id", id), status != "failed")
+    }
+
+    /// Stores the standing, with this status of the latest attempt. Any claim ends.
+    fn save(&mut self, tx: &mut Tx<'_>, status: Automation) -> Result<()> {
+        if let Some(dispatch) = &mut self.standing.active_dispatch {
+            dispatch.status = status;
+            dispatch.id =
+                self.cause.generation_id.clone().or_else(|| self.cause.orchestration_run_id.clone());
+        }
+        if status != Automation::Running {
+            self.standing.approvals.clear();
+        }
+        self.task.object = self.standing.save(tx.raw, tx.key, &self.task)?;
+        Ok(self.standing.schedule(tx.raw, &self.task.id)?)
+    }
+
+    fn wait(mut self, tx: &mut Tx<'_>, pause: Duration) -> Result<()> {
+        let due = after(tx.now()?, pause);
+        self.standing.attempt = self.standing.attempt.map(|attempt| Attempt { due, ..attempt });
+        self.save(tx, Automation::Running)
+    }
+
+    fn announce(&self, tx: &mut Tx<'_>, what: &str, more: Json) -> Result<()> {
+        Ok(tasks::announce(tx.raw, tx.key, &self.task, what, more)?)
+    }
+
+    fn fail(mut self, tx: &mut Tx<'_>, error: &Error, is_final: bool) -> Result<()> {
+        let (number, shown) = (self.standing.attempt.map_or(1, |attempt| attempt.number), error.to_json());
+        let message = shown["message"].as_str().unwrap_or_default().to_owned();
+        self.standing.automation_error = shown;
+        let retry = self.action.retry.filter(|_| !is_final);
+        if let Some((retry, pause)) = retry.and_then(|retry| Some((retry, retry.pause_after(number)?))) {
+            self.standing.attempt = Some(Attempt { number: number + 1, due: after(tx.now()?, pause) });
+            self.save(tx, Automation::Failed)?;
+            let Cause { generation_id, orchestration_run_id, .. } = &self.cause;
+            let more = json!({
+                "attempt": number, "max_attempts": retry.attempts(), "error": message,
+                "generation_id": generation_id, "orchestration_run_id": orchestration_run_id,
+            });
+            return self.announce(tx, "automation_retrying", more);
+        }
+        (self.standing.attempt, self.standing.automation_status) = (None, Some(Automation::Failed));
+        self.save(tx, Automation::Failed)?;
+        let Some(transition) = self.action.on_failure().map(str::to_owned) else { return Ok(()) };
+        // The next state clears `automation_error`, so the history keeps it.
+        let comment = format!("{}: {}", error.code, cut(&message, 2000));
+        let Err(refused) = self.take(tx, &transition, Some(comment)) else { return Ok(()) };
+        let more = json!({ "transition": transition, "errorCode": refusal(refused)?.code });
+        self.announce(tx, "automation_rejected", more)
+    }
+
+    /// The work is done, so whatever goes wrong here is neither retried nor a case for `on_failure`.
+    fn complete(mut self, tx: &mut Tx<'_>, result: Json) -> Result<()> {
+        let mut data = data(&self.task, &self.standing);
+        let fits = depth(&result) <= DEEPEST && result.to_string().len() <= LARGEST;
+        data["result"] = if fits { result } else { abridged(result) };
+        self.standing.last_result = data["result"].clone();
+        self.standing.automation_error = Json::Null;
+        (self.standing.attempt, self.standing.automation_status) = (None, Some(Automation::Completed));
+        self.save(tx, Automation::Completed)?;
+        let message = format!(
+            "The result has more than {LARGEST} bytes or {DEEPEST} levels, so no transition was taken."
+        );
+        let chosen =
+            if fits { self.apply(tx, &data) } else { Err(Error::new(Code::PayloadTooLarge, message)) };
+        let (transition, error) = match chosen {
+            Ok(None) => return self.announce(tx, "automation_unrouted", json!({ "result": data["result"] })),
+            Ok(Some(transition)) => match self.take(tx, &transition, None) {
+                Ok(()) => return Ok(()),
+                Err(error) => (Some(transition), refusal(error)?),
+            },
+            Err(error) => (None, refusal(error)?),
+        };
+        (self.standing.automation_status, self.standing.automation_error) =
+            (Some(Automation::Unrouted), error.to_json());
+        self.save(tx, Automation::Completed)?;
+        let more = json!({ "result": data["result"], "transition": transition, "errorCode": error.code });
+        self.announce(tx, "automation_rejected", more)
+    }
+
+    /// Makes the `payload_writes`, and returns the transition of the first route that matches.
+    fn apply(&mut self, tx: &mut Tx<'_>, data: &Json) -> Result<Option<String>> {
+        let writes = mapped(&self.action.dispatch.payload_writes, data)?;
+        if writes.values().any(|value| depth(value) > DEEPEST) {
+            return Err(Error::wire(WireCode::TaskPayloadInvalid, "`payload_writes` are nested too deeply"));
+        }
+        if !writes.is_empty() {
+            self.task.object =
+                tasks::write_payload(tx.raw, tx.key, &self.task, &writes, &self.mover()?.actor)?;
+        }
+        for route in self.action.on_complete.iter().flatten() {
+            if route.when.as_ref().map_or(Ok(true), |when| logic::holds(when, data))? {
+                return Ok(Some(route.transition.clone()));
+            }
+        }
+        Ok(None)
+    }
+
+    fn mover(&self) -> Result<Mover> {
+        let StoredCaller { actor, .. } = self.task.parse(&self.standing.caller)?;
+        Ok(Mover {
+            kind: Some(Principal::Automation),
+            actor,
+            caller: None,
+            tool_context: None,
+            is_machine: true,
+        })
+    }
+
+    fn take(&self, tx: &mut Tx<'_>, transition: &str, comment: Option<String>) -> Result<()> {
+        let (transition, cause) = (transition.to_owned(), self.cause.clone());
+        moves::take(tx, &self.task, Move { transition, payload: None, comment, by: self.mover()?, cause })
+            .map(drop)
+    }
+}

@@ -1,0 +1,194 @@
+//! Creating and moving tasks. These routes replace the platform's, because a task keeps its caller for its actions.
+
+use super::moves;
+use crate::jobs::schema;
+use crate::route::{Call, Reply, Route};
+use crate::{Caller, Code, Error, Lineage, Record, Result, Runtime, StoredCaller, tool_context};
+use formwork_http::Method;
+use formwork_model::{Json, ProjectId, Secret, WireCode};
+use formwork_platform::records::iso;
+use formwork_platform::work::tasks::{self, Cause, Machine, Move, Mover, Principal, Standing};
+use serde::Deserialize;
+use serde_json::{Map, json};
+use std::sync::Arc;
+
+const CREATE: &str = "tasks:CreateTask";
+const MOVE: &str = "tasks:TransitionTask";
+const GET: &str = "tasks:GetTask";
+const TYPE: &str = "task";
+/// The most entries of a history that is not paged.
+const LONGEST_HISTORY: usize = 10_000;
+const TOOL_CONTEXT: (&str, &str, &str) = (
+    "tool_context",
+    "object",
+    "Strings that the task's actions send to tools. They replace the earlier ones.",
+);
+
+pub(in crate::jobs) fn routes() -> Vec<Route> {
+    let path = "/tasks/{task_id}/transitions";
+    vec![
+        Route::new(Method::POST, "/tasks", "createTask", "Create task", create)
+            .permission(CREATE)
+            .body(&[
+                ("project_id", "string", "The workflow's project."),
+                ("workflow_id*", "string", "The workflow."),
+                ("name", "string", "Its name."),
+                ("title", "string", "Another name for `name`."),
+                ("assignee", "string", "Who is to see to it."),
+                ("payload", "object", "The task's data, which guards and actions read; at most 64 KiB."),
+                ("state", "string", "The state to begin in, instead of the initial one."),
+                TOOL_CONTEXT,
+            ])
+            .answers_with(201, Some(schema("Task")))
+            .refuses(&[409]),
+        Route::new(Method::POST, path, "transitionTask", "Transition task", transition)
+            .permission(MOVE)
+            .body(&[
+                ("transition*", "string", "Which way to go."),
+                ("payload", "object", "Changes to the payload, by key. Guards read the changed payload."),
+                ("comment", "string", "Why, for the history."),
+                ("note", "string", "Another name for `comment`."),
+                TOOL_CONTEXT,
+            ])
+            .answers_with(200, Some(schema("Task")))
+            .refuses(&[409]),
+        Route::new(
+            Method::GET,
+            path,
+            "getTaskHistory",
+            "Show a task's whole history, from its creation",
+            history,
+        )
+        .permission(GET)
+        .answers_with(200, Some(json!({ "type": "array", "items": { "type": "object" } }))),
+    ]
+}
+
+/// The caller as a task keeps it: with the limits of the work that moves the task, but not as a part of that work.
+pub(in crate::jobs) fn kept(caller: &Caller, project: &ProjectId) -> StoredCaller {
+    let Lineage { policy_ids, mut boundaries, trigger_id, causes, depth_left, .. } = caller.lineage.clone();
+    boundaries.dedup();
+    let lineage = Lineage { policy_ids, boundaries, trigger_id, causes, depth_left, ..Lineage::default() };
+    StoredCaller { lineage, ..caller.stored(project) }
+}
+
+fn mover(call: &Call, caller: &Caller, kept: &StoredCaller, context: Option<&Json>) -> Result<Mover> {
+    let context =
+        context.map(|given| tool_context::refuse_reserved(given).and_then(|()| tool_context::parse(given)));
+    let is_user = caller.principal.actor == caller.principal.owner;
+    Ok(Mover {
+        kind: Some(if is_user { Principal::User } else { Principal::ApiKey }),
+        actor: caller.actor().clone(),
+        caller: Some(json!(kept)),
+        tool_context: context.transpose()?.map(|context| Secret::new(json!(context))),
+        is_machine: call.is_from_tool(),
+    })
+}
+
+async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
+    #[derive(Deserialize)]
+    struct Body {
+        project_id: Option<String>,
+        state: Option<String>,
+        tool_context: Option<Json>,
+        #[serde(flatten)]
+        properties: Map<String, Json>,
+    }
+    let (caller, Body { project_id, state, tool_context, properties }) = (call.caller()?, call.body()?);
+    let workflow = properties.get("workflow_id").and_then(Json::as_str).unwrap_or_default();
+    let workflow = runtime.reader.object(workflow).await?.filter(|found| found.type_name == "workflow");
+    let home =
+        workflow.and_then(|workflow| workflow.project).filter(|home| caller.may_any(CREATE, home, TYPE));
+    let project = match home {
+        Some(home) if project_id.is_none() => home,
+        _ => caller.project(project_id.as_deref())?,
+    };
+    let permit = runtime.authorise_any(&caller, CREATE, &project, TYPE).await?;
+    let by = Mover {
+        is_machine: false,
+        ..mover(&call, &caller, &kept(&caller, &project), tool_context.as_ref())?
+    };
+    let created = runtime.write(move |tx| {
+        let task = tasks::create(tx.raw, tx.key, &project, (properties.into(), state.as_deref()), &by)?;
+        // The refusal undoes the transaction.
+        if let Some(state) =
+            state.filter(|state| Machine::of(tx.raw, tx.key, &task).is_ok_and(|it| !it.has_state(state)))
+        {
+            return Err(Error::new(
+                Code::TaskStateNotFound,
+                format!("The workflow has no state '{state:.200}'."),
+            ));
+        }
+        let mut permit = permit;
+        permit.0.subject.clone_from(&task.id);
+        tx.audit(permit)?;
+        tx.wake();
+        Record { object: task, project }.shown()
+    });
+    Ok(Reply::Json(201, created.await?))
+}
+
+fn not_found(id: &str) -> impl FnOnce(Error) -> Error {
+    let missing = Error::wire(WireCode::TaskNotFound, format!("Task not found: {id}"));
+    move |error| if error.status == 404 { missing } else { error }
+}
+
+async fn transition(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
+    #[derive(Deserialize)]
+    struct Body {
+        transition: String,
+        payload: Option<Map<String, Json>>,
+        comment: Option<String>,
+        note: Option<String>,
+        tool_context: Option<Json>,
+    }
+    let caller = call.caller()?;
+    let task = runtime.named(&caller, TYPE, call.id(0)).await.map_err(not_found(call.id(0)))?;
+    let permit = runtime.authorise(&caller, MOVE, &task).await?;
+    let Body { transition, payload, comment, note, tool_context } = call.body()?;
+    if comment.is_some() && note.is_some() && comment != note {
+        return Err(Error::invalid("`note` is another name for `comment`: send only one of them"));
+    }
+    let mut kept = kept(&caller, &task.project);
+    if let Ok(earlier) = task.parse::<StoredCaller>(&Standing::of(&task)?.caller)
+        && call.is_from_tool()
+    {
+        // The task's chain limits such moves. The depth limits only tasks that create each other.
+        kept.lineage.depth_left = earlier.lineage.depth_left;
+    }
+    let by = mover(&call, &caller, &kept, tool_context.as_ref())?;
+    let request = Move { transition, payload, comment: comment.or(note), by, cause: Cause::default() };
+    let moved = runtime.write(move |tx| {
+        let task = tx.get(&task.project, TYPE, &task.id).map_err(not_found(&task.id))?;
+        tx.audit(permit)?;
+        moves::take(tx, &task, request)?.shown()
+    });
+    Ok(Reply::Json(200, moved.await?))
+}
+
+/// The history as SOAT shows it: a plain list that begins with the task's first state.
+async fn history(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
+    let task =
+        runtime.readable(&call.caller()?, GET, TYPE, call.id(0)).await.map_err(not_found(call.id(0)))?;
+    let entries = runtime
+        .list(&task.project, "task_transition", Some(("task_id", &task.id)), LONGEST_HISTORY + 1)
+        .await?;
+    if entries.len() > LONGEST_HISTORY {
+        let message =
+            format!("The history has more than {LONGEST_HISTORY} entries. Run `formwork list-task-history`.");
+        return Err(Error::invalid(message));
+    }
+    let mut shown = entries.iter().map(Record::shown).collect::<Result<Vec<_>>>()?;
+    let Standing { placement, state, .. } = Standing::of(&task)?;
+    // An earlier version did not store how a task began.
+    let first = shown.first().map_or(json!(state), |entry| entry["from_state"].clone());
+    let (first, kind, id) =
+        placement.map_or((first, None, None), |it| (json!(it.state), it.principal_kind, it.principal_id));
+    let created = json!({
+        "id": task.id, "task_id": task.id, "transition": null, "from_state": null, "to_state": first,
+        "principal_kind": kind, "principal_id": id, "generation_id": null, "orchestration_run_id": null,
+        "tool_id": null, "note": null, "created_at": iso(task.created_at),
+    });
+    shown.insert(0, created);
+    Ok(Reply::Json(200, shown.into()))
+}

@@ -1,0 +1,237 @@
+//! Entering and leaving a state: what starts, and what ends.
+
+use super::machine::Machine;
+use super::standing::{
+    ActiveDispatch, Attempt, Automation, Placement, Principal, Standing, Status, announce, sealed,
+};
+use super::{AWAITS, transition::Mover};
+use crate::draft::{self, CHANGED_BY, Given};
+use crate::records::{self, PAUSED};
+use crate::work::queue::{self, Kind};
+use crate::work::{Event, emit};
+use crate::{Act, CallerKind, Completeness, ids::new_id, rest, rewrite::rewrite, view::iso};
+use formwork_model::{ActorId, InstanceKey, Json, ProjectId, Timestamp, WireCode};
+use formwork_secret::Secret;
+use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
+use serde_json::{Map, json};
+
+/// Creates a task from the body of a request, in a state of its workflow or else in the initial one.
+pub fn create(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    project: &ProjectId,
+    (body, state): (Json, Option<&str>),
+    by: &Mover,
+) -> Result<StoredObject, DomainError> {
+    let entry = records::entry("task")?;
+    let given = Given {
+        properties: Secret::new(rest::of_create(entry, Some(project), body)?),
+        secret_paths: Vec::new(),
+        kept_paths: Vec::new(),
+        completeness: Completeness::Whole,
+        actor: by.actor.clone(),
+    };
+    let task = draft::insert(tx, entry, key, &new_id(entry.definition().id_prefix), Some(project), &given)?;
+    place(tx, key, &task.object, state, by)
+}
+
+/// Puts a new task into its first state.
+pub(crate) fn place(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    task: &StoredObject,
+    state: Option<&str>,
+    by: &Mover,
+) -> Result<StoredObject, DomainError> {
+    let (machine, mut standing) = (Machine::of(tx, key, task)?, Standing::of(task)?);
+    let state = state.map_or_else(|| machine.initial(), Ok)?;
+    standing.placement =
+        Some(Placement { state: state.to_owned(), principal_kind: by.kind, principal_id: by.id().cloned() });
+    let task = enter(tx, key, (task, standing), (&machine, state), by)?;
+    announce(tx, key, &task, "created", json!({}))?;
+    if machine.is_terminal(state) {
+        announce(tx, key, &task, "closed", json!({}))?;
+    }
+    Ok(task)
+}
+
+/// Puts a task into a state. The work of the state that it leaves ends, and that of the new one is queued.
+pub(super) fn enter(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    (task, left): (&StoredObject, Standing),
+    (machine, state): (&Machine, &str),
+    by: &Mover,
+) -> Result<StoredObject, DomainError> {
+    let (now, run) = (tx.now()?, left.awaited_run().map(str::to_owned));
+    let is_open = !machine.is_terminal(state);
+    let context = by.tool_context.as_ref().map(|context| sealed(key, &task.id, context));
+    let mut standing = Standing {
+        state: state.to_owned(),
+        status: if is_open { Status::Open } else { Status::Closed },
+        open_in: task.doc["properties"]["workflow_id"].as_str().filter(|_| is_open).map(str::to_owned),
+        entered_state_at: Some(iso(now)),
+        visits: left.visits + 1,
+        automation_chain_depth: if by.is_machine { left.automation_chain_depth + 1 } else { 0 },
+        stalls_at: machine.stalled_after(state).filter(|_| is_open && machine.acts).map(|it| now.plus(it)),
+        caller: by.caller.clone().unwrap_or(left.caller),
+        tool_context: if is_open { context.unwrap_or(left.tool_context) } else { Json::Null },
+        workflow_version: left.workflow_version,
+        placement: left.placement,
+        last_result: left.last_result,
+        ..Standing::default()
+    };
+    if machine.acts {
+        begin(&mut standing, machine, now);
+    } else if machine.has_on_enter(state) {
+        let message = format!(
+            "An earlier version stored this workflow, so its actions are paused. Run `formwork resume-automation` to \
+             start them for later moves, and `formwork resume-automation --ids '[\"{}\"]'` to run this one.",
+            task.id
+        );
+        standing.automation_error = json!({ "code": "AUTOMATION_PAUSED", "message": message });
+    }
+    let entered = rewrite(tx, key, task, |document| {
+        standing.write_into(&mut document.system);
+        document.system.insert(CHANGED_BY.to_owned(), json!(by.actor));
+    })?;
+    // The pause of a restore was for the work of the state that it leaves.
+    queue::remove(tx, &task.id)?;
+    standing.schedule(tx, &task.id)?;
+    run.map_or(Ok(()), |run| cancel_run(tx, key, &run, &by.actor))?;
+    left.approvals.iter().try_for_each(|id| withdraw(tx, key, id, "Its task has left the state."))?;
+    Ok(entered)
+}
+
+/// Makes the first attempt of the state's action due, if it has one.
+fn begin(standing: &mut Standing, machine: &Machine, now: Timestamp) {
+    match machine.action(&standing.state) {
+        Ok(None) => {}
+        Ok(Some(action)) => {
+            let (kind, status) = (action.dispatch.target.work(), Automation::Running);
+            standing.automation_error = Json::Null;
+            standing.automation_status = Some(status);
+            standing.active_dispatch =
+                Some(ActiveDispatch { kind, id: None, status, attempt: action.retry.map(|_| 1) });
+            standing.attempt = Some(Attempt { number: 1, due: now });
+        }
+        Err(message) => {
+            standing.automation_status = Some(Automation::Failed);
+            standing.automation_error =
+                json!({ "code": WireCode::WorkflowValidationFailed.as_str(), "message": message });
+        }
+    }
+}
+
+/// Whether a task is in a state whose action an earlier version, or the pause after it, did not run.
+pub fn is_held(task: &StoredObject) -> bool {
+    Standing::of(task).is_ok_and(|it| it.automation_status.is_none() && !it.automation_error.is_null())
+}
+
+/// Starts the action of a task that [`is_held`], as this caller.
+pub fn start_held(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    task: &StoredObject,
+    caller: Json,
+) -> Result<StoredObject, DomainError> {
+    let (machine, mut standing) = (Machine::of(tx, key, task)?, Standing { caller, ..Standing::of(task)? });
+    begin(&mut standing, &machine, tx.now()?);
+    standing.schedule(tx, &task.id)?;
+    standing.save(tx, key, task)
+}
+
+/// Whether an orchestration run has ended.
+pub fn has_ended(run: &StoredObject) -> bool {
+    matches!(run.doc["system"]["status"].as_str(), Some("succeeded" | "failed" | "cancelled" | "expired"))
+}
+
+/// Cancels a run that a task no longer waits for.
+pub fn cancel_run(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    id: &str,
+    actor: &ActorId,
+) -> Result<(), DomainError> {
+    let Some(object) = tx.get(id)?.filter(|run| !has_ended(run)) else { return Ok(()) };
+    let (entry, body) = (records::entry(&object.type_name)?, &Map::new());
+    let cancel =
+        Act { operation: "CancelRun", entry, key, object, actor, actor_kind: CallerKind::User, body };
+    entry.kind().act(tx, cancel).map(drop)
+}
+
+/// The tasks that wait for a run or an approval.
+pub fn awaiting(tx: &mut dyn DomainTx, id: &str) -> Result<Vec<StoredObject>, DomainError> {
+    let query = ListQuery {
+        linked: Some(Link { field: AWAITS.to_owned(), to: id.to_owned() }),
+        ..records::marked("task", AWAITS, 1)
+    };
+    Ok(tx.list(&query)?.items)
+}
+
+/// Makes the task that waits for a run due. A process that has claimed it reads the run before it lets go.
+pub(crate) fn wake_those_awaiting(tx: &mut dyn DomainTx, run: &str) -> Result<(), DomainError> {
+    for task in awaiting(tx, run)? {
+        if queue::get(tx, &task.id)?.is_none_or(|entry| entry.claim.is_none()) {
+            queue::push(tx, Kind::Task, &task.id)?;
+        }
+    }
+    Ok(())
+}
+
+/// Ends the work of a task that was deleted: its entry in the queue, its run and its approvals.
+pub(crate) fn abandon(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    task: &StoredObject,
+) -> Result<(), DomainError> {
+    let standing = Standing::of(task)?;
+    queue::remove(tx, &task.id)?;
+    standing.awaited_run().map_or(Ok(()), |run| cancel_run(tx, key, run, &ActorId::from(&*task.id)))?;
+    let mut approvals = standing.approvals.into_iter().chain(standing.gate.map(|gate| gate.approval_id));
+    approvals.try_for_each(|id| withdraw(tx, key, &id, "Its task was deleted."))
+}
+
+/// Expires an approval, if it is pending.
+fn withdraw(tx: &mut dyn DomainTx, key: &InstanceKey, id: &str, why: &str) -> Result<(), DomainError> {
+    let Some(pending) = tx.get(id)?.filter(|it| it.doc["properties"]["status"] == "pending") else {
+        return Ok(());
+    };
+    let approval = rewrite(tx, key, &pending, |document| {
+        document.properties["status"] = json!("expired");
+        document.properties["resolution_reason"] = json!(why);
+        document.system.shift_remove(PAUSED);
+    })?;
+    let Some(project) = &approval.project else { return Ok(()) };
+    let (name, data) = ("approvals.expired", &json!({ "approval": records::shown(&approval)? }));
+    emit(tx, key, &Event { project, name, resource_type: "approval", resource_id: id, data }).map(drop)
+}
+
+/// Ends the queued work of a task without running it and without an event. The task stays in its state.
+pub(crate) fn discard(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    task: &StoredObject,
+    (error, actor): (Json, &ActorId),
+) -> Result<(), DomainError> {
+    let mut standing = Standing { stalls_at: None, approvals: Vec::new(), ..Standing::of(task)? };
+    let run = standing.awaited_run().map(str::to_owned);
+    if standing.attempt.take().is_some() {
+        (standing.automation_status, standing.automation_error) = (Some(Automation::Failed), error);
+        if let Some(dispatch) = &mut standing.active_dispatch {
+            dispatch.status = Automation::Failed;
+        }
+    }
+    standing.save(tx, key, task)?;
+    queue::remove(tx, &task.id)?;
+    run.map_or(Ok(()), |run| cancel_run(tx, key, &run, actor))
+}
+
+impl From<CallerKind> for Principal {
+    fn from(kind: CallerKind) -> Self {
+        match kind {
+            CallerKind::User => Self::User,
+            CallerKind::ApiKey => Self::ApiKey,
+        }
+    }
+}
