@@ -52,6 +52,7 @@ pub(crate) enum Admin {
 }
 
 #[derive(Clone, Copy, Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub(crate) struct PruneHistory {
     /// Delete history older than this: a whole number with `s`, `m`, `h`, `d` or `w`, such as `90d`
     #[arg(long, value_name = "AGE", value_parser = age_in_millis)]
@@ -59,6 +60,12 @@ pub(crate) struct PruneHistory {
     /// Delete old audit records too
     #[arg(long)]
     pub(crate) audit: bool,
+    /// Delete old usage events too
+    #[arg(long)]
+    pub(crate) usage: bool,
+    /// Delete old webhook deliveries and trigger firings too
+    #[arg(long)]
+    pub(crate) deliveries: bool,
     /// Count the records without deleting them
     #[arg(long)]
     pub(crate) dry_run: bool,
@@ -70,14 +77,14 @@ fn age_in_millis(text: &str) -> Result<u64, &'static str> {
         .ok_or("expected a whole number with `s`, `m`, `h`, `d` or `w`, such as `90d`")
 }
 
-/// Commands of the agent.
+/// Commands of the server.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Agent {
     /// Run the server for the data directory until it is stopped
     Start(AgentStart),
     /// Show the process that serves the data directory, and its running operations
     Status(FormaOutput),
-    /// Stop the agent, after waiting a limited time for running operations
+    /// Stop the server, after waiting a limited time for running operations
     Stop,
 }
 
@@ -97,7 +104,7 @@ pub(crate) struct AgentStart {
 #[derive(Debug, Args)]
 pub(crate) struct Configure {
     /// The server's address: `http://…`, `https://…` or `unix:…`
-    #[arg(long, value_name = "URL", required_unless_present_any = ["token", "ca_cert", "database"])]
+    #[arg(long, value_name = "URL", required_unless_present_any = ["token", "ca_cert", "database", "interactive"])]
     pub(crate) base_url: Option<String>,
     /// The token; `-` reads it from `FORMWORK_TOKEN`, or else from standard input
     #[arg(long, value_name = "TOKEN", allow_hyphen_values = true, value_parser = secret)]
@@ -108,6 +115,9 @@ pub(crate) struct Configure {
     /// Let projects use the PostgreSQL database at exactly this URL, with your `PG*` variables and files
     #[arg(long, value_name = "URL", value_parser = secret, conflicts_with_all = ["base_url", "token", "ca_cert"])]
     pub(crate) database: Option<Secret<String>>,
+    /// Ask for the server's address and the token
+    #[arg(long, conflicts_with_all = ["base_url", "token", "database"])]
+    pub(crate) interactive: bool,
 }
 
 /// Wraps a credential from the command line, so that it is never printed.

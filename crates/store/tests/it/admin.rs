@@ -322,8 +322,8 @@ fn pruning_deletes_history_with_its_blobs_and_no_state() {
         (rows.unwrap(), plan.unwrap().unwrap(), events.unwrap())
     };
     let kept = state();
-    let prune = |older_than_millis, dry_run| Prune { older_than_millis, audit: false, dry_run };
-    let expected = Pruned { operations: 1, saved_plans: 1, audit_records: 0 };
+    let prune = |older_than_millis, dry_run| Prune { older_than_millis, dry_run, ..Prune::default() };
+    let expected = Pruned { operations: 1, saved_plans: 1, ..Pruned::default() };
     assert_eq!(place.ledger("store").prune(prune(u64::MAX, false)).unwrap(), Pruned::default());
     assert_eq!(place.ledger("store").prune(prune(0, true)).unwrap(), expected);
     assert_eq!(contents(&path), before);
@@ -345,6 +345,83 @@ fn pruning_deletes_history_with_its_blobs_and_no_state() {
         ledger.restore(bytes.as_slice()).unwrap();
         let pruned = ledger.prune(Prune { audit: true, ..prune(3_600_000, false) }).unwrap();
         assert_eq!(pruned, Pruned { audit_records: 1, ..expected });
+    }
+}
+
+#[test]
+fn pruning_usage_and_deliveries_keeps_what_is_pending_or_still_read() {
+    let place = Place::new();
+    let store = place.filled("store");
+    let records = [
+        ("gone_usage", "usage_event", "p", json!({})),
+        (
+            "guardrail",
+            "guardrail",
+            "guarded",
+            json!({ "properties": { "guard": { "var": "runtime.usage.tokens_24h" } } }),
+        ),
+        ("summed_usage", "usage_event", "guarded", json!({})),
+        ("run", "orchestration_run", "p", json!({ "system": { "status": "sleeping" } })),
+        ("usage_of_run", "usage_event", "p", json!({ "orchestration_run_id": "run" })),
+        ("total", "usage_total", "p", json!({})),
+        ("gone_delivery", "webhook_delivery", "p", json!({ "system": { "status": "failed" } })),
+        ("queued_delivery", "webhook_delivery", "p", json!({ "system": { "status": "pending" } })),
+        ("entry", "queue_entry", "", json!({})),
+        ("gone_firing", "trigger_firing", "p", json!({ "properties": { "status": "succeeded" } })),
+        ("pending_firing", "trigger_firing", "p", json!({ "properties": { "status": "pending" } })),
+        (
+            "replayable",
+            "trigger_firing",
+            "p",
+            json!({ "properties": { "status": "failed", "source": "webhook" } }),
+        ),
+    ];
+    let stored = records.clone();
+    let write = store.domain(
+        None,
+        None,
+        Box::new(move |tx| {
+            for (id, type_name, project, doc) in stored {
+                let key = formwork_store::UniqueKey {
+                    key: "record".to_owned(),
+                    value: "queued_delivery".to_owned(),
+                };
+                let (keys, project) =
+                    if project.is_empty() { (vec![key], None) } else { (Vec::new(), Some(project.into())) };
+                let (id, type_name) = (id.to_owned(), type_name.to_owned());
+                tx.insert(NewObject { id, type_name, project, doc, keys, links: Vec::new() })?;
+            }
+            Ok(json!(null))
+        }),
+    );
+    place.runtime.block_on(write).unwrap();
+    std::thread::sleep(std::time::Duration::from_millis(5));
+    let check = |mut ledger: Ledger| {
+        let all = Prune { usage: true, deliveries: true, ..Prune::default() };
+        let steps = [
+            (Prune { older_than_millis: 3_600_000, ..all }, 0),
+            (Prune::default(), 0),
+            (Prune { dry_run: true, ..all }, 1),
+            (all, 1),
+            (all, 0),
+        ];
+        for (prune, count) in steps {
+            let Pruned { usage_events, deliveries, firings, .. } = ledger.prune(prune).unwrap();
+            assert_eq!([usage_events, deliveries, firings], [count; 3], "{prune:?}");
+        }
+    };
+    if let Some(server) = TestPostgres::shared() {
+        let mut ledger = Ledger::postgres(&server.fresh_database(), Access::Write).unwrap();
+        ledger.restore(place.backup("store").as_slice()).unwrap();
+        check(ledger);
+    }
+    check(place.ledger("store"));
+    for (id, ..) in records {
+        assert_eq!(
+            place.runtime.block_on(store.reader().object(id)).unwrap().is_none(),
+            id.starts_with("gone"),
+            "{id}"
+        );
     }
 }
 

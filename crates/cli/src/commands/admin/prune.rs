@@ -10,11 +10,11 @@ use formwork_store::SqliteStore;
 use formwork_store::admin::{Access, Prune, Pruned};
 
 pub(super) fn prune(settings: &Settings, arguments: &PruneHistory) -> Result<(), OperatorError> {
-    let PruneHistory { older_than, audit, dry_run } = *arguments;
+    let PruneHistory { older_than, audit, usage, deliveries, dry_run } = *arguments;
     let failed = OperatorError::ledger(format!("prune {}", place(settings)));
     stores::check_files(&context(), settings)?;
     let run = |access, dry_run| {
-        let prune = Prune { older_than_millis: older_than, audit, dry_run };
+        let prune = Prune { older_than_millis: older_than, audit, usage, deliveries, dry_run };
         open(settings, access).and_then(|mut ledger| ledger.prune(prune)).map_err(&failed)
     };
     // Reading first reports a missing ledger without creating one.
@@ -22,6 +22,14 @@ pub(super) fn prune(settings: &Settings, arguments: &PruneHistory) -> Result<(),
     let pruned = if dry_run { found } else { run(Access::Write, false)? };
     let mut parts = vec![counted(pruned.operations, "operation"), counted(pruned.saved_plans, "saved plan")];
     parts.extend(audit.then(|| counted(pruned.audit_records, "audit record")));
+    parts.extend(usage.then(|| counted(pruned.usage_events, "usage event")));
+    if deliveries {
+        let noun = if pruned.deliveries == 1 { "delivery" } else { "deliveries" };
+        parts.extend([
+            format!("{} webhook {noun}", pruned.deliveries),
+            counted(pruned.firings, "trigger firing"),
+        ]);
+    }
     print(&format!("{} {}.", if dry_run { "Would delete" } else { "Deleted" }, parts.join(", ")));
     let Database::Sqlite(path) = &settings.database else { return Ok(()) };
     if dry_run || pruned == Pruned::default() {

@@ -8,6 +8,7 @@ mod file;
 mod layout;
 mod lineage;
 mod prune;
+mod prune_records;
 mod revocations;
 mod rotate;
 mod sweep;

@@ -1,10 +1,11 @@
-//! Deletes history: finished operations, saved plans and, on request, audit records. Rows and objects stay.
+//! Deletes history: finished operations, saved plans and, on request, audit records, usage events and deliveries.
 
+use super::prune_records::{DELIVERY, FIRING, USAGE_EVENT};
 use super::{AdminError, Ledger};
 use crate::sql::schema::KNOWN_FORMAT;
 use crate::sql::{SqlTables, params};
 use formwork_model::Timestamp;
-use formwork_store_core::backend::{LeaseTables as _, Stored};
+use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, Stored};
 use serde::Serialize;
 use serde_json::json;
 use std::time::Instant;
@@ -22,12 +23,17 @@ const PRUNABLE: &str = "FROM operations WHERE finished_at < $1 \
         HAVING EXISTS (SELECT 1 FROM rows r WHERE r.stack = s.stack AND r.live = 1))";
 
 /// What to prune.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
 pub struct Prune {
     /// The age in milliseconds, by the store's clock, beyond which history is deleted.
     pub older_than_millis: u64,
     /// Whether audit records are deleted too.
     pub audit: bool,
+    /// Whether usage events are deleted too.
+    pub usage: bool,
+    /// Whether finished webhook deliveries and trigger firings are deleted too.
+    pub deliveries: bool,
     /// Whether to count only.
     pub dry_run: bool,
 }
@@ -41,6 +47,12 @@ pub struct Pruned {
     pub saved_plans: usize,
     /// Audit records.
     pub audit_records: usize,
+    /// Usage events.
+    pub usage_events: usize,
+    /// Webhook deliveries.
+    pub deliveries: usize,
+    /// Trigger firings.
+    pub firings: usize,
 }
 
 impl Ledger {
@@ -59,6 +71,15 @@ impl Ledger {
             }
             older => Err(AdminError::Outdated(older)),
         })?;
+        let mut records = |is_asked: bool, type_name: &str| {
+            if is_asked { self.prune_records(type_name, before, prune.dry_run) } else { Ok(0) }
+        };
+        let found = Pruned {
+            usage_events: records(prune.usage, USAGE_EVENT)?,
+            deliveries: records(prune.deliveries, DELIVERY)?,
+            firings: records(prune.deliveries, FIRING)?,
+            ..found
+        };
         if prune.dry_run {
             return Ok(found);
         }
@@ -70,13 +91,36 @@ impl Ledger {
         } else {
             0
         };
-        let pruned = Pruned { operations, saved_plans, audit_records };
+        let pruned = Pruned { operations, saved_plans, audit_records, ..found };
         if pruned != Pruned::default() {
             let detail = json!({ "before": before, "deleted": pruned });
             self.taking_turns(|tables| tables.audit_admin("Prune", detail))?;
         }
         self.sweep_blobs()?;
         Ok(pruned)
+    }
+
+    /// Deletes the old records of a type that nothing needs, or only counts them.
+    fn prune_records(
+        &mut self,
+        type_name: &str,
+        before: Timestamp,
+        dry_run: bool,
+    ) -> Result<usize, AdminError> {
+        let (mut next, mut total) = (Some(0), 0);
+        while let Some(after) = next {
+            let (following, ids) = if dry_run {
+                self.snapshot(|tables, _| Ok(tables.finished_records(type_name, before, after)?))?
+            } else {
+                self.taking_turns(|tables| {
+                    let (following, ids) = tables.finished_records(type_name, before, after)?;
+                    ids.iter().try_for_each(|id| tables.delete_object(id).map(drop))?;
+                    Ok((following, ids))
+                })?
+            };
+            (next, total) = (following, total + ids.len());
+        }
+        Ok(total)
     }
 
     /// Repeats a transaction until it deletes nothing.
@@ -117,6 +161,7 @@ impl SqlTables<'_> {
             operations: count(PRUNABLE)?,
             saved_plans: count("FROM saved_plans WHERE created_at < $1")?,
             audit_records: if audit { count("FROM audit WHERE at < $1")? } else { 0 },
+            ..Pruned::default()
         })
     }
 
