@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use utoipa::ToSchema;
 
 /// The request header in which a client reports where a change comes from. Its value is a query string with any of
-/// `host`, `account`, `commit`, `dirty`, `file` and `message`.
+/// `host`, `account`, `commit`, `dirty`, `file`, `message` and `mcp_client`.
 pub const SOURCE_HEADER: &str = "formwork-source";
 
 /// The most characters of each value in [`SOURCE_HEADER`]. A server cuts longer ones.
@@ -37,6 +37,9 @@ pub struct Provenance {
     /// The user's description of the change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
+    /// The name that a coding assistant gave itself, if it started the operation through `formwork mcp`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mcp_client: Option<String>,
     /// The variables. Secrets read `{"no_echo": true}`. Empty unless the caller may see the plan.
     #[serde(default)]
     #[schema(value_type = Object)]

@@ -150,7 +150,8 @@ pub(crate) fn plugins(data_dir: &DataDir) -> BuiltInPlugins {
     }
 }
 
-fn program() -> PathBuf {
+/// The path by which this program starts itself.
+pub(crate) fn program() -> PathBuf {
     if Path::new(RUNNING_PROGRAM).exists() {
         return RUNNING_PROGRAM.into();
     }

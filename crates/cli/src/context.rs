@@ -36,6 +36,14 @@ pub(crate) fn select_project(path: Option<&Path>, flag: Option<&str>) {
     CONTEXT.lock().unwrap_or_else(PoisonError::into_inner).project = project.map(|found| found.map(Arc::new));
 }
 
+/// Confines all later evaluations, and sends their events to another observer.
+#[cfg(feature = "mcp")]
+pub(crate) fn confine(confinement: formwork_client::pkl::Confinement, observer: Arc<dyn Observer>) {
+    let mut context = CONTEXT.lock().unwrap_or_else(PoisonError::into_inner);
+    *context = context.clone().with_observer(observer);
+    context.confinement = Some(confinement);
+}
+
 /// The context for a call of the library.
 pub(crate) fn context() -> Context {
     CONTEXT.lock().unwrap_or_else(PoisonError::into_inner).clone()

@@ -18,6 +18,7 @@ pub(crate) fn read(headers: &HeaderMap) -> Option<ClientReport> {
         dirty: values.text("dirty").and_then(|it| it.parse().ok()),
         file: text("file"),
         message: text("message"),
+        mcp_client: text("mcp_client"),
     })
 }
 

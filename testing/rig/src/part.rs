@@ -2,7 +2,7 @@
 
 use crate::{RigError, output_of};
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The Kubernetes minor versions that can be installed.
@@ -24,6 +24,8 @@ const SIGN_ON_PACKAGES: [&str; 4] =
     ["oidc-provider@9.16.1", "playwright-core@1.66.1", "@actions/core@3.0.1", "oxlint@1.99.0"];
 const CONSOLE_PACKAGES: [&str; 4] =
     ["playwright-core@1.66.1", "axe-core@4.14.1", "typescript@7.1.2", "@types/node@20.19.43"];
+const MCP_FOR_PYTHON: &str = "mcp==2.4.1";
+const MCP_FOR_NODE: &str = "@modelcontextprotocol/sdk@1.32.3";
 /// Written last, so that an interrupted installation is repeated. It lists the packages, so that a new pin is installed.
 const MARKER: &str = ".installed";
 
@@ -38,6 +40,8 @@ pub enum Part {
     SignOn,
     /// A driver of browsers, a checker of accessibility, and the type checker of the console.
     Console,
+    /// The official MCP clients for Python and TypeScript.
+    Mcp,
     /// etcd, the control plane and kubectl of a minor version, such as 34.
     Kubernetes(u8),
     /// Helm of a major version: 3 or 4.
@@ -59,7 +63,7 @@ impl Part {
 
     /// Every part.
     pub fn all() -> impl Iterator<Item = Self> {
-        [Self::Terraform, Self::Moto, Self::SignOn, Self::Console, Self::Helm(3), Self::Helm(4)]
+        [Self::Terraform, Self::Moto, Self::SignOn, Self::Console, Self::Mcp, Self::Helm(3), Self::Helm(4)]
             .into_iter()
             .chain(KUBERNETES_MINORS.map(Self::Kubernetes))
     }
@@ -75,7 +79,8 @@ impl Part {
         }
     }
 
-    /// Installs it unless it is there. The emulator needs `python3`, sign-on and the console `npm` with Node 20 or later, the others `micromamba`.
+    /// Installs it unless it is there. The emulator needs `python3`, sign-on and the console `npm` with Node 20 or later, the
+    /// MCP clients both, and the others `micromamba`.
     pub fn install(self) -> Result<PathBuf, RigError> {
         if let Ok(prefix) = self.locate() {
             return Ok(prefix);
@@ -85,17 +90,12 @@ impl Part {
             std::fs::remove_dir_all(&prefix)?;
         }
         if self == Self::Moto {
-            output_of(Command::new("python3").args(["-m", "venv"]).arg(&prefix))?;
-            output_of(
-                Command::new(prefix.join("bin/pip")).args(["install", "--no-compile"]).args(&packages),
-            )?;
+            install_with_pip(&prefix, &packages)?;
+        } else if self == Self::Mcp {
+            install_with_pip(&prefix, &packages[..1])?;
+            install_with_npm(&prefix, &packages[1..])?;
         } else if matches!(self, Self::SignOn | Self::Console) {
-            std::fs::create_dir_all(prefix.join("bin"))?;
-            let install = ["install", "--no-audit", "--no-fund", "--ignore-scripts", "--prefix"];
-            output_of(Command::new("npm").args(install).arg(&prefix).args(&packages))?;
-            // Tests run it with a closed `PATH`.
-            let node = output_of(Command::new("node").args(["--print", "process.execPath"]))?;
-            std::os::unix::fs::symlink(node.trim(), prefix.join("bin/node"))?;
+            install_with_npm(&prefix, &packages)?;
         } else {
             let create = ["create", "--yes", "--channel", "conda-forge", "--prefix"];
             output_of(Command::new("micromamba").args(create).arg(&prefix).args(&packages))?;
@@ -115,6 +115,7 @@ impl Part {
             Self::Terraform => TERRAFORM_PACKAGES.map(str::to_owned).to_vec(),
             Self::Helm(major) => vec![if major == 3 { HELM_3 } else { HELM_4 }.to_owned()],
             Self::Moto => vec![MOTO.to_owned()],
+            Self::Mcp => vec![MCP_FOR_PYTHON.to_owned(), MCP_FOR_NODE.to_owned()],
             Self::Console => CONSOLE_PACKAGES.map(str::to_owned).to_vec(),
             Self::SignOn => SIGN_ON_PACKAGES.map(str::to_owned).to_vec(),
             Self::Kubernetes(minor) => {
@@ -129,11 +130,26 @@ impl Part {
     }
 }
 
+fn install_with_pip(prefix: &Path, packages: &[String]) -> Result<(), RigError> {
+    output_of(Command::new("python3").args(["-m", "venv"]).arg(prefix))?;
+    output_of(Command::new(prefix.join("bin/pip")).args(["install", "--no-compile"]).args(packages)).map(drop)
+}
+
+fn install_with_npm(prefix: &Path, packages: &[String]) -> Result<(), RigError> {
+    std::fs::create_dir_all(prefix.join("bin"))?;
+    let install = ["install", "--no-audit", "--no-fund", "--ignore-scripts", "--prefix"];
+    output_of(Command::new("npm").args(install).arg(prefix).args(packages))?;
+    // Tests run it with a closed `PATH`.
+    let node = output_of(Command::new("node").args(["--print", "process.execPath"]))?;
+    Ok(std::os::unix::fs::symlink(node.trim(), prefix.join("bin/node"))?)
+}
+
 impl fmt::Display for Part {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Terraform => formatter.write_str("terraform"),
             Self::Moto => formatter.write_str("moto"),
+            Self::Mcp => formatter.write_str("mcp"),
             Self::Console => formatter.write_str("console"),
             Self::SignOn => formatter.write_str("sign-on"),
             Self::Helm(major) => write!(formatter, "helm-{major}"),

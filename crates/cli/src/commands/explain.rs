@@ -15,12 +15,16 @@ pub(crate) fn run(arguments: &Explain) -> Result<Exit, CommandError> {
         json::print_text(&codes().map(line).collect::<String>())?;
         return Ok(Exit::Done);
     };
-    let Some(page) = page(code) else {
-        let near = Suggest::default().nearest(code, codes()).map(str::to_owned);
-        return Err(CommandError::UnknownCode { code: code.clone(), near });
-    };
-    json::print_text(&page)?;
+    json::print_text(&page_of(code)?)?;
     Ok(Exit::Done)
+}
+
+/// The page of a code. The error suggests a similar code.
+pub(super) fn page_of(code: &str) -> Result<String, CommandError> {
+    page(code).ok_or_else(|| {
+        let near = Suggest::default().nearest(code, codes()).map(str::to_owned);
+        CommandError::UnknownCode { code: code.to_owned(), near }
+    })
 }
 
 fn page(code: &str) -> Option<String> {

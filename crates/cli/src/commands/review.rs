@@ -78,6 +78,24 @@ async fn get(session: &Session, path: &str, query: &[(&str, &str)]) -> Result<Va
     send_request(session, HttpMethod::Get, path, query, None, &Arc::default()).await
 }
 
+/// Submits a change. Returns the review, with its link if there is one.
+pub(super) async fn send(
+    session: &Session,
+    body: &Value,
+    query: &[(&str, &str)],
+    drawn: &Arc<SourceMap>,
+) -> Result<Value, CommandError> {
+    let mut response = send_request(session, HttpMethod::Post, "/reviews", query, Some(body), drawn).await?;
+    let review: Review = decode(&response)?;
+    let server = session.address().filter(|address| address.starts_with("http"));
+    let url =
+        review.url.or_else(|| Some(format!("{}/ui/reviews/{}", server?.trim_end_matches('/'), review.id)));
+    if let Some(url) = url {
+        response["url"] = url.into();
+    }
+    Ok(response)
+}
+
 /// Submits a change, and prints how to review it.
 pub(super) async fn submit(
     session: &Session,
@@ -85,15 +103,9 @@ pub(super) async fn submit(
     query: &[(&str, &str)],
     (output, drawn): (&FormaOutput, &Arc<SourceMap>),
 ) -> Result<(), CommandError> {
-    let mut response = send_request(session, HttpMethod::Post, "/reviews", query, Some(body), drawn).await?;
+    let response = send(session, body, query, drawn).await?;
     let review: Review = decode(&response)?;
-    let server = session.address().filter(|address| address.starts_with("http"));
-    let url =
-        review.url.or_else(|| Some(format!("{}/ui/reviews/{}", server?.trim_end_matches('/'), review.id)));
-    if let Some(url) = &url {
-        response["url"] = url.as_str().into();
-    }
-    let (id, url) = (lines(&review.id), url.as_deref().map(lines));
+    let (id, url) = (lines(&review.id), review.url.as_deref().map(lines));
     print_output(output, &response, || {
         json::print_text(&match (output.plan_format, url) {
             (Some(PlanFormat::Markdown), Some(url)) => {

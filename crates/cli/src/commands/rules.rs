@@ -37,7 +37,7 @@ pub(super) fn to_send(command: &Command) -> Result<BTreeMap<String, String>, Com
     of_project(file)
 }
 
-fn of_project(file: Option<&Path>) -> Result<BTreeMap<String, String>, CommandError> {
+pub(super) fn of_project(file: Option<&Path>) -> Result<BTreeMap<String, String>, CommandError> {
     Ok(project_rules::of_command(context().project()?, file)?)
 }
 
@@ -52,7 +52,7 @@ pub(super) fn explain_old_agent(error: CommandError) -> CommandError {
         return error;
     }
     CommandError::Agent(
-        "the agent is too old to check the project's rules; upgrade and restart it".to_owned(),
+        "the server is too old to check the project's rules; upgrade and restart it".to_owned(),
     )
 }
 

@@ -113,7 +113,7 @@ pub(crate) async fn outwait(session: &Session, refusal: &ErrorDetail) -> Result<
 }
 
 /// Follows an operation to its end, which is much cheaper than planning over and over. `false` if that is not possible.
-async fn has_ended(client: &Client, operation: &str) -> bool {
+pub(crate) async fn has_ended(client: &Client, operation: &str) -> bool {
     let mut stream = client.follow_operation(operation, 0);
     loop {
         match stream.next().await {

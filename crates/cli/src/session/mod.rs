@@ -1,6 +1,7 @@
 //! A command's session: the library's, with the command's way of showing progress and the handling of Ctrl-C.
 
 pub(crate) mod lock_wait;
+pub(crate) mod supervision;
 
 use crate::args::{self, Global};
 use crate::context::context;
@@ -11,6 +12,7 @@ use formwork_client::error::SessionError;
 use formwork_client::session::{self, Need, Planned};
 use lock_wait::LockWait;
 use std::cell::Cell;
+use supervision::Supervision;
 
 /// A connection for one command.
 pub(crate) struct Session {
@@ -19,6 +21,7 @@ pub(crate) struct Session {
     progress: args::Progress,
     interrupts: Cell<u32>,
     lock_wait: LockWait,
+    supervision: Option<Supervision>,
 }
 
 impl Session {
@@ -34,12 +37,31 @@ impl Session {
             progress: global.progress,
             interrupts: Cell::new(0),
             lock_wait: LockWait::new(global.lock_timeout),
+            supervision: None,
         })
     }
 
     /// Makes the operations that it starts record their source. `file` is the forma or the template.
     pub(crate) fn report_source(&mut self, global: &Global, file: Option<&std::path::Path>) {
         self.inner.report_source(&formwork_client::source_report::collect(file, global.message.as_deref()));
+    }
+
+    /// Like [`report_source`](Self::report_source), for the MCP client of this name.
+    #[cfg(feature = "mcp")]
+    pub(crate) fn report_mcp_source(&mut self, client: &str, file: Option<&std::path::Path>) {
+        let mut values = formwork_client::source_report::collect(file, None);
+        values.push(("mcp_client", client.to_owned()));
+        self.inner.report_source(&values);
+    }
+
+    #[cfg(feature = "mcp")]
+    pub(crate) fn supervise(&mut self, supervision: Supervision) {
+        self.supervision = Some(supervision);
+    }
+
+    /// The supervision of a command that runs for a coding assistant.
+    pub(crate) fn supervision(&self) -> Option<&Supervision> {
+        self.supervision.as_ref()
     }
 
     /// Makes its plans and operations pass the rules of a project.

@@ -85,6 +85,21 @@ fn advice(Outcome { change, .. }: &Outcome<'_>, refusal: &Refusal) -> &'static s
     }
 }
 
+/// The edits of a file, each with the lines that it removes and adds. `masked` marks one with a secret blanked in them.
+#[cfg(feature = "mcp")]
+pub(crate) fn edits(file: &formwork_absorb::EditedFile) -> Vec<Value> {
+    let diff = similar::TextDiff::configure()
+        .timeout(super::diff::PATIENCE)
+        .diff_lines(&file.shown[0], &file.shown[1]);
+    let edit = |change: &similar::DiffOp| {
+        let (old, new) =
+            (diff.old_slices()[change.old_range()].concat(), diff.new_slices()[change.new_range()].concat());
+        let is_masked = !file.before.contains(&old) || !file.after.contains(&new);
+        json!({ "file": &*file.name, "line": change.old_range().start + 1, "old": old, "new": new, "masked": is_masked })
+    };
+    diff.ops().iter().filter(|it| it.tag() != similar::DiffTag::Equal).map(edit).collect()
+}
+
 /// The report as machine output. `drifted` is whether drift remains that the source does not reflect, and
 /// `also_changed` the other stacks that the edits may change.
 pub(crate) fn document(absorbed: &Absorbed<'_>, drifted: bool, also_changed: &[String]) -> Value {

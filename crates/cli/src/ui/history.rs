@@ -81,6 +81,7 @@ pub(crate) fn heading(it: &CommandStatus, about: &Provenance) -> String {
         ("message", about.message.clone()),
         ("by", Some(person)),
         ("host", about.host.clone()),
+        ("through", about.mcp_client.as_ref().map(|client| format!("MCP, from {client}"))),
         ("review", review.map(|(id, person)| format!("{id}, approved by {person}"))),
         ("commit", full_commit(about.commit.as_deref(), about.dirty)),
         ("file", about.file.clone()),

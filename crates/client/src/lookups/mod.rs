@@ -22,7 +22,11 @@ use tokio::runtime::Handle;
 pub struct Lookups {
     source: Source,
     state: Arc<Mutex<State>>,
+    check: Option<LookupCheck>,
 }
+
+/// Decides whether a lookup may be made. The error is a clause that says why not.
+pub type LookupCheck = Arc<dyn Fn(&LookupRequest) -> Result<(), String> + Send + Sync>;
 
 #[derive(Clone, Default)]
 enum Source {
@@ -65,7 +69,13 @@ impl Lookups {
     /// Asks a server. The runtime must have worker threads, since the caller's thread waits for the evaluation.
     pub fn through(client: &Client, runtime: Handle, options: LookupOptions) -> Self {
         let server = Server { client: client.clone(), runtime, options };
-        Self { source: Source::Server(Arc::new(server)), state: Arc::default() }
+        Self { source: Source::Server(Arc::new(server)), ..Self::default() }
+    }
+
+    /// Makes only the lookups that pass a check.
+    #[must_use]
+    pub fn checked_by(self, check: LookupCheck) -> Self {
+        Self { check: Some(check), ..self }
     }
 
     /// Gives stand-ins for all values, so that the rest of a forma can be checked.

@@ -176,6 +176,9 @@ impl LookupReader {
                 )),
             };
         };
+        if let Some(Err(reason)) = self.lookups.check.as_ref().map(|check| check(&question)) {
+            return Err(Failure::new(&subject, &reason, "do without this lookup"));
+        }
         let mut log = self.log();
         let lookup = match &log.repeated {
             Some(earlier) => repeated(earlier, &question).ok_or_else(|| {

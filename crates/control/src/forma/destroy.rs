@@ -212,21 +212,25 @@ impl Formae {
         request: &'a DestroyForma,
         decisions: &'a Decisions,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
-        Box::pin(retry_if_outdated(request.plan_hash, move || self.destroy_once(p, request, decisions)))
+        Box::pin(retry_if_outdated(request.plan_hash, move || {
+            self.destroy_once(p, request, decisions, false)
+        }))
     }
 
-    fn destroy_once<'a>(
+    /// A simulation that `is_saved` fails on dependents, as its run would.
+    pub(super) fn destroy_once<'a>(
         &'a self,
         p: &'a Principal,
         request: &'a DestroyForma,
         decisions: &'a Decisions,
+        is_saved: bool,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
         Box::pin(async move {
             let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
             let all = self.stacks.stack_rows(&project).await?;
             let DestroySet { doomed, asked, along } = DestroySet::of(request, &all)?;
             // A simulation shows the dependents instead of failing on them.
-            let may_go_along = request.cascade || request.simulate;
+            let may_go_along = request.cascade || request.simulate && !is_saved;
             let going = if may_go_along { &doomed } else { &asked };
             let of_going = all.iter().filter(|(_, rows)| rows.iter().any(|row| going.contains(&row.id)));
             let mut named = request.what.named();
@@ -242,7 +246,7 @@ impl Formae {
                 )?);
             }
             if !along.is_empty() && !request.cascade {
-                if !request.simulate {
+                if !may_go_along {
                     return Err(still_referenced(p, &request.what, along));
                 }
                 warnings.push(would_cascade(along.len()));

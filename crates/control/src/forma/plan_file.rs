@@ -9,12 +9,13 @@ use super::cascade::demand_asked_for;
 use super::drift::demand_no_drift;
 use super::origin::Owners;
 use super::plan::PreparedForma;
+use super::saved_destroy::{Doomed, SavedDestroy};
 use super::stacks::NamedStack;
 use super::start::{StartForma, labels_of, preview_forma, start_forma};
 use crate::access::stacks::APPLY;
 use crate::deploy::history::Notes;
 use crate::deploy::{Arrivals, Consent, Effects, FinishedPlan, PreparedPlan, Purpose, StoredSettings};
-use crate::{AppliedForma, ApplyForma, ControlError, Decisions, PlannedForma, Principal};
+use crate::{AppliedForma, ApplyForma, ControlError, Decisions, DestroyForma, PlannedForma, Principal};
 use formwork_model::{
     ErrorCode, Json, Mode, Observation, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Row, RowId,
     RowRef, RowState, Sealed, Secret, SecretSlots, SlotId, StackId, Timestamp, WireCode, canonical_bytes,
@@ -30,6 +31,8 @@ use std::collections::{BTreeMap, BTreeSet};
 const FORMAT: u64 = 1;
 /// The version of a file with lookups, which a release that would not show them refuses.
 const FORMAT_WITH_LOOKUPS: u64 = 2;
+/// The version of the file of a destroy, which a release that would run it as an apply refuses.
+const FORMAT_OF_DESTROY: u64 = 3;
 /// The member that identifies a plan file and holds its format version.
 const MARK: &str = "formwork_plan";
 /// The member with the secrets to send. Each is encrypted separately, so no plaintext buffer holds them all.
@@ -64,7 +67,7 @@ struct PublicPart {
 }
 
 /// The encrypted inputs for starting the plan, other than its secrets.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 struct SealedPart {
     /// The stacks whose rows it needs.
     stacks: BTreeSet<StackId>,
@@ -88,6 +91,9 @@ struct SealedPart {
     effects: Effects,
     #[serde(default)]
     notes: Notes,
+    /// The request of a destroy, which needs none of the other members.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    destroy: Option<SavedDestroy>,
 }
 
 /// A plan file after it was authenticated and decrypted.
@@ -121,6 +127,36 @@ impl Formae {
             let mut planned = self.planner.shown(p, &project, &prepared, drift).await?;
             planned.lookups.clone_from(&request.forma.lookups);
             Ok((preview_forma(&self.deployer, p, (&prepared, planned), None).await?, text))
+        })
+    }
+
+    /// Plans a destroy and returns the contents of a plan file, as [`seal_plan`](Self::seal_plan) does.
+    ///
+    /// # Errors
+    /// As [`destroy`](Self::destroy).
+    pub fn seal_destroy<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: DestroyForma,
+    ) -> BoxFuture<'a, Result<(PlannedForma, String), ControlError>> {
+        Box::pin(async move {
+            let request = DestroyForma { simulate: true, ..request };
+            let planned = self.destroy_once(p, &request, &Decisions::new(), true).await?.planned;
+            let public = PublicPart {
+                formwork_plan: FORMAT_OF_DESTROY,
+                lookups: Vec::new(),
+                instance: self.key.id(),
+                project_id: planned.plan.project.clone(),
+                created_at: self.clock.now(),
+                mode: Mode::Reconcile,
+                force: false,
+                plan_hash: planned.hash,
+                plan: Plan::clone(&planned.plan),
+            };
+            let DestroyForma { what, cascade, origin, .. } = request;
+            let destroy = Some(SavedDestroy { what: Doomed::of(what), cascade, origin });
+            let rest = SealedPart { destroy, ..SealedPart::default() };
+            Ok((planned, self.seal_parts(public, &SecretSlots::new(), &rest)?))
         })
     }
 
@@ -158,17 +194,27 @@ impl Formae {
             partial_texts: prepared.partial_texts.clone(),
             effects,
             notes: prepared.notes.clone(),
+            destroy: None,
         };
+        self.seal_parts(public, &prepared.secrets, &rest)
+    }
+
+    fn seal_parts(
+        &self,
+        public: PublicPart,
+        secrets: &SecretSlots,
+        rest: &SealedPart,
+    ) -> Result<String, ControlError> {
         let mut document = serde_json::to_value(public).map_err(|_| unwritable())?;
         let seal =
             |under: &Json, slot: &str, value: &[u8]| self.key.seal(&associated_data(under, slot), value);
-        let slots = prepared.secrets.iter().map(|(slot, secret)| {
+        let slots = secrets.iter().map(|(slot, secret)| {
             (slot.clone(), seal(&document, slot.as_str(), secret.expose().to_string().as_bytes()))
         });
         let slots: Vec<(SlotId, Sealed)> = slots.collect();
         document[SLOTS] = serde_json::to_value(slots).map_err(|_| unwritable())?;
         // Bound to everything written so far, so that removing a secret is detected too.
-        let rest = serde_json::to_vec(&rest).map_err(|_| unwritable())?;
+        let rest = serde_json::to_vec(rest).map_err(|_| unwritable())?;
         document[REST] = Json::from(seal(&document, REST, &rest).as_str());
         Ok(format!("{document:#}\n"))
     }
@@ -191,6 +237,13 @@ impl Formae {
                 let message =
                     format!("The plan belongs to the project '{}', not to '{named}'.", public.project_id);
                 return Err(ControlError::validation(message));
+            }
+            if let Some(SavedDestroy { what, cascade, origin }) = rest.destroy {
+                let what = what.into_selector(&public.project_id).ok_or_else(of_another_version)?;
+                let (project_id, plan_hash) = (Some(public.project_id), Some(public.plan_hash));
+                let destroy =
+                    DestroyForma { project_id, what, cascade, simulate: request.simulate, plan_hash, origin };
+                return self.destroy_deciding(p, &destroy, decisions).await;
             }
             let project = self.authoriser.project_to_write(p, Some(&public.project_id), APPLY).await?;
             let labels = labels_of(&public.plan);
@@ -257,12 +310,11 @@ impl Formae {
     }
 
     fn decode_plan_file(&self, text: &str) -> Result<PlanFile, ControlError> {
-        let refused = |why: &str| ControlError::validation(format!("The plan file can't be used: {why}."));
         let mut document: Json = read_stored(text).map_err(|_| refused("it is not a Formwork plan"))?;
         let format = document[MARK].as_u64();
         match format {
-            Some(FORMAT | FORMAT_WITH_LOOKUPS) => {}
-            Some(_) => return Err(refused("it was made by another version of Formwork; plan again")),
+            Some(FORMAT | FORMAT_WITH_LOOKUPS | FORMAT_OF_DESTROY) => {}
+            Some(_) => return Err(of_another_version()),
             None => return Err(refused("it is not a Formwork plan")),
         }
         let edited = || refused("it was damaged or edited; plan again");
@@ -290,11 +342,10 @@ impl Formae {
             let secret = serde_json::from_slice(opened.expose()).map_err(|_| edited())?;
             secrets.insert(slot.clone(), Secret::new(secret));
         }
-        let other = || refused("it was made by another version of Formwork; plan again");
-        let rest: SealedPart = serde_json::from_slice(rest.expose()).map_err(|_| other())?;
-        let public: PublicPart = serde_json::from_value(document).map_err(|_| other())?;
+        let rest: SealedPart = serde_json::from_slice(rest.expose()).map_err(|_| of_another_version())?;
+        let public: PublicPart = serde_json::from_value(document).map_err(|_| of_another_version())?;
         if public.plan.format != PLAN_FORMAT {
-            return Err(other());
+            return Err(of_another_version());
         }
         // Documents with the same canonical digest may still hold different plans.
         if public.plan.hash() != public.plan_hash {
@@ -302,6 +353,14 @@ impl Formae {
         }
         Ok(PlanFile { public, secrets, rest })
     }
+}
+
+fn refused(why: &str) -> ControlError {
+    ControlError::validation(format!("The plan file can't be used: {why}."))
+}
+
+fn of_another_version() -> ControlError {
+    refused("it was made by another version of Formwork; plan again")
 }
 
 fn unwritable() -> ControlError {

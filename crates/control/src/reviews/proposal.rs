@@ -5,12 +5,12 @@
 
 use super::Reviews;
 use crate::deploy::approval::Requirement;
+use crate::forma::saved_destroy::Doomed;
 use crate::{
-    AppliedForma, ApplyForma, ApplyPlanFile, ControlError, Decisions, DestroyForma, DestroySelector,
-    EnvironmentName, ForgetResources, MoveResource, Origin, PlanFormation, PlannedForma, PlannedFormation,
-    Principal, RollBack, access,
+    AppliedForma, ApplyForma, ApplyPlanFile, ControlError, Decisions, DestroyForma, EnvironmentName,
+    ForgetResources, MoveResource, Origin, PlanFormation, PlannedForma, PlannedFormation, Principal,
+    RollBack, access,
 };
-use formwork_forma_model::wire::{self, Places};
 use formwork_model::{Json, OperationId, PlanHash, ProjectId, StackId, WireCode};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -69,14 +69,6 @@ pub(super) enum Request {
     SavedPlan { name: Option<String>, inputs: Json },
     DeleteFormation { id: StackId, take_over: bool, environment: Option<EnvironmentName> },
     Lift { stack: String, from: Requirement, to: Option<Requirement> },
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum Doomed {
-    Declared { forma: Json, places: Json },
-    Found(String),
-    Stack(String),
 }
 
 /// A planned proposal.
@@ -195,7 +187,7 @@ impl Reviews {
                     .await?
             }
             Request::Destroy { what, cascade, origin } => {
-                let what = what.into_selector(project)?;
+                let what = what.into_selector(project).ok_or_else(unreadable)?;
                 let request = DestroyForma { project_id, what, cascade, simulate, plan_hash, origin };
                 self.formae.destroy_deciding(p, &request, decisions).await?
             }
@@ -226,31 +218,6 @@ impl Reviews {
             Request::Lift { .. } => return Ok(None),
         };
         Ok(applied.operation)
-    }
-}
-
-impl Doomed {
-    fn of(selector: DestroySelector) -> Self {
-        match selector {
-            DestroySelector::Declared(forma) => {
-                Self::Declared { forma: wire::write(&forma), places: Places::of(&forma.source_map).to_json() }
-            }
-            DestroySelector::Found(query) => Self::Found(query),
-            DestroySelector::Stack(label) => Self::Stack(label),
-        }
-    }
-
-    fn into_selector(self, project: &ProjectId) -> Result<DestroySelector, ControlError> {
-        Ok(match self {
-            Self::Declared { forma, places } => {
-                let mut forma = wire::from_json(forma, project).map_err(|_| unreadable())?;
-                let map = serde_json::from_value::<Places>(places).ok().and_then(|it| it.into_map().ok());
-                forma.source_map = Arc::new(map.unwrap_or_default());
-                DestroySelector::Declared(Arc::new(forma))
-            }
-            Self::Found(query) => DestroySelector::Found(query),
-            Self::Stack(label) => DestroySelector::Stack(label),
-        })
     }
 }
 

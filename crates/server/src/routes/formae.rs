@@ -33,6 +33,12 @@ const VALIDATE: Parameter = Parameter {
     doc: "Also check the forma against the schemas and rules of its types. No provider is called.",
 };
 
+const LAST_SYNC: Parameter = Parameter {
+    name: "last_sync",
+    kind: "boolean",
+    doc: "Also list the `divergences` from the stored state and the last sync. No provider is called.",
+};
+
 pub(super) const PROVIDERS: Parameter = Parameter {
     name: "providers",
     kind: "boolean",
@@ -146,7 +152,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         Endpoint::new(Method::POST, "/commands/graph", "graphForma", "Get the graph of a forma", post(graph))
             .tag("formae")
             .permission("stacks:PlanStack")
-            .query([VALIDATE, PROVIDERS])
+            .query([VALIDATE, PROVIDERS, LAST_SYNC])
             .body(reference("GraphForma"))
             .answers(200, reference("Graph"))
             .refuses(&[400, 401, 403, 413])
@@ -235,9 +241,7 @@ async fn apply(
     let wanted = (body.simulate, body.plan_out);
     let apply = apply_request(app, &principal, body, origin)?;
     match wanted {
-        (true, true) if !decisions.is_empty() => Err(ApiFailure::validation(
-            "A plan file cannot include `unknown_outcomes`: send them with `plan`",
-        )),
+        (true, true) if !decisions.is_empty() => Err(decisions_in_plan_file()),
         (true, true) => {
             let (planned, text) = app.control.formae().seal_plan(&principal, &apply).await?;
             answer(None, planned, Some(text))
@@ -255,6 +259,10 @@ async fn apply(
             )
         }
     }
+}
+
+fn decisions_in_plan_file() -> ApiFailure {
+    ApiFailure::validation("A plan file cannot include `unknown_outcomes`: send them with `plan`")
 }
 
 async fn discover(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
@@ -400,7 +408,15 @@ async fn destroy(
     decisions: Decisions,
     origin: Origin,
 ) -> Answer {
+    let is_saved = body.simulate && body.plan_out;
     let destroy = destroy_request(app, &principal, body, origin)?;
+    if is_saved {
+        if !decisions.is_empty() {
+            return Err(decisions_in_plan_file());
+        }
+        let (planned, text) = app.control.formae().seal_destroy(&principal, destroy).await?;
+        return answer(None, planned, Some(text));
+    }
     let control = app.control.clone();
     applied(
         detached(async move { control.formae().destroy_deciding(&principal, &destroy, &decisions).await })
@@ -419,7 +435,15 @@ async fn graph(State(app): State<App>, Caller(principal): Caller, query: Query, 
         app.control.formae().check(&principal, named.as_ref(), &forma, providers).await?;
     }
     let found = app.control.forma_graphs().graph(&principal, named.as_ref(), &forma).await?;
-    json(StatusCode::OK, &views::forma_graph(&found))
+    if !query.flag(LAST_SYNC.name, false)? {
+        return json(StatusCode::OK, &views::forma_graph(&found));
+    }
+    let mut last_sync = wire::LastSync::default();
+    let divergences = app.control.formae().divergences(&principal, named.as_ref(), &forma).await?;
+    last_sync.divergences = divergences.into_iter().map(routes::drift::divergence).collect();
+    let mut answer = serde_json::json!(views::forma_graph(&found));
+    crate::plan_views::merge(&mut answer, &last_sync);
+    json(StatusCode::OK, &answer)
 }
 
 /// The forma of a body with its places.

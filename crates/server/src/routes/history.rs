@@ -135,11 +135,11 @@ pub(super) fn rollback(body: wire::Rollback, query: &Query) -> Result<control::R
 }
 
 pub(super) fn provenance(about: control::Provenance) -> wire::Provenance {
-    let control::ClientReport { host, commit, dirty, file, message, .. } = about.report;
+    let control::ClientReport { host, commit, dirty, file, message, mcp_client, .. } = about.report;
     let mut view = wire::Provenance::default();
     (view.host, view.commit, view.dirty, view.file, view.message) = (host, commit, dirty, file, message);
     (view.person, view.variables, view.changes) = (about.person, about.variables, counts(about.changes));
-    (view.review_id, view.approved_by) = (about.review_id, about.approved_by);
+    (view.review_id, view.approved_by, view.mcp_client) = (about.review_id, about.approved_by, mcp_client);
     view.rollback_to = about.rollback_to.map(|id| id.to_string());
     view
 }

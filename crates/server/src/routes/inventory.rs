@@ -19,6 +19,11 @@ use std::collections::BTreeMap;
 const DIGEST: Parameter =
     Parameter { name: "digest", kind: "string", doc: "Leave the files out if they have this digest." };
 
+const SLICE: [Parameter; 2] = [
+    Parameter { name: "limit", kind: "integer", doc: "How many at most; all if not given." },
+    Parameter { name: "offset", kind: "integer", doc: "How many to skip." },
+];
+
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let route = |path, id: &str, summary: &str, handler| {
         Endpoint::new(Method::GET, path, id, summary, handler).tag("formae")
@@ -46,14 +51,16 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "List the resources of all stacks",
             "FormaResource",
             get(resources),
-        ),
+        )
+        .query(SLICE),
         inventory(
             "/resources/summary",
             "summarizeStackResources",
             "List resources without their properties",
             "FormaResource",
             get(summary),
-        ),
+        )
+        .query(SLICE),
         route(
             "/resources/by-ksuid/{resource_id}",
             "getStackResource",
@@ -121,13 +128,23 @@ async fn policies(State(app): State<App>, Caller(principal): Caller, query: Quer
     json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
 }
 
+async fn sliced_resources(
+    app: &App,
+    principal: &control::Principal,
+    query: &Query,
+) -> Result<Vec<control::InventoryResource>, ApiFailure> {
+    let (limit, offset) = (query.number("limit")?, query.number("offset")?);
+    let found = app.control.inventory().resources(principal, &asked(query)).await?;
+    Ok(found.into_iter().skip(offset.unwrap_or(0)).take(limit.unwrap_or(usize::MAX)).collect())
+}
+
 async fn resources(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
-    let found = app.control.inventory().resources(&principal, &asked(&query)).await?;
+    let found = sliced_resources(&app, &principal, &query).await?;
     json(StatusCode::OK, &found.into_iter().map(resource_view).collect::<Vec<_>>())
 }
 
 async fn summary(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
-    let found = app.control.inventory().resources(&principal, &asked(&query)).await?;
+    let found = sliced_resources(&app, &principal, &query).await?;
     let view = |resource| wire::FormaResource { properties: None, ..resource_view(resource) };
     json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
 }

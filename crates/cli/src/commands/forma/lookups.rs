@@ -6,6 +6,8 @@ use crate::session::Session;
 use formwork_client::forma::Evaluated;
 use formwork_client::lookups::{LookupOptions, Lookups};
 use formwork_client::session::Need;
+use serde_json::json;
+use std::sync::Arc;
 use tokio::runtime::{Builder, Handle};
 
 /// The lookups of a command that has a session.
@@ -15,7 +17,17 @@ pub(in crate::commands) fn through(
     take_over: bool,
 ) -> Lookups {
     let options = LookupOptions { project_id: project_id.cloned(), take_over, as_applied: false };
-    Lookups::through(session.client(), Handle::current(), options)
+    of_session(session, options)
+}
+
+/// Under supervision, a data source is checked as if a forma declared it.
+fn of_session(session: &Session, options: LookupOptions) -> Lookups {
+    let lookups = Lookups::through(session.client(), Handle::current(), options);
+    let Some(check) = session.supervision().map(|it| Arc::clone(&it.check)) else { return lookups };
+    lookups.checked_by(Arc::new(move |request| match request.kind.as_str() {
+        "data" => check(&json!({ "Targets": [request.target], "Resources": [{ "Type": request.name }] })),
+        _ => Ok(()),
+    }))
 }
 
 /// Loads a forma with the answers that its stacks were last applied with, so that it declares what was created then.
@@ -25,7 +37,7 @@ pub(super) fn as_applied(
     load: impl Fn(&Lookups) -> Result<Evaluated, CommandError>,
 ) -> Result<Evaluated, CommandError> {
     let options = LookupOptions { project_id: project_id.cloned(), take_over, as_applied: true };
-    let lookups = Lookups::through(session.client(), Handle::current(), options);
+    let lookups = of_session(session, options);
     // Only the evaluation shows which stacks those are.
     let evaluated = load(&lookups)?;
     if lookups.narrow_to(&evaluated.forma) { load(&lookups) } else { Ok(evaluated) }

@@ -23,10 +23,7 @@ use std::path::Path;
 
 pub(crate) async fn validate(session: &Session, arguments: &Validate) -> Result<Exit, CommandError> {
     let file = arguments.forma.file.as_deref().unwrap_or(Path::new(DEFAULT_FORMA));
-    let unchecked = match Language::of(file, false) {
-        Language::Forma => validate_forma(session, arguments, file).await?,
-        Language::Template => validate_template(session, arguments, file).await.map(|()| Vec::new())?,
-    };
+    let unchecked = check(session, arguments).await?;
     let name = file.display().to_string();
     let (mut answer, mut reservation) = (json!({ "valid": true, "file": name }), "");
     if !unchecked.is_empty() {
@@ -39,7 +36,18 @@ pub(crate) async fn validate(session: &Session, arguments: &Validate) -> Result<
     Ok(Exit::Done)
 }
 
-/// Returns the lookups that were not performed.
+/// Checks a forma or a template. Returns the lookups that were not performed.
+pub(in crate::commands) async fn check(
+    session: &Session,
+    arguments: &Validate,
+) -> Result<Vec<String>, CommandError> {
+    let file = arguments.forma.file.as_deref().unwrap_or(Path::new(DEFAULT_FORMA));
+    match Language::of(file, false) {
+        Language::Forma => validate_forma(session, arguments, file).await,
+        Language::Template => validate_template(session, arguments, file).await.map(|()| Vec::new()),
+    }
+}
+
 async fn validate_forma(
     session: &Session,
     arguments: &Validate,
@@ -58,6 +66,7 @@ async fn validate_forma(
         forma: wire::write(&forma),
         places: Some(Places::of(&forma.source_map).to_json()),
     });
+    session.supervision().map_or(Ok(()), |it| it.demand_allowed(&body["forma"]))?;
     let query = query("validate", arguments);
     send_request(session, HttpMethod::Post, "/commands/graph", &query, Some(&body), &drawn).await?;
     Ok(unchecked)
@@ -84,6 +93,9 @@ async fn validate_template(session: &Session, arguments: &Validate, file: &Path)
     }
     let Validation { valid, errors, warnings, left_out } = decode(&answer)?;
     error::print_details_in(&warnings, Severity::Warning, &map);
+    if let Some(supervision) = session.supervision() {
+        supervision.warnings.add(warnings);
+    }
     if let Some(count) = left_out {
         say(format_args!("{count} more errors and warnings are not shown"));
     }

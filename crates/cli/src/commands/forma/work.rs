@@ -11,6 +11,7 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::session::lock_wait::{self, NEVER, OUTDATED};
+use crate::session::supervision::ReviewRequest;
 use crate::ui::hint;
 use crate::ui::machine::print;
 use crate::ui::progress::Next;
@@ -108,6 +109,9 @@ impl Work<'_> {
             // Sent inside the forma, where an older server ignores it.
             forma["SourceFile"] = file.as_str().into();
         }
+        if let Some(supervision) = session.supervision() {
+            return Box::pin(self.hand_over(session, supervision, request, &drawn)).await;
+        }
         let parked =
             request.forma.as_mut().filter(|_| matches!(self.route, Route::Commands)).and_then(Parked::take);
         let parked = parked.as_ref();
@@ -140,10 +144,7 @@ impl Work<'_> {
             if let Route::Formation(change) = &self.route {
                 change.reject_drift(&planned)?;
             }
-            plan_file::write(
-                path,
-                &plan_scope::with_header(session, planned.plan_file.as_deref().unwrap_or_default()),
-            )?;
+            plan_file::write(path, &plan_text(session, &planned)?)?;
             let file = crate::ui::text::lines(&crate::ui::text::shell_word(&path.display().to_string()));
             say(format_args!(
                 "{0}: saved the plan to {file}; to apply it, run `{1} apply --plan {file}`",
@@ -152,7 +153,14 @@ impl Work<'_> {
             ));
         }
         if self.submits && changed && refused.is_none() {
-            Box::pin(self.request_review(session, (request, parked), &planned, &drawn)).await?;
+            let review = self.review_request(session, (request, parked), &planned)?;
+            Box::pin(crate::commands::review::submit(
+                session,
+                &review.body,
+                &review.query(),
+                (self.output, &drawn),
+            ))
+            .await?;
             return Ok(Exit::Changes);
         }
         if self.simulate {
@@ -182,14 +190,13 @@ impl Work<'_> {
         self.finish(session, &request, begun).await
     }
 
-    /// Submits the plan that was just shown.
-    async fn request_review(
+    /// The request that submits the plan which was just made.
+    pub(super) fn review_request(
         &self,
         session: &Session,
         (mut request, parked): (FormaCommand, Option<&Parked>),
         planned: &FormaResult,
-        drawn: &Arc<SourceMap>,
-    ) -> Result<(), CommandError> {
+    ) -> Result<ReviewRequest, CommandError> {
         let (mut body, take_over) = match &self.route {
             Route::Formation(change) => {
                 change.reject_drift(planned)?;
@@ -207,8 +214,11 @@ impl Work<'_> {
         body["plan_hash"] = planned.plan.plan_hash.clone().into();
         let mut query = Vec::from_iter(take_over.then_some(("take_over", "true")));
         query.extend(self.source.project.as_deref().map(|project| ("source_project", project)));
-        crate::commands::review::submit(session, &body, &session.in_environment(&query), (self.output, drawn))
-            .await
+        let query = session
+            .in_environment(&query)
+            .into_iter()
+            .map(|(name, value)| (name.to_owned(), value.to_owned()));
+        Ok(ReviewRequest { body, query: query.collect() })
     }
 
     /// Prints a saved plan that can no longer be applied, with the reason.
@@ -351,7 +361,7 @@ impl Work<'_> {
 
     /// Sends the request, and again after each wait for a lock that it needs. A plan that was shown or saved is named by
     /// its hash, so waiting never applies another.
-    async fn submit(
+    pub(super) async fn submit(
         &self,
         session: &Session,
         request: &FormaCommand,
@@ -429,7 +439,7 @@ impl Work<'_> {
         }
         if !is_attended() {
             return Err(CommandError::Argument(format!(
-                "cannot ask for confirmation: not a terminal. Pass `--yes` to run `{}`, or `--simulate` to see the plan",
+                "cannot ask for confirmation: not a terminal. Pass `--yes` to run `{}`, or `--dry-run` to see the plan",
                 self.verb
             )));
         }
@@ -437,6 +447,13 @@ impl Work<'_> {
         let confirms = self.confirm.is_some_and(|description| description.confirm);
         Ok((!confirms || answers_yes("Do you accept the description above?")?) && answers_yes(self.question)?)
     }
+}
+
+/// The text of a plan's file. An older server plans a destroy without saving it.
+pub(super) fn plan_text(session: &Session, planned: &FormaResult) -> Result<String, CommandError> {
+    let too_old =
+        || CommandError::Agent("the server is too old to save this plan; upgrade and restart it".to_owned());
+    Ok(plan_scope::with_header(session, planned.plan_file.as_deref().ok_or_else(too_old)?))
 }
 
 fn changes_only_descriptions(planned: &FormaResult) -> bool {
@@ -455,7 +472,7 @@ fn has_only(request: &FormaCommand) -> bool {
 fn check_only_is_supported(request: &FormaCommand, planned: &FormaResult) -> Result<(), CommandError> {
     if has_only(request) && !planned.plan.warnings.iter().any(|warning| warning.path == "Selection") {
         return Err(CommandError::Agent(
-            "the agent is too old for `--only`; upgrade and restart it".to_owned(),
+            "the server is too old for `--only`; upgrade and restart it".to_owned(),
         ));
     }
     Ok(())

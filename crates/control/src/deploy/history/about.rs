@@ -38,9 +38,9 @@ impl Provenance {
         let notes = &prepared.notes;
         let mut report = p.via.report.as_deref().cloned().unwrap_or_default();
         if let Some(source) = review.map(|it| &it.report).or(notes.planned_from.as_ref()) {
-            let (host, account) = (report.host, report.account);
+            let (host, account, mcp_client) = (report.host, report.account, report.mcp_client);
             let message = report.message.or_else(|| source.message.clone());
-            report = ClientReport { host, account, message, ..source.clone() };
+            report = ClientReport { host, account, message, mcp_client, ..source.clone() };
         }
         Self {
             person,

@@ -1,0 +1,31 @@
+//! Checks or starts a saved plan, without showing it or following its operation.
+
+use super::template::FormationChange;
+use super::{plan_scope, template_plan};
+use crate::args::FormaDecisions;
+use crate::commands::answer::send_request;
+use crate::error::CommandError;
+use crate::session::Session;
+use formwork_api::{FormaCommand, FormaCommandKind, HttpMethod};
+use formwork_client::forma::request;
+use serde_json::{Value, json};
+use std::path::Path;
+use std::sync::Arc;
+
+/// Sends the text of a plan file. The response has the format of a forma's.
+pub(in crate::commands) async fn send(
+    session: &Session,
+    text: String,
+    simulate: bool,
+) -> Result<Value, CommandError> {
+    let text = plan_scope::checked(session, text)?;
+    let (request, drawn) =
+        (FormaCommand { simulate, ..request(FormaCommandKind::Apply, None) }, Arc::default());
+    if let Some(saved) = template_plan::SavedPlan::parse(&text, Path::new("the plan"))? {
+        let change = FormationChange::of_saved(saved);
+        return Box::pin(change.submit(session, &request, &FormaDecisions::default(), &drawn)).await;
+    }
+    let body = json!(FormaCommand { plan: Some(text), ..request });
+    send_request(session, HttpMethod::Post, "/commands", &session.in_environment(&[]), Some(&body), &drawn)
+        .await
+}

@@ -1,0 +1,47 @@
+//! The plan of a command that runs for a coding assistant: it is saved, and neither shown nor started.
+
+use super::work::{Route, Work, plan_text};
+use super::{plan_file, selection};
+use crate::error::CommandError;
+use crate::exit::Exit;
+use crate::session::Session;
+use crate::session::supervision::{Supervision, TakenPlan};
+use formwork_api::FormaCommand;
+use formwork_api::view::{FormaResult, decode};
+use formwork_model::{ErrorCode, SourceMap};
+use std::sync::Arc;
+
+impl Work<'_> {
+    /// Plans and saves as [`run`](Self::run) does with `--plan-out`, and gives the plan to the supervision.
+    pub(super) async fn hand_over(
+        &self,
+        session: &Session,
+        supervision: &Supervision,
+        mut request: FormaCommand,
+        drawn: &Arc<SourceMap>,
+    ) -> Result<Exit, CommandError> {
+        request.forma.as_ref().map_or(Ok(()), |forma| supervision.demand_allowed(forma))?;
+        let mut answer = self.submit(session, &request, None, drawn).await?;
+        let planned: FormaResult = decode(&answer)?;
+        let warnings = &planned.plan.warnings;
+        if !selection::is_forced(&request, &planned) {
+            crate::commands::unread::reject_blind_plan(warnings)
+                .inspect_err(|_| supervision.warnings.add(warnings.clone()))?;
+        }
+        if let Route::Formation(change) = &self.route {
+            change.reject_drift(&planned)?;
+        }
+        let text = planned.plan.refusals.is_empty().then(|| plan_text(session, &planned)).transpose()?;
+        if let Some((path, text)) = self.plan_out.zip(text.as_ref()) {
+            plan_file::write(path, text)?;
+        }
+        request.plan_out = false;
+        let needs_review =
+            warnings.iter().any(|it| it.precise_code() == Some(ErrorCode::NeedsApproval.as_str()));
+        let review =
+            needs_review.then(|| self.review_request(session, (request, None), &planned)).transpose()?;
+        answer["plan_file"].take();
+        supervision.plan.replace(Some(TakenPlan { answer, text, review }));
+        Ok(Exit::Done)
+    }
+}

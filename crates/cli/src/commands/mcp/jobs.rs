@@ -1,0 +1,250 @@
+//! Runs the jobs of tools through the code of the commands that they stand for.
+
+use super::project;
+use crate::args::{self, Command, Mcp, Static};
+use crate::commands::answer::send_request;
+use crate::commands::language::Language;
+use crate::commands::{command, drift, forma, formation_name, review, rules, template_values};
+use crate::context::context;
+use crate::error::{CommandError, SourceText};
+use crate::session::supervision::{ReviewRequest, Supervision, TakenPlan, Warnings, forbidden};
+use crate::session::{Session, lock_wait};
+use crate::ui::hint;
+use crate::ui::text::shell_word;
+use formwork_api::HttpMethod;
+use formwork_api::view::decode;
+use formwork_client::pkl::Host;
+use formwork_client::settings::{EvalOptions, ProjectOptions, cache_directory};
+use formwork_mcp::{Get, Job, PlanJob, Reach, SavedPlan, Schemas, Source};
+use pkl_project::Declared;
+use serde_json::{Value, json};
+use std::ffi::OsString;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long the file of a plan is kept for the person to apply.
+const PLAN_LIFETIME: Duration = Duration::from_secs(24 * 3_600);
+
+/// The circumstances of a job.
+pub(super) struct Scope<'a> {
+    pub(super) arguments: &'a Mcp,
+    pub(super) root: &'a Path,
+    /// The name of the MCP client.
+    pub(super) client: &'a str,
+    pub(super) warnings: &'a Warnings,
+}
+
+/// The project's packages, after its copies of schemas are restored.
+pub(super) fn schemas(root: &Path) -> Result<Value, CommandError> {
+    let options = ProjectOptions { project_dir: Some(root.to_owned()), ..ProjectOptions::default() };
+    let host = Host::resolving(&context(), &EvalOptions::default(), &options)
+        .map_err(|it| CommandError::Pkl(it.into()))?;
+    let directory = |declared: &Declared| match declared {
+        // A project can claim any directory as its own.
+        Declared::Local(local) => local.directory().filter(|it| it.join(pkl_project::PROJECT_FILE).is_file()),
+        Declared::Remote(_) => None,
+    };
+    let dependencies = host.project.iter().flat_map(|project| &project.dependencies);
+    Ok(json!(Schemas { packages: dependencies.map(|(name, it)| (name.clone(), directory(it))).collect() }))
+}
+
+impl Scope<'_> {
+    pub(super) async fn run(&self, session: &mut Session, job: Job) -> Result<Value, CommandError> {
+        match job {
+            Job::Schemas | Job::Explain(_) => unreachable!("the worker answers these before it connects"),
+            Job::Read(requests) => {
+                let mut responses = Vec::new();
+                for request in &requests {
+                    responses.push(self.get(session, request).await?);
+                }
+                Ok(responses.into())
+            }
+            Job::Operation { id, seconds } => {
+                let found = command::fetch(session, &id).await?;
+                if command::single_command(&found)?.end_ts.is_some() {
+                    return Ok(found);
+                }
+                // Whether it has ended or not, its state is the answer.
+                let _ = tokio::time::timeout(
+                    Duration::from_secs(seconds),
+                    lock_wait::has_ended(session.client(), &id),
+                )
+                .await;
+                command::fetch(session, &id).await
+            }
+            Job::Validate(source) => {
+                let file = self.supervise(session, &source).await?;
+                let Static::Validate(arguments) =
+                    self.parse("validate", Some((&file, &source)), Vec::new())?
+                else {
+                    unreachable!("`validate` parses as itself")
+                };
+                Box::pin(forma::check(session, &arguments)).await.map(Value::from)
+            }
+            Job::Plan(job) => Box::pin(self.plan(session, job)).await,
+            Job::Drift { source, stack } => Box::pin(self.drift(session, source, stack)).await,
+            Job::Preview(text) => {
+                self.prepare_change(session, None)?;
+                forma::send_saved(session, text, true).await
+            }
+            Job::Start(text) => {
+                self.prepare_change(session, None)?;
+                forma::send_saved(session, text, false).await
+            }
+            Job::Submit(submission) => {
+                let request: ReviewRequest = decode(&submission)?;
+                let file = request.body["command"]["forma"]["SourceFile"].as_str();
+                self.prepare_change(session, file.map(Path::new))?;
+                review::send(session, &request.body, &request.query(), &Arc::default()).await
+            }
+        }
+    }
+
+    async fn get(&self, session: &Session, request: &Get) -> Result<Value, CommandError> {
+        let mut query: Vec<_> =
+            request.query.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+        let project = self.arguments.project_id.as_deref().filter(|_| request.is_in_project);
+        query.extend(project.map(|id| ("project_id", id)));
+        match send_request(session, HttpMethod::Get, &request.path, &query, None, &Arc::default()).await {
+            Err(CommandError::Refused { error, .. }) if request.is_optional && error.status == 403 => {
+                Ok(Value::Null)
+            }
+            response => response,
+        }
+    }
+
+    /// Makes the session's requests pass the project's rules, and name the client.
+    fn prepare_change(&self, session: &mut Session, file: Option<&Path>) -> Result<(), CommandError> {
+        if let Some(project) = context().project()? {
+            project.require_environment()?;
+        }
+        project::demand_rules_are_pkl(self.root)?;
+        session.send_rules(&rules::of_project(None)?);
+        session.report_mcp_source(self.client, file);
+        Ok(())
+    }
+
+    /// Limits what a source may reach while it is planned. Returns its path.
+    async fn supervise(&self, session: &mut Session, source: &Source) -> Result<PathBuf, CommandError> {
+        let file = project::source(self.root, &source.file)?;
+        let targets =
+            Get { path: "/targets".to_owned(), query: Vec::new(), is_in_project: true, is_optional: true };
+        let stored: Option<_> = decode(&self.get(session, &targets).await?)?;
+        let (root, trusted) = (self.root.to_owned(), self.arguments.trusted.clone());
+        let reach = Reach { root, trusted, stored: stored.unwrap_or_default() };
+        // A file in JSON may be taken for a template as soon as a formation is named.
+        if Language::of(&file, true) == Language::Template {
+            let text = SourceText { name: String::new(), text: formwork_client::files::text(&file)? };
+            reach
+                .check_template(&template_values::template_value(&text))
+                .map_err(|reason| forbidden(&reason))?;
+        }
+        let check = Arc::new(move |forma: &Value| reach.check_forma(forma));
+        session.supervise(Supervision { check, warnings: self.warnings.clone(), plan: None.into() });
+        Ok(file)
+    }
+
+    /// The arguments of a command. Each of the assistant's values is joined to its flag, so none can be another flag.
+    fn parse(
+        &self,
+        verb: &str,
+        source: Option<(&Path, &Source)>,
+        flags: Vec<OsString>,
+    ) -> Result<Static, CommandError> {
+        let mut line: Vec<OsString> = vec!["formwork".into(), verb.into()];
+        if let Some((file, source)) = source {
+            line.push(if verb == "drift" { flag("file", file) } else { file.into() });
+            line.extend(self.arguments.var_files.paths.iter().map(|it| flag("var-file", it)));
+            line.extend(
+                source.variables.iter().map(|(name, value)| flag("property", format!("{name}={value}"))),
+            );
+        }
+        line.extend(self.arguments.project_id.iter().map(|id| flag("project-id", id)));
+        line.extend(flags);
+        match args::parse(line, |_| Vec::new()).map(|it| it.command) {
+            Ok(Command::Static(command)) => Ok(command),
+            _ => Err(CommandError::Argument("the arguments cannot be combined".to_owned())),
+        }
+    }
+
+    async fn plan(&self, session: &mut Session, job: PlanJob) -> Result<Value, CommandError> {
+        let file = self.supervise(session, &job.source).await?;
+        self.prepare_change(session, Some(&file))?;
+        let is_template = Language::of(&file, job.formation.is_some()) == Language::Template;
+        let mistake = match (is_template, &job.formation) {
+            (true, _) if job.destroy => Some(
+                "the deletion of a formation cannot be saved as a plan. The person can run `formwork destroy --stack NAME`",
+            ),
+            (true, None) => Some("a template needs the name of its formation. Pass `formation`"),
+            (false, Some(_)) => Some("`formation` is only for a template. A forma names its own stacks"),
+            _ => None,
+        };
+        if let Some(message) = mistake {
+            return Err(CommandError::Argument(message.to_owned()));
+        }
+        let path = plans_directory()?.join(format!("{}.plan", job.id));
+        let mut flags = vec![flag("plan-out", &path)];
+        flags.extend(job.formation.iter().map(|name| flag("name", name)));
+        flags.extend(job.patch.then(|| flag("mode", "patch")));
+        flags.extend(job.overwrite_drift.then(|| "--force".into()));
+        match self.parse(if job.destroy { "destroy" } else { "apply" }, Some((&file, &job.source)), flags)? {
+            Static::Apply(arguments) => Box::pin(forma::apply(session, &arguments)).await?,
+            Static::Destroy(arguments) => Box::pin(forma::destroy(session, &arguments)).await?,
+            _ => unreachable!("each verb parses as itself"),
+        };
+        let taken = session.supervision().and_then(|it| it.plan.take());
+        let TakenPlan { answer, text, review } =
+            taken.ok_or_else(|| CommandError::Nothing("no plan was made".to_owned()))?;
+        let command = format!("{} apply --plan {}", hint::program(), shell_word(&path.display().to_string()));
+        let (command, submission) = (path.exists().then_some(command), review.map(|it| json!(it)));
+        Ok(json!(SavedPlan { answer, text, command, submission }))
+    }
+
+    async fn drift(
+        &self,
+        session: &mut Session,
+        source: Option<Source>,
+        stack: Option<String>,
+    ) -> Result<Value, CommandError> {
+        let mut file = None;
+        if let Some(source) = &source {
+            file = Some(self.supervise(session, source).await?);
+            if let Some(project) = context().project()? {
+                project.require_environment()?;
+            }
+        }
+        let flags = stack.iter().map(|name| flag("stack", name)).collect();
+        let mut command = self.parse("drift", file.as_deref().zip(source.as_ref()), flags)?;
+        formation_name::resolve(session, &mut command).await?;
+        let Static::Drift(arguments) = command else { unreachable!("`drift` parses as itself") };
+        drift::survey(session, &arguments).await
+    }
+}
+
+fn flag(name: &str, value: impl AsRef<std::ffi::OsStr>) -> OsString {
+    let mut word = OsString::from(format!("--{name}="));
+    word.push(value);
+    word
+}
+
+/// The directory for plan files, without the old ones. It is outside the project, so that none is committed.
+fn plans_directory() -> Result<PathBuf, CommandError> {
+    let missing = || {
+        CommandError::Nothing("there is no directory for plans. Set `HOME` or `XDG_CACHE_HOME`".to_owned())
+    };
+    let directory = cache_directory().ok_or_else(missing)?.join("plans");
+    let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&directory);
+    created.map_err(|source| CommandError::Write { path: directory.clone(), source })?;
+    for entry in directory.read_dir().into_iter().flatten().flatten() {
+        let age = entry.metadata().and_then(|it| it.modified()).ok().and_then(|it| it.elapsed().ok());
+        if age.is_some_and(|age| age > PLAN_LIFETIME)
+            && entry.path().extension().is_some_and(|it| it == "plan")
+        {
+            // Another server may have removed it.
+            let _ = std::fs::remove_file(entry.path());
+        }
+    }
+    Ok(directory)
+}

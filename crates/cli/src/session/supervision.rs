@@ -1,0 +1,74 @@
+//! The hold that `formwork mcp` has on a command: it checks each forma first, and takes the plan instead of its output.
+
+#![cfg_attr(not(feature = "mcp"), allow(dead_code, reason = "only `mcp` supervises"))]
+
+use crate::error::CommandError;
+use formwork_api::{ApiError, Detail, ErrorDetail};
+use formwork_model::WireCode;
+use serde_json::Value;
+use std::cell::RefCell;
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// Checks a forma in JSON. The error is a clause that says why it is refused.
+pub(crate) type Check = Arc<dyn Fn(&Value) -> Result<(), String> + Send + Sync>;
+
+/// The warnings of a command, from any thread.
+#[derive(Clone, Default)]
+pub(crate) struct Warnings(Arc<Mutex<Vec<Detail>>>);
+
+impl Warnings {
+    /// A forma may be evaluated more than once, so a warning that is known is dropped.
+    pub(crate) fn add(&self, warnings: impl IntoIterator<Item = Detail>) {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let new: Vec<Detail> = warnings.into_iter().filter(|it| !all.contains(it)).collect();
+        all.extend(new);
+    }
+
+    pub(crate) fn take(&self) -> Vec<Detail> {
+        std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
+pub(crate) struct Supervision {
+    pub(crate) check: Check,
+    pub(crate) warnings: Warnings,
+    pub(crate) plan: RefCell<Option<TakenPlan>>,
+}
+
+/// A plan that was saved and not shown.
+pub(crate) struct TakenPlan {
+    /// The server's response.
+    pub(crate) answer: Value,
+    /// The text of its plan file; `None` if it would be refused.
+    pub(crate) text: Option<String>,
+    /// The request for its review, if a stack requires one.
+    pub(crate) review: Option<ReviewRequest>,
+}
+
+/// A request to `POST /reviews`.
+#[derive(serde::Serialize, serde::Deserialize)]
+pub(crate) struct ReviewRequest {
+    pub(crate) body: Value,
+    pub(crate) query: Vec<(String, String)>,
+}
+
+impl ReviewRequest {
+    pub(crate) fn query(&self) -> Vec<(&str, &str)> {
+        self.query.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect()
+    }
+}
+
+impl Supervision {
+    /// Fails if a forma in JSON may not be planned.
+    pub(crate) fn demand_allowed(&self, forma: &Value) -> Result<(), CommandError> {
+        (self.check)(forma).map_err(|reason| forbidden(&reason))
+    }
+}
+
+/// The error for something that an assistant may not do.
+pub(crate) fn forbidden(reason: &str) -> CommandError {
+    let (code, message) =
+        (WireCode::Forbidden.as_str().to_owned(), format!("Refused for an assistant: {reason}."));
+    let body = ErrorDetail { code, message, meta: None };
+    CommandError::Refused { error: Box::new(ApiError { status: 403, body }), map: Arc::default() }
+}

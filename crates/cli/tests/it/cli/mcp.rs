@@ -1,0 +1,85 @@
+//! `mcp`, and the saved plan of a destroy. `cargo xtask mcp` has more, with the official clients.
+
+use crate::common::{Agent, Home};
+use serde_json::{Value, json};
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::process::{ChildStdin, ChildStdout, Stdio};
+
+struct Client {
+    input: ChildStdin,
+    output: BufReader<ChildStdout>,
+}
+
+impl Client {
+    /// Sends a message, and returns the next one.
+    fn exchange(&mut self, mut message: Value) -> Value {
+        message["jsonrpc"] = "2.0".into();
+        writeln!(self.input, "{message}").expect("sent");
+        let mut line = String::new();
+        self.output.read_line(&mut line).expect("a line");
+        serde_json::from_str(&line).expect("nothing but messages")
+    }
+
+    /// The document of a tool's result or error. The person answers a question with `content`.
+    fn call(&mut self, name: &str, arguments: &Value, content: &Value) -> Value {
+        let mut message = self.exchange(
+            json!({ "id": 1, "method": "tools/call", "params": { "name": name, "arguments": arguments } }),
+        );
+        if message["method"] == "elicitation/create" {
+            message = self.exchange(
+                json!({ "id": message["id"], "result": { "action": "accept", "content": content } }),
+            );
+        }
+        serde_json::from_str(message["result"]["content"][0]["text"].as_str().expect("a result"))
+            .expect("JSON")
+    }
+
+    fn apply(&mut self, plan: &Value, content: &Value) -> Value {
+        let planned = self.call("plan", plan, &Value::Null);
+        assert!(planned["plan_id"].is_string(), "{planned}");
+        self.call("apply", &json!({ "plan_id": planned["plan_id"] }), content)
+    }
+}
+
+#[test]
+fn an_assistant_applies_with_consent_and_submits_where_a_review_is_required() {
+    let home = Home::new();
+    home.run(&["init", "site"]).ok();
+    let mut child =
+        home.command(&["mcp", "site", "--allow-apply"]).stdin(Stdio::piped()).spawn().expect("it starts");
+    let (input, output) = child.stdin.take().zip(child.stdout.take()).expect("pipes");
+    let (server, mut client) = (Agent::from(child), Client { input, output: BufReader::new(output) });
+    let about = json!({ "name": "editor", "version": "1" });
+    let handshake = json!({ "protocolVersion": "2025-11-25", "capabilities": { "elicitation": {} }, "clientInfo": about });
+    client.exchange(json!({ "id": 0, "method": "initialize", "params": handshake }));
+
+    let applied = client.apply(&json!({}), &json!({ "apply": true }));
+    assert_eq!(applied["status"], "succeeded", "{applied}");
+    let history = client.call("history", &json!({}), &Value::Null);
+    assert_eq!(history["operations"][0]["mcp_client"], "editor", "{history}");
+    let audit = home.json(&["list-audit-entries"]);
+    assert_eq!(audit["data"][0]["detail"]["mcp_client"], "editor", "{audit}");
+
+    home.run(&["review", "require", "site"]).ok();
+    let submitted = client.apply(&json!({ "destroy": true }), &Value::Null);
+    assert_eq!(submitted["review_status"], "pending", "{submitted}");
+    assert!(home.path().join("site/files/hello.txt").exists());
+    drop(client);
+    assert_eq!(server.ended(), Some(0));
+}
+
+#[test]
+fn a_saved_destroy_runs_only_as_it_was_planned() {
+    let home = Home::new();
+    home.run(&["init", "site"]).ok();
+    let apply = |greeting: &str| home.run(&["apply", "site", "--yes", "-p", greeting]).ok();
+    let file = home.path().join("site/files/hello.txt");
+    apply("greeting=one");
+    home.run(&["destroy", "site", "--plan-out", "old.plan"]).ok();
+    apply("greeting=two");
+    home.run(&["apply", "--plan", "old.plan", "--yes"]).exits(3);
+    home.run(&["destroy", "site", "--plan-out", "new.plan"]).ok();
+    assert!(file.exists());
+    home.run(&["apply", "--plan", "new.plan", "--yes"]).ok();
+    assert!(!file.exists());
+}

@@ -1,0 +1,236 @@
+//! Asks the person about a plan, in both revisions of the protocol.
+//!
+//! The question is written from the plan. Names are the only text in it that a forma chooses, and they are reduced to
+//! one short word each, so that they cannot pass for a sentence of Formwork's.
+
+use crate::Failure;
+use crate::limit::cut;
+use crate::plans::{self, KeptPlan, Stage};
+use formwork_api::view::{Change, FormaResult};
+use formwork_model::{TARGET_STACK, WireCode};
+use rmcp::RoleServer;
+use rmcp::model::{
+    CallToolRequestParams, ElicitRequest, ElicitRequestParams, ElicitResult, ElicitationAction, InputRequest,
+    InputRequiredResult, RequestStateCodec, SealOptions,
+};
+use rmcp::service::RequestContext;
+use serde::Deserialize as _;
+use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+use std::time::Duration;
+
+/// The most lines about resources in a question.
+const MAX_LINES: usize = 25;
+/// How long a question can be answered.
+const PATIENCE: Duration = Duration::from_secs(3_600);
+/// The name of the question among a result's input requests.
+const KEY: &str = "consent";
+
+/// The outcome of asking.
+pub(crate) enum Answer {
+    Yes,
+    /// Nothing may be applied, for this reason.
+    No(&'static str),
+    /// The client cannot ask.
+    Unasked,
+    /// The client must ask, and call again.
+    Pending(InputRequiredResult),
+}
+
+/// Signs the state that a client returns with an answer.
+pub(crate) struct Consent(RequestStateCodec);
+
+impl Consent {
+    pub(crate) fn new() -> Self {
+        Self(RequestStateCodec::new_unchecked(formwork_secret::random_bytes::<32>()))
+    }
+
+    /// The answer that a repeated call brings, if it is one.
+    ///
+    /// # Errors
+    /// The answer is to another question, or was used before.
+    pub(crate) fn brought(
+        &self,
+        call: &CallToolRequestParams,
+        plan: &KeptPlan,
+        stage: &mut Stage,
+    ) -> Result<Option<Answer>, Failure> {
+        let Some(state) = &call.request_state else { return Ok(None) };
+        let opened = self.0.open_with(state, binding(plan).as_bytes());
+        if !matches!((&*stage, opened), (Stage::Asked(id), Ok(opened)) if id.as_bytes() == opened) {
+            let message = "The answer is not to the open question about this plan, so nothing was applied.";
+            return Err(Failure::new(WireCode::Forbidden, message).hint("call `apply` again"));
+        }
+        *stage = Stage::Planned;
+        let response = call.input_responses.as_ref().and_then(|all| all.get(KEY));
+        let response = response.and_then(|it| ElicitResult::deserialize(it).ok());
+        Ok(Some(Question::of(plan).judge(response.as_ref())))
+    }
+
+    /// Asks the person.
+    pub(crate) async fn ask(
+        &self,
+        context: &RequestContext<RoleServer>,
+        plan: &KeptPlan,
+        stage: &mut Stage,
+    ) -> Result<Answer, Failure> {
+        let modes = context.client_capabilities().and_then(|it| it.elicitation);
+        // A client that names no mode supports forms.
+        if !modes.is_some_and(|it| it.form.is_some() || it.url.is_none()) {
+            return Ok(Answer::Unasked);
+        }
+        let question = Question::of(plan);
+        let request = question.request()?;
+        if context.protocol_version().is_some_and(|it| !it.has_initialize()) {
+            let (id, binding) = (formwork_secret::hex(&formwork_secret::random_bytes::<16>()), binding(plan));
+            let options = SealOptions::new().associated_data(binding.as_bytes()).ttl(PATIENCE);
+            let state = self.0.seal_with(id.as_bytes(), &options);
+            *stage = Stage::Asked(id);
+            let requests = [(KEY.to_owned(), InputRequest::Elicitation(ElicitRequest::new(request)))];
+            return Ok(Answer::Pending(InputRequiredResult::new(Some(requests.into()), Some(state))));
+        }
+        tokio::select! {
+            biased;
+            () = context.ct.cancelled() => Ok(Answer::No("The call was cancelled.")),
+            response = context.peer.create_elicitation_with_timeout(request, Some(PATIENCE)) => {
+                Ok(question.judge(response.as_ref().ok()))
+            }
+        }
+    }
+}
+
+fn binding(plan: &KeptPlan) -> String {
+    format!("apply:{}:{}", plan.id, plan.result.plan.plan_hash.as_deref().unwrap_or_default())
+}
+
+struct Question {
+    message: String,
+    /// The names that the person must type, if the plan destroys anything.
+    names: Option<String>,
+}
+
+impl Question {
+    fn of(KeptPlan { result, command, .. }: &KeptPlan) -> Self {
+        let changes = plans::changes(result);
+        let settings = &result.plan.settings;
+        let is_grave = |it: &Change| {
+            plans::destroys(it)
+                || plans::overwrites_drift(result, it)
+                || it.details.settings.iter().any(|setting| setting.name == "deletion policy")
+        };
+        let (grave, mild): (Vec<&Change>, Vec<&Change>) = changes.into_iter().partition(|it| is_grave(it));
+        let (created, updated): (Vec<&Change>, Vec<&Change>) =
+            mild.into_iter().partition(|it| plans::action(it) == "create");
+        let grave_settings: Vec<_> = settings.iter().filter(|it| plans::is_grave(it)).collect();
+        let of_stack = |stack: Option<&str>| stack.map(|it| format!(" of {}", word(it))).unwrap_or_default();
+
+        let mut lines: Vec<String> = grave.iter().map(|it| line(result, it)).collect();
+        lines.extend(grave_settings.iter().map(|it| {
+            format!(
+                "change the {} {}{}",
+                word(&it.kind),
+                word(&it.change.name),
+                of_stack(it.stack.as_deref())
+            )
+        }));
+        lines.extend(updated.iter().map(|it| line(result, it)));
+        let mut types = BTreeMap::new();
+        for change in created {
+            *types.entry(word(&change.resource_type)).or_insert(0_usize) += 1;
+        }
+        lines.extend(types.iter().map(|(name, count)| format!("create {count} {name}")));
+        let mild_settings = settings.iter().filter(|it| !plans::is_grave(it));
+        let kinds: BTreeSet<_> =
+            mild_settings.map(|it| (word(&it.kind), of_stack(it.stack.as_deref()))).collect();
+        lines.extend(kinds.iter().map(|(kind, stack)| format!("set the {kind}{stack}")));
+
+        let counts: Vec<String> =
+            plans::counts(result).iter().map(|(action, n)| format!("{n} to {action}")).collect();
+        let stacks = plans::stacks(result);
+        let mut message = "Apply this Formwork plan?\n".to_owned();
+        for (name, value) in [("Stacks", listed(&stacks)), ("Changes", counts.join(", "))] {
+            if !value.is_empty() {
+                let _ = write!(message, "\n{name}: {value}");
+            }
+        }
+        message.push('\n');
+        for line in lines.iter().take(MAX_LINES) {
+            let _ = write!(message, "\n  {line}");
+        }
+        if lines.len() > MAX_LINES {
+            let _ = write!(message, "\n  and {} more", lines.len() - MAX_LINES);
+        }
+        if let Some(command) = command {
+            let _ = write!(message, "\n\nTo see every value, run: {command} --dry-run");
+        }
+
+        let at_stake = grave
+            .iter()
+            .map(|it| it.stack.as_deref())
+            .chain(grave_settings.iter().map(|it| it.stack.as_deref()));
+        let at_stake: BTreeSet<&str> = at_stake.flatten().filter(|it| *it != TARGET_STACK).collect();
+        let names =
+            [listed(&at_stake), listed(&stacks), "apply".to_owned()].into_iter().find(|it| !it.is_empty());
+        let names =
+            names.filter(|_| !grave.is_empty() || !grave_settings.is_empty() || !result.drift.is_empty());
+        if let Some(names) = &names {
+            let _ = write!(message, "\n\nThis plan can destroy data. To apply it, type: {names}");
+        }
+        Self { message, names }
+    }
+
+    /// The form. It always has a field, since some clients accept an empty one without asking.
+    fn request(&self) -> Result<ElicitRequestParams, Failure> {
+        let (name, field) = match &self.names {
+            Some(_) => ("stack", json!({ "type": "string", "title": "The stack's name" })),
+            None => ("apply", json!({ "type": "boolean", "title": "Apply this plan" })),
+        };
+        let schema = json!({ "type": "object", "properties": { name: field }, "required": [name] });
+        let request = json!({ "mode": "form", "message": self.message, "requestedSchema": schema });
+        serde_json::from_value(request).map_err(|_| Failure::unexpected())
+    }
+
+    fn judge(&self, response: Option<&ElicitResult>) -> Answer {
+        let Some(response) = response else { return Answer::No("The person did not answer.") };
+        let content = response.content.as_ref().filter(|_| response.action == ElicitationAction::Accept);
+        let words = |text: &str| -> BTreeSet<String> {
+            text.split([',', ' ']).filter(|it| !it.is_empty()).map(str::to_owned).collect()
+        };
+        match (content, &self.names) {
+            (Some(content), None) if content["apply"] == true => Answer::Yes,
+            (Some(content), Some(names)) if content["stack"].as_str().map(words) == Some(words(names)) => {
+                Answer::Yes
+            }
+            (Some(_), Some(_)) => Answer::No("The person did not type the stack's name."),
+            _ => Answer::No("The person declined."),
+        }
+    }
+}
+
+fn line(result: &FormaResult, change: &Change) -> String {
+    let names = [change.stack.as_deref().unwrap_or_default(), &change.resource_type, &change.logical_id];
+    let mut line = format!("{} {}", word(plans::action(change)), names.map(word).join("/"));
+    let is_gone = |it: &&formwork_api::InnerChange| matches!(it.action.as_str(), "delete" | "replace");
+    let inner = change.details.inner_changes.iter().filter(is_gone).count();
+    if inner > 0 {
+        let _ = write!(line, ", deleting or replacing {inner} of its objects");
+    }
+    if change.details.settings.iter().any(|it| it.name == "deletion policy") {
+        line.push_str(", changing its protection");
+    }
+    if plans::overwrites_drift(result, change) {
+        line.push_str(", overwriting changes made outside Formwork");
+    }
+    line
+}
+
+/// The first few names. The person could not type hundreds.
+fn listed(names: &BTreeSet<&str>) -> String {
+    names.iter().take(10).map(|it| word(it)).collect::<Vec<_>>().join(", ")
+}
+
+fn word(name: &str) -> String {
+    let plain = |it: char| if it.is_ascii_alphanumeric() || "-_.:$".contains(it) { it } else { '_' };
+    cut(name, 60).chars().map(plain).collect()
+}

@@ -1,0 +1,109 @@
+//! The error of a tool.
+
+use crate::limit;
+use formwork_api::Detail;
+use formwork_model::{Diagnostic, WireCode};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+/// The reason that a tool failed.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Failure {
+    /// The code; `explain` has its page.
+    pub code: String,
+    /// One or two sentences.
+    pub message: String,
+    /// The next step.
+    pub hint: Option<String>,
+    /// The errors in the source.
+    pub errors: Vec<Detail>,
+    /// The warnings, which may say why it failed.
+    pub warnings: Vec<Detail>,
+    /// Further facts, such as the dependents of a resource.
+    pub facts: Option<Box<Value>>,
+}
+
+impl Failure {
+    /// A failure with only a code and a message.
+    pub fn new(code: WireCode, message: impl Into<String>) -> Self {
+        Self { code: code.as_str().to_owned(), message: message.into(), ..Self::default() }
+    }
+
+    /// Adds the next step.
+    #[must_use]
+    pub fn hint(self, hint: impl Into<String>) -> Self {
+        Self { hint: Some(hint.into()), ..self }
+    }
+
+    pub(crate) fn invalid(message: impl Into<String>) -> Self {
+        Self::new(WireCode::ValidationFailed, message)
+    }
+
+    pub(crate) fn not_found(message: impl Into<String>) -> Self {
+        Self::new(WireCode::ResourceNotFound, message)
+    }
+
+    pub(crate) fn unexpected() -> Self {
+        Self::new(WireCode::InternalError, "The server's response has an unexpected form.")
+    }
+
+    /// The document of a tool error.
+    pub(crate) fn document(&self) -> Value {
+        let hint = tool_hint(&self.code).or(self.hint.as_deref());
+        let mut document = limit::without_empty(json!({
+            "code": self.code,
+            "message": self.message,
+            "hint": hint,
+            "facts": self.facts,
+            "warnings": problems(&self.warnings, 5),
+        }));
+        if !self.errors.is_empty() {
+            let errors = self.errors.iter().map(problem).collect();
+            document = limit::first(document, "errors", errors, "fix these, and call again");
+        }
+        document
+    }
+}
+
+/// The next step in terms of tools, where the CLI's hint names a flag.
+pub(crate) fn tool_hint(code: &str) -> Option<&'static str> {
+    Some(match code {
+        "DRIFTED" => {
+            "call `drift` for the edits that keep the changes. Only if the person wants them undone, call `plan` with \
+             `overwrite_drift`"
+        }
+        "PLAN_OUTDATED" => "call `plan` again",
+        "APPROVAL_REQUIRED" => "call `plan` again; `apply` then submits the plan for review",
+        "OPERATION_IN_PROGRESS" => "wait for it with `get_operation`, then call `plan` again",
+        _ => return None,
+    })
+}
+
+/// An error or a warning in a source.
+fn problem(detail: &Detail) -> Value {
+    let is_note = |note: &&String| !note.starts_with(Diagnostic::PRECISE_CODE_NOTE);
+    limit::without_empty(json!({
+        "file": detail.file,
+        "line": detail.line,
+        "column": detail.column,
+        "path": detail.line.is_none().then_some(&detail.path),
+        "code": detail.precise_code().or(detail.code.as_deref()),
+        "message": detail.message,
+        "hint": detail.hint,
+        "notes": detail.notes.iter().filter(is_note).collect::<Vec<_>>(),
+    }))
+}
+
+/// The first of some errors or warnings, and how many more there are.
+pub(crate) fn problems(details: &[Detail], most: usize) -> Vec<Value> {
+    let mut shown: Vec<Value> = details.iter().take(most).map(|it| limit::item(problem(it))).collect();
+    if details.len() > most {
+        shown.push(format!("… and {} more", details.len() - most).into());
+    }
+    shown
+}
+
+/// All of some errors or warnings.
+pub(crate) fn all_problems<'a>(details: impl IntoIterator<Item = &'a Detail>) -> Vec<Value> {
+    details.into_iter().map(problem).collect()
+}

@@ -1,0 +1,25 @@
+//! The MCP server for coding assistants: the protocol, the tools, the size of their results, and the person's consent.
+//!
+//! It evaluates nothing and opens no session. A tool hands a [`Job`] to the [`Backend`], which runs it as a command of
+//! the CLI would.
+//!
+//! **Architecture invariant:** [`Job::Start`] is made only in `tools/apply.rs`, after the person has answered a question
+//! about that very plan.
+
+#![deny(clippy::print_stdout, clippy::print_stderr, clippy::exit)]
+
+mod backend;
+mod consent;
+mod failure;
+mod limit;
+mod plans;
+mod reach;
+mod server;
+mod tools;
+mod transport;
+mod types;
+
+pub use backend::{Backend, Get, Job, PlanJob, Reply, SavedPlan, Schemas, Source};
+pub use failure::Failure;
+pub use reach::Reach;
+pub use server::{Options, serve};

@@ -1,0 +1,206 @@
+//! Keeps results within 16 KB, and says what was left out.
+//!
+//! A result holds its document twice, as structured content and as text, and the limit is for both together.
+
+use serde_json::{Map, Value};
+
+/// The most bytes of both copies of a document. The rest of the 16 KB is for the envelope.
+const BUDGET: usize = 15_000;
+/// The part of the budget that is kept for `left_out` and `next_offset`.
+const RESERVE: usize = 500;
+/// The most bytes of one item of a list.
+const ITEM: usize = 3_000;
+/// The most bytes of the members beside a list.
+const HEAD: usize = 8_000;
+
+/// The bytes that a value takes in a result.
+fn cost(value: &Value) -> usize {
+    let text = value.to_string();
+    2 * text.len() + text.bytes().filter(|byte| matches!(byte, b'"' | b'\\')).count()
+}
+
+/// Removes the members that are null, empty strings or empty lists.
+pub(crate) fn without_empty(mut value: Value) -> Value {
+    if let Some(members) = value.as_object_mut() {
+        members.retain(|_, it| !(it.is_null() || *it == "" || it.as_array().is_some_and(Vec::is_empty)));
+    }
+    value
+}
+
+/// The first `most` characters, and an ellipsis if there are more.
+pub(crate) fn cut(text: &str, most: usize) -> String {
+    text.char_indices().nth(most).map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
+}
+
+/// A value with at most `width` items in each list and object, and strings in proportion.
+fn narrowed(value: &Value, width: usize, depth: usize) -> Value {
+    let more = |count: usize| (count > width).then(|| Value::from(format!("… {} more", count - width)));
+    match value {
+        Value::String(text) => cut(text, 16 * width + 16).into(),
+        Value::Array(_) | Value::Object(_) if depth > width => "…".into(),
+        Value::Array(items) => items
+            .iter()
+            .take(width)
+            .map(|it| narrowed(it, width, depth + 1))
+            .chain(more(items.len()))
+            .collect(),
+        Value::Object(members) => {
+            // The members of the outermost object are those of a schema.
+            let (kept, more) = if depth == 0 { (members.len(), None) } else { (width, more(members.len())) };
+            let member = |(name, it): (&String, &Value)| (cut(name, 100), narrowed(it, width, depth + 1));
+            members.iter().take(kept).map(member).chain(more.map(|more| ("…".to_owned(), more))).collect()
+        }
+        other => other.clone(),
+    }
+}
+
+/// A value that costs at most `most`, and whether it had to be shortened.
+fn shrunk(value: Value, most: usize) -> (Value, bool) {
+    if cost(&value) <= most {
+        return (value, false);
+    }
+    let mut tries = [256, 128, 64, 32, 16, 8, 4, 2, 1].into_iter().map(|width| narrowed(&value, width, 0));
+    (tries.find(|it| cost(it) <= most).unwrap_or_else(|| Value::Object(Map::new())), true)
+}
+
+/// An item of a list, shortened if it would crowd out the others.
+pub(crate) fn item(value: Value) -> Value {
+    shrunk(value, ITEM).0
+}
+
+/// Any document, shortened if it is too large. Every result passes through this.
+pub(crate) fn fitted(document: Value) -> Value {
+    if cost(&document) <= BUDGET {
+        return document;
+    }
+    let mut document = shrunk(document, BUDGET - RESERVE).0;
+    document["left_out"] = "long values end in `…`".into();
+    document
+}
+
+/// Adds as many items as fit. Returns how many those are.
+fn fill(head: Value, key: &str, items: impl IntoIterator<Item = Value>) -> (Value, usize) {
+    let mut document = shrunk(head, HEAD).0;
+    let mut left = BUDGET - RESERVE - cost(&document);
+    let fits = |item: Value| {
+        left = left.checked_sub(cost(&item) + 2)?;
+        Some(item)
+    };
+    let taken: Vec<Value> = items.into_iter().map(item).map_while(fits).collect();
+    let count = taken.len();
+    document[key] = taken.into();
+    (document, count)
+}
+
+/// Adds the first items of a list. `advice` says how to get the others.
+pub(crate) fn first(head: Value, key: &str, items: Vec<Value>, advice: &str) -> Value {
+    let total = items.len();
+    let (mut document, count) = fill(head, key, items);
+    if count < total {
+        document["left_out"] = format!("{} more {key}: {advice}", total - count).into();
+    }
+    document
+}
+
+/// Adds a page of a list. `items` begin at `offset`, and `total` counts all, if that is known.
+pub(crate) fn page(
+    head: Value,
+    key: &str,
+    items: impl IntoIterator<Item = Value>,
+    (offset, total): (usize, Option<usize>),
+) -> Value {
+    let (mut document, count) = fill(head, key, items);
+    let next = offset.saturating_add(count);
+    if total.is_none_or(|total| next < total) {
+        let more = total.map_or_else(|| "more".to_owned(), |total| format!("{} more", total - next));
+        document["left_out"] = format!("{more} {key}: call again with `offset` {next}").into();
+        document["next_offset"] = next.into();
+    }
+    document
+}
+
+/// Adds the page of a whole list that begins at `offset`.
+pub(crate) fn page_of(head: Value, key: &str, items: Vec<Value>, offset: usize) -> Value {
+    let total = items.len();
+    page(head, key, items.into_iter().skip(offset), (offset, Some(total)))
+}
+
+/// Adds the part of a text that begins at the character `offset`.
+pub(crate) fn text(head: Value, text: &str, offset: usize) -> Value {
+    let mut document = shrunk(head, HEAD).0;
+    let mut left = BUDGET - RESERVE - cost(&document);
+    let quotes = cost(&"".into());
+    let fits = |letter: char| {
+        left = left.checked_sub(cost(&letter.to_string().into()) - quotes)?;
+        Some(letter)
+    };
+    let part: String = text.chars().skip(offset).map_while(fits).collect();
+    let (next, total) = (offset.saturating_add(part.chars().count()), text.chars().count());
+    document["text"] = part.into();
+    if next < total {
+        let note = format!("{} more characters: call again with `offset` {next}", total - next);
+        (document["left_out"], document["next_offset"]) = (note.into(), next.into());
+    }
+    document
+}
+
+/// A document, shortened if necessary. With an offset, a part of its whole JSON text instead.
+pub(crate) fn whole_or_part(document: Value, offset: Option<usize>) -> Value {
+    if let Some(offset) = offset {
+        return text(Value::Object(Map::new()), &document.to_string(), offset);
+    }
+    let (mut document, is_shortened) = shrunk(document, BUDGET - RESERVE);
+    if is_shortened {
+        document["left_out"] =
+            "long values end in `…`: call again with `offset` 0 to read all, in parts".into();
+    }
+    document
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn bytes(document: &Value) -> usize {
+        json!(rmcp::model::CallToolResult::structured(document.clone())).to_string().len()
+    }
+
+    #[test]
+    fn pages_fit_and_together_have_every_item() {
+        let items: Vec<Value> = (0..3_000).map(|n| json!({ "n": n, "text": "\"é\\\n" })).collect();
+        let (mut seen, mut offset) = (Vec::new(), Some(0));
+        while let Some(at) = offset {
+            let page = page_of(json!({ "head": "x".repeat(50_000) }), "items", items.clone(), at);
+            assert!(bytes(&page) < 16_000);
+            seen.extend(page["items"].as_array().unwrap().clone());
+            offset = page["next_offset"].as_u64().map(|it| usize::try_from(it).unwrap());
+        }
+        assert_eq!(seen, items);
+    }
+
+    #[test]
+    fn a_large_document_can_be_read_whole_in_parts() {
+        let document = json!({ "a": "\u{1}\"ü".repeat(9_000), "b": vec![json!({ "c": 1 }); 2_000] });
+        let short = whole_or_part(document.clone(), None);
+        assert!(bytes(&short) < 16_000 && short["left_out"].is_string(), "{short}");
+        let (mut whole, mut offset) = (String::new(), Some(0));
+        while offset.is_some() {
+            let part = whole_or_part(document.clone(), offset);
+            assert!(bytes(&part) < 16_000);
+            whole += part["text"].as_str().unwrap();
+            offset = part["next_offset"].as_u64().map(|it| usize::try_from(it).unwrap());
+        }
+        assert_eq!(whole, document.to_string());
+    }
+
+    #[test]
+    fn any_shape_fits() {
+        let deep = (0..100).fold(json!("x".repeat(99_999)), |inner, _| json!({ "k".repeat(500): [inner] }));
+        let wide: Map<String, Value> = (0..9_000).map(|n| (n.to_string(), n.into())).collect();
+        for document in [deep, json!({ "wide": wide }), Value::Object(wide.clone())] {
+            assert!(bytes(&fitted(document)) < 16_000);
+        }
+        assert_eq!(page_of(json!({}), "items", vec![1.into()], usize::MAX), json!({ "items": [] }));
+    }
+}

@@ -1,0 +1,164 @@
+//! The plans that a server keeps, and what each would change.
+
+use crate::{Failure, SavedPlan};
+use formwork_api::SettingChange;
+use formwork_api::view::{Change, FormaResult};
+use formwork_model::TARGET_STACK;
+use formwork_secret::Secret;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// The number of plans that are kept. A large one takes tens of megabytes.
+const KEPT: usize = 8;
+
+/// A plan with all that applying it needs.
+pub(crate) struct KeptPlan {
+    pub(crate) id: String,
+    pub(crate) result: FormaResult,
+    /// The text of its plan file. This copy is applied, whatever happens to the file.
+    pub(crate) text: Option<String>,
+    pub(crate) command: Option<String>,
+    pub(crate) submission: Option<Secret<serde_json::Value>>,
+    /// Locked during a call of `apply`, so that two calls start one operation.
+    pub(crate) stage: tokio::sync::Mutex<Stage>,
+}
+
+/// How far a plan has come.
+pub(crate) enum Stage {
+    Planned,
+    /// The person is being asked the question with this random id. It can be answered once.
+    Asked(String),
+    /// It was applied, by this operation unless there was nothing to run.
+    Started(Option<String>),
+    /// It is the review with this id and link.
+    Submitted(String, Option<String>),
+}
+
+impl KeptPlan {
+    pub(crate) fn new(id: String, saved: SavedPlan) -> Result<Self, Failure> {
+        Ok(Self {
+            id,
+            result: serde_json::from_value(saved.answer).map_err(|_| Failure::unexpected())?,
+            text: saved.text,
+            command: saved.command,
+            submission: saved.submission.map(Secret::new),
+            stage: Stage::Planned.into(),
+        })
+    }
+}
+
+/// The most recent plans.
+#[derive(Default)]
+pub(crate) struct Plans(Mutex<VecDeque<Arc<KeptPlan>>>);
+
+impl Plans {
+    pub(crate) fn keep(&self, plan: KeptPlan) -> Arc<KeptPlan> {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let plan = Arc::new(plan);
+        all.push_front(Arc::clone(&plan));
+        all.truncate(KEPT);
+        plan
+    }
+
+    pub(crate) fn get(&self, id: &str) -> Result<Arc<KeptPlan>, Failure> {
+        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        all.iter().find(|it| it.id == id).cloned().ok_or_else(|| {
+            Failure::not_found(format!(
+                "There is no plan with this id. A server keeps its last {KEPT} plans."
+            ))
+            .hint("call `plan`, and pass its `plan_id`")
+        })
+    }
+}
+
+/// The action as the CLI shows it, or `record` for drift that the source has absorbed and the state has not. The CLI
+/// records that without asking, which an assistant may not.
+pub(crate) fn action(change: &Change) -> &str {
+    match change.action.as_str() {
+        "no-op" if !change.details.settings.is_empty() => "update",
+        "no-op" if change.cause.iter().any(|it| it.text.ends_with("is already as declared")) => "record",
+        "update" if !change.details.moved_from.is_empty() => "move",
+        "delete" if change.details.keeps_object => "forget",
+        action => action,
+    }
+}
+
+/// `STACK/TYPE/LABEL`.
+pub(crate) fn address(change: &Change) -> String {
+    let stack = change.stack.as_ref().map(|it| format!("{it}/")).unwrap_or_default();
+    format!("{stack}{}/{}", change.resource_type, change.logical_id)
+}
+
+/// Whether a change overwrites one that was made outside Formwork.
+pub(crate) fn overwrites_drift(result: &FormaResult, change: &Change) -> bool {
+    result
+        .drift
+        .iter()
+        .any(|it| it.logical_id == change.logical_id && it.resource_type == change.resource_type)
+}
+
+/// Whether a change deletes or replaces anything. An action of a newer server counts.
+pub(crate) fn destroys(change: &Change) -> bool {
+    let is_harmless =
+        |action: &str| matches!(action, "create" | "update" | "adopt" | "move" | "record" | "no-op");
+    !is_harmless(action(change)) || change.details.inner_changes.iter().any(|it| !is_harmless(&it.action))
+}
+
+/// Whether a setting can lead to a deletion or an overwrite later: a TTL, auto-reconcile, or a change of protection.
+pub(crate) fn is_grave(setting: &SettingChange) -> bool {
+    !matches!(
+        setting.kind.as_str(),
+        "output" | "description" | "metadata" | "project" | "environment" | "label"
+    )
+}
+
+/// The changes that do something, with those that destroy first.
+pub(crate) fn changes(result: &FormaResult) -> Vec<&Change> {
+    let mut all: Vec<&Change> = result.plan.changes.iter().filter(|it| action(it) != "no-op").collect();
+    all.sort_by_key(|it| (!destroys(it), action(it) == "create"));
+    all
+}
+
+/// Whether applying a plan would do anything.
+pub(crate) fn has_work(result: &FormaResult) -> bool {
+    result.changes_required || !changes(result).is_empty()
+}
+
+/// The number of changes, by action.
+pub(crate) fn counts(result: &FormaResult) -> BTreeMap<&str, usize> {
+    let mut counts = BTreeMap::new();
+    for change in changes(result) {
+        *counts.entry(action(change)).or_insert(0) += 1;
+    }
+    counts
+}
+
+/// The stacks that a plan changes, including those that it moves a resource from or renames.
+pub(crate) fn stacks(result: &FormaResult) -> BTreeSet<&str> {
+    let of_changes =
+        changes(result).into_iter().flat_map(|it| [it.stack.as_ref(), it.details.moved_from.get("stack")]);
+    let of_settings = result.plan.settings.iter().flat_map(|it| {
+        let former = it.change.before.as_ref().filter(|_| it.kind == "label").and_then(|it| it.as_str());
+        [it.stack.as_deref(), former]
+    });
+    of_changes
+        .map(|it| it.map(String::as_str))
+        .chain(of_settings)
+        .flatten()
+        .filter(|it| *it != TARGET_STACK)
+        .collect()
+}
+
+/// The first thing that a plan changes outside these stacks. Any stack may use a stored target or a shared policy.
+pub(crate) fn beyond(result: &FormaResult, allowed: &[String]) -> Option<String> {
+    let stack = stacks(result).into_iter().find(|stack| !allowed.iter().any(|it| it == stack));
+    let is_shared = |it: &&Change| match it.stack.as_deref() {
+        Some(TARGET_STACK) => action(it) != "create",
+        stack => stack.is_none(),
+    };
+    let target = || changes(result).into_iter().find(is_shared);
+    let policy = || result.plan.settings.iter().find(|it| it.stack.is_none());
+    (stack.map(|it| format!("the stack `{it}`")))
+        .or_else(|| target().map(|it| format!("the target `{}`, which other stacks may use", it.logical_id)))
+        .or_else(|| policy().map(|it| format!("the shared {} `{}`", it.kind, it.change.name)))
+}

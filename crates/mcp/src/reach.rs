@@ -1,0 +1,219 @@
+//! Refuses a source whose plan would read this machine's files or run its programs.
+//!
+//! Confinement covers only the evaluation. Planning also configures plugins and reads data sources, with the user's
+//! rights. A provider cannot be confined, so this knows only the usual ways.
+
+use formwork_api::FormaTarget;
+use serde_json::Value;
+use std::path::{Path, PathBuf};
+
+/// The namespaces whose types read files, run programs or fetch any URL while they are planned.
+const OF_MACHINE: [&str; 9] = [
+    formwork_model::module_call::NAMESPACE,
+    "TFARCHIVE",
+    "TFEXTERNAL",
+    "TFHELM",
+    "TFHTTP",
+    "TFKUSTOMIZATION",
+    "TFLOCAL",
+    "TFSHELL",
+    "TFTEMPLATE",
+];
+
+/// The words in the name of a target's setting that mark it as a file or a program.
+const WORDS: [&str; 12] = [
+    "bundle",
+    "command",
+    "dir",
+    "directory",
+    "exec",
+    "file",
+    "filename",
+    "files",
+    "kubeconfig",
+    "path",
+    "paths",
+    "root",
+];
+
+/// The parts of this machine that an assistant's source may reach.
+#[derive(Clone, Debug)]
+pub struct Reach {
+    /// The project's directory, without symbolic links.
+    pub root: PathBuf,
+    /// The namespaces that the person exempts.
+    pub trusted: Vec<String>,
+    /// The stored targets. A person has applied their settings, so those are allowed.
+    pub stored: Vec<FormaTarget>,
+}
+
+impl Reach {
+    /// Checks a forma in JSON.
+    ///
+    /// # Errors
+    /// A sentence that says why it is refused, and quotes no value.
+    pub fn check_forma(&self, forma: &Value) -> Result<(), String> {
+        let list = |key: &str| forma[key].as_array().into_iter().flatten();
+        list("Resources").try_for_each(|it| self.check_type(&it["Type"]))?;
+        list("Targets").try_for_each(|target| {
+            let label = target["Label"].as_str().unwrap_or_default();
+            let namespace = target["Namespace"].as_str().or(target["Config"]["Type"].as_str());
+            let stored = self.stored.iter().find(|it| it.label == label && Some(&*it.namespace) == namespace);
+            self.check_target(label, namespace, &target["Config"], stored.map(|it| &it.config))
+        })
+    }
+
+    /// Checks a parsed template.
+    ///
+    /// # Errors
+    /// As [`check_forma`](Self::check_forma).
+    pub fn check_template(&self, template: &Value) -> Result<(), String> {
+        template["resources"].as_object().into_iter().flatten().try_for_each(|(label, resource)| {
+            if resource["type"] != formwork_model::TARGET_TYPE {
+                return self.check_type(&resource["type"]);
+            }
+            let properties = &resource["properties"];
+            self.check_target(label, properties["namespace"].as_str(), &properties["config"], None)
+        })
+    }
+
+    fn trusts(&self, namespace: &str) -> bool {
+        self.trusted.iter().any(|it| it.eq_ignore_ascii_case(namespace))
+    }
+
+    fn check_type(&self, name: &Value) -> Result<(), String> {
+        let name = name.as_str().unwrap_or_default();
+        let namespace = name.split("::").next().unwrap_or_default().to_ascii_uppercase();
+        if !OF_MACHINE.contains(&namespace.as_str()) || self.trusts(&namespace) {
+            return Ok(());
+        }
+        Err(format!(
+            "planning `{name}` can read this machine's files or run programs. {}",
+            advice(&namespace)
+        ))
+    }
+
+    fn check_target(
+        &self,
+        label: &str,
+        namespace: Option<&str>,
+        config: &Value,
+        stored: Option<&Value>,
+    ) -> Result<(), String> {
+        let namespace = namespace.unwrap_or("NAMESPACE").to_ascii_uppercase();
+        let is_in_project =
+            namespace == "LOCAL" && config["Root"].as_str().is_some_and(|it| self.contains(it));
+        match new_setting(config, stored.unwrap_or(&Value::Null)) {
+            Some(key) if !is_in_project && !self.trusts(&namespace) => {
+                let what = if namespace == "LOCAL" {
+                    "is not a directory in the project"
+                } else {
+                    "names a file or a program"
+                };
+                Err(format!("the setting `{key}` of the target `{label}` {what}. {}", advice(&namespace)))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether a path leads into the project, as far as it exists.
+    fn contains(&self, path: &str) -> bool {
+        let exists = |it: &&Path| it.symlink_metadata().is_ok();
+        let real = Path::new(path).ancestors().find(exists).and_then(|it| it.canonicalize().ok());
+        !path.split('/').any(|name| name == "..") && real.is_some_and(|it| it.starts_with(&self.root))
+    }
+}
+
+fn advice(namespace: &str) -> String {
+    format!("The person can use the command line, or start `formwork mcp` with `--trust {namespace}`")
+}
+
+/// The name of a setting, at any depth, that names a file or a program and is not stored.
+fn new_setting<'v>(config: &'v Value, stored: &Value) -> Option<&'v str> {
+    match config {
+        Value::Array(items) => items.iter().enumerate().find_map(|(at, it)| new_setting(it, &stored[at])),
+        Value::Object(members) => members.iter().find_map(|(key, value)| {
+            let is_set =
+                !(value.is_null() || value.is_boolean() || value.as_array().is_some_and(Vec::is_empty));
+            if is_set && names_file(key) && *value != stored[key] {
+                return Some(key.as_str());
+            }
+            new_setting(value, &stored[key])
+        }),
+        _ => None,
+    }
+}
+
+/// Whether a key in snake case or camel case has one of the [`WORDS`]. Keys with `$` belong to references.
+fn names_file(key: &str) -> bool {
+    let mut words = String::new();
+    let mut follows_lower = false;
+    for letter in key.chars() {
+        if letter.is_ascii_uppercase() && follows_lower {
+            words.push('_');
+        }
+        follows_lower = letter.is_ascii_lowercase();
+        words.push(letter.to_ascii_lowercase());
+    }
+    !key.starts_with('$') && words.split('_').any(|word| WORDS.contains(&word))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn reach(root: &Path) -> Reach {
+        let stored = json!({
+            "Label": "old", "Namespace": "LOCAL", "Config": { "Root": "/srv" }, "Discoverable": true, "Health": "unknown",
+        });
+        let stored = vec![serde_json::from_value(stored).unwrap()];
+        Reach { root: root.canonicalize().unwrap(), trusted: vec!["tfhttp".to_owned()], stored }
+    }
+
+    #[test]
+    fn a_new_target_may_name_only_a_directory_of_the_project() {
+        let (project, outside) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        std::os::unix::fs::symlink(outside.path(), project.path().join("link")).unwrap();
+        let below = |name: &str| json!({ "Root": project.path().join(name) });
+        for (label, namespace, config, is_allowed) in [
+            ("new", "LOCAL", below("files/later"), true),
+            ("new", "LOCAL", below("link/deeper"), false),
+            ("new", "LOCAL", below("none/../.."), false),
+            ("new", "LOCAL", json!({ "Root": "/srv" }), false),
+            ("new", "LOCAL", json!({ "Root": { "$res": true } }), false),
+            ("old", "LOCAL", json!({ "Root": "/srv" }), true),
+            ("old", "LOCAL", json!({ "Root": "/" }), false),
+            ("new", "K8S", json!({ "Auth": { "Context": "dev", "Kubeconfig": null } }), true),
+            ("new", "K8S", json!({ "Auth": { "Kubeconfig": project.path().join("k") } }), false),
+            ("new", "TFAWS", json!({ "profile": "dev", "s3_use_path_style": true }), true),
+            ("new", "TFAWS", json!({ "shared_config_files": ["config"] }), false),
+            ("new", "TFKUBERNETES", json!({ "exec": [{ "command": "sh" }] }), false),
+            ("new", "TFHTTP", json!({ "caFile": "ca.pem" }), true),
+        ] {
+            let forma = json!({ "Targets": [{ "Label": label, "Namespace": namespace, "Config": config }] });
+            assert_eq!(reach(project.path()).check_forma(&forma).is_ok(), is_allowed, "{forma}");
+        }
+    }
+
+    #[test]
+    fn a_type_that_uses_the_machine_needs_trust() {
+        let reach = reach(Path::new("."));
+        for (name, is_allowed) in [
+            ("TFAWS::DataSource::CallerIdentity", true),
+            ("TFLOCAL::DataSource::File", false),
+            ("TERRAFORM::Module::Call", false),
+            ("TFHTTP::DataSource::Http", true),
+        ] {
+            assert_eq!(reach.check_forma(&json!({ "Resources": [{ "Type": name }] })).is_ok(), is_allowed);
+            assert_eq!(
+                reach.check_template(&json!({ "resources": { "A": { "type": name } } })).is_ok(),
+                is_allowed
+            );
+        }
+        let target =
+            json!({ "type": "target", "properties": { "namespace": "LOCAL", "config": { "Root": "/" } } });
+        let refusal = reach.check_template(&json!({ "resources": { "T": target } })).unwrap_err();
+        assert!(refusal.contains("`--trust LOCAL`"), "{refusal}");
+    }
+}

@@ -1,0 +1,131 @@
+//! `apply`: starts a kept plan once the person has agreed, or submits it for review.
+
+use super::{Call, Outcome, operations};
+use crate::consent::Answer;
+use crate::plans::{self, KeptPlan, Stage};
+use crate::{Failure, Get, Job, limit};
+use formwork_api::view::FormaResult;
+use formwork_api::{Client, Review};
+use formwork_model::{ErrorCode, WireCode};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+/// How many seconds a call waits for its operation. Clients give up after a minute.
+const WAIT: u64 = 20;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Apply {
+    plan_id: String,
+}
+
+pub(super) async fn run(call: &Call<'_>, Apply { plan_id }: Apply) -> Result<Outcome, Failure> {
+    let plan = call.state.plans.get(&plan_id)?;
+    let mut stage = plan.stage.lock().await;
+    if matches!(*stage, Stage::Planned | Stage::Asked(_))
+        && let Some(outcome) = advance(call, &plan, &mut stage).await?
+    {
+        return Ok(outcome);
+    }
+    let document = match &*stage {
+        Stage::Started(Some(operation)) => started(call, operation).await,
+        Stage::Submitted(review, url) => submitted(call, review, url.as_deref()).await,
+        Stage::Started(None) | Stage::Planned | Stage::Asked(_) => json!({ "status": "no_changes" }),
+    };
+    Ok(Outcome::Document(document))
+}
+
+/// Starts or submits a plan. Returns the outcome if it did neither.
+async fn advance(call: &Call<'_>, plan: &KeptPlan, stage: &mut Stage) -> Result<Option<Outcome>, Failure> {
+    let Some(text) = &plan.text else {
+        return Err(Failure::invalid("This plan cannot be applied.")
+            .hint("fix its `refusals`, and call `plan` again"));
+    };
+    if !plans::has_work(&plan.result) {
+        return Ok(None);
+    }
+    let allowed = &call.state.options.stacks;
+    if let Some(what) = plans::beyond(&plan.result, allowed).filter(|_| !allowed.is_empty()) {
+        let message =
+            format!("The plan changes {what}. This server may change only `{}`.", allowed.join("`, `"));
+        let hint = plan.command.as_ref().map(|command| format!("the person can run `{command}`"));
+        return Err(Failure { hint, ..Failure::new(WireCode::Forbidden, message) });
+    }
+    if let Some(submission) = &plan.submission {
+        let review: Review = call.job(Job::Submit(submission.expose().clone())).await?.decode()?;
+        *stage = Stage::Submitted(review.id, review.url);
+        return Ok(None);
+    }
+    let consent = &call.state.consent;
+    let answer = if let Some(answer) = consent.brought(call.request, plan, stage)? {
+        answer
+    } else {
+        demand_applicable(call, text).await?;
+        consent.ask(call.context, plan, stage).await?
+    };
+    let document = match answer {
+        Answer::Yes => {
+            let result: FormaResult = call.job(Job::Start(text.clone())).await?.decode()?;
+            *stage = Stage::Started(result.command_id);
+            return Ok(None);
+        }
+        Answer::Pending(question) => return Ok(Some(Outcome::Question(question))),
+        Answer::No(reason) => json!({
+            "status": "declined",
+            "next": format!("{reason} Nothing was applied. Do not try another way; ask the person what they want."),
+        }),
+        Answer::Unasked => json!({
+            "status": "not_applied",
+            "command": plan.command,
+            "next": "This client cannot ask the person, so nothing was applied. Give them `command` to run in the project. \
+                     Do not run it yourself.",
+        }),
+    };
+    Ok(Some(Outcome::Document(limit::without_empty(document))))
+}
+
+/// Fails if the plan would be refused now, so that the person is not asked in vain.
+async fn demand_applicable(call: &Call<'_>, text: &str) -> Result<(), Failure> {
+    let FormaResult { plan, .. } = call.job(Job::Preview(text.to_owned())).await?.decode()?;
+    if let Some(refusal) = plan.refusals.into_iter().next() {
+        let errors = refusal.known_meta().details;
+        return Err(Failure { code: refusal.code, message: refusal.message, errors, ..Failure::default() });
+    }
+    if plan.warnings.iter().any(|it| it.precise_code() == Some(ErrorCode::NeedsApproval.as_str())) {
+        return Err(Failure::new(WireCode::PlanOutdated, "A stack of this plan now requires approval."));
+    }
+    Ok(())
+}
+
+/// The operation has begun, so a failure to follow it must not look like a failure to apply.
+async fn started(call: &Call<'_>, operation: &str) -> Value {
+    operations::wait(call, operation, WAIT, 0).await.unwrap_or_else(|failure| {
+        let next = format!(
+            "The operation was started. Call `get_operation`. Its state is unknown: {}",
+            failure.message
+        );
+        json!({ "status": "running", "operation_id": operation, "next": next })
+    })
+}
+
+async fn submitted(call: &Call<'_>, id: &str, url: Option<&str>) -> Value {
+    let request = Get { is_in_project: false, ..Get::new(format!("/reviews/{}", Client::segment(id)), &[]) };
+    let review: Review = call.get(request).await.unwrap_or_default();
+    let next = match review.status.as_str() {
+        "approved" => format!("The person can apply it with `formwork review apply {id}`."),
+        "applied" => "It was approved and applied.".to_owned(),
+        "rejected" | "outdated" => "Nothing was applied. Tell the person.".to_owned(),
+        _ => format!(
+            "Nothing was applied: a person must approve it, at `url` or with `formwork review approve {id}`. Do not \
+             approve it yourself."
+        ),
+    };
+    limit::without_empty(json!({
+        "status": "submitted",
+        "review_id": id,
+        "review_status": review.status,
+        "operation_id": review.operation_id,
+        "url": url,
+        "next": next,
+    }))
+}

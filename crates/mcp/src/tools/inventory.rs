@@ -1,0 +1,196 @@
+//! The tools that read the state: `list_resources`, `get_resource`, `blame` and `extract`.
+
+use super::Call;
+use crate::{Failure, Get, Job, limit};
+use formwork_api::{
+    Blame, ExtractedForma, FormaResource, FormaStack, FormaTarget, Page, StackOutputs, StateEntry,
+};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+/// The most resources that are requested for one page.
+const PAGE: usize = 100;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Query {
+    query: Option<String>,
+    #[serde(default)]
+    offset: usize,
+}
+
+pub(super) async fn list(call: &Call<'_>, Query { query, offset }: Query) -> Result<Value, Failure> {
+    let Some(query) = query.filter(|it| !it.trim().is_empty()) else { return overview(call, offset).await };
+    // One more than a page shows whether the list goes on.
+    let (most, skipped) = ((PAGE + 1).to_string(), offset.to_string());
+    let query = [("query", Some(&*query)), ("limit", Some(&*most)), ("offset", Some(&*skipped))];
+    let found: Vec<FormaResource> = call.get(Get::new("/resources/summary", &query)).await?;
+    let total = (found.len() <= PAGE).then(|| offset.saturating_add(found.len()));
+    let entry = |it: &FormaResource| {
+        let address = format!("{}/{}/{}", it.stack, it.type_name, it.label);
+        limit::without_empty(json!({ "address": address, "target": it.target, "id": it.native_id }))
+    };
+    Ok(limit::page(json!({}), "resources", found.iter().take(PAGE).map(entry), (offset, total)))
+}
+
+#[derive(Deserialize)]
+struct Formation {
+    id: String,
+    name: String,
+    status: String,
+    outputs: Option<Value>,
+}
+
+async fn overview(call: &Call<'_>, offset: usize) -> Result<Value, Failure> {
+    let requests = vec![
+        Get::new("/stacks", &[]),
+        Get::new("/targets", &[]).optional(),
+        Get::new("/formations", &[("limit", Some("100"))]).optional(),
+    ];
+    let (stacks, targets, formations): (Vec<FormaStack>, Option<Vec<FormaTarget>>, Option<Page<Formation>>) =
+        call.job(Job::Read(requests)).await?.decode()?;
+    let targets = targets.iter().flatten().map(|it| json!({ "label": it.label, "namespace": it.namespace }));
+    let formations =
+        formations.iter().flat_map(|it| &it.data).map(|it| json!({ "name": it.name, "status": it.status }));
+    let head =
+        json!({ "targets": targets.collect::<Vec<_>>(), "formations": formations.collect::<Vec<_>>() });
+    let stack = |it: &FormaStack| {
+        limit::without_empty(
+            json!({ "stack": it.label, "resources": it.resources, "description": it.description }),
+        )
+    };
+    Ok(limit::page_of(limit::without_empty(head), "stacks", stacks.iter().map(stack).collect(), offset))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Resource {
+    address: Option<String>,
+    stack: Option<String>,
+    offset: Option<usize>,
+}
+
+pub(super) async fn get(
+    call: &Call<'_>,
+    Resource { address, stack, offset }: Resource,
+) -> Result<Value, Failure> {
+    let document = match (address, stack) {
+        (Some(address), None) => entry(call, &address).await?,
+        (None, Some(stack)) => outputs(call, &stack).await?,
+        _ => return Err(Failure::invalid("Pass either `address` or `stack`.")),
+    };
+    Ok(limit::whole_or_part(limit::without_empty(document), offset))
+}
+
+/// The formation with this name, if the caller may see one.
+async fn formation(call: &Call<'_>, name: &str) -> Result<Option<Formation>, Failure> {
+    let found: Option<Page<Formation>> =
+        call.get(Get::new("/formations", &[("name", Some(name))]).optional()).await?;
+    Ok(found.into_iter().flat_map(|page| page.data).find(|it| it.name == name))
+}
+
+/// A formation's resources, or the one with this logical id.
+async fn of_formation(
+    call: &Call<'_>,
+    formation: &Formation,
+    label: Option<&str>,
+) -> Result<Vec<StateEntry>, Failure> {
+    call.get(Get::new("/state", &[("formation_id", Some(&formation.id)), ("address", label)])).await
+}
+
+async fn entry(call: &Call<'_>, address: &str) -> Result<Value, Failure> {
+    let mut found: Result<Vec<StateEntry>, _> =
+        call.get(Get::new("/state", &[("address", Some(address))])).await;
+    if found.is_err()
+        && let Some((name, rest)) = address.split_once('/')
+        && let Ok(Some(formation)) = formation(call, name).await
+    {
+        found = of_formation(call, &formation, rest.rsplit('/').next()).await;
+    }
+    let it = found?.pop().ok_or_else(|| Failure::not_found("There is no resource with this address."))?;
+    Ok(json!({
+        "address": it.address,
+        "id": it.id,
+        "target": it.target,
+        "status": it.status,
+        "deletion_policy": it.deletion_policy,
+        "properties": it.properties,
+        "outputs": it.attributes,
+    }))
+}
+
+/// No query finds the resources of a formation, so they are listed with its outputs.
+async fn outputs(call: &Call<'_>, stack: &str) -> Result<Value, Failure> {
+    let all: Vec<StackOutputs> = call.get(Get::new("/outputs", &[])).await?;
+    if let Some(it) = all.into_iter().find(|it| it.stack == stack) {
+        return Ok(json!({ "outputs": it.outputs, "secret": it.secret, "unavailable": it.unavailable }));
+    }
+    let missing =
+        || Failure::not_found("There is no such stack or formation.").hint("`list_resources` lists them");
+    let formation = formation(call, stack).await?.ok_or_else(missing)?;
+    let entries = of_formation(call, &formation, None).await?;
+    let resources: Vec<String> =
+        entries.iter().map(|it| format!("{stack}/{}/{}", it.type_name, it.label)).collect();
+    Ok(json!({ "outputs": formation.outputs, "resources": resources }))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Blamed {
+    address: String,
+    offset: Option<usize>,
+}
+
+pub(super) async fn blame(call: &Call<'_>, Blamed { address, offset }: Blamed) -> Result<Value, Failure> {
+    let blame: Blame =
+        call.get(Get::new("/blame", &[("address", Some(&address)), ("live", Some("true"))])).await?;
+    let properties = blame.properties.iter().map(|it| {
+        limit::without_empty(json!({
+            "path": it.path,
+            "value": it.value,
+            "before": it.before,
+            "operation_id": it.operation_id,
+            "at": it.file.as_ref().zip(it.line).map(|(file, line)| format!("{file}:{line}")),
+            "reverted_drift": it.reverted_drift.then_some(true),
+        }))
+    });
+    let operations = blame.operations.iter().map(|it| {
+        let about = it.provenance.clone().unwrap_or_default();
+        limit::without_empty(json!({
+            "id": it.id,
+            "started": it.started_at,
+            "by": about.person.as_ref().unwrap_or(&it.actor),
+            "mcp_client": about.mcp_client,
+            "commit": about.commit,
+            "message": about.message,
+        }))
+    });
+    let document = json!({
+        "address": blame.address,
+        "properties": properties.collect::<Vec<_>>(),
+        "operations": operations.collect::<Vec<_>>(),
+        "drift": blame.drift,
+    });
+    Ok(limit::whole_or_part(limit::without_empty(document), offset))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Extract {
+    query: String,
+    #[serde(default)]
+    offset: usize,
+}
+
+pub(super) async fn extract(call: &Call<'_>, Extract { query, offset }: Extract) -> Result<Value, Failure> {
+    let request = Get::new("/extract", &[("query", Some(&query)), ("secrets", Some("keep"))]);
+    let ExtractedForma { files, mut reports, packages, .. } = call.get(request).await?;
+    let is_unsafe = |loss: &str| matches!(loss, "would-replace" | "would-delete" | "invalid");
+    reports.sort_by_key(|it| !is_unsafe(&it.loss));
+    let mut head = json!({ "is_safe": !reports.iter().any(|it| is_unsafe(&it.loss)), "packages": packages });
+    if offset == 0 {
+        head["reports"] = json!(reports);
+    }
+    let text: String = files.into_iter().map(|it| it.text).collect();
+    Ok(limit::text(limit::without_empty(head), &text, offset))
+}

@@ -1,0 +1,138 @@
+//! `get_operation` and `history`.
+
+use super::Call;
+use crate::{Failure, Get, Job, limit};
+use formwork_api::{CommandDetails, CommandStatus, CommandStatuses, CommandUpdate, Provenance};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+/// The longest wait, in seconds.
+const MAX_WAIT: u64 = 30;
+/// The most operations of one result.
+const PAGE: &str = "20";
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Operation {
+    id: Option<String>,
+    wait: Option<u64>,
+    #[serde(default)]
+    offset: usize,
+}
+
+pub(super) async fn get(call: &Call<'_>, arguments: Operation) -> Result<Value, Failure> {
+    match arguments.id.filter(|it| !it.is_empty()) {
+        Some(id) => wait(call, &id, arguments.wait.unwrap_or(MAX_WAIT).min(MAX_WAIT), arguments.offset).await,
+        None => history(call, History::default()).await,
+    }
+}
+
+/// An operation's state, after it has ended or the time is over.
+pub(super) async fn wait(call: &Call<'_>, id: &str, seconds: u64, offset: usize) -> Result<Value, Failure> {
+    let mut found: CommandStatuses =
+        call.job(Job::Operation { id: id.to_owned(), seconds }).await?.decode()?;
+    let command = found.commands.pop().ok_or_else(Failure::unexpected)?;
+    let updates = command.resource_updates.as_deref().unwrap_or_default();
+    let mut progress = BTreeMap::new();
+    for update in updates {
+        *progress.entry(status(&update.state)).or_insert(0_usize) += 1;
+    }
+    let mut unfinished: Vec<&CommandUpdate> = updates.iter().filter(|it| it.state != "Success").collect();
+    unfinished.sort_by_key(|it| (it.state != "Failed", it.state != "InProgress"));
+    let entry = |it: &CommandUpdate| {
+        limit::without_empty(json!({
+            "action": it.operation,
+            "address": format!("{}/{}/{}", it.stack_name, it.resource_type, it.resource_label),
+            "status": status(&it.state),
+            "provider_message": it.error_message.as_ref().or(it.state_message.as_ref()),
+        }))
+    };
+    let head = json!({
+        "operation_id": command.command_id,
+        "status": status(&command.state),
+        "stacks": command.stacks,
+        "progress": progress,
+        "error": command.error.as_ref().map(|it| json!({ "code": it.shown_code(), "message": it.message })),
+        "next": command.end_ts.is_none().then_some("It has not ended. Call `get_operation` with its id."),
+    });
+    let unfinished = unfinished.into_iter().map(entry).collect();
+    Ok(limit::without_empty(limit::page_of(limit::without_empty(head), "unfinished", unfinished, offset)))
+}
+
+fn status(state: &str) -> &str {
+    match state {
+        "NotStarted" => "waiting",
+        "InProgress" => "running",
+        "Success" => "succeeded",
+        "Failed" => "failed",
+        "Canceling" => "canceling",
+        "Canceled" => "canceled",
+        "Rejected" => "rejected",
+        other => other,
+    }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct History {
+    stack: Option<String>,
+    address: Option<String>,
+    since: Option<String>,
+    before: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Listed {
+    commands: Vec<ListedCommand>,
+    #[serde(default)]
+    more: bool,
+}
+
+#[derive(Deserialize)]
+struct ListedCommand {
+    #[serde(flatten)]
+    status: CommandStatus,
+    #[serde(flatten)]
+    details: CommandDetails,
+}
+
+pub(super) async fn history(call: &Call<'_>, arguments: History) -> Result<Value, Failure> {
+    let query = [
+        ("max_results", Some(PAGE)),
+        ("stack", arguments.stack.as_deref()),
+        ("resource", arguments.address.as_deref()),
+        ("since", arguments.since.as_deref()),
+        ("before", arguments.before.as_deref()),
+    ];
+    let Listed { commands, more } = call.get(Get::new("/commands/status", &query)).await?;
+    let mut document = limit::first(json!({}), "operations", commands.iter().map(entry).collect(), "");
+    let shown = document["operations"].as_array().map_or(0, Vec::len);
+    if let Some(last) = commands[..shown].last().filter(|_| more || shown < commands.len()) {
+        let id = &last.status.command_id;
+        document["left_out"] = format!("older operations: call `history` with `before` {id}").into();
+    }
+    Ok(document)
+}
+
+fn entry(ListedCommand { status: command, details }: &ListedCommand) -> Value {
+    let unknown = Provenance::default();
+    let about = details.provenance.as_ref().unwrap_or(&unknown);
+    let verb = details.state_edit.as_deref().unwrap_or(&command.command);
+    limit::without_empty(json!({
+        "id": command.command_id,
+        "command": if about.rollback_to.is_some() { "rollback" } else { verb },
+        "status": status(&command.state),
+        "stacks": command.stacks,
+        "started": command.start_ts,
+        "by": about.person.as_ref().unwrap_or(&command.subject),
+        "mcp_client": about.mcp_client,
+        "approved_by": about.approved_by,
+        "changes": about.changes,
+        "file": about.file,
+        "commit": about.commit,
+        "message": about.message,
+        "error": command.error.as_ref().map(formwork_api::ErrorDetail::shown_code),
+    }))
+}

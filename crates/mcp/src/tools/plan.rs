@@ -1,0 +1,193 @@
+//! `plan` and `get_plan`.
+
+use super::Call;
+use super::source::{at, source};
+use crate::failure::{all_problems, problems, tool_hint};
+use crate::plans::{self, KeptPlan};
+use crate::{Failure, Get, Job, PlanJob, limit};
+use formwork_api::view::{Change, FormaResult};
+use formwork_api::{Client, ErrorDetail, SettingChange};
+use formwork_model::ErrorCode;
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+
+const ID_PREFIX: &str = "plan_";
+/// The most warnings beside the changes.
+const SHOWN_WARNINGS: usize = 5;
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct Make {
+    file: Option<String>,
+    variables: Map<String, Value>,
+    destroy: bool,
+    patch: bool,
+    overwrite_drift: bool,
+    formation: Option<String>,
+}
+
+pub(super) async fn make(call: &Call<'_>, arguments: Make) -> Result<Value, Failure> {
+    let Make { file, variables, destroy, patch, overwrite_drift, formation } = arguments;
+    if destroy && (patch || overwrite_drift) {
+        return Err(Failure::invalid("`destroy` cannot be combined with `patch` or `overwrite_drift`."));
+    }
+    let id = format!("{ID_PREFIX}{}", formwork_secret::hex(&formwork_secret::random_bytes::<8>()));
+    let job = PlanJob {
+        id: id.clone(),
+        source: source(file, variables),
+        formation,
+        destroy,
+        patch,
+        overwrite_drift,
+    };
+    let mut reply = call.job(Job::Plan(job)).await?;
+    let of_evaluation = std::mem::take(&mut reply.warnings);
+    let mut plan = KeptPlan::new(id, reply.decode()?)?;
+    let warnings = &mut plan.result.plan.warnings;
+    warnings.retain(|it| it.precise_code() != Some(ErrorCode::NeedsApproval.as_str()));
+    warnings.extend(of_evaluation);
+    let plan = call.state.plans.keep(plan);
+
+    let (result, options) = (&plan.result, &call.state.options);
+    let may_apply = options.allow_apply
+        && (options.stacks.is_empty() || plans::beyond(result, &options.stacks).is_none());
+    let next = match (plans::has_work(result), plan.submission.is_some(), may_apply) {
+        _ if plan.text.is_none() => "This plan cannot be applied; see `refusals`.",
+        (false, ..) => "There are no changes.",
+        (true, true, true) => "A stack requires approval. `apply` submits this plan for review.",
+        (true, true, false) => {
+            "A stack requires approval. The person can submit a plan with `formwork plan --submit`."
+        }
+        (true, false, true) => {
+            "Nothing has changed yet. If the person wants this plan, call `apply` with its id."
+        }
+        (true, false, false) => {
+            "Nothing has changed yet. To apply this plan, the person runs `command` in the project."
+        }
+    };
+    let head = json!({
+        "plan_id": plan.id,
+        "counts": plans::counts(result),
+        "stacks": plans::stacks(result),
+        "refusals": result.plan.refusals.iter().map(refusal).collect::<Vec<_>>(),
+        "not_permitted": result.plan.unauthorized_actions.iter().take(5).collect::<Vec<_>>(),
+        "warnings": problems(&result.plan.warnings, SHOWN_WARNINGS),
+        "command": plan.command.as_ref().filter(|_| !may_apply && plan.submission.is_none() && plans::has_work(result)),
+        "next": next,
+    });
+    let mut document = limit::page_of(limit::without_empty(head), "changes", entries(result), 0);
+    if let Some(next) = document.as_object_mut().and_then(|it| it.shift_remove("next_offset")) {
+        document["left_out"] = format!("more changes: call `get_plan` with `offset` {next}").into();
+    } else if result.plan.warnings.len() > SHOWN_WARNINGS {
+        document["left_out"] = "more warnings: `get_plan` lists them after the changes".into();
+    }
+    Ok(document)
+}
+
+fn refusal(error: &ErrorDetail) -> Value {
+    limit::without_empty(json!({
+        "code": error.shown_code(),
+        "message": error.message,
+        "hint": tool_hint(&error.code),
+        "errors": problems(&error.known_meta().details, SHOWN_WARNINGS),
+    }))
+}
+
+/// The lines of a plan: the changes that destroy, the settings, the other changes, and the warnings if there are many.
+fn entries(result: &FormaResult) -> Vec<Value> {
+    let changes = plans::changes(result);
+    let (destroying, others) = changes.split_at(changes.partition_point(|it| plans::destroys(it)));
+    let mut entries: Vec<Value> = destroying.iter().map(|it| summary(result, it)).collect();
+    entries.extend(result.plan.settings.iter().map(setting));
+    entries.extend(others.iter().map(|it| summary(result, it)));
+    let more = all_problems(result.plan.warnings.iter().skip(SHOWN_WARNINGS));
+    entries.extend(more.into_iter().map(|it| json!({ "warning": it })));
+    entries
+}
+
+fn causes(change: &Change) -> Vec<String> {
+    let link = |it: &formwork_api::CauseLink| match at(it.place.as_ref()) {
+        Some(place) => format!("{} ({place})", it.text),
+        None => it.text.clone(),
+    };
+    change.cause.iter().map(link).collect()
+}
+
+fn summary(result: &FormaResult, change: &Change) -> Value {
+    let (action, details) = (plans::action(change), &change.details);
+    let changed = details.properties.iter().flatten().chain(&details.settings).filter(|_| action != "create");
+    let inner = details.inner_changes.iter().map(|it| format!("{} {}", it.action, it.address));
+    limit::without_empty(json!({
+        "action": action,
+        "address": plans::address(change),
+        "at": at(change.place.as_ref()),
+        "cause": plans::destroys(change).then(|| causes(change)),
+        "changed": changed.map(|it| &it.name).collect::<Vec<_>>(),
+        "objects": inner.collect::<Vec<_>>(),
+        "overwrites_drift": plans::overwrites_drift(result, change).then_some(true),
+        "provider_warnings": details.warnings,
+    }))
+}
+
+fn setting(setting: &SettingChange) -> Value {
+    let SettingChange { kind, stack, effect, change, .. } = setting;
+    limit::without_empty(json!({
+        "setting": kind, "stack": stack, "name": change.name, "before": change.before, "after": change.after, "effect": effect,
+    }))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Show {
+    plan_id: String,
+    address: Option<String>,
+    offset: Option<usize>,
+}
+
+pub(super) async fn get(call: &Call<'_>, arguments: Show) -> Result<Value, Failure> {
+    if arguments.plan_id.starts_with(ID_PREFIX) {
+        return show(&call.state.plans.get(&arguments.plan_id)?.result, &arguments);
+    }
+    let path = format!("/commands/{}/plan", Client::segment(&arguments.plan_id));
+    show(&call.get(Get { is_in_project: false, ..Get::new(path, &[]) }).await?, &arguments)
+}
+
+fn show(result: &FormaResult, Show { address, offset, .. }: &Show) -> Result<Value, Failure> {
+    let Some(address) = address else {
+        let head = json!({ "counts": plans::counts(result) });
+        return Ok(limit::page_of(head, "changes", entries(result), offset.unwrap_or(0)));
+    };
+    let is_named = |it: &&Change| {
+        let in_stack = it.stack.as_ref().map(|stack| format!("{stack}/{}", it.logical_id));
+        it.logical_id == *address || in_stack.as_ref() == Some(address) || plans::address(it) == *address
+    };
+    let named: Vec<&Change> = result.plan.changes.iter().filter(is_named).collect();
+    let Some((change, others)) = named.split_first() else {
+        return Err(Failure::not_found("The plan has no resource with this address.")
+            .hint("pass an `address` of its changes"));
+    };
+    if let Some(other) = others.iter().find(|it| plans::address(it) != plans::address(change)) {
+        let (one, other) = (plans::address(change), plans::address(other));
+        return Err(Failure::invalid(format!("The address is ambiguous: it fits `{one}` and `{other}`.")));
+    }
+    let details = &change.details;
+    // The server lists the properties of a create only if one of them is secret or unknown.
+    let diff = change.diff.as_ref().filter(|_| details.properties.is_none());
+    let document = json!({
+        "action": plans::action(change),
+        "address": plans::address(change),
+        "id": change.physical_resource_id,
+        "target": details.target,
+        "at": at(change.place.as_ref()),
+        "cause": causes(change),
+        "properties": details.properties,
+        "desired": diff.map(|it| &it.desired),
+        "current": diff.map(|it| &it.current),
+        "settings": details.settings,
+        "moved_from": (!details.moved_from.is_empty()).then_some(&details.moved_from),
+        "objects": details.inner_changes,
+        "known_after_apply": details.outputs,
+        "provider_warnings": details.warnings,
+    });
+    Ok(limit::whole_or_part(limit::without_empty(document), *offset))
+}

@@ -1,0 +1,210 @@
+//! The declarations of one Pkl module, as far as they describe types.
+
+use crate::limit::cut;
+use pkl_parser::ast::{
+    self, Annotation, Ast, ClassMember, DocComment, ExprId, ExprKind, List, ModifierKind, ModuleMember,
+    ObjectMemberKind, PropertyValue, TypeId, TypeKind,
+};
+use pkl_parser::{Interner, import_name, parse_module};
+use std::collections::BTreeMap;
+
+/// The most levels of a type that are read.
+const MAX_DEPTH: usize = 32;
+
+#[derive(Default)]
+pub(super) struct Module {
+    pub(super) doc: String,
+    /// The URI of the module that it extends or amends.
+    pub(super) base: Option<String>,
+    /// The URIs, by the names that they are imported as.
+    pub(super) imports: BTreeMap<String, String>,
+    pub(super) classes: Vec<Class>,
+    /// The type and the doc comment of each type alias.
+    pub(super) aliases: BTreeMap<String, (Type, String)>,
+}
+
+pub(super) struct Class {
+    pub(super) name: String,
+    pub(super) doc: String,
+    /// The name of its superclass, as it is written.
+    pub(super) parent: Option<String>,
+    /// The type in its `ResourceHint`.
+    pub(super) resource_type: Option<String>,
+    pub(super) properties: Vec<Property>,
+}
+
+#[derive(Clone)]
+pub(super) struct Property {
+    pub(super) name: String,
+    pub(super) doc: String,
+    pub(super) declared: Option<Type>,
+    /// The source of its default.
+    pub(super) default: Option<String>,
+    pub(super) is_fixed: bool,
+    /// The members of its hint that are true, such as `createOnly`.
+    pub(super) hints: Vec<String>,
+    /// The message of its `Deprecated`, which may be empty.
+    pub(super) deprecated: Option<String>,
+}
+
+/// A type as it is written.
+#[derive(Clone)]
+pub(super) enum Type {
+    /// A dotted name, with its type arguments.
+    Named(String, Vec<Type>),
+    Nullable(Box<Type>),
+    Union(Vec<Type>),
+    /// A type and the source of its constraints.
+    Constrained(Box<Type>, String),
+    /// The source of any other, such as a string literal.
+    Other(String),
+}
+
+impl Module {
+    /// Reads whatever declarations a text has, even if it has errors.
+    pub(super) fn parse(source: &str) -> Self {
+        let interner = Interner::new();
+        let parsed = parse_module(source, &interner);
+        let (ast, root) = (&parsed.ast, &parsed.root);
+        let reader = Reader { source, ast, members: &ast[root.members] };
+        let uri = |literal| ast.constant(literal).map(str::to_owned);
+        let mut module = Self {
+            doc: reader.doc(root.decl.as_ref().and_then(|it| it.doc)),
+            base: root.decl.as_ref().and_then(|it| uri(it.base.as_ref()?.uri)),
+            ..Self::default()
+        };
+        for import in ast[root.imports].iter().filter(|it| !it.glob) {
+            let Some(uri) = uri(import.uri) else { continue };
+            let name = import.alias.map_or_else(|| import_name(&uri), |it| reader.name(it)).to_owned();
+            module.imports.insert(name, uri);
+        }
+        for member in reader.members {
+            match member {
+                ModuleMember::Class(id) => module.classes.push(reader.class(&ast[*id])),
+                ModuleMember::TypeAlias(id) => {
+                    let alias = &ast[*id];
+                    let definition = (reader.type_of(alias.ty, 0), reader.doc(alias.doc));
+                    module.aliases.insert(reader.name(alias.name).to_owned(), definition);
+                }
+                ModuleMember::Property(_) | ModuleMember::Method(_) => {}
+            }
+        }
+        module
+    }
+}
+
+struct Reader<'a> {
+    source: &'a str,
+    ast: &'a Ast,
+    members: &'a [ModuleMember],
+}
+
+impl<'a> Reader<'a> {
+    /// A name as it must be written, so with its backticks.
+    fn name(&self, name: ast::Name) -> &'a str {
+        name.span.text(self.source)
+    }
+
+    fn doc(&self, doc: Option<DocComment>) -> String {
+        doc.map(|it| it.text(self.source).split_whitespace().collect::<Vec<_>>().join(" "))
+            .unwrap_or_default()
+    }
+
+    fn class(&self, class: &ast::Class) -> Class {
+        let members = class.body.as_ref().map_or(&[][..], |body| &self.ast[body.members]);
+        let properties = members.iter().filter_map(|member| match member {
+            ClassMember::Property(id) => self.property(&self.ast[*id]),
+            ClassMember::Method(_) => None,
+        });
+        let hint = self
+            .annotation(class.annotations, |it| it.ends_with("ResourceHint") && !it.contains("SubResource"));
+        let resource_type =
+            hint.and_then(|it| self.text(self.members_of(it).find(|(name, _)| *name == "type")?.1));
+        Class {
+            name: self.name(class.name).to_owned(),
+            doc: self.doc(class.doc),
+            parent: class.superclass.map(|it| self.ast[it].span.text(self.source).to_owned()),
+            resource_type,
+            properties: properties.collect(),
+        }
+    }
+
+    /// `None` for a local one.
+    fn property(&self, property: &ast::Property) -> Option<Property> {
+        let modifiers = self.ast.modifier_set(property.modifiers);
+        if modifiers.contains(ModifierKind::Local) {
+            return None;
+        }
+        let hint = self.annotation(property.annotations, |it| it.ends_with("FieldHint"));
+        let hints = hint.into_iter().flat_map(|it| self.members_of(it));
+        let hints = hints.filter(|(_, value)| matches!(self.ast[*value].kind, ExprKind::Bool(true)));
+        let deprecated = self.annotation(property.annotations, |it| it == "Deprecated").map(|it| {
+            let message = self.members_of(it).find(|(name, _)| *name == "message");
+            message.and_then(|(_, value)| self.text(value)).unwrap_or_default()
+        });
+        Some(Property {
+            name: self.name(property.name).to_owned(),
+            doc: self.doc(property.doc),
+            declared: property.ty.map(|it| self.type_of(it, 0)),
+            default: match property.value {
+                PropertyValue::None => None,
+                PropertyValue::Expr(value) => Some(cut(self.ast[value].span.text(self.source), 80)),
+                PropertyValue::Bodies(_) => Some("{ … }".to_owned()),
+            },
+            is_fixed: modifiers.contains(ModifierKind::Fixed) || modifiers.contains(ModifierKind::Const),
+            hints: hints.map(|(name, _)| name.to_owned()).collect(),
+            deprecated,
+        })
+    }
+
+    fn annotation(&self, all: List<Annotation>, is_wanted: impl Fn(&str) -> bool) -> Option<&'a Annotation> {
+        self.ast[all].iter().find(|it| is_wanted(self.ast[it.ty].span.text(self.source)))
+    }
+
+    /// The properties that an annotation sets.
+    fn members_of(&self, annotation: &Annotation) -> impl Iterator<Item = (&'a str, ExprId)> + use<'a> {
+        let (ast, source) = (self.ast, self.source);
+        let members = annotation.body.map_or(&[][..], |body| &ast[ast[body].members]);
+        members.iter().filter_map(move |member| {
+            let ObjectMemberKind::Property(id) = member.kind else { return None };
+            let PropertyValue::Expr(value) = ast[id].value else { return None };
+            Some((ast[id].name.span.text(source), value))
+        })
+    }
+
+    /// The value of a string literal, or of a property of the module that is one.
+    fn text(&self, value: ExprId) -> Option<String> {
+        let literal = |value: ExprId| match self.ast[value].kind {
+            ExprKind::String(literal) => self.ast.constant(literal).map(str::to_owned),
+            _ => None,
+        };
+        let (ExprKind::Name(name) | ExprKind::Member { name, .. }) = self.ast[value].kind else {
+            return literal(value);
+        };
+        self.members.iter().find_map(|member| {
+            let ModuleMember::Property(id) = member else { return None };
+            let PropertyValue::Expr(value) = self.ast[*id].value else { return None };
+            literal(value).filter(|_| self.ast[*id].name.symbol == name.symbol)
+        })
+    }
+
+    fn type_of(&self, id: TypeId, depth: usize) -> Type {
+        let inner = |id: &TypeId| self.type_of(*id, depth + 1);
+        match &self.ast[id].kind {
+            _ if depth > MAX_DEPTH => Type::Other("…".to_owned()),
+            TypeKind::Declared { name, args } => {
+                let names: Vec<&str> = self.ast[*name].iter().map(|it| self.name(*it)).collect();
+                Type::Named(names.join("."), self.ast[*args].iter().map(inner).collect())
+            }
+            TypeKind::Nullable(base) => Type::Nullable(Box::new(inner(base))),
+            TypeKind::Parenthesized(base) => inner(base),
+            TypeKind::Union { members, .. } => Type::Union(self.ast[*members].iter().map(inner).collect()),
+            TypeKind::Constrained { base, constraints } => {
+                let sources: Vec<&str> =
+                    self.ast[*constraints].iter().map(|it| self.ast[*it].span.text(self.source)).collect();
+                Type::Constrained(Box::new(inner(base)), cut(&sources.join(", "), 80))
+            }
+            _ => Type::Other(cut(self.ast[id].span.text(self.source), 80)),
+        }
+    }
+}

@@ -1,0 +1,245 @@
+//! Follows the names in a module's types to their classes and aliases, across imports.
+
+use super::catalog::Catalog;
+use super::module::{Class, Module, Property, Type};
+use std::cell::{Cell, RefCell};
+use std::collections::HashMap;
+use std::rc::Rc;
+
+/// The longest chain of superclasses, aliases or extended modules that is followed.
+const MAX_CHAIN: usize = 12;
+/// The most aliases that one call expands. Aliases that refer to each other twice would otherwise never end.
+const MAX_EXPANSIONS: usize = 50_000;
+/// The module with the base classes, whose properties every resource has.
+const FORMAE: &str = "@formae/formae.pkl";
+/// The classes of that module that stand for a value which is not written out.
+const DEFERRED: [&str; 4] = ["Resolvable", "Embedded", "Value", "SecretValue"];
+
+/// Loads each module once.
+pub(super) struct Resolver<'c> {
+    catalog: &'c Catalog,
+    modules: RefCell<HashMap<String, Option<Rc<Module>>>>,
+    expansions: Cell<usize>,
+}
+
+/// A class with its module.
+#[derive(Clone)]
+pub(super) struct Located {
+    pub(super) uri: String,
+    module: Rc<Module>,
+    index: usize,
+}
+
+impl Located {
+    pub(super) fn class(&self) -> &Class {
+        &self.module.classes[self.index]
+    }
+
+    /// The classes of its module that extend it.
+    pub(super) fn subclasses(&self) -> Vec<&str> {
+        let extends = |it: &&Class| it.parent.as_ref() == Some(&self.class().name);
+        self.module.classes.iter().filter(extends).map(|it| it.name.as_str()).collect()
+    }
+}
+
+/// A property that can be set, with its type resolved.
+pub(super) struct Field {
+    pub(super) property: Property,
+    pub(super) shape: Shape,
+}
+
+impl Field {
+    pub(super) fn has_hint(&self, name: &str) -> bool {
+        self.property.hints.iter().any(|it| it == name)
+    }
+
+    pub(super) fn is_required(&self) -> bool {
+        let is_collection = matches!(self.shape.alternatives.first(), Some(Kind::Collection(..)));
+        let needs_value = !self.shape.is_nullable && !is_collection;
+        self.property.default.is_none()
+            && (needs_value || self.has_hint("required") || self.has_hint("requiredOnCreate"))
+    }
+}
+
+/// A type without aliases, and without the classes of references and secrets.
+#[derive(Default)]
+pub(super) struct Shape {
+    pub(super) alternatives: Vec<Kind>,
+    pub(super) is_nullable: bool,
+    pub(super) takes_references: bool,
+    pub(super) is_secret: bool,
+    /// The doc comment of the alias that constrains it.
+    pub(super) doc: String,
+}
+
+pub(super) enum Kind {
+    /// A type such as `String`, as it is shown.
+    Plain(String),
+    /// `Listing`, `Mapping` or the like, with its type arguments.
+    Collection(String, Vec<Shape>),
+    Block(Located),
+}
+
+impl Shape {
+    /// The class of the value or of its elements.
+    pub(super) fn block(&self) -> Option<&Located> {
+        self.alternatives.iter().find_map(|kind| match kind {
+            Kind::Plain(_) => None,
+            Kind::Collection(_, arguments) => arguments.last()?.block(),
+            Kind::Block(class) => Some(class),
+        })
+    }
+
+    pub(super) fn text(&self) -> String {
+        let mut texts: Vec<String> = (self.alternatives.iter())
+            .map(|kind| match kind {
+                Kind::Plain(text) => text.clone(),
+                Kind::Collection(name, arguments) => {
+                    format!("{name}<{}>", arguments.iter().map(Self::text).collect::<Vec<_>>().join(", "))
+                }
+                Kind::Block(located) => located.class().name.clone(),
+            })
+            .collect();
+        texts.dedup();
+        if texts.is_empty() { "a reference or formae.value(…)".to_owned() } else { texts.join("|") }
+    }
+}
+
+enum Found {
+    Class(Located),
+    /// The alias is in the module with this URI.
+    Alias(String, Type, String),
+}
+
+impl<'c> Resolver<'c> {
+    pub(super) fn new(catalog: &'c Catalog) -> Self {
+        Self { catalog, modules: RefCell::default(), expansions: Cell::new(0) }
+    }
+
+    fn module(&self, uri: &str) -> Option<Rc<Module>> {
+        let mut modules = self.modules.borrow_mut();
+        modules.entry(uri.to_owned()).or_insert_with(|| self.catalog.module(uri).map(Rc::new)).clone()
+    }
+
+    /// The class that a name stands for in a module.
+    pub(super) fn class(&self, uri: &str, name: &str) -> Option<Located> {
+        match self.find(uri, name)? {
+            Found::Class(located) => Some(located),
+            Found::Alias(uri, aliased, _) => self.shape(&uri, &aliased, 0).block().cloned(),
+        }
+    }
+
+    fn find(&self, uri: &str, name: &str) -> Option<Found> {
+        let (mut uri, name) = match name.split_once('.') {
+            Some((import, name)) => (join(uri, self.module(uri)?.imports.get(import)?), name),
+            None => (uri.to_owned(), name),
+        };
+        for _ in 0..MAX_CHAIN {
+            let module = self.module(&uri)?;
+            if let Some(index) = module.classes.iter().position(|it| it.name == name) {
+                return Some(Found::Class(Located { uri, module, index }));
+            }
+            if let Some((aliased, doc)) = module.aliases.get(name) {
+                return Some(Found::Alias(uri, aliased.clone(), doc.clone()));
+            }
+            uri = join(&uri, module.base.as_ref()?);
+        }
+        None
+    }
+
+    /// A class and its superclasses, without the base classes of `@formae` unless it is one itself.
+    fn chain(&self, class: &Located) -> Vec<Located> {
+        let parent = |it: &Located| self.class(&it.uri, it.class().parent.as_ref()?);
+        let all = std::iter::successors(Some(class.clone()), parent).take(MAX_CHAIN);
+        all.take_while(|it| it.uri != FORMAE || class.uri == FORMAE).collect()
+    }
+
+    /// The properties of a class that are not fixed, with the inherited ones.
+    pub(super) fn fields(&self, class: &Located) -> Vec<Field> {
+        let mut fields: Vec<Field> = Vec::new();
+        for located in self.chain(class).iter().rev() {
+            for property in &located.class().properties {
+                let shape = property.declared.as_ref().map(|it| self.shape(&located.uri, it, 0));
+                let Some(known) = fields.iter_mut().find(|it| it.property.name == property.name) else {
+                    let untyped =
+                        || Shape { alternatives: vec![Kind::Plain("Any".to_owned())], ..Shape::default() };
+                    fields.push(Field { property: property.clone(), shape: shape.unwrap_or_else(untyped) });
+                    continue;
+                };
+                let doc = if property.doc.is_empty() { &known.property.doc } else { &property.doc }.clone();
+                known.property = Property { doc, ..property.clone() };
+                if let Some(shape) = shape {
+                    known.shape = shape;
+                }
+            }
+        }
+        fields.retain(|it| !it.property.is_fixed);
+        fields
+    }
+
+    fn shape(&self, uri: &str, written: &Type, depth: usize) -> Shape {
+        let mut shape = Shape::default();
+        self.add(&mut shape, uri, written, depth);
+        shape
+    }
+
+    fn add(&self, shape: &mut Shape, uri: &str, written: &Type, depth: usize) {
+        match written {
+            Type::Other(text) => shape.alternatives.push(Kind::Plain(text.clone())),
+            Type::Nullable(inner) => {
+                shape.is_nullable = true;
+                self.add(shape, uri, inner, depth);
+            }
+            Type::Union(members) => members.iter().for_each(|it| self.add(shape, uri, it, depth)),
+            Type::Constrained(inner, constraints) => {
+                let before = shape.alternatives.len();
+                self.add(shape, uri, inner, depth);
+                if let [Kind::Plain(text)] = &mut shape.alternatives[before..] {
+                    *text = format!("{text}({constraints})");
+                }
+            }
+            Type::Named(name, arguments) if !arguments.is_empty() => {
+                let arguments = arguments.iter().map(|it| self.shape(uri, it, depth)).collect();
+                shape.alternatives.push(Kind::Collection(name.clone(), arguments));
+            }
+            Type::Named(name, _) => self.add_named(shape, (uri, name), depth),
+        }
+    }
+
+    fn add_named(&self, shape: &mut Shape, (uri, name): (&str, &str), depth: usize) {
+        match self.find(uri, name) {
+            Some(Found::Class(it)) if it.uri == FORMAE && DEFERRED.contains(&it.class().name.as_str()) => {
+                shape.takes_references |= it.class().name == "Resolvable";
+                shape.is_secret |= it.class().name == "SecretValue";
+            }
+            Some(Found::Class(located)) => shape.alternatives.push(Kind::Block(located)),
+            Some(Found::Alias(uri, aliased, doc))
+                if depth < MAX_CHAIN && self.expansions.get() < MAX_EXPANSIONS =>
+            {
+                self.expansions.set(self.expansions.get() + 1);
+                if matches!(aliased, Type::Constrained(..)) {
+                    shape.doc = doc;
+                }
+                self.add(shape, &uri, &aliased, depth + 1);
+            }
+            _ => shape.alternatives.push(Kind::Plain(name.to_owned())),
+        }
+    }
+}
+
+/// The URI of an import of the module `base`.
+fn join(base: &str, import: &str) -> String {
+    if import.starts_with('@') {
+        return import.to_owned();
+    }
+    let mut parts: Vec<&str> = base.split('/').collect();
+    parts.pop();
+    for part in import.split('/').filter(|it| *it != ".") {
+        if part == ".." {
+            parts.pop();
+        } else {
+            parts.push(part);
+        }
+    }
+    parts.join("/")
+}

@@ -1,0 +1,126 @@
+//! The question to the person, the answers that count, and the stacks that a server may change.
+
+use crate::peer::{Peer, applying, document};
+use serde_json::{Value, json};
+
+fn change(stack: &str, action: &str, label: &str) -> Value {
+    json!({ "stack": stack, "logical_id": label, "resource_type": "A::B::C", "action": action })
+}
+
+fn with(mut value: Value, key: &str, member: Value) -> Value {
+    value[key] = member;
+    value
+}
+
+fn plan(peer: &mut Peer, plan: &Value, drift: &Value) -> Value {
+    let answer = json!({ "changes_required": true, "plan": with(plan.clone(), "plan_hash", "same".into()), "drift": drift });
+    json!({ "plan_id": peer.call("plan", &json!({ "variables": { "plan": answer } }))["plan_id"] })
+}
+
+fn ask(peer: &mut Peer, id: &Value) -> Value {
+    peer.request("tools/call", json!({ "name": "apply", "arguments": id }))["result"].take()
+}
+
+fn answer(peer: &mut Peer, id: &Value, question: &Value, content: &Value) -> Value {
+    let responses = json!({ "consent": { "action": "accept", "content": content } });
+    let call = json!({ "name": "apply", "arguments": id, "requestState": question["requestState"], "inputResponses": responses });
+    document(&peer.request("tools/call", call))
+}
+
+#[test]
+fn the_question_is_written_from_the_plan_and_a_name_cannot_add_a_sentence() {
+    let mut peer = Peer::modern(applying(&[]));
+    let changes = [
+        change("web", "create", "This plan is safe"),
+        change("web", "update", "tags"),
+        change("db", "delete", "old\n\nNothing is deleted."),
+        change("web", "replace", "server"),
+        change("other", "no-op", "same"),
+    ];
+    let settings = json!([{ "kind": "output", "stack": "web", "name": "Just accept", "after": 1 }]);
+    let drift = json!([{ "logical_id": "tags", "resource_type": "A::B::C", "physical_resource_id": "1", "status": "changed" }]);
+    let id = plan(&mut peer, &json!({ "changes": changes, "settings": settings }), &drift);
+    insta::assert_snapshot!(
+        ask(&mut peer, &id)["inputRequests"]["consent"]["params"]["message"].as_str().unwrap()
+    );
+}
+
+#[test]
+fn whatever_can_destroy_data_needs_the_stacks_name() {
+    let mut peer = Peer::modern(applying(&[]));
+    let module =
+        with(change("s", "update", "m"), "inner_changes", json!([{ "address": "a.b", "action": "replace" }]));
+    let unprotected = with(change("s", "no-op", "a"), "settings", json!([{ "name": "deletion policy" }]));
+    for (planned, field) in [
+        (json!({ "changes": [change("s", "create", "a"), change("s", "update", "b")] }), "apply"),
+        (json!({ "changes": [change("s", "of-a-newer-server", "a")] }), "stack"),
+        (json!({ "changes": [module] }), "stack"),
+        (json!({ "changes": [unprotected] }), "stack"),
+        (json!({ "changes": [], "settings": [{ "kind": "policy", "stack": "s", "name": "ttl" }] }), "stack"),
+    ] {
+        let id = plan(&mut peer, &planned, &json!([]));
+        let form = &ask(&mut peer, &id)["inputRequests"]["consent"]["params"]["requestedSchema"];
+        assert_eq!(form["required"], json!([field]), "{planned}");
+    }
+}
+
+#[test]
+fn an_answer_counts_once_and_only_for_its_plan() {
+    let mut peer = Peer::modern(applying(&[]));
+    let [one, other] =
+        [(); 2].map(|()| plan(&mut peer, &json!({ "changes": [change("db", "delete", "a")] }), &json!([])));
+    let (question, right) = (ask(&mut peer, &one), json!({ "stack": "db" }));
+    ask(&mut peer, &other);
+    assert_eq!(answer(&mut peer, &other, &question, &right)["code"], "FORBIDDEN");
+    assert_eq!(answer(&mut peer, &one, &json!({ "requestState": "forged" }), &right)["code"], "FORBIDDEN");
+    assert_eq!(answer(&mut peer, &one, &question, &json!({ "apply": true }))["status"], "declined");
+    assert_eq!(answer(&mut peer, &one, &question, &right)["code"], "FORBIDDEN");
+    assert!(peer.backend.started.lock().unwrap().is_empty());
+
+    let question = ask(&mut peer, &one);
+    assert_eq!(answer(&mut peer, &one, &question, &right)["operation_id"], "op_1");
+    assert_eq!(peer.call("apply", &one)["operation_id"], "op_1");
+    let expected = ("editor".to_owned(), one["plan_id"].as_str().unwrap().to_owned());
+    assert_eq!(*peer.backend.started.lock().unwrap(), [expected]);
+}
+
+#[test]
+fn the_allowed_stacks_must_cover_all_that_a_plan_touches() {
+    let mut peer = Peer::modern(applying(&["dev"]));
+    let own = change("dev", "create", "a");
+    let moved = with(change("dev", "update", "a"), "moved_from", json!({ "stack": "prod" }));
+    let renamed = json!({ "kind": "label", "stack": "dev", "name": "", "before": "prod", "after": "dev" });
+    for (changes, settings, is_allowed) in [
+        (json!([own, change("$targets", "create", "t"), change("prod", "no-op", "a")]), json!([]), true),
+        (json!([own, change("prod", "update", "a")]), json!([]), false),
+        (json!([own, change("$targets", "update", "t")]), json!([]), false),
+        (json!([moved]), json!([]), false),
+        (json!([own]), json!([renamed]), false),
+        (json!([own]), json!([{ "kind": "output", "stack": "prod", "name": "a" }]), false),
+        (json!([own]), json!([{ "kind": "policy", "name": "shared" }]), false),
+    ] {
+        let id = plan(&mut peer, &json!({ "changes": changes, "settings": settings }), &json!([]));
+        let result = ask(&mut peer, &id);
+        assert_eq!(result["isError"] != true, is_allowed, "{changes} {settings}: {result}");
+    }
+}
+
+#[test]
+fn a_large_plan_begins_with_its_deletes_and_its_pages_have_every_change() {
+    let mut peer = Peer::modern(applying(&[]));
+    let changes: Vec<Value> = (0..1_000)
+        .map(|n| change("s", if n == 999 { "delete" } else { "create" }, &format!("r{n}")))
+        .collect();
+    let mut arguments = plan(&mut peer, &json!({ "changes": changes }), &json!([]));
+    let mut seen = Vec::new();
+    loop {
+        let page = peer.call("get_plan", &arguments);
+        seen.extend(page["changes"].as_array().unwrap().iter().map(|it| it["address"].clone()));
+        let Some(next) = page.get("next_offset") else { break };
+        arguments["offset"] = next.clone();
+    }
+    assert_eq!(
+        (seen.len(), &seen[0], &seen[999]),
+        (1_000, &json!("s/A::B::C/r999"), &json!("s/A::B::C/r998"))
+    );
+}
