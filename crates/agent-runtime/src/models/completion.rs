@@ -3,6 +3,7 @@
 use super::protocols::Draft;
 use super::reasoning::Block;
 use super::request::Request;
+use super::settings::Api;
 use super::transcript::Ids;
 use super::{Completion, Finish, Message, Reasoning, ToolCall, as_text};
 use crate::egress::{self, cleaned};
@@ -57,12 +58,16 @@ pub(super) fn of(draft: Draft, request: &Request<'_>, earlier: &[Message], secre
     {
         (content, is_needed) = (as_text(&answer.args), false);
     }
+    // llama-server calls every response completed, and some servers give any answer with calls the reason `tool_calls`.
+    let may_hide_limit =
+        request.api == Api::Responses || (request.api == Api::ChatCompletions && !tool_calls.is_empty());
     let finish_reason = match finish {
+        _ if may_hide_limit && request.options.max_tokens == Some(tokens.output_tokens) => Finish::Length,
         Finish::Stop if !tool_calls.is_empty() => Finish::ToolCalls,
         Finish::ToolCalls if tool_calls.is_empty() => Finish::Stop,
         finish => finish,
     };
-    if matches!(finish, Finish::Length | Finish::ContentFilter) {
+    if matches!(finish_reason, Finish::Length | Finish::ContentFilter) {
         // Arguments that were cut off can still be valid JSON.
         tool_calls.clear();
     }

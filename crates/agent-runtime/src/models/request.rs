@@ -9,6 +9,8 @@ use formwork_platform::models::ModelFacts;
 
 /// The tool whose arguments are the answer, where a protocol has no better way to take its schema.
 const ANSWER: &str = "answer";
+/// The Responses API rejects a lower limit of tokens.
+const FEWEST_TOKENS: u64 = 16;
 
 /// What is given up after a provider has refused it. A model's name does not always say what it takes: it may be new,
 /// or the name of a deployment.
@@ -90,6 +92,9 @@ impl<'a> Request<'a> {
                 ..given
             },
         };
+        if api == Api::Responses {
+            request.options.max_tokens = request.options.max_tokens.map(|most| most.max(FEWEST_TOKENS));
+        }
         request.fit_ends();
         request.fit_sampling(conceded.contains(&Concession::Sampling));
         let may_force = !conceded.contains(&Concession::ForcedTool)

@@ -113,6 +113,19 @@ async fn no_call_of_a_cut_off_answer_runs() {
 }
 
 #[tokio::test]
+async fn an_answer_that_fills_its_limit_is_cut_off_whatever_the_server_says() {
+    for (kind, model, path, mut call) in calls(false).into_iter().take(2) {
+        let world = World::new().await;
+        call["usage"] = json!({ "prompt_tokens": 1, "completion_tokens": 20, "output_tokens": 20 });
+        world.provider.serve(path, move |_| Reply::json(200, &call));
+        let provider = provider(&world, kind, model, KEY, json!({ "max_tokens": 20 })).await;
+        let agent = agent(&world, json!({ "ai_provider_id": provider })).await;
+        world.ask(&agent, "Go").await.refused(502, "MODEL_ANSWER_CUT_OFF");
+        assert_eq!(world.provider.requests().len(), 1, "{kind}");
+    }
+}
+
+#[tokio::test]
 async fn a_route_falls_back_to_anthropic_with_ids_that_it_takes() {
     let world = World::new().await;
     let claude = provider(&world, "anthropic", "m", KEY, Json::Null).await;

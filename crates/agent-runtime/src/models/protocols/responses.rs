@@ -12,9 +12,6 @@ use formwork_model::Json;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-/// The API rejects a lower limit.
-const FEWEST_TOKENS: u64 = 16;
-
 pub(super) fn body(request: &Request<'_>) -> Result<Json> {
     let options = &request.options;
     if !options.stop.is_empty() {
@@ -49,7 +46,7 @@ pub(super) fn body(request: &Request<'_>) -> Result<Json> {
         "tool_choice": tool_choice,
         "parallel_tool_calls": options.parallel_tool_calls,
         "text": sparse(&json!({ "format": format })),
-        "max_output_tokens": options.max_tokens.map(|most| most.max(FEWEST_TOKENS)),
+        "max_output_tokens": options.max_tokens,
         "temperature": request.temperature,
         "top_p": options.top_p,
         "reasoning": sparse(&json!({ "effort": options.reasoning_effort })),
