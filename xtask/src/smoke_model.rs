@@ -1,7 +1,7 @@
 //! Runs `examples/support-bot` against `llama-server` with a real model, through `formwork chat`.
 //!
-//! A small model does not decide to call a tool, so the second question is asked with a step rule that forces the
-//! call. The model still has to find the ticket's number in the question.
+//! A small model does not know when to call a tool. So the first question is asked without tools, and the second with
+//! a step rule that forces the call. The model still has to find the ticket's number in the question.
 
 use crate::agent_host::{AgentHost, failed, free_address, start_server, text};
 use crate::k8s_project::file_error;
@@ -13,10 +13,10 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-const LAST_SETTING: &str = "      max_steps: 8\n";
+const BINDINGS: &str =
+    "      tool_bindings:\n        - tool_id: { ref: FindTicket }\n        - tool_id: { ref: AskCustomer }\n";
 const TEMPERATURE: &str = "      temperature: 0\n";
-const FORCED_CALL: &str =
-    "      step_rules: [{ step: 1, tool_choice: { type: tool, tool_name: find-ticket } }]\n";
+const FORCED_CALL: &str = "      tool_bindings: [{ tool_id: { ref: FindTicket } }]\n      step_rules: [{ step: 1, tool_choice: { type: tool, tool_name: find-ticket } }]\n";
 
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let (mut model, mut embedder, mut template, mut bin, mut server) =
@@ -33,7 +33,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     }
     let model = model.ok_or_else(|| failed("smoke-model", "name a GGUF file with `--model FILE`"))?;
     let formwork = crate::cargo::formwork(bin, "quick")?;
-    let mut options = vec!["-c", "2048", "-n", "64", "-np", "1"];
+    let mut options = vec!["-c", "2048", "-n", "256", "-np", "1"];
     options.extend(template.into_iter().flat_map(|file| ["--chat-template-file", file]));
     let (_model, model_address) = llama(server, model, &options)?;
     let embedder = embedder.map(|file| llama(server, file, &["--embeddings"])).transpose()?;
@@ -52,7 +52,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     });
     let example = read("formation.yaml")?;
     let ask = |name: &str, settings: &str, question: &str| {
-        let template = example.replace(LAST_SETTING, &format!("{LAST_SETTING}{TEMPERATURE}{settings}"));
+        let template = example.replace(BINDINGS, &format!("{TEMPERATURE}{settings}"));
         let formation =
             host.deploy(name, &json!(template.replace("/support/", &format!("/{name}/"))), &parameters)?;
         chat(&formwork, &host, &text(&formation["outputs"]["agent_id"]), question)
