@@ -5,10 +5,14 @@
 //! - `cargo xtask check` fails if they are out of date, or if the workspace breaks its rules or conventions;
 //! - `cargo xtask test [FILTER…]` runs the tests of `cargo test --workspace`, several programs at a time;
 //! - `cargo xtask quick [REVISION]` formats, lints and tests the crates that differ from a revision (`HEAD`);
-//! - `cargo xtask rig [all | terraform | moto | sign-on | console | kubernetes-1.NN…]` installs the providers and servers that tests use;
+//! - `cargo xtask rig [all | terraform | moto | sign-on | console | mcp | kubernetes-1.NN…]` installs the providers and servers that tests use;
 //! - `cargo xtask console [--bin DIRECTORY] [--only TEXT] [--scale] [--screenshots DIR]` tests the web console in Chromium;
+//! - `cargo xtask lsp [--quick] [--bin DIRECTORY]` tests `formwork lsp` with `pytest-lsp` and Neovim; `lsp-corpus DIR…` opens
+//!   every Pkl file below those directories; `bench lsp` measures its completion and its memory;
+//! - `cargo xtask mcp [--bin DIRECTORY] [--aws sample | all] [--only TEXT…]` tests `formwork mcp` with the official clients;
 //! - `cargo xtask kubernetes-table 1.NN [SWAGGER.json]` adds a version to the K8S plugin's table of kinds and fields;
-//! - `cargo xtask dist [--bin PATH] [--out DIR]` builds the release archive, or packs an existing binary into one;
+//! - `cargo xtask dist [--bin PATH] [--target TARGET] [--out DIR]` builds the release archive and the Debian package, or
+//!   packs an existing binary; `cargo xtask dist-check (PACKAGE | git)…` installs and tries them;
 //! - `cargo xtask bench` measures the figures of `docs/performance.md` (`--write` puts them there), `cargo xtask
 //!   bench pkl` those of Pkl programs, beside the official evaluator; `bench pkl-growth --bin DIR` those of large loops;
 //!   `bench pkl-compare BEFORE AFTER` runs the Pkl programs with two `formwork` binaries;
@@ -19,8 +23,12 @@
 //! - `cargo xtask bench safety [--bin DIRECTORY]` measures the share of the safety check in an unchanged plan;
 //! - `cargo xtask bench providers [--bin DIRECTORY] [--files N] [--write]` measures providers, beside OpenTofu;
 //! - `cargo xtask bench agents [--bin DIRECTORY] [--write]` times 200 generations at once, and a deploy beside them;
+//! - `cargo xtask model-schemas [--python PATH] [--bin DIRECTORY]` checks the requests to AI providers against their
+//!   vendors' SDKs, which it installs unless that Python has them;
 //! - `cargo xtask smoke-model --model FILE [--embedding-model FILE] [--chat-template FILE] [--llama-server PATH]
 //!   [--bin DIRECTORY]` runs `examples/support-bot` against a real model;
+//! - `cargo xtask soat-tutorials DIR [--bin DIRECTORY] [--only NAME] [--port N] [--transcripts DIR]` runs the commands of
+//!   the tutorials in a checkout of SOAT, against loopback servers;
 //! - `cargo xtask webapp [--migrate] [--bin DIRECTORY]` runs the life cycle of `examples/aws-webapp` against the emulator,
 //!   or its migration from OpenTofu;
 //! - `cargo xtask modules DIR [--bin DIRECTORY]` does the same for four of terraform-aws-modules, from checkouts in `DIR`;
@@ -64,13 +72,18 @@ mod conventions;
 mod dist;
 mod docs;
 mod edits;
+mod error_index;
 mod fleet;
 mod formae;
 mod import_examples;
 mod k8s_project;
 mod k8s_sweep;
 mod kubernetes_table;
+mod lsp;
+mod manual;
+mod mcp;
 mod metamorphic;
+mod model_schemas;
 mod modules;
 mod operators;
 mod pg_sweep;
@@ -81,6 +94,7 @@ mod quick;
 mod rig;
 mod semver;
 mod smoke_model;
+mod soat_tutorials;
 mod tenants;
 mod test;
 mod webapp;
@@ -118,7 +132,7 @@ enum TaskError {
     #[error(transparent)]
     Corpus(#[from] pkl_corpus::CommandError),
     #[error(
-        "usage: cargo xtask test [FILTER…] | docs | check | quick | rig [PART…] | console [--scale] [--screenshots DIR] | kubernetes-table 1.NN [FILE] | dist [--bin PATH] [--out DIR] | bench [pkl | providers | kubernetes | agents] [--write] | bench pkl-growth --bin DIR | bench pkl-compare BEFORE AFTER | smoke-model --model FILE | webapp [--migrate] | modules DIR | import-examples DIR | operators DIR | blackbox | edits --sources DIR | edits [--backend local|postgres|kubernetes|aws] [--without one-owner|contents|place|unread] | tenants [--seeds N] [--without effects] | fleet | pg-sweep | bridge-sweep | k8s-sweep | work-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
+        "usage: cargo xtask test [FILTER…] | docs | check | quick | rig [PART…] | console [--scale] [--screenshots DIR] | lsp [--quick] | lsp-corpus DIR… | bench lsp | mcp [--aws sample|all] | kubernetes-table 1.NN [FILE] | dist [--bin PATH] [--out DIR] | dist-check PACKAGE… | bench [pkl | providers | kubernetes | agents] [--write] | bench pkl-growth --bin DIR | bench pkl-compare BEFORE AFTER | smoke-model --model FILE | model-schemas | soat-tutorials DIR | webapp [--migrate] | modules DIR | import-examples DIR | operators DIR | blackbox | edits --sources DIR | edits [--backend local|postgres|kubernetes|aws] [--without one-owner|contents|place|unread] | tenants [--seeds N] [--without effects] | fleet | pg-sweep | bridge-sweep | k8s-sweep | work-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
     )]
     Usage,
 }
@@ -130,7 +144,12 @@ fn main() -> ExitCode {
         ["docs"] => docs::write(),
         ["check"] => docs::check().and_then(|()| workspace::check()).and_then(|()| conventions::check()),
         ["dist", rest @ ..] => dist::run(rest),
+        ["dist-check", rest @ ..] => dist::check::run(rest),
         ["console", rest @ ..] => console::run(rest),
+        ["lsp", rest @ ..] => lsp::test(rest),
+        ["lsp-corpus", rest @ ..] => lsp::corpus(rest),
+        ["bench", "lsp", rest @ ..] => lsp::bench(rest),
+        ["mcp", rest @ ..] => mcp::run(rest),
         ["rig", rest @ ..] => rig::run(rest),
         ["kubernetes-table", rest @ ..] => kubernetes_table::run(rest),
         ["test", rest @ ..] => test::run(rest),
@@ -148,6 +167,8 @@ fn main() -> ExitCode {
         ["bench", "safety", "--bin", bin] => bench::safety::run(Some(*bin)),
         ["bench", "providers", rest @ ..] => bench::providers::run(rest),
         ["bench", "agents", rest @ ..] => bench::agents::run(rest),
+        ["soat-tutorials", rest @ ..] => soat_tutorials::run(rest),
+        ["model-schemas", rest @ ..] => model_schemas::run(rest),
         ["smoke-model", rest @ ..] => smoke_model::run(rest),
         ["import-examples", rest @ ..] => import_examples::run(rest),
         ["modules", rest @ ..] => modules::run(rest),

@@ -1,7 +1,7 @@
 //! What was changed out of band, as a route answers it.
 
 use crate::{SourcePlace, Time};
-use formwork_model::Json;
+use formwork_model::{Json, Path, Unabsorbed};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -53,6 +53,41 @@ pub struct Coverage {
     /// Whether something that was to be checked was not read. Absent if everything was.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub incomplete: bool,
+}
+
+/// The member that the graph of a forma has if `last_sync` was asked for.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct LastSync {
+    /// The declared resources that had drifted at the last sync, or that their schemas say an apply would replace.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub divergences: Vec<Divergence>,
+}
+
+/// A declared resource that differs from its stored state.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Divergence {
+    /// Its stack.
+    pub stack: String,
+    /// Its type.
+    pub resource_type: String,
+    /// Its label.
+    pub label: String,
+    /// Its declared properties, secrets masked.
+    #[schema(value_type = Object)]
+    pub declared: Json,
+    /// The drift that the declaration does not contain, as in the change of a plan.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub drift: Option<Unabsorbed>,
+    /// The paths of the create-only properties that change.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(value_type = Vec<Object>)]
+    pub replaced_by: Vec<Path>,
+    /// Whether an apply would refuse to replace it.
+    #[serde(default)]
+    pub protected: bool,
 }
 
 /// A request to look at objects.

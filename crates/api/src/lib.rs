@@ -53,8 +53,8 @@ pub use credentials::{
     UserDetails,
 };
 pub use drift::{
-    Coverage, DriftChange, DriftStatus, FormationDrift, PolicyActed, ProjectDrift, ResourceDrift, StackDrift,
-    StackReconciled, StackResourceDrift, Synchronize, Synchronized, Unseen,
+    Coverage, Divergence, DriftChange, DriftStatus, FormationDrift, LastSync, PolicyActed, ProjectDrift,
+    ResourceDrift, StackDrift, StackReconciled, StackResourceDrift, Synchronize, Synchronized, Unseen,
 };
 pub use error::{ErrorBody, ErrorDetail};
 pub use event::{EventPage, OperationEnd, OperationEvent, WaitingFor};

@@ -33,6 +33,8 @@ pub struct Context {
     pub project: Result<Option<Arc<Project>>, ProjectError>,
     /// The limits for evaluating a forma. They override those of the environment and the project.
     pub eval_limits: EvalLimits,
+    /// The limits on what evaluations may reach, if they must be harmless.
+    pub confinement: Option<crate::pkl::Confinement>,
     /// Lists the plugins that are compiled into the program, with the directories for their files.
     pub built_in: fn(&DataDir) -> BuiltInPlugins,
     /// Creates the expander for the sources of a forma. Without one, a forma with a source is an error.
@@ -55,6 +57,7 @@ impl Context {
             profile: None,
             project: Ok(None),
             eval_limits: EvalLimits::default(),
+            confinement: None,
             built_in: |_| BuiltInPlugins::default(),
             sources: None,
             console: None,
@@ -69,6 +72,12 @@ impl Context {
     #[must_use]
     pub fn with_lookups(self, lookups: &crate::lookups::Lookups) -> Self {
         Self { lookups: lookups.clone(), ..self }
+    }
+
+    /// The same context, whose events go to another observer.
+    #[must_use]
+    pub fn with_observer(self, observer: Arc<dyn Observer>) -> Self {
+        Self { observer, ..self }
     }
 
     /// The project that the program works in, if any.
@@ -87,6 +96,11 @@ impl Context {
     /// The variable files of the selected environment, followed by these, which override them.
     pub fn var_files(&self, given: &[PathBuf]) -> Vec<PathBuf> {
         [self.project().ok().flatten().map_or(&[][..], Project::var_files), given].concat()
+    }
+
+    /// Whether evaluations are only looked at, and must neither write to a project nor ask a server.
+    pub(crate) fn is_preview(&self) -> bool {
+        self.confinement.as_ref().is_some_and(|it| it.is_preview)
     }
 
     pub(crate) fn notify(&self, notice: Notice<'_>) {

@@ -3,6 +3,7 @@
 use crate::addresses::NeverOwnHost;
 use crate::context::{Context, Notice};
 use crate::error::EvalError;
+use crate::pkl::confined::NoNetwork;
 use crate::settings::effective::Effective;
 use crate::settings::user_settings::UserSettings;
 use crate::settings::{EvalOptions, environment, proxies};
@@ -24,7 +25,9 @@ pub(crate) fn packages(
     settings: &Effective,
     verbose: bool,
 ) -> Result<Packages, EvalError> {
-    let mut packages = Packages::new(client(settings)?, settings.cache.clone().map(Cache::new));
+    let client: Arc<dyn Client> =
+        if context.confinement.is_some() { Arc::new(NoNetwork) } else { client(settings)? };
+    let mut packages = Packages::new(client, settings.cache.clone().map(Cache::new));
     if settings.mirrors {
         packages = packages.mirror(Arc::new(FormaeMirror::new()));
     }
@@ -36,6 +39,11 @@ pub(crate) fn packages(
 pub fn for_schemas() -> PackageSource {
     let cache = environment::shared("cache").map(Cache::new);
     PackageSource::new(Packages::new(Arc::new(UserClient(OnceLock::new())), cache))
+}
+
+/// The same packages, as far as the cache has them.
+pub(crate) fn cached_for_schemas() -> PackageSource {
+    PackageSource::new(Packages::new(Arc::new(NoNetwork), environment::shared("cache").map(Cache::new)))
 }
 
 /// A client with the user's Pkl settings, which are read at the first download.

@@ -90,6 +90,7 @@ pub use deploy::{
 };
 pub use environment::EnvironmentName;
 pub use error::{ControlError, Refusal};
+pub use forma::last_sync::Divergence;
 pub use forma::lookups::LookUp;
 pub use forma::outputs::StackOutputs;
 pub use forma::settings::SettingChange;

@@ -22,7 +22,7 @@ pub mod variables;
 pub mod wire;
 
 pub use absorb::{Drafts, Editable, absorb};
-pub use formwork_forma_model::expansion::Expander;
+pub use formwork_forma_model::expansion::{self, Expander};
 pub use formwork_forma_model::{
     Adoption, Annotations, Description, DesireRequest, Forma, Lookup, LookupKind, Named, Policy, Resource,
     Safeguards, Schemas, Selection, SourceInputs, Stack, Target, TypeSchema, desired, is_forma_stack,

@@ -38,6 +38,8 @@ pub struct HostOptions {
     pub overhear: Option<Overhear>,
     /// The source of the packages that their schemas depend on.
     pub packages: PackageSource,
+    /// Whether no process may start. A plugin that has never run is then taken to serve the types of its schema.
+    pub is_inert: bool,
 }
 
 impl HostOptions {
@@ -56,6 +58,7 @@ impl HostOptions {
             limits: HostLimits::default(),
             overhear: None,
             packages: PackageSource::default(),
+            is_inert: false,
         }
     }
 

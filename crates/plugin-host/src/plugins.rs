@@ -113,12 +113,12 @@ impl Plugins {
                 }
             }
             let types = by_name(&mut plugins);
-            Arc::new(Self {
-                installed: plugins,
-                types,
-                packages: options.packages.clone(),
-                _scratch: scratch,
-            })
+            let loaded =
+                Self { installed: plugins, types, packages: options.packages.clone(), _scratch: scratch };
+            if options.is_inert {
+                loaded.stop().await;
+            }
+            Arc::new(loaded)
         })
     }
 
@@ -417,7 +417,7 @@ async fn load_inspected(
     }
     let supervisor = Arc::new(Supervisor::new(launch));
     let mut fault = inspected.silence.as_ref().and_then(HandshakeTimeout::fault);
-    if inspected.announcement.is_none() && fault.is_none() {
+    if inspected.announcement.is_none() && fault.is_none() && !options.is_inert {
         let (announcement, failed) = match supervisor.running().await {
             Ok(running) => {
                 inspected.description = running.description.clone();
@@ -483,8 +483,8 @@ impl Plugin {
             let known = served.get(resource.type_name.as_str());
             let unavailable = match (is_broken, known) {
                 (true, _) => Some(self.fault()),
-                (false, Some(_)) => None,
-                (false, None) => {
+                (false, _) if known.is_some() || announcement.is_none() => None,
+                (false, _) => {
                     Some(self.cannot_serve(Fault::Unserved { type_name: resource.type_name.clone() }))
                 }
             };

@@ -309,6 +309,7 @@ fn schemas() -> Map<String, Json> {
     extend::<wire::TokenDetails>(&mut all, "Token");
     extend::<wire::IssueToken>(&mut all, "CreateToken");
     extend::<wire::CommandDetails>(&mut all, "CommandStatus");
+    extend::<wire::LastSync>(&mut all, "Graph");
     let refusals = all["PlanResult"]["properties"]["refusals"].clone();
     all["SavedPlan"]["properties"]["refusals"] = refusals;
     for report in ["ProjectDrift", "StackDrift", "FormationDrift", "Synchronized", "DiscoverAnswer"] {

@@ -7,7 +7,7 @@ use std::thread;
 
 use crate::ahead::{Ahead, Work};
 use crate::error::{Error, ErrorCode, Failure, SourcePlace, TraceFrame};
-use crate::host::{Dependencies, Limits, ModuleReader, ResourceReader, TraceMode};
+use crate::host::{Cancellation, Dependencies, Limits, ModuleReader, ResourceReader, TraceMode};
 use crate::reader::{
     Allowed, EnvReader, FileReader, LibraryReader, ModulePathReader, PropertyReader, Readers,
 };
@@ -71,6 +71,7 @@ pub struct EvaluatorBuilder {
     trace_mode: TraceMode,
     frees_always: bool,
     kept: Option<Vec<u8>>,
+    cancellation: Cancellation,
 }
 
 impl EvaluatorBuilder {
@@ -164,6 +165,13 @@ impl EvaluatorBuilder {
         self
     }
 
+    /// Lets another thread stop the evaluations.
+    #[must_use]
+    pub fn cancellation(mut self, cancellation: Cancellation) -> Self {
+        self.cancellation = cancellation;
+        self
+    }
+
     /// Who receives what `trace` writes; nobody, if nothing is said.
     #[must_use]
     pub fn trace(mut self, sink: TraceSink) -> Self {
@@ -213,6 +221,7 @@ impl EvaluatorBuilder {
             trace: self.trace,
             trace_mode: self.trace_mode,
             frees_always: self.frees_always,
+            cancellation: self.cancellation,
         }
     }
 }
@@ -229,8 +238,9 @@ impl EvaluatorBuilder {
 /// ```
 pub struct Evaluator {
     store: Store,
-    readers: Readers,
+    pub(crate) readers: Readers,
     limits: Limits,
+    cancellation: Cancellation,
     trace: Option<TraceSink>,
     trace_mode: TraceMode,
     frees_always: bool,
@@ -251,6 +261,7 @@ impl Evaluator {
             trace_mode: TraceMode::default(),
             frees_always: false,
             kept: None,
+            cancellation: Cancellation::default(),
         }
     }
 
@@ -390,6 +401,8 @@ impl Evaluator {
         let mut vm = Vm::new(&self.store, &self.readers, ahead, limits, stack_size, trace);
         crate::host::DEADLINE.set(vm.deadline());
         vm.trace_mode = self.trace_mode;
+        vm.cancellation = self.cancellation.clone();
+        vm.check_cancellation().map_err(|failure| resolve_error(&self.store, failure))?;
         if self.frees_always {
             vm.frees_from = 0;
         }

@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::error::ErrorCode;
@@ -159,6 +160,25 @@ thread_local! {
 /// outside an evaluation. The evaluator cannot interrupt a reader, so one that waits must stop by then.
 pub fn deadline() -> Option<Instant> {
     DEADLINE.get()
+}
+
+/// Stops evaluations from another thread. Clones share one state, and it cannot be reset.
+///
+/// An evaluation ends with [`ErrorCode::LimitExceeded`] when it next looks at its limits. A reader that waits and a match
+/// of a regular expression are not interrupted.
+#[derive(Clone, Debug, Default)]
+pub struct Cancellation(Arc<AtomicBool>);
+
+impl Cancellation {
+    /// Stops the running evaluations of all evaluators that have it, and fails later ones.
+    pub fn cancel(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether [`cancel`](Self::cancel) was called.
+    pub fn is_cancelled(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
 }
 
 /// Bounds of one evaluation. Each that is reached is an error, never a crash.

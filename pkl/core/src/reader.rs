@@ -7,7 +7,7 @@ mod uri;
 
 pub(crate) use builtin::LibraryReader;
 pub use builtin::{
-    EnvReader, FileReader, ModulePathReader, PropertyReader, file_path, file_uri, percent_decode,
+    EnvReader, FileReader, FileView, ModulePathReader, PropertyReader, file_path, file_uri, percent_decode,
     percent_decode_strict,
 };
 pub use uri::scheme;
@@ -114,7 +114,7 @@ pub(crate) struct Readers {
 }
 
 impl Readers {
-    fn module_reader(&self, uri: &str) -> Option<&dyn ModuleReader> {
+    pub(crate) fn module_reader(&self, uri: &str) -> Option<&dyn ModuleReader> {
         let scheme = scheme(uri)?;
         self.modules.iter().map(|reader| &**reader).find(|reader| reader.scheme() == scheme)
     }

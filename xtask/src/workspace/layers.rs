@@ -7,10 +7,12 @@ use std::collections::BTreeSet;
 /// crates further down. Every crate outside `pkl/` may also use those in [`VOCABULARY`].
 #[rustfmt::skip]
 const ALLOWED: &[(&str, &str)] = &[
-    ("cli", "client console agent-runtime server api config plugin-test plugin-scaffold plugin-host forma formation absorb \
+    ("cli", "lsp mcp client console agent-runtime server api config plugin-test plugin-scaffold plugin-host forma formation absorb \
         platform engine store hcl-import module-install provider-install hcl diagnostics files http plugin-kubernetes \
         plugin-local plugin-postgres plugin-terraform plugin-conformance pkl-test pkl-external \
         pkl-project pkl-format pkl-core pkl-data pkl-parser"),
+    ("lsp", "client api forma absorb files pkl-analysis pkl-format pkl-core"),
+    ("mcp", "api pkl-parser"),
     ("client", "agent-runtime telemetry server api config control plugin-host forma formation absorb \
         platform engine store diagnostics hcl files pkl-http http pkl-external pkl-project pkl-core"),
     ("telemetry", "server config control engine http plugin"),
@@ -62,6 +64,7 @@ const ALLOWED: &[(&str, &str)] = &[
     ("pkl-test", "pkl-core pkl-data"),
     ("pkl-external", "pkl-core"),
     ("pkl-project", "pkl-core pkl-data pkl-parser"),
+    ("pkl-analysis", "pkl-parser"),
     ("pkl-format", "pkl-parser"),
     ("pkl-core", "pkl-data pkl-parser pkl-regex"),
     ("pkl-data", "pkl-regex"),

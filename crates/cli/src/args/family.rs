@@ -25,7 +25,6 @@ pub(super) fn family(program: &OsString) -> Family {
 /// Commands that `soat` does not have.
 pub(super) const NOT_SOAT: &[&str] = &[
     "admin",
-    "agent",
     "apply",
     "blame",
     "cancel",
@@ -49,6 +48,8 @@ pub(super) const NOT_SOAT: &[&str] = &[
     "init",
     "inventory",
     "list-formation-revisions",
+    "lsp",
+    "mcp",
     "module",
     "output",
     "pkl",
@@ -60,6 +61,7 @@ pub(super) const NOT_SOAT: &[&str] = &[
     "rollback",
     "rules",
     "schema",
+    "server",
     "state",
     "sync",
     "validate",

@@ -4,6 +4,7 @@ mod access;
 mod chart;
 mod chat;
 mod command;
+mod common_flags;
 mod console;
 mod drift;
 mod eval_limits;
@@ -17,7 +18,13 @@ mod help;
 mod history;
 mod import;
 mod import_terraform;
+#[cfg(feature = "agents")]
+mod listen;
 mod lock_timeout;
+#[cfg(feature = "lsp")]
+mod lsp;
+#[cfg(feature = "mcp")]
+mod mcp;
 mod module;
 mod only_pkl;
 mod operator;
@@ -57,10 +64,13 @@ pub(crate) use console::Console;
 pub(crate) use drift::Drift;
 pub(crate) use eval_limits::scan_eval_limits;
 pub(crate) use family::called_as_soat;
-pub(crate) use files::{DownloadFile, ProjectPrices, UpdateProjectPrices, UploadFile, ValidateOrchestration};
+pub(crate) use files::{
+    DownloadFile, FileId, NewFile, ProjectPrices, UpdateProjectPrices, UploadFile, UploadFileBase64,
+    ValidateOrchestration,
+};
 pub(crate) use forma::{
     Consumer, ExtractAs, FormaApply, FormaDecisions, FormaDestroy, FormaDiscover, FormaEval, FormaExtract,
-    FormaOutput, FormaSync, Inventory, Machine,
+    FormaOutput, FormaSync, Inventory, InventoryList, Machine,
 };
 pub(crate) use formation::{
     ApplyPlan, CreateFormation, Decisions, DeleteFormation, DiffFormationRevisions, FormationId,
@@ -75,6 +85,12 @@ pub(crate) use history::{Blame, History, Rollback};
 pub(crate) use import::ManifestFiles;
 pub(crate) use import::{Import, ImportManifests, SchemaAdd, SchemaFromCrd};
 pub(crate) use import_terraform::ImportTerraform;
+#[cfg(feature = "agents")]
+pub(crate) use listen::Listen;
+#[cfg(feature = "lsp")]
+pub(crate) use lsp::Lsp;
+#[cfg(feature = "mcp")]
+pub(crate) use mcp::Mcp;
 pub(crate) use module::Module;
 #[cfg(feature = "terraform")]
 pub(crate) use module::{ModuleAdd, ModuleInstall, ModuleOptions, ModuleUpgrade};
@@ -101,6 +117,7 @@ pub(crate) use review::{Review, ReviewId, Verdict};
 pub(crate) use routed::RoutedCall;
 pub(crate) use rules::Rules;
 pub(crate) use scan::scan_flag;
+pub(crate) use soat_names::{asks_for_whole_history, list_of};
 pub(crate) use spelling::kebab;
 pub(crate) use state::{ShowOutput, State, StateApproval, StateScope};
 pub(crate) use user::{AttachUserPolicies, CreateUser, Credentials, ListAuditEntries, Role, UserId};
@@ -142,6 +159,9 @@ pub(crate) struct Global {
     /// Whether the line has `--environment`, and a property of the forma has taken it.
     #[arg(skip)]
     pub(crate) is_environment_hidden: bool,
+    /// The same for `--dry-run`.
+    #[arg(skip)]
+    pub(crate) is_dry_run_hidden: bool,
     /// Connect with this profile of the configuration file
     #[arg(long, global = true, value_name = "NAME", help_heading = "Global options")]
     pub(crate) profile: Option<String>,
@@ -175,6 +195,16 @@ pub(crate) struct Global {
     /// The name of the command, without its arguments.
     #[arg(skip)]
     pub(crate) command: String,
+    /// Whether `--json` was passed to a command that has no other use for it than to print its error as JSON.
+    #[arg(skip)]
+    pub(crate) json: bool,
+}
+
+impl Global {
+    /// Whether the command prints text unless it is asked for JSON.
+    pub(crate) fn is_for_people(&self) -> bool {
+        common_flags::commands_for_people().contains(&self.command.as_str())
+    }
 }
 
 /// How progress is shown.
@@ -221,6 +251,9 @@ pub(crate) enum Static {
     Validate(Validate),
     /// Format Pkl files and templates
     Fmt(Fmt),
+    /// Run the language server for an editor
+    #[cfg(feature = "lsp")]
+    Lsp(Lsp),
     /// Show the changes that apply would make
     Plan(verbs::Plan),
     /// List operations, or show one with its plan
@@ -232,11 +265,14 @@ pub(crate) enum Static {
     /// Approve and apply submitted plans, and require that for a stack
     #[command(subcommand)]
     Review(Review),
-    /// Open the web console; if no agent runs, serve it until Ctrl-C
+    /// Open the web console; if no server runs, serve it until Ctrl-C
     Console(Console),
     /// Store and test the rules that warn of or reject plans
     #[command(subcommand)]
     Rules(Rules),
+    /// Serve a project to a coding assistant, over the Model Context Protocol
+    #[cfg(feature = "mcp")]
+    Mcp(Mcp),
     /// Print the version
     Version,
     /// Create, update or delete resources to match the source
@@ -267,7 +303,7 @@ pub(crate) enum Static {
     Command(Commands),
     /// Stop running operations
     Cancel(Cancel),
-    /// Show the state of recent commands, or of the agent
+    /// Show the state of recent commands, or of the server
     #[command(subcommand, hide = true)]
     Status(Status),
     /// Set up a Pkl project for formae
@@ -325,6 +361,13 @@ pub(crate) enum Static {
     UploadFile(UploadFile),
     /// Download a file
     DownloadFile(DownloadFile),
+    /// Upload a file whose content is given in base64
+    UploadFileBase64(UploadFileBase64),
+    /// Show a file with its content in base64
+    DownloadFileBase64(FileId),
+    /// Print the webhook deliveries that arrive at a local port
+    #[cfg(feature = "agents")]
+    Listen(Listen),
     /// Check an orchestration's graph without creating it
     ValidateOrchestration(ValidateOrchestration),
     /// List tokens
@@ -360,7 +403,7 @@ pub(crate) enum Static {
     #[command(subcommand)]
     Admin(Admin),
     /// Start, stop or inspect the Formwork server
-    #[command(subcommand)]
+    #[command(subcommand, name = "server", alias = "agent")]
     Agent(Agent),
     /// Use Terraform and OpenTofu providers
     #[command(subcommand)]
@@ -410,7 +453,9 @@ pub(crate) struct Completions {
 
 /// The whole command tree.
 pub(crate) fn command_tree() -> clap::Command {
-    resource::add_commands(lock_timeout::add_flag(eval_limits::add_flags(Cli::command())))
+    common_flags::unify(resource::add_commands(lock_timeout::add_flag(
+        eval_limits::add_flags(Cli::command()),
+    )))
 }
 
 /// The name that the binary was called by, for use in suggested commands.
@@ -448,6 +493,8 @@ pub(crate) fn parse(
     }
     formae_habits::ask_for_version(&mut line);
     soat_names::plain_force(&mut line);
+    soat_names::ask_to_configure(family, &mut line);
+    common_flags::place_stack(&mut line);
     let page = help::take_topic(&mut line);
     let (mut tree, parameters) = properties::prepare(tree_for(family, page), &mut line, parameters_of);
     let matches = tree.try_get_matches_from_mut(&line);
@@ -461,7 +508,8 @@ pub(crate) fn parse(
             .map(Command::Routed)
             .or_else(|| resource::call(name, sub).map(Command::Resource))
     {
-        let global = Global { command: name.to_owned(), ..Global::from_arg_matches(sub)? };
+        let json = common_flags::asks_for_json(sub, name);
+        let global = Global { command: name.to_owned(), json, ..Global::from_arg_matches(sub)? };
         return Ok(Invocation { global, command });
     }
     let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut tree))?;
@@ -469,7 +517,9 @@ pub(crate) fn parse(
     cli.global.lock_timeout = lock_timeout::parsed(&matches);
     cli.global.message = lock_timeout::message(&matches);
     matches.subcommand_name().unwrap_or_default().clone_into(&mut cli.global.command);
-    cli.global.is_environment_hidden = properties::hides_environment(&matches, &parameters);
+    cli.global.json = common_flags::asks_for_json(&matches, &cli.global.command);
+    cli.global.is_environment_hidden = properties::taken("environment", &matches, &parameters).is_some();
+    cli.global.is_dry_run_hidden = properties::taken("dry-run", &matches, &parameters).is_some();
     properties::take(&mut cli.command, &matches, &parameters);
     if let Static::Status(Status::Agent(output)) = cli.command {
         cli.command = Static::Agent(Agent::Status(output));
@@ -548,6 +598,7 @@ mod tests {
         let families: Vec<&str> =
             (tree.get_subcommands().filter(|it| it.has_subcommands())).map(clap::Command::get_name).collect();
         let mut known = spelling::FAMILIES.to_vec();
+        known.retain(|name| *name != "agent");
         known.sort_by_key(|name| families.iter().position(|family| family == name));
         assert_eq!(known, families);
     }

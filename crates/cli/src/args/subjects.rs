@@ -22,7 +22,7 @@ pub(super) struct Subject {
     page: Page,
     pub(super) heading: &'static str,
     /// The commands that have argument types of their own, in the order in which users meet them.
-    commands: &'static [&'static str],
+    pub(super) commands: &'static [&'static str],
     /// The resource types whose generated commands follow.
     types: &'static [&'static str],
 }
@@ -33,6 +33,7 @@ const AGENTS: &str = "AI agents and models";
 fn heading_of(tag: &str) -> &'static str {
     let type_name = match tag {
         "usage" => "quota",
+        "exceptions" => "approval",
         "knowledge" | "embeddings" => "memory",
         "chat" => "chat",
         _ => rest_routes()
@@ -75,7 +76,7 @@ const SUBJECTS: &[Subject] = &[
     Subject {
         page: Page::Main,
         heading: "Source files",
-        commands: &["fmt", "eval", "graph", "schema", "project", "pkl"],
+        commands: &["fmt", "eval", "graph", "schema", "project", "pkl", "lsp", "mcp"],
         types: &[],
     },
     Subject {
@@ -86,7 +87,7 @@ const SUBJECTS: &[Subject] = &[
             "module",
             "chart",
             "plugin",
-            "agent",
+            "server",
             "configure",
             "admin",
             "completions",
@@ -203,13 +204,13 @@ const SUBJECTS: &[Subject] = &[
     Subject {
         page: Page::Platform,
         heading: "Knowledge and files",
-        commands: &["upload-file", "download-file"],
+        commands: &["upload-file", "download-file", "upload-file-base64", "download-file-base64"],
         types: &["file", "document", "memory", "memory_entry", "ingestion_rule"],
     },
     Subject {
         page: Page::Platform,
         heading: "Orchestrations, workflows and triggers",
-        commands: &["validate-orchestration"],
+        commands: &["validate-orchestration", "listen"],
         types: &[
             "orchestration",
             "orchestration_version",

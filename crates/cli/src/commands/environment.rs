@@ -29,6 +29,11 @@ pub(super) fn select(global: &Global, command: &Command) -> Result<(), CommandEr
     let (path, usage) = match command {
         // These are about the user's own configuration, or as the official tool has them.
         Command::Static(Static::Pkl(_) | Static::Configure(_)) => return Ok(()),
+        // Each of its jobs selects the project anew, and reports an error to the client.
+        #[cfg(feature = "lsp")]
+        Command::Static(Static::Lsp(_)) => return Ok(()),
+        #[cfg(feature = "mcp")]
+        Command::Static(Static::Mcp(_)) => return Ok(()),
         Command::Static(command) => subject(command),
         Command::Resource(_) | Command::Routed(_) => (None, Use::None),
     };

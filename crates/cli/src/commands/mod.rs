@@ -24,7 +24,13 @@ mod history;
 mod import;
 mod kubernetes;
 mod language;
+#[cfg(feature = "agents")]
+mod listen;
 mod local_only;
+#[cfg(feature = "lsp")]
+mod lsp;
+#[cfg(feature = "mcp")]
+mod mcp;
 #[cfg(feature = "terraform")]
 mod module;
 mod nearby;
@@ -42,6 +48,7 @@ mod revisions;
 mod routed;
 mod rules;
 mod sign_in;
+mod stacks;
 mod template_values;
 mod unread;
 mod users;
@@ -63,9 +70,12 @@ use formwork_client::session::{Need, telemetry};
 pub(crate) fn run(invocation: Invocation) -> Result<Exit, CommandError> {
     style::choose(invocation.global.color);
     context::configure(invocation.global.profile.clone(), invocation.global.eval_limits);
-    machine::choose(&invocation.command);
+    machine::choose(&invocation.global, &invocation.command);
     environment::select(&invocation.global, &invocation.command).inspect_err(machine::print_error)?;
     local_only::note(&invocation.command);
+    if invocation.global.is_dry_run_hidden && matches!(invocation.global.command.as_str(), "apply" | "destroy") {
+        notice::warn("`--dry-run` sets the forma's property of that name. To only see the plan, pass `--simulate`");
+    }
     execute(invocation).inspect_err(machine::print_error)
 }
 
@@ -80,6 +90,10 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
         Command::Static(Static::Pkl(command)) => return pkl::run(&command),
         Command::Static(Static::Eval(arguments)) => return forma::eval(&global, &arguments),
         Command::Static(Static::Fmt(arguments)) => return fmt::run(&arguments),
+        #[cfg(feature = "mcp")]
+        Command::Static(Static::Mcp(arguments)) => return mcp::run(&global, &arguments),
+        #[cfg(feature = "lsp")]
+        Command::Static(Static::Lsp(arguments)) => return lsp::run(&global, &arguments),
         Command::Static(Static::Version) => return completions::version(),
         command => command,
     };
@@ -90,6 +104,8 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
         match command {
             Command::Static(Static::Agent(command)) => agent::run(&global, command).await,
             Command::Static(Static::Console(arguments)) => console::run(&global, &arguments).await,
+            #[cfg(feature = "agents")]
+            Command::Static(Static::Listen(arguments)) => listen::run(arguments).await,
             Command::Static(Static::Plugin(command)) => plugin::run(command).await,
             #[cfg(feature = "terraform")]
             Command::Static(Static::Provider(command)) => provider::run(&global, command).await,
@@ -180,6 +196,7 @@ fn need(command: &Command) -> Need {
             | Static::GetProject(_)
             | Static::GetProjectPrices(_)
             | Static::DownloadFile(_)
+            | Static::DownloadFileBase64(_)
             | Static::ListTokens(_)
             | Static::Login(_)
             | Static::GetCurrentUser
@@ -192,7 +209,9 @@ fn need(command: &Command) -> Need {
             Need::Write
         }
         Command::Static(Static::Apply(arguments)) if arguments.simulate => Need::Read,
-        Command::Static(Static::Destroy(arguments)) if arguments.simulate => Need::Read,
+        Command::Static(Static::Destroy(arguments)) if arguments.simulate && arguments.plan_out.is_none() => {
+            Need::Read
+        }
         Command::Static(Static::State(command)) if command.only_reads() => Need::Read,
         Command::Static(Static::Rollback(arguments)) if arguments.approval.simulate => Need::Read,
         Command::Static(Static::Review(command)) if command.only_reads() => Need::Read,
@@ -212,6 +231,7 @@ fn need(command: &Command) -> Need {
     }
 }
 
+#[expect(clippy::too_many_lines, reason = "one line for each command")]
 async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandError> {
     let mut command = match command {
         Command::Resource(call) => return resource::run(session, call).await,
@@ -219,6 +239,7 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
         Command::Static(command) => command,
     };
     formation_name::resolve(session, &mut command).await?;
+    stacks::resolve(session, &mut command).await?;
     match command {
         Static::Validate(arguments) => forma::validate(session, &arguments).await,
         Static::Apply(arguments) => forma::apply(session, &arguments).await,
@@ -264,6 +285,10 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
         Static::UpdateProjectPrices(arguments) => files::set_prices(session, &arguments).await,
         Static::UploadFile(arguments) => files::upload(session, &arguments).await,
         Static::DownloadFile(arguments) => files::download(session, &arguments).await,
+        Static::UploadFileBase64(arguments) => {
+            files::send(session, arguments.content, &arguments.about, None).await
+        }
+        Static::DownloadFileBase64(file) => basics::show_at(session, &files::base64_path(&file)).await,
         Static::ValidateOrchestration(arguments) => files::validate_orchestration(session, &arguments).await,
         Static::ListTokens(page) => basics::list(session, "/tokens", &page).await,
         Static::CreateToken(arguments) => basics::create_token(session, &arguments).await,
@@ -300,6 +325,12 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
         | Static::Fmt(_)
         | Static::Version
         | Static::Pkl(_) => unreachable!("`run` answers these before it connects"),
+        #[cfg(feature = "agents")]
+        Static::Listen(_) => unreachable!("`run` answers it before it connects"),
+        #[cfg(feature = "lsp")]
+        Static::Lsp(_) => unreachable!("`run` answers it before it builds a runtime"),
+        #[cfg(feature = "mcp")]
+        Static::Mcp(_) => unreachable!("`run` answers it before it builds a runtime"),
         Static::Plan(_) => unreachable!("parsing rewrites it"),
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::context::Context;
 use crate::error::{EvalError, LoadError, UsageError};
+use crate::pkl::confined::{self, PlainSources};
 use crate::pkl::{Host, limits, working_directory};
 use crate::project::definition::nearest_project;
 use crate::settings::{Assignment, EvalOptions, ProjectOptions};
@@ -39,7 +40,9 @@ impl FormaHost {
     ) -> Result<Self, EvalError> {
         let read = |source| EvalError::Read { name: file.display().to_string(), source };
         let path = std::path::absolute(file).map_err(read)?;
-        path.metadata().map_err(read)?;
+        if context.confinement.as_ref().and_then(|it| it.buffer(&path)).is_none() {
+            path.metadata().map_err(read)?;
+        }
         let module = ModuleSource::file(&path).map_err(read)?;
         let assignment =
             |name: &str, value: &str| Assignment { name: name.to_owned(), value: Some(value.to_owned()) };
@@ -47,7 +50,12 @@ impl FormaHost {
         property.extend([assignment("$cmd", command), assignment("$mode", mode)]);
         let project_dir = path.parent().and_then(nearest_project);
         let directory = project_dir.as_deref().or(path.parent()).unwrap_or(&path);
-        let expander = context.sources.map(|new| new(context, directory, command));
+        let context = &confined::rooted(context, directory);
+        let mut expander = context.sources.map(|new| new(context, directory, command));
+        if let Some(root) = context.confinement.as_ref().and_then(|it| it.root.clone()) {
+            let directory = directory.to_owned();
+            expander = expander.map(|expander| Arc::new(PlainSources { expander, directory, root }) as _);
+        }
         let project =
             ProjectOptions { no_project: project_dir.is_none(), project_dir, ..ProjectOptions::default() };
         let options =
@@ -212,7 +220,11 @@ impl FormaHost {
     pub(super) fn failure(&self, error: FormaError) -> LoadError {
         let error = match error {
             FormaError::Evaluate(error) => {
-                let text = |uri: &str| formwork_diagnostics::text::read(file_path(uri)?).ok();
+                let text = |uri: &str| {
+                    let path = file_path(uri)?;
+                    let unsaved = self.host.context.confinement.as_ref().and_then(|it| it.buffer(&path));
+                    unsaved.map(|it| it.to_string()).or_else(|| formwork_diagnostics::text::read(path).ok())
+                };
                 let stopped = Invalid::stopped(&error, Self::base().as_deref(), text);
                 stopped.map_or_else(|| self.host.linked(*error).into(), LoadError::from)
             }

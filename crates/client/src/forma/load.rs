@@ -69,7 +69,7 @@ pub fn evaluate(context: &Context, input: &FormaInput<'_>) -> Result<(FormaHost,
     let needs_types = !var_files.is_empty() || has_collection || Variables::are_in_environment();
     let declared = if needs_types { parameters(context, file) } else { Vec::new() };
     let names = declared.iter().map(|it| it.flag.clone()).collect();
-    let variables = Variables::from_environment(names)?.with_files(context, var_files)?;
+    let variables = Variables::from_environment(context, names)?.with_files(context, var_files)?;
     let all = variables.assignments(&declared, properties)?;
     let host = FormaHost::new(context, file, &all, command, mode)?;
     require_values(context, file, properties)?;

@@ -85,7 +85,7 @@ impl<'a> Variables<'a> {
     /// # Errors
     /// A file cannot be read, sets a name twice, or sets a declared name to a list or an object.
     pub fn read(context: &Context, paths: &'a [PathBuf], declared: Vec<String>) -> Result<Self, LoadError> {
-        let variables = Self::from_environment(declared)?.with_files(context, paths)?;
+        let variables = Self::from_environment(context, declared)?.with_files(context, paths)?;
         variables.demand_scalars(|name| variables.is_declared(name))?;
         Ok(variables)
     }
@@ -101,9 +101,9 @@ impl<'a> Variables<'a> {
     }
 
     /// The variables that the environment sets.
-    pub(super) fn from_environment(declared: Vec<String>) -> Result<Self, UsageError> {
+    pub(super) fn from_environment(context: &Context, declared: Vec<String>) -> Result<Self, UsageError> {
         let mut variables = Self::new(declared);
-        for (key, text) in environment::texts() {
+        for (key, text) in crate::pkl::confined::variables(context) {
             let Some(own) = key.strip_prefix(PREFIX) else { continue };
             let name = declared_name(own, &variables.declared).unwrap_or(own).to_owned();
             let given = Given {

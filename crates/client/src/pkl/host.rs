@@ -2,7 +2,7 @@
 
 use super::properties::{RecordingReader, RequestedProperties};
 use super::trees::TreeCache;
-use super::{allowed, limits, readers};
+use super::{allowed, confined, limits, readers};
 use crate::context::{Context, Notice};
 use crate::error::EvalError;
 use crate::files::normal;
@@ -11,7 +11,7 @@ use crate::project::definition::nearest_project;
 use crate::project::schemas;
 use crate::settings::effective::Effective;
 use crate::settings::user_settings::UserSettings;
-use crate::settings::{EvalOptions, ProjectOptions, environment};
+use crate::settings::{EvalOptions, ProjectOptions};
 use crate::{addresses, packages};
 use formwork_forma::Drafts;
 use formwork_forma::library::{self, Drawn};
@@ -74,7 +74,7 @@ impl Host {
     ///
     /// # Errors
     /// The same as [`Host::new`].
-    pub(crate) fn resolving(
+    pub fn resolving(
         context: &Context,
         options: &EvalOptions,
         project: &ProjectOptions,
@@ -93,6 +93,8 @@ impl Host {
         let Some(root) = project_directory(project, &directory) else {
             return Self::without_project(context, options, format);
         };
+        let context = &confined::rooted(context, &root);
+        confined::demand_plain_lockfile(context, &root)?;
         // `PklProject` is itself a Pkl module, so loading it takes an evaluator without a project.
         let outer = Self::bare(context, options, None, None)?;
         let mut loaded = outer.load_project(&root)?;
@@ -174,6 +176,12 @@ impl Host {
         format: Option<&str>,
         trees: Option<TreeCache>,
     ) -> Result<Self, EvalError> {
+        let context = &confined::rooted(context, &directory);
+        let confined = context.confinement.as_ref().and_then(|it| Some((it, it.root.as_deref()?)));
+        let settings = &mut settings.clone();
+        if let Some((_, root)) = confined {
+            confined::Confinement::restrict(settings, root);
+        }
         let module_path = ModulePath::open(&settings.module_path).map_err(EvalError::ModulePath)?;
         let packages = Arc::new(packages::packages(context, settings, options.verbose)?);
         let mut dependencies = ProjectDependencies::new(Arc::clone(&packages), project.clone());
@@ -187,19 +195,27 @@ impl Host {
             dependencies = dependencies.warnings(Arc::new(warn));
         }
         let dependencies = Arc::new(dependencies);
-        let files = settings.root.as_ref().map_or_else(FileReader::new, FileReader::below);
+        let mut files = settings.root.as_ref().map_or_else(FileReader::new, FileReader::below);
+        if let Some((confinement, root)) = confined {
+            files = files.through(confinement.files(root, project.as_ref()));
+        }
         let mut properties = settings.properties.clone();
         properties.extend(format.map(|format| ("pkl.outputFormat".to_owned(), format.to_owned())));
         let requested = RequestedProperties::default();
-        let variables = settings.environment.clone().unwrap_or_else(environment::texts);
+        let variables = settings.environment.clone().unwrap_or_else(|| confined::variables(context));
         let drafts = Drafts::default();
         let resources = settings.allowed_resources.as_deref();
-        let limits = match options.forma_limits {
+        let mut limits = match options.forma_limits {
             Some(chosen) => limits::for_forma(chosen, settings.timeout),
             None => Limits { time: settings.timeout, ..Limits::default() },
         };
+        if let Some((confinement, _)) = confined {
+            limits.time = Some(limits.time.map_or(confinement.time, |time| time.min(confinement.time)));
+            limits.memory = limits.memory.min(limits::memory_of(context));
+        }
         let observer = Arc::clone(&context.observer);
-        let builder = readers::add_to(Evaluator::builder(), settings)
+        let add_external = if confined.is_some() { confined::add_refusing } else { readers::add_to };
+        let builder = add_external(Evaluator::builder(), settings)
             .module_reader(drafts.over(files.clone()))
             .resource_reader(files.clone())
             .module_reader(module_path.clone())
@@ -221,8 +237,13 @@ impl Host {
         }
         // An external reader for the same scheme takes precedence over this one.
         let root = project.as_ref().and_then(Project::directory).unwrap_or_else(|| directory.clone());
+        // A project can claim any directory as its own.
+        let root = confined.map_or(root.clone(), |(_, allowed)| confined::within(root, allowed));
         let lookups = LookupReader::new(&context.lookups);
         builder = builder.resource_reader(TfvarsReader::new(root)).resource_reader(lookups.clone());
+        if let Some((confinement, _)) = confined {
+            builder = confinement.guard(builder);
+        }
         let builder = pkl_project::attach(builder, Arc::clone(&dependencies), &packages, files);
         let evaluator = secrecy.attach(builder).build();
         Ok(Self {

@@ -23,6 +23,11 @@ pub(crate) fn chosen(context: &Context) -> Result<EvalLimits, EvalError> {
     limits.map_err(|error| EvalError::Config(Box::new(error)))
 }
 
+/// The bytes that the context itself allows an evaluation.
+pub(super) fn memory_of(context: &Context) -> usize {
+    context.eval_limits.memory.and_then(|bytes| usize::try_from(bytes).ok()).unwrap_or(usize::MAX)
+}
+
 /// The evaluator's limits for a forma. `project_time` is the `timeout` of its `PklProject`.
 pub(crate) fn for_forma(chosen: EvalLimits, project_time: Option<Duration>) -> Limits {
     // Under `ulimit -v`, the evaluator's stacks and the copies of growing values must fit too.

@@ -1,10 +1,12 @@
 //! Pkl's evaluator, set up for a project: its readers, packages, limits and cached syntax trees.
 
 mod allowed;
+pub(crate) mod confined;
 mod host;
 pub(crate) mod limits;
 mod properties;
 mod readers;
 mod trees;
 
+pub use confined::Confinement;
 pub use host::{Host, working_directory};

@@ -44,7 +44,7 @@ pub fn restore(context: &Context, root: &Path) -> Result<(), SchemaError> {
     // Loading the project reports a `PklProject` that cannot be read.
     let Ok(text) = formwork_diagnostics::text::read(root.join(PROJECT_FILE)) else { return Ok(()) };
     let names = definition::imported_copies(&text);
-    if names.is_empty() {
+    if names.is_empty() || context.is_preview() {
         return Ok(());
     }
     let lock = Lock::read(root)?.unwrap_or_default();
@@ -83,7 +83,7 @@ pub fn available(
             continue;
         }
         let own = schemas.iter().position(|schema| schema.name == *name);
-        if own.is_some_and(|own| is_admitted(&schemas[own])) {
+        if context.is_preview() || own.is_some_and(|own| is_admitted(&schemas[own])) {
             continue;
         }
         let digest = restoring.and_then(|root| copied_digest(root, name));

@@ -128,10 +128,21 @@ impl Session {
     /// reach.
     async fn without_state(context: &Context, reason: &(dyn Display + Sync)) -> Result<Self, SessionError> {
         context.notify(Notice::WithoutState(&reason.to_string()));
-        let settings = Settings::from_environment(&Environment::from_process())?;
-        let host = Host::in_memory(context, &settings).await?;
-        let client = host.client().clone();
-        Ok(Self::new(client, Server::Local(Arc::new(LocalServer::of_host(context.clone(), settings, host)))))
+        Self::stateless(context).await
+    }
+
+    /// A session on an empty store in memory, whichever state is configured. In a preview it starts no plugin.
+    ///
+    /// # Errors
+    /// The configuration cannot be used.
+    pub fn stateless(context: &Context) -> BoxFuture<'_, Result<Self, SessionError>> {
+        Box::pin(async move {
+            let settings = Settings::from_environment(&Environment::from_process())?;
+            let host = Host::in_memory(context, &settings).await?;
+            let client = host.client().clone();
+            let server = LocalServer::of_host(context.clone(), settings, host);
+            Ok(Self::new(client, Server::Local(Arc::new(server))))
+        })
     }
 
     fn new(client: Client, location: Server) -> Self {

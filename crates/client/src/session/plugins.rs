@@ -46,7 +46,11 @@ pub(super) fn load_on_host<'a>(
             .environment
             .extend(paths.map(|it| (HostPaths::VARIABLE.to_owned(), Secret::new(it.to_variable()))));
         let cache = data_dir.exists().then(|| settings.cache.clone());
-        let options = HostOptions { built_in: (context.built_in)(data_dir), ..host_options(settings, cache) };
+        let mut options =
+            HostOptions { built_in: (context.built_in)(data_dir), ..host_options(settings, cache) };
+        if context.is_preview() {
+            (options.is_inert, options.packages) = (true, packages::cached_for_schemas());
+        }
         Ok(Plugins::load(options).await)
     })
 }

@@ -5,6 +5,7 @@
 use formwork_client::context::{Context, Notice, Observer};
 use formwork_client::error::{LoadError, UsageError};
 use formwork_client::forma::{self, Evaluated, FormaInput};
+use formwork_client::pkl::Confinement;
 use formwork_client::session::{Need, Session};
 use formwork_client::settings::Assignment;
 use std::fs;
@@ -118,5 +119,40 @@ fn a_session_plans_a_forma_without_an_agent() {
             assert!(plan.is_object(), "{plan}");
             session.leave().await;
         });
+    });
+}
+
+#[test]
+fn a_confined_forma_reads_only_its_project_and_the_listed_variables() {
+    in_empty_home("a_confined_forma_reads_only_its_project_and_the_listed_variables", || {
+        let outside = tempfile::tempdir().unwrap();
+        let secret = outside.path().join("secret.pkl");
+        fs::write(&secret, "value = \"canary\"").unwrap();
+        let outside = outside.path().display();
+        let widened = format!("evaluatorSettings {{ rootDir = \"/\"; modulePath {{ \"{outside}\" }} }}");
+        fs::write("PklProject", format!("{PROJECT}{widened}")).unwrap();
+        assert!(Command::new("/usr/bin/mkfifo").arg("pipe").status().unwrap().success());
+        let mut context = Context::new(Arc::new(Recorder::default()));
+        context.confinement =
+            Some(Confinement::new(vec![CHILD.to_owned()], std::time::Duration::from_secs(60)));
+        let label = |expression: &str| {
+            fs::write("main.pkl", FORMA.replace("trace(properties.name)", expression)).unwrap();
+            match load(&context, &[], &["name"]) {
+                Ok(evaluated) => evaluated.forma.stacks[0].label.to_string(),
+                Err(LoadError::Invalid { diagnostics, .. }) => {
+                    diagnostics.iter().next().unwrap().message.clone()
+                }
+                Err(error) => error.to_string(),
+            }
+        };
+        assert_eq!(label(&format!("\"v\" + read(\"env:{CHILD}\")")), "v1");
+        assert_eq!(label("read*(\"env:*\").keys.join(\"\").drop(4)"), CHILD);
+        for refused in ["read?(\"env:HOME\") ?? \"x\"", &format!("import(\"{}\").value", secret.display())] {
+            assert!(Confinement::is_refusal(&label(refused)), "{}", label(refused));
+        }
+        assert!(label("import(\"modulepath:/secret.pkl\").value").starts_with("Cannot find module"));
+        assert!(label("read(\"pipe\").text").starts_with("I/O error"));
+        std::os::unix::fs::symlink("/dev/zero", "PklProject.deps.json").unwrap();
+        assert!(label("\"x\"").ends_with("PklProject.deps.json`"));
     });
 }

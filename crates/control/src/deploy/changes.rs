@@ -109,6 +109,17 @@ impl Deployer {
         self.changes_of(&Basis { plan, rows, observed, partial_texts, recreated, settings: None })
     }
 
+    /// The changes of a plan that is never shown or applied as one.
+    pub(crate) fn unchecked_changes(
+        &self,
+        plan: &Plan,
+        rows: &[Row],
+        observed: &BTreeMap<RowId, Observation>,
+    ) -> Vec<PlanChange> {
+        let recreated = BTreeSet::new();
+        self.changes_of(&Basis { plan, rows, observed, partial_texts: &[], recreated, settings: None })
+    }
+
     /// The changes of a plan whose rows have changed since.
     pub(crate) fn past_changes(&self, plan: &Plan, settings: &StoredSettings) -> Vec<PlanChange> {
         let (observed, recreated) = (&BTreeMap::new(), BTreeSet::new());

@@ -142,6 +142,14 @@ pub(super) fn resource(resource: control::ResourceDrift) -> wire::ResourceDrift 
     }
 }
 
+pub(super) fn divergence(found: control::Divergence) -> wire::Divergence {
+    let mut view = wire::Divergence::default();
+    (view.stack, view.resource_type, view.label) = (found.stack, found.type_name.to_string(), found.label);
+    (view.declared, view.drift) = (found.declared, found.drift);
+    (view.replaced_by, view.protected) = (found.replaced_by, found.is_protected);
+    view
+}
+
 fn change(change: control::DriftChange) -> wire::DriftChange {
     wire::DriftChange { path: change.path.pointer(), was: change.was, is: change.is }
 }

@@ -30,10 +30,20 @@ impl ModuleReader for LibraryReader {
     }
 }
 
+/// A host's say in which files a [`FileReader`] reads, and in what they hold.
+pub trait FileView: std::fmt::Debug + Send + Sync + std::panic::RefUnwindSafe {
+    /// Whether a file or a directory may be read. The path has no links, and need not exist.
+    fn permits(&self, path: &Path) -> bool;
+
+    /// The text to read in place of a file, given its path as a program names it.
+    fn text(&self, path: &Path) -> Option<Arc<str>>;
+}
+
 /// `file:`: files below a root directory.
 #[derive(Clone, Debug, Default)]
 pub struct FileReader {
     root: Option<PathBuf>,
+    view: Option<Arc<dyn FileView>>,
 }
 
 impl FileReader {
@@ -44,11 +54,35 @@ impl FileReader {
 
     /// Reads only files that are, links resolved, below `root`.
     pub fn below(root: impl Into<PathBuf>) -> Self {
-        Self { root: Some(root.into()) }
+        Self { root: Some(root.into()), view: None }
+    }
+
+    /// Reads only the regular files and directories that `view` permits too, with its texts in place of theirs.
+    #[must_use]
+    pub fn through(self, view: Arc<dyn FileView>) -> Self {
+        Self { view: Some(view), ..self }
+    }
+
+    fn overlaid(&self, uri: &str) -> Option<Vec<u8>> {
+        Some(self.view.as_ref()?.text(&file_path(uri)?)?.as_bytes().to_vec())
     }
 
     fn path(&self, uri: &str) -> Result<PathBuf, ReadError> {
         let path = file_path(uri).ok_or_else(|| ReadError::InvalidUri("not a file".to_owned()))?;
+        if let Some(view) = &self.view {
+            // A path that does not exist is judged too, or the error would tell what exists elsewhere.
+            let real = path.ancestors().find_map(|it| {
+                let rest = path.strip_prefix(it).ok()?;
+                Some(it.canonicalize().ok()?.components().chain(rest.components()).collect::<PathBuf>())
+            });
+            if !real.is_some_and(|real| view.permits(&real)) {
+                return Err(ReadError::OutsideRoot);
+            }
+            // Opening a pipe would wait for ever.
+            if path.metadata().is_ok_and(|found| !found.is_file() && !found.is_dir()) {
+                return Err(ReadError::Failed("It is not a regular file.".to_owned()));
+            }
+        }
         let Some(root) = &self.root else { return Ok(path) };
         let root = root.canonicalize().map_err(|error| io_error(&error))?;
         let real = path.canonicalize().map_err(|error| io_error(&error))?;
@@ -160,6 +194,9 @@ impl ModuleReader for FileReader {
     }
 
     fn read(&self, uri: &str) -> Result<String, ReadError> {
+        if let Some(bytes) = self.overlaid(uri) {
+            return module_text(bytes);
+        }
         let bytes = fs::read(self.path(uri)?).map_err(|error| match error.kind() {
             ErrorKind::IsADirectory => ReadError::Failed("IOException: Is a directory".to_owned()),
             _ => io_error(&error),
@@ -178,6 +215,9 @@ impl ResourceReader for FileReader {
     }
 
     fn read(&self, uri: &str) -> Result<Option<Resource>, ReadError> {
+        if let Some(bytes) = self.overlaid(uri) {
+            return Ok(Some(Resource::Bytes(bytes.into())));
+        }
         match self.path(uri).and_then(|path| read_file_or_directory(&path)) {
             Ok(bytes) => Ok(Some(Resource::Bytes(bytes.into()))),
             Err(ReadError::NotFound) => Ok(None),

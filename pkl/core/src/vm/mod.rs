@@ -125,6 +125,7 @@ pub(crate) struct Vm<'ir> {
     probe_checks: Option<u32>,
     limits: Limits,
     deadline: Option<Instant>,
+    pub(crate) cancellation: crate::host::Cancellation,
     depth: usize,
     ticks: u32,
     /// Whether a constraint is being evaluated: then checks leave nothing for later.
@@ -192,6 +193,7 @@ impl<'ir> Vm<'ir> {
             frees_from: (limits.memory / 8).min(FREES_FROM),
             deadline: limits.time.map(|time| Instant::now() + time),
             limits,
+            cancellation: crate::host::Cancellation::default(),
             depth: 0,
             ticks: 0,
             in_constraint: false,
@@ -248,6 +250,13 @@ impl<'ir> Vm<'ir> {
             let time = self.limits.time.unwrap_or_default();
             let message = format!("Evaluation timed out after {} second(s).", time.as_secs_f64());
             return Err(Raised::new(ErrorCode::LimitExceeded, message));
+        }
+        self.check_cancellation()
+    }
+
+    pub(crate) fn check_cancellation(&self) -> Result<()> {
+        if self.cancellation.is_cancelled() {
+            return Err(Raised::new(ErrorCode::LimitExceeded, "Evaluation was cancelled."));
         }
         Ok(())
     }

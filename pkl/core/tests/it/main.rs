@@ -2,6 +2,7 @@
 
 mod ahead;
 mod aliases;
+mod cancellation;
 mod command;
 mod corpus;
 mod depth;

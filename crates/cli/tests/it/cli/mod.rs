@@ -16,6 +16,7 @@ mod failure;
 mod files;
 #[cfg(feature = "agents")]
 mod generations;
+mod github_action;
 mod help;
 mod hostile;
 mod import;
@@ -23,6 +24,10 @@ mod input_files;
 mod instance_key;
 mod interrupt;
 mod language;
+#[cfg(all(feature = "lsp", feature = "local"))]
+mod lsp;
+#[cfg(feature = "mcp")]
+mod mcp;
 mod network;
 mod outbound;
 mod parameters;
@@ -43,6 +48,9 @@ mod revisions;
 mod secrets;
 mod shell_scripts;
 mod slow_server;
+#[cfg(feature = "agents")]
+mod soat;
+mod spellings;
 mod terminal;
 mod users;
 mod verbs;

@@ -1,0 +1,60 @@
+//! `lsp` with live state, through the binary.
+
+#[path = "../../../../lsp/tests/it/editor.rs"]
+mod editor;
+
+use crate::common::Home;
+use editor::{Editor, position};
+use serde_json::{Value, json};
+
+const SITE: &str = r#"extends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+import "@local/fs.pkl"
+import "@local/target.pkl"
+
+forma {
+  new formae.Stack { label = "site" }
+  new formae.Target { label = "here"; config = new target.Config { root = "ROOT" } }
+  new fs.File { label = "page"; path = "page.txt"; content = "one" }
+}
+"#;
+
+#[test]
+fn drift_has_a_quick_fix_and_a_replacement_is_marked() {
+    let home = Home::new();
+    let (main, text) =
+        (home.path().join("main.pkl"), SITE.replace("ROOT", &home.path().display().to_string()));
+    home.write("main.pkl", &text);
+    home.run(&["init", "--include", "local"]).ok();
+    home.run(&["apply", "--yes"]).ok();
+    home.write("page.txt", "two");
+    home.run(&["sync"]).ok();
+    // Only a call of the plugin could see this.
+    home.write("page.txt", "three");
+
+    let mut child = home.command(&["lsp"]).stdin(std::process::Stdio::piped()).spawn().expect("it starts");
+    let (input, output) = (child.stdin.take().expect("piped"), child.stdout.take().expect("piped"));
+    let mut editor = Editor::start(input, output, &json!({ "liveState": true }));
+    editor.edit(&main, &text);
+    let (found, content) = (editor.checked(&main), position(&text, "content"));
+    assert_eq!(found[0]["message"], "`content` of `page` was changed outside Formwork\nit is now \"two\"");
+    assert_eq!((found.len(), &found[0]["range"]["start"]), (1, &content));
+    let fixes = editor.at("codeAction", &main, &content);
+    let range = json!({ "start": position(&text, "one\""), "end": position(&text, "\" }\n}") });
+    assert_eq!(
+        fixes[0]["edit"]["documentChanges"][0]["edits"],
+        json!([{ "range": range, "newText": "two" }])
+    );
+
+    editor.edit(&main, &text.replace("\"one\"", "\"two\"").replace("page.txt", "other.txt"));
+    assert_eq!(editor.at("codeAction", &main, &content), json!([]));
+    let found = editor.checked(&main);
+    assert_eq!(found[0]["message"], "An apply would replace `page`: `path` cannot change in place");
+    assert_eq!(found.len(), 1, "{found:?}");
+
+    let lock = std::fs::File::open(home.data().join("agent.lock")).expect("it exists");
+    lock.try_lock().expect("the data directory is free between checks");
+    editor.request("shutdown", &Value::Null);
+    editor.send(r#"{"method": "exit"}"#);
+    assert!(child.wait().expect("it ends").success());
+}

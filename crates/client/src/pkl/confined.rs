@@ -1,0 +1,309 @@
+//! Evaluation of code that the user has not chosen to run: a file that is merely open, or one that an assistant wrote.
+//!
+//! **Architecture invariant:** every evaluator of a confined [`Context`] is built by `Host::with`, which applies all of
+//! this. No setting of a `PklProject` can widen it.
+
+use crate::context::Context;
+use crate::error::EvalError;
+use crate::files::normal;
+use crate::settings::effective::Effective;
+use crate::settings::environment;
+use formwork_forma::expansion::{Expander, Expansion, SourceCall};
+use formwork_forma::library;
+use formwork_model::{Diagnostic, DiagnosticCode, Json};
+use pkl_core::host::{Listed, ModuleReader, ReadError, Resource, ResourceReader};
+use pkl_core::reader::{FileView, percent_decode};
+use pkl_core::{Cancellation, ErrorCode, EvaluatorBuilder};
+use pkl_project::{Client, Declared, FetchError, LOCKFILE, PROJECT_FILE, Project};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The limits of an evaluation that must be harmless. Set it as [`Context::confinement`].
+///
+/// Modules read only files of the project, the definitions of other projects, the Pkl modules of its local dependencies,
+/// and the package cache. Nothing is downloaded, and no external reader, Helm or kustomize is run.
+#[derive(Clone, Default)]
+#[non_exhaustive]
+pub struct Confinement {
+    /// The environment variables that may be read, including any `FORMWORK_VAR_*`.
+    pub variables: Vec<String>,
+    /// The longest that one evaluation may take.
+    pub time: Duration,
+    /// The directory below which files may be read. By default it is that of the module's project, or else the module's.
+    pub root: Option<PathBuf>,
+    /// Stops running evaluations, and fails later ones.
+    pub cancellation: Cancellation,
+    /// Unsaved texts that are read in place of files, by absolute path.
+    pub buffers: Arc<BTreeMap<PathBuf, Arc<str>>>,
+    /// Whether the result is only looked at. Then no schema is restored or fetched, no plugin starts, and RSA keys are
+    /// placeholders.
+    pub is_preview: bool,
+}
+
+impl Confinement {
+    /// Allows these environment variables, and this much time.
+    pub fn new(variables: Vec<String>, time: Duration) -> Self {
+        Self { variables, time, ..Self::default() }
+    }
+
+    /// Whether an error's message says that a confinement, and not the module, is the cause.
+    pub fn is_refusal(message: &str) -> bool {
+        message.contains(REFUSED) || message.contains("is not within the root directory")
+    }
+
+    /// The unsaved text of a file.
+    pub(crate) fn buffer(&self, path: &Path) -> Option<Arc<str>> {
+        self.buffers.get(&normal(path)).cloned()
+    }
+
+    /// Removes from the settings whatever reaches outside `root`.
+    pub(super) fn restrict(settings: &mut Effective, root: &Path) {
+        settings.module_path.retain(|path| is_inside(path, root));
+        if settings.cache.as_ref().is_some_and(|cache| !is_inside(cache, root)) {
+            settings.cache = environment::shared("cache");
+        }
+    }
+
+    /// The files that modules see. Without a project, they may be loading one.
+    pub(super) fn files(&self, root: &Path, project: Option<&Project>) -> Arc<dyn FileView> {
+        let mut dependencies = Vec::new();
+        project.inspect(|project| collect_local(project, &mut dependencies));
+        Arc::new(Files { confinement: self.clone(), root: real(root), dependencies })
+    }
+
+    /// Guards the readers of the environment and of the built-in functions.
+    pub(super) fn guard(&self, builder: EvaluatorBuilder) -> EvaluatorBuilder {
+        let withheld: BTreeSet<String> =
+            environment::texts().into_keys().filter(|name| !self.variables.contains(name)).collect();
+        builder.cancellation(self.cancellation.clone()).map_resource_readers(|reader| {
+            if !["env", library::SCHEME].contains(&reader.scheme()) {
+                return reader;
+            }
+            Box::new(Guarded { reader, withheld: withheld.clone(), confinement: self.clone() })
+        })
+    }
+}
+
+/// Buffers may hold secrets.
+impl fmt::Debug for Confinement {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("Confinement").field("root", &self.root).finish_non_exhaustive()
+    }
+}
+
+/// The words by which [`Confinement::is_refusal`] knows a message.
+const REFUSED: &str = "in a confined evaluation";
+
+/// The environment variables that evaluations in a context may read.
+pub(crate) fn variables(context: &Context) -> BTreeMap<String, String> {
+    let mut variables = environment::texts();
+    if let Some(confinement) = &context.confinement {
+        variables.retain(|name, _| confinement.variables.contains(name));
+    }
+    variables
+}
+
+/// The context, with this directory as the root of its confinement unless that has one.
+pub(crate) fn rooted(context: &Context, directory: &Path) -> Context {
+    let mut context = context.clone();
+    if let Some(confinement) = &mut context.confinement {
+        confinement.root.get_or_insert_with(|| directory.to_owned());
+    }
+    context
+}
+
+/// Rejects a project's lockfile that is a link to a device or out of the root. It is not read through the evaluator.
+pub(super) fn demand_plain_lockfile(context: &Context, project: &Path) -> Result<(), EvalError> {
+    let (root, file) =
+        (context.confinement.as_ref().and_then(|it| it.root.as_deref()), project.join(LOCKFILE));
+    if root.is_none_or(|root| !file.exists() || file.is_file() && is_inside(&file, root)) {
+        return Ok(());
+    }
+    let source = std::io::Error::other(format!("only regular files of the project are read {REFUSED}"));
+    Err(EvalError::Read { name: file.display().to_string(), source })
+}
+
+/// The directory if it is below `root`, and otherwise `root`.
+pub(super) fn within(directory: PathBuf, root: &Path) -> PathBuf {
+    if real(&directory).starts_with(real(root)) { directory } else { root.to_owned() }
+}
+
+fn real(path: &Path) -> PathBuf {
+    path.canonicalize().unwrap_or_else(|_| normal(path))
+}
+
+/// Whether a path, and every link in it if it is a directory, leads to something below `root`.
+fn is_inside(path: &Path, root: &Path) -> bool {
+    let stays = |entry: std::fs::DirEntry| match entry.file_type() {
+        Ok(kind) if kind.is_symlink() => real(&entry.path()).starts_with(real(root)),
+        Ok(kind) if kind.is_dir() => is_inside(&entry.path(), root),
+        kind => kind.is_ok(),
+    };
+    real(path).starts_with(real(root)) && std::fs::read_dir(path).into_iter().flatten().flatten().all(stays)
+}
+
+fn collect_local(project: &Project, directories: &mut Vec<PathBuf>) {
+    for declared in project.dependencies.values() {
+        if let Declared::Local(local) = declared {
+            // A project can claim any directory as its own.
+            let directory = local.directory().filter(|it| it.join(PROJECT_FILE).is_file());
+            directories.extend(directory.as_deref().map(real));
+            collect_local(local, directories);
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Files {
+    confinement: Confinement,
+    root: PathBuf,
+    dependencies: Vec<PathBuf>,
+}
+
+impl FileView for Files {
+    fn permits(&self, path: &Path) -> bool {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        // Local dependencies are known only once their definitions are read, which often share a base and a version.
+        let is_definition = name.contains(PROJECT_FILE) || name == "VERSION";
+        let is_code = path.is_dir() || path.extension().is_some_and(|it| it == "pkl");
+        path.starts_with(&self.root)
+            || is_definition && !path.is_dir()
+            || is_code && self.dependencies.iter().any(|it| path.starts_with(it))
+    }
+
+    fn text(&self, path: &Path) -> Option<Arc<str>> {
+        self.confinement.buffer(path).filter(|_| self.permits(&real(path)))
+    }
+}
+
+struct Guarded {
+    reader: Box<dyn ResourceReader>,
+    /// The variables that are set, and may not be read. Reading one fails: `read?` would silently take its default.
+    withheld: BTreeSet<String>,
+    confinement: Confinement,
+}
+
+impl ResourceReader for Guarded {
+    fn scheme(&self) -> &str {
+        self.reader.scheme()
+    }
+
+    fn is_hierarchical(&self) -> bool {
+        self.reader.is_hierarchical()
+    }
+
+    fn read(&self, uri: &str) -> Result<Option<Resource>, ReadError> {
+        let told = |code, message| Err(ReadError::Told { code, message, hint: None });
+        if let Some(name) = uri.strip_prefix("env:").map(percent_decode) {
+            return match self.reader.read(uri)? {
+                None if self.withheld.contains(&name) => told(
+                    ErrorCode::NotAllowed,
+                    format!("The environment variable `{name}` is not among those allowed {REFUSED}."),
+                ),
+                found => Ok(found),
+            };
+        }
+        // A function may take long, and the evaluator looks at its limits only after many calls.
+        let is_late = pkl_core::host::deadline().is_some_and(|it| std::time::Instant::now() > it);
+        if is_late || self.confinement.cancellation.is_cancelled() {
+            return told(ErrorCode::LimitExceeded, "Evaluation timed out.".to_owned());
+        }
+        let is_rsa = uri.starts_with("libext:///crypto/keyPair?") && uri.contains("encoding=pkcs");
+        // An elliptic key takes no time, and is as random as the real one, so the same warnings apply.
+        let placeholder = "libext:///crypto/keyPair?encoding=sec1";
+        self.reader.read(if is_rsa && self.confinement.is_preview { placeholder } else { uri })
+    }
+
+    fn list(&self, uri: &str) -> Result<Vec<Listed>, ReadError> {
+        self.reader.list(uri)
+    }
+}
+
+/// Adds readers that refuse, in place of the external ones.
+pub(super) fn add_refusing(builder: EvaluatorBuilder, settings: &Effective) -> EvaluatorBuilder {
+    let builder =
+        settings.module_readers.keys().cloned().map(Refusing).fold(builder, EvaluatorBuilder::module_reader);
+    settings.resource_readers.keys().cloned().map(Refusing).fold(builder, EvaluatorBuilder::resource_reader)
+}
+
+/// The reader of a scheme.
+struct Refusing(String);
+
+impl Refusing {
+    fn refusal<T>(&self) -> Result<T, ReadError> {
+        let message = format!("The external reader of `{}:` is not run {REFUSED}.", self.0);
+        Err(ReadError::Told { code: ErrorCode::NotAllowed, message, hint: None })
+    }
+}
+
+impl ModuleReader for Refusing {
+    fn scheme(&self) -> &str {
+        &self.0
+    }
+
+    fn read(&self, _: &str) -> Result<String, ReadError> {
+        self.refusal()
+    }
+
+    fn list(&self, _: &str) -> Result<Vec<Listed>, ReadError> {
+        self.refusal()
+    }
+}
+
+impl ResourceReader for Refusing {
+    fn scheme(&self) -> &str {
+        &self.0
+    }
+
+    fn read(&self, _: &str) -> Result<Option<Resource>, ReadError> {
+        self.refusal()
+    }
+
+    fn list(&self, _: &str) -> Result<Vec<Listed>, ReadError> {
+        self.refusal()
+    }
+}
+
+/// The client of a confined evaluation.
+pub(crate) struct NoNetwork;
+
+impl Client for NoNetwork {
+    fn get(&self, url: &str, _limit: u64) -> Result<Vec<u8>, FetchError> {
+        let reason =
+            format!("Nothing is downloaded {REFUSED}. `formwork validate` downloads missing packages.");
+        Err(FetchError::Failed { url: url.to_owned(), reason })
+    }
+}
+
+/// Expands only the sources that are plain files of the project.
+#[derive(Debug)]
+pub(crate) struct PlainSources {
+    pub(crate) expander: Arc<dyn Expander>,
+    /// The directory that the paths of sources start from.
+    pub(crate) directory: PathBuf,
+    pub(crate) root: PathBuf,
+}
+
+impl Expander for PlainSources {
+    fn expand(&self, call: &SourceCall<'_>) -> Expansion {
+        let setting = call.settings.at(&formwork_model::Path::of(["path"]));
+        let paths = match setting.and_then(formwork_model::Expr::into_plain) {
+            Some(Json::Array(paths)) => paths,
+            path => path.into_iter().collect(),
+        };
+        let mut paths = paths.iter().filter_map(Json::as_str);
+        let reason = if call.renderer != "manifests" {
+            "it runs a program"
+        } else if paths.any(|path| !is_inside(&self.directory.join(path), &self.root)) {
+            "it reads files outside the project"
+        } else {
+            return self.expander.expand(call);
+        };
+        let message = format!("The source `{}` is not expanded {REFUSED}, since {reason}", call.label);
+        let error = Diagnostic::error(DiagnosticCode::InvalidValue, formwork_model::Path::root(), message);
+        Expansion { resources: Vec::new(), found: vec![error] }
+    }
+}

@@ -1,0 +1,156 @@
+//! Formwork's diagnostics, at the positions that an editor counts.
+
+use crate::documents::range;
+use formwork_client::files::{self, normal};
+use formwork_client::pkl::Confinement;
+use formwork_model::{Diagnostic, Place, Severity};
+use gen_lsp_types::{DiagnosticSeverity, Range};
+use pkl_analysis::{Module, Span, Text};
+use std::cell::RefCell;
+use std::collections::{BTreeMap, HashMap};
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::sync::Arc;
+
+/// A diagnostic in a file.
+#[derive(Clone, PartialEq)]
+pub(crate) struct Finding {
+    pub(crate) path: PathBuf,
+    pub(crate) range: Range,
+    pub(crate) severity: DiagnosticSeverity,
+    pub(crate) code: Option<String>,
+    pub(crate) message: String,
+    pub(crate) related: Vec<(PathBuf, Range, String)>,
+    pub(crate) fixes: Vec<Arc<Fix>>,
+}
+
+/// Edits that hold only for exactly the texts that they were made for.
+#[derive(PartialEq)]
+pub(crate) struct Fix {
+    pub(crate) title: String,
+    /// Each file, with its text before and after.
+    pub(crate) files: Vec<(PathBuf, String, String)>,
+}
+
+/// The texts that one forma was evaluated from.
+pub(super) struct Places<'a> {
+    entry: &'a Path,
+    buffers: &'a BTreeMap<PathBuf, Arc<str>>,
+    texts: RefCell<HashMap<PathBuf, Rc<Text>>>,
+}
+
+/// The file that places call by a name; `None` for a module of a package.
+pub(super) fn path_named(name: &str) -> Option<PathBuf> {
+    let is_uri =
+        pkl_core::reader::scheme(name).is_some() && (name.contains(":/") || name.starts_with("pkl:"));
+    std::path::absolute(name).ok().filter(|_| !is_uri).map(|it| normal(&it))
+}
+
+impl<'a> Places<'a> {
+    pub(super) fn new(entry: &'a Path, buffers: &'a BTreeMap<PathBuf, Arc<str>>) -> Self {
+        Self { entry, buffers, texts: RefCell::default() }
+    }
+
+    pub(super) fn text(&self, path: &Path) -> Rc<Text> {
+        let read = || {
+            let saved =
+                || path.is_file().then(|| files::text(path).ok()).flatten().unwrap_or_default().into();
+            Rc::new(Text::new(self.buffers.get(path).cloned().unwrap_or_else(saved)))
+        };
+        Rc::clone(self.texts.borrow_mut().entry(path.to_owned()).or_insert_with(read))
+    }
+
+    pub(super) fn entry_module(&self) -> Rc<Module> {
+        Module::parse("", self.text(self.entry).shared())
+    }
+
+    fn locate(&self, place: &Place) -> Option<(PathBuf, Range)> {
+        let path = path_named(&place.file)?;
+        let text = self.text(&path);
+        let [start, end] = [(place.line, place.column), (place.end_line, place.end_column)]
+            .map(|(line, column)| text.offset_of_place(line, column));
+        Some((path, range(&text, Span::new(start, end.max(start)))))
+    }
+
+    /// A finding at a place. Without one, it is about the forma as a whole, and shown at its first address.
+    pub(super) fn at(&self, place: Option<&Place>, severity: DiagnosticSeverity, message: &str) -> Finding {
+        let (path, range) = place.and_then(|it| self.locate(it)).unwrap_or_else(|| {
+            let module = self.entry_module();
+            let property =
+                message.strip_prefix("The property `").and_then(|rest| rest.split(['`', '.']).next());
+            let declared = property.and_then(|name| module.properties_named(name).next());
+            let span = declared.or_else(|| module.addresses().next().map(|(_, span)| span));
+            (self.entry.to_owned(), range(module.text(), span.unwrap_or_default()))
+        });
+        Finding {
+            path,
+            range,
+            severity,
+            code: None,
+            message: message.to_owned(),
+            related: Vec::new(),
+            fixes: Vec::new(),
+        }
+    }
+
+    pub(super) fn at_entry(&self, severity: DiagnosticSeverity, message: &str) -> Finding {
+        self.at(None, severity, message)
+    }
+
+    pub(super) fn finding(&self, diagnostic: &Diagnostic) -> Finding {
+        let (severity, hint) = judged(diagnostic);
+        let elsewhere =
+            diagnostic.place.iter().filter(|it| path_named(&it.file).is_none()).map(|it| format!("in {it}"));
+        let lines: Vec<String> =
+            std::iter::once(formwork_forma::without_encoding(&diagnostic.message).into_owned())
+                .chain(
+                    diagnostic
+                        .shown_notes()
+                        .filter(|it| !it.contains("or raise `--eval-"))
+                        .map(str::to_owned),
+                )
+                .chain(elsewhere)
+                .chain(hint.map(|it| format!("hint: {it}")))
+                .collect();
+        let related = diagnostic
+            .related
+            .iter()
+            .filter_map(|it| self.locate(&it.place).map(|(path, range)| (path, range, it.message.clone())));
+        Finding {
+            code: Some(diagnostic.shown_code().to_owned()),
+            related: related.collect(),
+            ..self.at(diagnostic.place.as_ref(), severity, &lines.join("\n"))
+        }
+    }
+}
+
+/// The severity and the hint of a diagnostic. What only the editor's confinement causes is not held against the forma.
+fn judged(diagnostic: &Diagnostic) -> (DiagnosticSeverity, Option<&str>) {
+    let (message, hint) = (&diagnostic.message, diagnostic.hint.as_deref());
+    let own = hint.unwrap_or_default();
+    let is_refused = std::iter::once(message).chain(&diagnostic.notes).any(|it| Confinement::is_refusal(it));
+    if message.starts_with("Cannot find resource `env:")
+        || is_refused && message.contains("environment variable")
+    {
+        let hint = "the editor reads only the variables in its setting `allowedVariables`";
+        (DiagnosticSeverity::Hint, Some(hint))
+    } else if is_refused {
+        (DiagnosticSeverity::Hint, Some("the editor does not check this; `formwork validate` does"))
+    } else if own.starts_with("pass it with `-p ") || own.starts_with("it is secret: set `") {
+        (
+            DiagnosticSeverity::Hint,
+            Some("to check what depends on it, name a file with its value in the setting `varFiles`"),
+        )
+    } else if message.starts_with("Evaluation timed out")
+        || message.starts_with("The evaluation needs more than")
+    {
+        (
+            DiagnosticSeverity::Warning,
+            Some("the editor stops after 5 seconds or 512 MiB; `formwork validate` goes on"),
+        )
+    } else if diagnostic.severity == Severity::Error {
+        (DiagnosticSeverity::Error, hint)
+    } else {
+        (DiagnosticSeverity::Warning, hint)
+    }
+}

@@ -1,0 +1,177 @@
+//! Live state: drift with absorb's edits as fixes, and edits that would replace a resource.
+
+use super::finding::path_named;
+use super::{Check, Finding, Fix};
+use formwork_absorb::{Absorbed, Drifted, Obstacle};
+use formwork_api::Divergence;
+use formwork_client::forma::{self, AppliedStack, Neighbours};
+use formwork_forma::{Forma, Resource};
+use formwork_model::{Amend, DriftedProperty, Json, Path, Segment, SourceFile, Unabsorbed};
+use gen_lsp_types::DiagnosticSeverity;
+use std::sync::Arc;
+
+/// The most changes that get a fix of their own. Each takes several evaluations.
+const MAX_SINGLE_FIXES: usize = 12;
+/// The most characters of a value, and the most values, that a message shows.
+const MAX_VALUE: usize = 120;
+const MAX_VALUES: usize = 4;
+
+/// The fixes for one change, or the reason that there are none.
+#[derive(Clone, Default)]
+struct Remedy {
+    fixes: Vec<Arc<Fix>>,
+    obstacle: Option<String>,
+}
+
+/// The drift as one item for each property that has changed, and each object that is gone.
+fn changes(found: &[Divergence]) -> Vec<(&Divergence, Drifted)> {
+    let split = |it: &'_ Divergence| match &it.drift {
+        None => Vec::new(),
+        Some(Unabsorbed::Gone) => vec![Unabsorbed::Gone],
+        Some(Unabsorbed::Changed(all)) => {
+            all.iter().map(|one| Unabsorbed::Changed(vec![one.clone()])).collect()
+        }
+    };
+    let all = found.iter().flat_map(|it| split(it).into_iter().map(move |drift| (it, drift)));
+    all.map(|(it, drift)| (it, drifted(it, drift))).collect()
+}
+
+fn drifted(it: &Divergence, drift: Unabsorbed) -> Drifted {
+    let (label, type_name) = (it.label.clone(), it.resource_type.clone());
+    Drifted { stack: Some(it.stack.clone()), label, type_name, declared: it.declared.clone(), drift }
+}
+
+fn resource<'f>(forma: &'f Forma, it: &Divergence) -> Option<&'f Resource> {
+    let wanted = (it.stack.as_str(), it.resource_type.as_str(), it.label.as_str());
+    forma.resources.iter().find(|own| (&*own.stack, own.type_name.as_str(), own.label.as_str()) == wanted)
+}
+
+/// A path among a resource's properties, beginning with the name that the property has in Pkl.
+fn named(resource: &Resource, path: &Path) -> Path {
+    let own = |(at, segment): (usize, &Segment)| match segment {
+        Segment::Key(key) if at == 0 => {
+            Segment::Key(Arc::clone(resource.schema.names.get(key).unwrap_or(key)))
+        }
+        other => other.clone(),
+    };
+    path.segments().iter().enumerate().map(own).collect()
+}
+
+fn shown(value: &Json) -> String {
+    if formwork_absorb::has_mask(value) {
+        return "a secret value".to_owned();
+    }
+    let text = value.to_string();
+    text.char_indices().nth(MAX_VALUE).map_or(text.clone(), |(end, _)| format!("{}…", &text[..end]))
+}
+
+fn change_message(resource: &Resource, property: &DriftedProperty) -> String {
+    let name = named(resource, &Path::of([&property.name]));
+    let values = property.amendments.iter().take(MAX_VALUES).map(|it| {
+        let path = named(resource, &it.path);
+        match &it.op {
+            Amend::Replace(value) if path == name => format!("\nit is now {}", shown(value)),
+            Amend::Replace(value) => format!("\n`{path}` is now {}", shown(value)),
+            Amend::Add(value) => format!("\n`{path}` was added: {}", shown(value)),
+            Amend::Remove => format!("\n`{path}` was removed"),
+        }
+    });
+    format!("`{name}` of `{}` was changed outside Formwork{}", resource.label, values.collect::<String>())
+}
+
+impl Check<'_> {
+    /// The findings for a forma's differences from the state. They have fixes if the state's `stacks` are given.
+    pub(super) fn live_findings(
+        &self,
+        forma: &Forma,
+        found: &[Divergence],
+        stacks: Option<Vec<AppliedStack>>,
+    ) -> Vec<Finding> {
+        let finding = |resource: &Resource, path: Option<&Path>, code: &str, message: &str| {
+            let place = match path {
+                Some(path) => forma.source_map.key_place(&resource.path.key("Properties").join(path)),
+                None => forma.source_map.key_place(&resource.path.key("Label")),
+            };
+            Finding {
+                code: Some(code.to_owned()),
+                ..self.places.at(place.as_ref(), DiagnosticSeverity::Warning, message)
+            }
+        };
+        let (sources, changes): (Vec<_>, Vec<_>) = changes(found).into_iter().unzip();
+        let remedies =
+            stacks.filter(|_| !changes.is_empty()).and_then(|stacks| self.remedies(&changes, stacks));
+        let mut remedies = remedies.unwrap_or_default().into_iter();
+        let mut findings = Vec::new();
+        for (source, change) in sources.into_iter().zip(&changes) {
+            let Remedy { fixes, obstacle } = remedies.next().unwrap_or_default();
+            let Some(resource) = resource(forma, source) else { continue };
+            let (path, mut message) = match &change.drift {
+                Unabsorbed::Gone => (None, format!("`{}` was deleted outside Formwork", resource.label)),
+                Unabsorbed::Changed(properties) => {
+                    let Some(property) = properties.first() else { continue };
+                    let only =
+                        if let [only] = &property.amendments[..] { Some(only.path.clone()) } else { None };
+                    (
+                        Some(only.unwrap_or_else(|| Path::of([&property.name]))),
+                        change_message(resource, property),
+                    )
+                }
+            };
+            message.extend(obstacle.map(|it| format!("\nthere is no quick fix: {it}")));
+            findings.push(Finding { fixes, ..finding(resource, path.as_ref(), "drifted", &message) });
+        }
+        for (it, resource) in found.iter().filter_map(|it| Some((it, resource(forma, it)?))) {
+            let protected =
+                if it.protected { "\nit is protected, so the apply would be rejected" } else { "" };
+            findings.extend(it.replaced_by.iter().map(|path| {
+                let (label, name) = (&resource.label, named(resource, path));
+                let message =
+                    format!("An apply would replace `{label}`: `{name}` cannot change in place{protected}");
+                finding(resource, Some(path), "replaces", &message)
+            }));
+        }
+        findings
+    }
+
+    /// One for each change, as `drift --absorb --yes` would judge it.
+    fn remedies(&self, changes: &[Drifted], stacks: Vec<AppliedStack>) -> Option<Vec<Remedy>> {
+        let (host, evaluated) = forma::evaluate(&self.confined, &self.input).ok()?;
+        let neighbours = Neighbours::find(&host, &evaluated.forma, &self.input, stacks).ok()?;
+        let guard = |edited: &[SourceFile]| {
+            let changed = neighbours.changed_by(edited);
+            if changed.is_empty() { Ok(()) } else { Err(Obstacle::OtherStacks(changed)) }
+        };
+        let all = host.absorb(&evaluated.forma, changes, &guard).ok()?;
+        let accepted = all.outcomes.iter().filter(|it| it.refusal.is_none()).count();
+        let of_all = fix(&all, format!("Absorb all {accepted} changes that can be absorbed"));
+        let mut singles = 0;
+        let remedy = |(change, outcome): (&Drifted, &formwork_absorb::Outcome<'_>)| {
+            if let Some(refusal) = &outcome.refusal {
+                return Remedy { fixes: Vec::new(), obstacle: Some(refusal.obstacle.to_string()) };
+            }
+            let title = match &change.drift {
+                Unabsorbed::Gone => format!("Remove the declaration of `{}`", change.label),
+                Unabsorbed::Changed(_) => format!("Absorb this change of `{}`", change.label),
+            };
+            if accepted == 1 {
+                return Remedy { fixes: fix(&all, title).into_iter().collect(), obstacle: None };
+            }
+            singles += 1;
+            let alone = (singles <= MAX_SINGLE_FIXES)
+                .then(|| host.absorb(&evaluated.forma, std::slice::from_ref(change), &guard).ok())
+                .flatten();
+            Remedy {
+                fixes: alone.and_then(|it| fix(&it, title)).into_iter().chain(of_all.clone()).collect(),
+                obstacle: None,
+            }
+        };
+        Some(changes.iter().zip(&all.outcomes).map(remedy).collect())
+    }
+}
+
+fn fix(absorbed: &Absorbed<'_>, title: String) -> Option<Arc<Fix>> {
+    let files =
+        absorbed.files.iter().map(|it| Some((path_named(&it.name)?, it.before.clone(), it.after.clone())));
+    let files: Vec<_> = files.collect::<Option<_>>()?;
+    (!files.is_empty()).then(|| Arc::new(Fix { title, files }))
+}

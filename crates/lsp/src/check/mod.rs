@@ -1,0 +1,186 @@
+//! Checks formae as `formwork validate` does, on a thread of its own.
+
+mod finding;
+mod live;
+mod server;
+
+pub(crate) use finding::{Finding, Fix};
+pub(crate) use server::EmptyServer;
+
+use crate::Settings;
+use crate::workspace::root_of;
+use finding::Places;
+use formwork_client::context::{Context, Notice, Observer};
+use formwork_client::error::{EvalError, LoadError, Overrun};
+use formwork_client::forma::{self, Checked, FormaInput};
+use formwork_client::pkl::Confinement;
+use formwork_client::project::{Project, definition, schemas};
+use formwork_model::Diagnostic;
+use gen_lsp_types::DiagnosticSeverity;
+use pkl_core::Cancellation;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+/// The limits of one evaluation.
+const TIME: Duration = Duration::from_secs(5);
+pub(crate) const MEMORY: u64 = 512 << 20;
+
+/// The check of the formae at one moment.
+pub(crate) struct Job {
+    pub(crate) context: Context,
+    pub(crate) settings: Settings,
+    pub(crate) buffers: Arc<BTreeMap<PathBuf, Arc<str>>>,
+    pub(crate) entries: Vec<PathBuf>,
+    pub(crate) cancellation: Cancellation,
+    pub(crate) empty_server: EmptyServer,
+    /// Why the state is not asked for now, although that is enabled.
+    pub(crate) live_failure: Option<String>,
+}
+
+/// All that is known about a forma. It replaces any earlier report.
+pub(crate) struct Report {
+    pub(crate) entry: PathBuf,
+    pub(crate) findings: Vec<Finding>,
+    /// Why the state could not be read.
+    pub(crate) live_failure: Option<String>,
+}
+
+/// An observer that ignores everything.
+pub(crate) struct Silent;
+
+impl Observer for Silent {
+    fn notice(&self, _: Notice<'_>) {}
+}
+
+/// Collects the warnings of an evaluation.
+#[derive(Default)]
+struct Warnings(Mutex<Vec<Diagnostic>>);
+
+impl Observer for Warnings {
+    fn notice(&self, notice: Notice<'_>) {
+        if let Notice::Warnings { diagnostics, .. } = notice {
+            self.0.lock().unwrap_or_else(PoisonError::into_inner).extend(diagnostics.iter().cloned());
+        }
+    }
+
+    /// The evaluator's own limits end it soon, and the server must not end.
+    fn overrun(&self, _: Overrun) {}
+}
+
+/// One forma of a job.
+struct Check<'a> {
+    job: &'a Job,
+    /// The user's own context, which reaches the state.
+    unconfined: Context,
+    confined: Context,
+    input: FormaInput<'a>,
+    places: Places<'a>,
+}
+
+impl Job {
+    /// Reports on each forma, perhaps several times.
+    pub(crate) fn run(&self, report: &dyn Fn(Report)) {
+        for entry in self.entries.iter().take_while(|_| !self.cancellation.is_cancelled()) {
+            let send =
+                |findings, live_failure| report(Report { entry: entry.clone(), findings, live_failure });
+            let root = root_of(entry);
+            let var_files: Vec<PathBuf> = self.settings.var_files.iter().map(|it| root.join(it)).collect();
+            let mut unconfined = self.context.clone().with_observer(Arc::new(Silent));
+            let project = Project::select(Some(entry), self.settings.environment.as_deref());
+            unconfined.project = project.map(|found| found.map(Arc::new));
+            let mut confinement = Confinement::new(self.settings.allowed_variables.clone(), TIME);
+            (confinement.buffers, confinement.is_preview) = (Arc::clone(&self.buffers), true);
+            confinement.cancellation = self.cancellation.clone();
+            let mut confined = unconfined.clone();
+            confined.confinement = Some(confinement);
+            (confined.eval_limits.time, confined.eval_limits.memory) = (Some(TIME), Some(MEMORY));
+            let input = FormaInput {
+                file: entry,
+                var_files: &var_files,
+                properties: &[],
+                command: "apply",
+                mode: "reconcile",
+            };
+            Check { job: self, unconfined, confined, input, places: Places::new(entry, &self.buffers) }
+                .run(&root, &send);
+        }
+    }
+}
+
+impl Check<'_> {
+    fn run(&self, root: &Path, send: &dyn Fn(Vec<Finding>, Option<String>)) {
+        let at_entry = |severity, message: &str| vec![self.places.at_entry(severity, message)];
+        if let Some(missing) = self.missing_schemas(root) {
+            return send(at_entry(DiagnosticSeverity::Warning, &missing), None);
+        }
+        if let Err(error) = self.confined.project() {
+            return send(at_entry(DiagnosticSeverity::Error, &error.to_string()), None);
+        }
+        let warnings = Arc::new(Warnings::default());
+        let checked = forma::check(&self.confined.clone().with_observer(warnings.clone()), &self.input);
+        let warnings = std::mem::take(&mut *warnings.0.lock().unwrap_or_else(PoisonError::into_inner));
+        let mut findings: Vec<Finding> = warnings.iter().map(|it| self.places.finding(it)).collect();
+        match checked {
+            Ok(Checked { evaluated: Some(evaluated), unchecked }) => {
+                // The values that stand in for lookups would be taken for edits.
+                self.ask_server(&evaluated.forma, unchecked.is_empty(), findings, send);
+            }
+            Ok(_) => send(findings, None),
+            Err(error) => {
+                findings.extend(self.failure(&error));
+                send(findings, None);
+            }
+        }
+    }
+
+    /// The advice for a project whose copies of schemas are missing. A command would restore them, but an editor must not.
+    fn missing_schemas(&self, root: &Path) -> Option<String> {
+        let file = root.join("PklProject");
+        if !file.is_file() {
+            let needs_project = self.places.entry_module().addresses().any(|(it, _)| it.starts_with('@'));
+            return needs_project
+                .then(|| "This file is in no project. Run `formwork init` in its directory.".to_owned());
+        }
+        let names = definition::imported_copies(self.places.text(&file).as_str());
+        let missing = names
+            .iter()
+            .find(|name| !root.join(schemas::DIRECTORY).join(name).join("PklProject").is_file())?;
+        Some(format!("The schema `{missing}` is missing from `{}`. Run `formwork init`.", schemas::DIRECTORY))
+    }
+
+    fn failure(&self, error: &LoadError) -> Vec<Finding> {
+        let diagnostic = |message: String| {
+            Diagnostic::error(
+                formwork_model::DiagnosticCode::EvaluationFailed,
+                formwork_model::Path::root(),
+                message,
+            )
+        };
+        let single = match error {
+            LoadError::Invalid { diagnostics, .. } => {
+                return diagnostics.iter().map(|it| self.places.finding(it)).collect();
+            }
+            LoadError::Eval(EvalError::Evaluation(error)) => {
+                let base = std::env::current_dir().ok();
+                match formwork_forma::Invalid::stopped(error, base.as_deref(), |_| None) {
+                    Some(located) => return located.found.iter().map(|it| self.places.finding(it)).collect(),
+                    None => Diagnostic { hint: error.hint.clone(), ..diagnostic(error.message.clone()) },
+                }
+            }
+            LoadError::Eval(error) => {
+                Diagnostic { hint: error.hint().map(str::to_owned), ..diagnostic(with_causes(error)) }
+            }
+            error => diagnostic(with_causes(error)),
+        };
+        vec![self.places.finding(&single)]
+    }
+}
+
+fn with_causes(error: &(dyn std::error::Error + 'static)) -> String {
+    std::iter::successors(Some(error), |it| it.source())
+        .map(ToString::to_string)
+        .collect::<Vec<_>>()
+        .join(": ")
+}

@@ -1,0 +1,248 @@
+//! The server's half of `validate`: the rules of types, references and cycles.
+//!
+//! Without live state, it runs in this process on an empty store, and starts no plugin. A live session lasts for one check, so
+//! the data directory is not locked in between.
+
+use super::{Check, Finding, with_causes};
+use formwork_api::view::decode;
+use formwork_api::{
+    Client, ClientError, Detail, Divergence, GraphForma, HttpMethod, LastSync, SourceLine, SourcePlace,
+    StackOutputs, StateEntry,
+};
+use formwork_client::context::BoxFuture;
+use formwork_client::error::SessionError;
+use formwork_client::forma::AppliedStack;
+use formwork_client::project::id::Source;
+use formwork_client::session::{Need, Session};
+use formwork_forma::{Forma, wire};
+use formwork_model::{Diagnostic, DiagnosticCode, Path, Place};
+use gen_lsp_types::DiagnosticSeverity;
+use serde::de::DeserializeOwned;
+use serde_json::json;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+use tokio::runtime::{Builder, Runtime};
+
+/// How long a server may take to connect, and to answer.
+const PATIENCE: Duration = Duration::from_secs(10);
+/// How long the server with the empty store is used again.
+const EMPTY_SERVER_AGE: Duration = Duration::from_secs(300);
+
+/// The server with the empty store, kept between checks. Loading its plugins' schemas takes longer than a check.
+#[derive(Clone, Default)]
+pub(crate) struct EmptyServer(Arc<Mutex<Option<Connection>>>);
+
+/// A session, which ends when this is dropped.
+struct Connection {
+    session: Session,
+    runtime: Runtime,
+    opened: Instant,
+}
+
+impl Connection {
+    fn open(connecting: BoxFuture<'_, Result<Session, SessionError>>) -> Result<Self, String> {
+        let runtime =
+            Builder::new_current_thread().enable_all().build().map_err(|error| error.to_string())?;
+        let Ok(session) = runtime.block_on(async { tokio::time::timeout(PATIENCE, connecting).await }) else {
+            runtime.shutdown_background();
+            return Err("the server does not answer".to_owned());
+        };
+        Ok(Self { session: session.map_err(|error| with_causes(&error))?, runtime, opened: Instant::now() })
+    }
+}
+
+impl Drop for Connection {
+    fn drop(&mut self) {
+        self.runtime.block_on(self.session.leave());
+    }
+}
+
+fn is_about_plugin(code: DiagnosticCode) -> bool {
+    matches!(code, DiagnosticCode::UnknownType | DiagnosticCode::TypeUnavailable)
+}
+
+enum Answer {
+    /// The forma has these errors.
+    Invalid(Vec<Detail>),
+    /// How it differs from the state, and the state's stacks if it has drifted.
+    Valid(Vec<Divergence>, Vec<AppliedStack>),
+}
+
+impl Check<'_> {
+    /// Adds to the findings of a forma's evaluation, and sends them.
+    pub(super) fn ask_server(
+        &self,
+        forma: &Forma,
+        is_whole: bool,
+        mut findings: Vec<Finding>,
+        send: &dyn Fn(Vec<Finding>, Option<String>),
+    ) {
+        let mut failure = None;
+        if self.job.settings.live_state && is_whole {
+            match self.job.live_failure.clone().map_or_else(|| self.answer(forma, true), Err) {
+                Ok(Answer::Valid(found, stacks)) => {
+                    if found.iter().any(|it| it.drift.is_some()) {
+                        // The fixes take several more evaluations.
+                        send([findings.clone(), self.live_findings(forma, &found, None)].concat(), None);
+                    }
+                    findings.extend(self.live_findings(forma, &found, Some(stacks)));
+                    return send(findings, None);
+                }
+                Ok(Answer::Invalid(details)) => {
+                    findings.extend(details.iter().map(|it| self.places.finding(&diagnostic(it))));
+                    return send(findings, None);
+                }
+                Err(reason) => {
+                    let message = format!("The live state is not shown: {reason}");
+                    findings.push(self.places.at_entry(DiagnosticSeverity::Information, &message));
+                    failure = self.job.live_failure.is_none().then_some(reason);
+                }
+            }
+        }
+        match self.answer(forma, false) {
+            Ok(Answer::Valid(..)) => {}
+            Ok(Answer::Invalid(details)) => {
+                findings.extend(details.iter().map(|it| self.without_state(forma, it)));
+            }
+            Err(reason) => {
+                let message = format!("References and the rules of types are not checked: {reason}");
+                findings.push(self.places.at_entry(DiagnosticSeverity::Hint, &message));
+            }
+        }
+        send(findings, failure);
+    }
+
+    /// The finding for an error of the empty server. The real one may have the stack, the target or the plugin.
+    fn without_state(&self, forma: &Forma, detail: &Detail) -> Finding {
+        let diagnostic = diagnostic(detail);
+        let finding = self.places.finding(&diagnostic);
+        match diagnostic.code {
+            DiagnosticCode::UnknownReference if refers_outside(forma) => {
+                let message = format!("Not checked without live state: {}", finding.message);
+                Finding { severity: DiagnosticSeverity::Hint, message, ..finding }
+            }
+            DiagnosticCode::UnknownReference => {
+                let message =
+                    format!("{}\nonly a patch can refer to it, if the state has it", finding.message);
+                Finding { severity: DiagnosticSeverity::Warning, message, ..finding }
+            }
+            code if is_about_plugin(code) => Finding { severity: DiagnosticSeverity::Warning, ..finding },
+            _ => finding,
+        }
+    }
+
+    fn answer(&self, forma: &Forma, is_live: bool) -> Result<Answer, String> {
+        if is_live {
+            let connection = Connection::open(Session::connect(&self.unconfined, Need::Read))?;
+            return self.ask(&connection, forma, true);
+        }
+        let mut kept = self.job.empty_server.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let connection = match kept.take().filter(|it| it.opened.elapsed() < EMPTY_SERVER_AGE) {
+            Some(connection) => connection,
+            None => Connection::open(Session::stateless(&self.confined))?,
+        };
+        let answer = self.ask(&connection, forma, false);
+        // The next check must see a plugin that is installed meanwhile.
+        let lacks_plugin = |it: &Detail| is_about_plugin(diagnostic(it).code);
+        if !matches!(&answer, Ok(Answer::Invalid(details)) if details.iter().any(lacks_plugin)) {
+            *kept = Some(connection);
+        }
+        answer
+    }
+
+    fn ask(&self, connection: &Connection, forma: &Forma, is_live: bool) -> Result<Answer, String> {
+        let client = connection.session.client().clone().with_timeout(Some(PATIENCE));
+        let cancelled = async {
+            while !self.job.cancellation.is_cancelled() {
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
+        };
+        connection.runtime.block_on(async {
+            tokio::select! {
+                answer = self.request(&client, forma, is_live) => answer,
+                () = cancelled => Err("the check was cancelled".to_owned()),
+            }
+        })
+    }
+
+    async fn request(&self, client: &Client, forma: &Forma, is_live: bool) -> Result<Answer, String> {
+        let body = json!(GraphForma {
+            project_id: self.job.settings.project_id.clone().filter(|_| is_live),
+            forma: wire::write(forma),
+            places: Some(wire::Places::of(&forma.source_map).to_json()),
+        });
+        let query = &[("validate", "true"), ("last_sync", "true")][..=usize::from(is_live)];
+        let answer = match client.request(HttpMethod::Post, "/commands/graph", query, Some(&body)).await {
+            Ok(answer) => answer.body.unwrap_or_default(),
+            Err(error) => {
+                let details = error.api().map(|it| it.body.known_meta().details).unwrap_or_default();
+                return if details.is_empty() {
+                    Err(with_causes(&error))
+                } else {
+                    Ok(Answer::Invalid(details))
+                };
+            }
+        };
+        let found = decode::<LastSync>(&answer).map_err(|error| error.to_string())?.divergences;
+        if found.iter().all(|it| it.drift.is_none()) {
+            return Ok(Answer::Valid(found, Vec::new()));
+        }
+        let entries: Vec<StateEntry> = self.list(client, "/state").await?;
+        let applied = |stack: StackOutputs| {
+            let own = entries.iter().filter(|entry| entry.stack == stack.stack);
+            let resources = own.map(|entry| (entry.type_name.clone(), entry.label.clone())).collect();
+            let source = Source { project: stack.source_project, file: stack.source_file };
+            AppliedStack { label: stack.stack, source, resources }
+        };
+        Ok(Answer::Valid(found, self.list(client, "/outputs").await?.into_iter().map(applied).collect()))
+    }
+
+    /// As for `drift --absorb`, a list that the user may not read counts as empty.
+    async fn list<T: DeserializeOwned>(&self, client: &Client, path: &str) -> Result<Vec<T>, String> {
+        let query: Vec<_> =
+            self.job.settings.project_id.iter().map(|id| ("project_id", id.as_str())).collect();
+        match client.request(HttpMethod::Get, path, &query, None).await {
+            Ok(answer) => decode(&answer.body.unwrap_or_default()).map_err(|error| error.to_string()),
+            Err(ClientError::Api(error)) if error.status == 403 => Ok(Vec::new()),
+            Err(error) => Err(with_causes(&error)),
+        }
+    }
+}
+
+/// Whether a forma refers to a stack or a target that it does not declare.
+fn refers_outside(forma: &Forma) -> bool {
+    fn names_other(value: &serde_json::Value, forma: &Forma) -> bool {
+        let is_other = |stack: &str| forma.stacks.iter().all(|it| *it.label != *stack);
+        match value {
+            serde_json::Value::Array(items) => items.iter().any(|it| names_other(it, forma)),
+            serde_json::Value::Object(members) => {
+                // The references within a string are encoded, so any may.
+                members.contains_key("$template")
+                    || members.get("$stack").and_then(|it| it.as_str()).is_some_and(is_other)
+                    || members.values().any(|it| names_other(it, forma))
+            }
+            _ => false,
+        }
+    }
+    let has_other_target = (forma.resources.iter()).any(|it| {
+        !it.target.as_str().is_empty() && forma.targets.iter().all(|target| target.label != it.target)
+    });
+    let names_known = !forma.known_stacks.is_empty() || !forma.known_targets.is_empty();
+    names_known || has_other_target || names_other(&wire::write(forma), forma)
+}
+
+fn diagnostic(detail: &Detail) -> Diagnostic {
+    let place = |it: &SourcePlace| {
+        let SourcePlace { line, column, end_line, end_column, .. } = *it;
+        Some(Place { file: it.file.as_deref()?.into(), line, column, end_line, end_column })
+    };
+    let own = detail.line.zip(detail.column).and_then(|(line, column)| {
+        let (end_line, end_column) = (detail.end_line.unwrap_or(line), detail.end_column.unwrap_or(column));
+        place(&SourcePlace { file: detail.file.clone(), line, column, end_line, end_column })
+    });
+    let code = detail.code.as_deref().and_then(DiagnosticCode::parse).unwrap_or(DiagnosticCode::InvalidValue);
+    let mut diagnostic = Diagnostic::error(code, Path::root(), detail.message.clone()).at(own);
+    diagnostic.hint.clone_from(&detail.hint);
+    diagnostic.notes = detail.notes.iter().filter(|it| SourceLine::of_note(it).is_none()).cloned().collect();
+    detail.related.iter().fold(diagnostic, |all, it| all.related(it.message.as_str(), place(&it.place)))
+}

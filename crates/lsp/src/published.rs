@@ -1,0 +1,149 @@
+//! The diagnostics that the editor shows: each document's own, and the findings of each forma's last check.
+
+use crate::check::Finding;
+use crate::documents::{Document, Documents, range};
+use crate::wire::Output;
+use crate::workspace::copies_directory;
+use formwork_model::DiagnosticCode;
+use gen_lsp_types::{
+    Code, Diagnostic, DiagnosticRelatedInformation, DiagnosticSeverity, Location, Message,
+    PublishDiagnosticsParams,
+};
+use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::{Path, PathBuf};
+
+/// The most diagnostics of one file.
+const MAX_SHOWN: usize = 200;
+
+#[derive(Default)]
+pub(crate) struct Published {
+    by_entry: BTreeMap<PathBuf, Vec<Finding>>,
+}
+
+impl Published {
+    /// Replaces a forma's findings, and returns the files that this concerns.
+    pub(crate) fn replace(&mut self, entry: PathBuf, findings: Vec<Finding>) -> BTreeSet<PathBuf> {
+        let before = self.by_entry.remove(&entry).unwrap_or_default();
+        let files = before.iter().chain(&findings).map(|it| it.path.clone()).chain([entry.clone()]).collect();
+        self.by_entry.insert(entry, findings);
+        files
+    }
+
+    /// Forgets all other formae, and returns the files that this concerns.
+    pub(crate) fn keep_only(&mut self, entries: &[PathBuf]) -> BTreeSet<PathBuf> {
+        let (kept, dropped) =
+            std::mem::take(&mut self.by_entry).into_iter().partition(|(it, _)| entries.contains(it));
+        self.by_entry = kept;
+        BTreeMap::into_values(dropped).flatten().map(|it: Finding| it.path).collect()
+    }
+
+    /// After a change: the findings in that file are at wrong places, and no fix is known to hold.
+    pub(crate) fn outdate(&mut self, file: Option<&Path>) {
+        for findings in self.by_entry.values_mut() {
+            findings.retain(|it| Some(it.path.as_path()) != file);
+            for finding in findings {
+                finding.fixes.clear();
+            }
+        }
+    }
+
+    pub(crate) fn in_file<'a>(&'a self, file: &'a Path) -> impl Iterator<Item = &'a Finding> {
+        self.by_entry.values().flatten().filter(move |it| it.path == file)
+    }
+
+    pub(crate) fn send_file(
+        &self,
+        output: &mut Output,
+        documents: &Documents,
+        file: &Path,
+    ) -> io::Result<()> {
+        if let Some(document) = documents.at(file) {
+            return self.send_document(output, documents, document);
+        }
+        send(
+            output,
+            &PublishDiagnosticsParams {
+                uri: documents.uri_of(file),
+                version: None,
+                diagnostics: self.of(documents, file),
+            },
+        )
+    }
+
+    /// A text with errors of its own shows only those, since they stop the evaluation.
+    pub(crate) fn send_document(
+        &self,
+        output: &mut Output,
+        documents: &Documents,
+        document: &Document,
+    ) -> io::Result<()> {
+        let mut diagnostics = own_errors(document);
+        if let Some(file) = document.path.as_ref().filter(|_| diagnostics.is_empty()) {
+            diagnostics = self.of(documents, file);
+        }
+        send(
+            output,
+            &PublishDiagnosticsParams {
+                uri: document.uri.clone(),
+                version: Some(document.version),
+                diagnostics,
+            },
+        )
+    }
+
+    fn of(&self, documents: &Documents, file: &Path) -> Vec<Diagnostic> {
+        let mut all = Vec::new();
+        // Several formae may share a module.
+        for diagnostic in self.in_file(file).take(MAX_SHOWN).map(|it| diagnostic(documents, it)) {
+            if !all.contains(&diagnostic) {
+                all.push(diagnostic);
+            }
+        }
+        all
+    }
+}
+
+fn send(output: &mut Output, params: &PublishDiagnosticsParams) -> io::Result<()> {
+    output.notify("textDocument/publishDiagnostics", json!(params))
+}
+
+fn own_errors(document: &Document) -> Vec<Diagnostic> {
+    // A copy of a module of the standard library would be held to the rules of users' modules.
+    if document.path.as_ref().zip(copies_directory()).is_some_and(|(path, copies)| path.starts_with(copies)) {
+        return Vec::new();
+    }
+    let errors = document.module.errors().into_iter().take(MAX_SHOWN);
+    errors
+        .map(|error| Diagnostic {
+            range: range(document.module.text(), error.span),
+            severity: Some(DiagnosticSeverity::Error),
+            code: Some(Code::String(DiagnosticCode::SyntaxError.as_str().to_owned())),
+            source: Some("formwork".to_owned()),
+            message: Message::String(error.to_string()),
+            code_description: None,
+            tags: None,
+            related_information: None,
+            data: None,
+        })
+        .collect()
+}
+
+pub(crate) fn diagnostic(documents: &Documents, finding: &Finding) -> Diagnostic {
+    let related = finding.related.iter().map(|(path, range, message)| DiagnosticRelatedInformation {
+        location: Location { uri: documents.uri_of(path), range: *range },
+        message: message.clone(),
+    });
+    Diagnostic {
+        range: finding.range,
+        severity: Some(finding.severity),
+        code: finding.code.clone().map(Code::String),
+        source: Some("formwork".to_owned()),
+        message: Message::String(finding.message.clone()),
+        code_description: None,
+        tags: None,
+        related_information: (!finding.related.is_empty()).then(|| related.collect()),
+        data: None,
+    }
+}

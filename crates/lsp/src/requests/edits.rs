@@ -1,0 +1,68 @@
+//! The requests that answer with edits: formatting and quick fixes.
+
+use super::Requests;
+use crate::check::{Finding, Fix};
+use crate::documents::edits;
+use crate::published::diagnostic;
+use gen_lsp_types::{CodeActionParams, TextEdit, Uri};
+use pkl_analysis::Text;
+use serde_json::{Value, json};
+
+/// A text without its byte order mark, and the mark.
+fn split_mark(text: &str) -> (&str, &str) {
+    text.split_at(text.len() - text.trim_start_matches('\u{feff}').len())
+}
+
+impl Requests<'_> {
+    /// `None` if the text has syntax errors. It keeps its line ends.
+    pub(super) fn formatting(&self, uri: &Uri) -> Option<Vec<TextEdit>> {
+        let text = self.documents.get(uri).filter(|it| !it.is_doubtful)?.module.text();
+        let (mark, source) = split_mark(text.as_str());
+        let formatted = pkl_format::format(source).ok()?.replace("\r\n", "\n").replace('\n', text.line_end());
+        Some(edits(text, &format!("{mark}{formatted}")))
+    }
+
+    pub(super) fn fixes(&self, params: &CodeActionParams) -> Vec<Value> {
+        let Some(file) = self.documents.get(&params.text_document.uri).and_then(|it| it.path.as_ref()) else {
+            return Vec::new();
+        };
+        let is_near = |it: &&Finding| {
+            it.range.start.line <= params.range.end.line && params.range.start.line <= it.range.end.line
+        };
+        let (mut offered, mut actions) = (Vec::new(), Vec::new());
+        for finding in self.published.in_file(file).filter(is_near) {
+            for fix in &finding.fixes {
+                let Some(edit) = self.edit(fix).filter(|_| !offered.contains(&fix)) else { continue };
+                offered.push(fix);
+                let diagnostics = [diagnostic(self.documents, finding)];
+                actions.push(json!({ "title": fix.title, "kind": "quickfix", "diagnostics": diagnostics, "edit": edit }));
+            }
+        }
+        actions
+    }
+
+    /// `None` if a file no longer has the text that the fix was made for. The versions let the editor check that again.
+    fn edit(&self, fix: &Fix) -> Option<Value> {
+        let (mut versioned, mut plain) = (Vec::new(), serde_json::Map::new());
+        for (path, before, after) in &fix.files {
+            let open = self.documents.at(path);
+            let text = match open {
+                Some(open) if open.is_doubtful => return None,
+                Some(open) => open.module.text().clone(),
+                None => Text::new(formwork_client::files::text(path).ok()?),
+            };
+            let (mark, source) = split_mark(text.as_str());
+            if source != before {
+                return None;
+            }
+            let (uri, edits) = (self.documents.uri_of(path), edits(&text, &format!("{mark}{after}")));
+            versioned.push(json!({ "textDocument": { "uri": uri, "version": open.map(|it| it.version) }, "edits": edits }));
+            plain.insert(uri.0, json!(edits));
+        }
+        Some(if self.abilities.versioned_edits {
+            json!({ "documentChanges": versioned })
+        } else {
+            json!({ "changes": plain })
+        })
+    }
+}

@@ -1,0 +1,75 @@
+//! Descriptions of declarations, with what Formwork's annotations mean.
+
+use super::Requests;
+use crate::documents::range;
+use gen_lsp_types::{Contents, Hover, MarkupContent, MarkupKind, TextDocumentPositionParams};
+use pkl_analysis::{Annotation, Description};
+
+impl Requests<'_> {
+    pub(super) fn hover(&self, position: &TextDocumentPositionParams) -> Option<Hover> {
+        let (document, view, offset) = self.at(position)?;
+        let (span, description) = pkl_analysis::describe(&view, &document.module, offset)?;
+        let is_markdown = self.abilities.markdown_hover;
+        let signature = &description.signature;
+        let head = if is_markdown { format!("```pkl\n{signature}\n```") } else { signature.clone() };
+        let contents = markup(is_markdown, format!("{head}\n\n{}", explanation(&description)).trim_end());
+        Some(Hover {
+            contents: Contents::MarkupContent(contents),
+            range: Some(range(document.module.text(), span)),
+        })
+    }
+}
+
+pub(super) fn markup(is_markdown: bool, text: &str) -> MarkupContent {
+    let kind = if is_markdown { MarkupKind::Markdown } else { MarkupKind::PlainText };
+    MarkupContent { kind, value: text.to_owned() }
+}
+
+pub(super) fn is_deprecated(description: &Description) -> bool {
+    description.annotations.iter().any(|it| it.name == "Deprecated")
+}
+
+/// The documentation, the default and the hints, as paragraphs.
+pub(super) fn explanation(description: &Description) -> String {
+    let mut paragraphs: Vec<String> = description.documentation.iter().cloned().collect();
+    paragraphs.extend(description.is_required.then(|| "Required.".to_owned()));
+    paragraphs.extend(description.default.iter().map(|it| format!("Default: `` {it} ``")));
+    let is_secret = |it: &Annotation| {
+        it.name == "Sensitive" || is_set(it, "opaque") || is_set(it, "writeOnly") && !is_set(it, "notSecret")
+    };
+    let is_property =
+        !description.signature.starts_with("class ") && !description.signature.starts_with("function ");
+    if description.annotations.iter().any(is_secret)
+        || is_property && description.signature.contains("SecretValue")
+    {
+        paragraphs.push("Secret: its value is never shown.".to_owned());
+    }
+    paragraphs.extend(description.annotations.iter().flat_map(hints));
+    paragraphs.join("\n\n")
+}
+
+fn is_set(annotation: &Annotation, property: &str) -> bool {
+    annotation.get(property) == Some("true")
+}
+
+fn hints(annotation: &Annotation) -> Vec<String> {
+    let text = |property| annotation.get(property).and_then(|it| it.strip_prefix('"')?.strip_suffix('"'));
+    match annotation.name.as_str() {
+        "Deprecated" => {
+            vec![text("message").map_or("Deprecated.".to_owned(), |it| format!("Deprecated: {it}"))]
+        }
+        "ResourceHint" => text("type").map(|it| format!("Resource type `{it}`.")).into_iter().collect(),
+        "ConfigFieldHint" if annotation.get("createOnly") == Some("false") => Vec::new(),
+        "ConfigFieldHint" => vec!["Create-only: changing it replaces the target.".to_owned()],
+        _ => [
+            ("createOnly", "Create-only: changing it replaces the resource."),
+            ("requiredOnCreate", "Required when the resource is created."),
+            ("writeOnly", "Write-only: the provider never returns it, so its drift cannot be seen."),
+            ("hasProviderDefault", "If it is not set, the provider chooses a value."),
+        ]
+        .into_iter()
+        .filter(|(property, _)| is_set(annotation, property))
+        .map(|(_, hint)| hint.to_owned())
+        .collect(),
+    }
+}

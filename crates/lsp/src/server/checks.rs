@@ -1,0 +1,201 @@
+//! Decides when formae are checked, and which. One check runs at a time, and a change cancels it.
+
+use super::{Event, Phase, STACK_BYTES, Server};
+use crate::check::{EmptyServer, Job, Report};
+use crate::workspace::{project_stamp, root_of};
+use formwork_client::project::schemas;
+use pkl_analysis::Sources as _;
+use pkl_core::Cancellation;
+use pkl_core::reader::file_uri;
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+/// How long the user must stop typing.
+const PAUSE: Duration = Duration::from_millis(300);
+/// How often the projects' own files are looked at. Not every editor reports changes of files.
+const POLL: Duration = Duration::from_secs(1);
+/// How often the live state is read again, and how long it is left alone after a failure.
+const LIVE_INTERVAL: Duration = Duration::from_secs(30);
+/// How long an exiting server waits for a cancelled check, which may hold the data directory.
+const GRACE: Duration = Duration::from_secs(2);
+/// The most formae of one check.
+const MAX_ENTRIES: usize = 32;
+
+#[derive(Default)]
+pub(super) struct Checks {
+    due: Option<Instant>,
+    running: Option<(Cancellation, JoinHandle<()>)>,
+    /// When the last check ended.
+    ended: Option<Instant>,
+    /// When the projects were last looked at, with a digest of what was seen.
+    polled: Option<(Instant, u64)>,
+    live_failure: Option<(Instant, String)>,
+    /// With the digest of the projects that it was started for. A change of those may be an upgrade of a plugin.
+    empty_server: (u64, EmptyServer),
+    /// The ids of the requests `formwork/checked`, which are answered once no check is running or due.
+    pub(super) waiting: Vec<Value>,
+}
+
+impl Checks {
+    pub(super) fn schedule(&mut self) {
+        self.cancel();
+        self.due = Some(Instant::now() + PAUSE);
+    }
+
+    pub(super) fn cancel(&mut self) {
+        self.due = None;
+        self.running.iter().for_each(|(cancellation, _)| cancellation.cancel());
+    }
+
+    pub(super) fn forget_failure(&mut self) {
+        self.live_failure = None;
+    }
+
+    /// How long to wait for a message.
+    pub(super) fn patience(&self) -> Duration {
+        let due = self.due.filter(|_| self.running.is_none());
+        due.map_or(POLL, |due| due.saturating_duration_since(Instant::now()))
+    }
+
+    pub(super) fn stop(&mut self) {
+        self.cancel();
+        let began = Instant::now();
+        while self.running.as_ref().is_some_and(|(_, it)| !it.is_finished()) && began.elapsed() < GRACE {
+            thread::sleep(Duration::from_millis(5));
+        }
+    }
+}
+
+impl Server {
+    pub(super) fn check_if_due(&mut self) -> io::Result<()> {
+        if self.phase == Phase::Running && self.checks.running.is_none() {
+            self.poll();
+            if self.checks.due.take_if(|due| *due <= Instant::now()).is_some() {
+                self.start_check()?;
+            }
+        }
+        if self.checks.running.is_none() && self.checks.due.is_none() {
+            for id in std::mem::take(&mut self.checks.waiting) {
+                self.output.respond(id, Ok(Value::Null))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes a check due if a project has changed on disk, or the live state is old.
+    fn poll(&mut self) {
+        if self.checks.due.is_some() || self.checks.polled.is_some_and(|(at, _)| at.elapsed() < POLL) {
+            return;
+        }
+        let digest = self.projects_digest();
+        let has_changed =
+            self.checks.polled.replace((Instant::now(), digest)).is_some_and(|(_, it)| it != digest);
+        if has_changed
+            || self.settings.live_state && self.checks.ended.is_some_and(|at| at.elapsed() > LIVE_INTERVAL)
+        {
+            self.checks.due = Some(Instant::now());
+        }
+    }
+
+    fn projects_digest(&self) -> u64 {
+        let files = self.documents.latest_first().into_iter().filter_map(|it| it.path.as_deref());
+        let mut hasher = DefaultHasher::new();
+        for root in files.map(root_of).collect::<BTreeSet<_>>() {
+            project_stamp(&root).hash(&mut hasher);
+        }
+        hasher.finish()
+    }
+
+    /// The open formae and the entry files of the open documents' projects, the last changed first.
+    fn entries(&self) -> Vec<PathBuf> {
+        let (mut entries, mut roots) = (Vec::new(), BTreeSet::new());
+        for document in self.documents.latest_first() {
+            let is_own = |path: &&PathBuf| path.iter().all(|it| it != schemas::DIRECTORY);
+            let Some(path) = document.path.as_ref().filter(is_own) else { continue };
+            let root = root_of(path);
+            let mut files = Vec::from_iter(document.module.base().map(|_| path.clone()));
+            if roots.insert(root.clone()) {
+                let default = self.settings.entries.is_empty().then(|| PathBuf::from("main.pkl"));
+                let named = self.settings.entries.iter().chain(&default).map(|it| root.join(it));
+                files.extend(named.map(|it| formwork_client::files::normal(&it)).filter(|it| it.is_file()));
+            }
+            for file in files {
+                if entries.len() < MAX_ENTRIES && !entries.contains(&file) {
+                    let view = self.workspace.view(&self.documents, document);
+                    let module = file_uri(&file).ok().and_then(|uri| view.import(&uri, &uri));
+                    entries.extend(module.is_some_and(|it| view.is_forma(it)).then_some(file));
+                }
+            }
+        }
+        entries
+    }
+
+    fn start_check(&mut self) -> io::Result<()> {
+        let digest = self.projects_digest();
+        self.checks.polled = Some((Instant::now(), digest));
+        if self.checks.empty_server.0 != digest {
+            self.checks.empty_server = (digest, EmptyServer::default());
+        }
+        let entries = self.entries();
+        for file in self.published.keep_only(&entries) {
+            self.published.send_file(&mut self.output, &self.documents, &file)?;
+        }
+        self.checks.ended = None;
+        if entries.is_empty() {
+            return Ok(());
+        }
+        self.checks.live_failure.take_if(|(at, _)| at.elapsed() > LIVE_INTERVAL);
+        let cancellation = Cancellation::default();
+        let job = Job {
+            context: self.context.clone(),
+            settings: self.settings.clone(),
+            buffers: Arc::new(self.documents.buffers()),
+            entries,
+            cancellation: cancellation.clone(),
+            empty_server: self.checks.empty_server.1.clone(),
+            live_failure: self.checks.live_failure.as_ref().map(|(_, reason)| reason.clone()),
+        };
+        let events = self.events.clone();
+        let run = move || {
+            // Sending fails only when the server has ended.
+            let report = |report| drop(events.send(Event::Reported(report)));
+            let has_panicked = catch_unwind(AssertUnwindSafe(|| job.run(&report))).is_err();
+            drop(events.send(Event::Checked { has_panicked }));
+        };
+        let thread =
+            thread::Builder::new().name("lsp-check".to_owned()).stack_size(STACK_BYTES).spawn(run)?;
+        self.checks.running = Some((cancellation, thread));
+        Ok(())
+    }
+
+    /// Shows a report, unless something has changed since its check began.
+    pub(super) fn reported(&mut self, Report { entry, findings, live_failure }: Report) -> io::Result<()> {
+        if self.checks.running.as_ref().is_none_or(|(cancellation, _)| cancellation.is_cancelled()) {
+            return Ok(());
+        }
+        if let Some(reason) = live_failure {
+            self.checks.live_failure = Some((Instant::now(), reason));
+        }
+        for file in self.published.replace(entry, findings) {
+            self.published.send_file(&mut self.output, &self.documents, &file)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn checked(&mut self, has_panicked: bool) -> io::Result<()> {
+        (self.checks.running, self.checks.ended) = (None, Some(Instant::now()));
+        if has_panicked {
+            self.output.warn(
+                "Formwork could not check this forma, because of a bug. The server's log has the details.",
+            )?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,279 @@
+//! The loop that receives messages and the reports of checks.
+
+mod checks;
+
+use crate::Settings;
+use crate::check::Report;
+use crate::documents::{Documents, offset, path_of};
+use crate::published::Published;
+use crate::requests::{self, Requests, document_of, parse};
+use crate::settings::Abilities;
+use crate::wire::{self, Failure, Incoming, Output};
+use crate::workspace::Workspace;
+use checks::Checks;
+use formwork_client::context::Context;
+use gen_lsp_types::{
+    DidChangeTextDocumentParams, DidOpenTextDocumentParams, TextDocumentContentChangeEvent, Uri,
+};
+use lsp_server::{ErrorCode, Notification, Request};
+use pkl_analysis::Text;
+use serde_json::{Value, json};
+use std::io::{self, BufReader, Read, Write};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
+use std::thread;
+
+/// The parser and the resolver recurse as deep as their limits allow. Only what is used takes memory.
+const STACK_BYTES: usize = 256 << 20;
+
+/// How the server ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ending {
+    /// The editor asked it to shut down.
+    ShutDown,
+    /// The editor left without asking.
+    Abandoned,
+}
+
+enum Event {
+    Received(Incoming),
+    InputEnded,
+    Reported(Report),
+    /// The check has ended, with a panic or not.
+    Checked {
+        has_panicked: bool,
+    },
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    Starting,
+    Running,
+    ShutDown,
+}
+
+struct Server {
+    output: Output,
+    events: SyncSender<Event>,
+    phase: Phase,
+    context: Context,
+    /// The settings of the command line.
+    given: Settings,
+    settings: Settings,
+    abilities: Abilities,
+    documents: Documents,
+    workspace: Workspace,
+    published: Published,
+    checks: Checks,
+}
+
+/// Serves one editor until it exits or closes the input.
+///
+/// # Errors
+/// A thread cannot be started, or the output cannot be written.
+pub fn serve(
+    context: Context,
+    settings: Settings,
+    input: impl Read + Send + 'static,
+    output: impl Write + Send + 'static,
+) -> io::Result<Ending> {
+    let (events, received) = mpsc::sync_channel(8);
+    let sender = events.clone();
+    thread::Builder::new().name("lsp-input".to_owned()).spawn(move || {
+        // An input that fails has ended too.
+        let _ = wire::read_all(BufReader::new(input), |it| sender.send(Event::Received(it)).is_ok());
+        let _ = sender.send(Event::InputEnded);
+    })?;
+    let run = move || {
+        let mut server = Server {
+            output: Output(Box::new(output)),
+            events,
+            phase: Phase::Starting,
+            workspace: Workspace::new(context.clone()),
+            context,
+            given: settings.clone(),
+            settings,
+            abilities: Abilities::default(),
+            documents: Documents::default(),
+            published: Published::default(),
+            checks: Checks::default(),
+        };
+        let ended = server.run(&received);
+        drop(received);
+        server.checks.stop();
+        ended.map(|()| if server.phase == Phase::ShutDown { Ending::ShutDown } else { Ending::Abandoned })
+    };
+    let running = thread::Builder::new().name("lsp".to_owned()).stack_size(STACK_BYTES).spawn(run)?;
+    running.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+/// Turns a panic into the failure of one message.
+fn guarded<T>(work: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure> {
+    let message = "Formwork has a bug here. The server's log has the details; please report it.";
+    catch_unwind(AssertUnwindSafe(work))
+        .unwrap_or_else(|_| Err(Failure(ErrorCode::InternalError, message.to_owned())))
+}
+
+impl From<io::Error> for Failure {
+    fn from(error: io::Error) -> Self {
+        Self(ErrorCode::InternalError, error.to_string())
+    }
+}
+
+impl Server {
+    fn run(&mut self, events: &Receiver<Event>) -> io::Result<()> {
+        loop {
+            let handled = match events.recv_timeout(self.checks.patience()) {
+                Err(RecvTimeoutError::Disconnected) | Ok(Event::InputEnded) => return Ok(()),
+                Ok(Event::Received(Incoming::Notification(it))) if it.method == "exit" => return Ok(()),
+                Ok(Event::Received(Incoming::Notification(it))) => {
+                    guarded(|| self.notification(it)).inspect_err(|_| self.documents.doubt_all())
+                }
+                Ok(Event::Received(Incoming::Request(request))) => Ok(self.request(request)?),
+                Ok(Event::Received(Incoming::Unreadable(id, failure))) => {
+                    if id.is_null() {
+                        self.documents.doubt_all();
+                    }
+                    Ok(self.output.respond(id, Err(failure))?)
+                }
+                Ok(Event::Reported(report)) => guarded(|| Ok(self.reported(report)?)),
+                Ok(Event::Checked { has_panicked }) => Ok(self.checked(has_panicked)?),
+                Err(RecvTimeoutError::Timeout) => Ok(()),
+            };
+            if let Err(Failure(_, message)) = handled.and(guarded(|| Ok(self.check_if_due()?))) {
+                self.output.notify("window/logMessage", json!({ "type": 1, "message": message }))?;
+            }
+        }
+    }
+
+    fn request(&mut self, Request { id, method, params }: Request) -> io::Result<()> {
+        let refused = |code, message: &str| Err(Failure(code, message.to_owned()));
+        let result = match (self.phase, method.as_str()) {
+            (Phase::Starting, "initialize") => {
+                (self.phase, self.abilities) = (Phase::Running, Abilities::of(&params["capabilities"]));
+                self.configure(&params["initializationOptions"])?;
+                let about = json!({ "name": "formwork", "version": env!("CARGO_PKG_VERSION") });
+                Ok(json!({ "capabilities": requests::capabilities(), "serverInfo": about }))
+            }
+            (Phase::Starting, _) => refused(ErrorCode::ServerNotInitialized, "Send `initialize` first."),
+            (Phase::Running, "initialize") => {
+                refused(ErrorCode::InvalidRequest, "The server is initialised already.")
+            }
+            (Phase::ShutDown, _) => refused(ErrorCode::InvalidRequest, "The server is shut down."),
+            (Phase::Running, "shutdown") => {
+                self.phase = Phase::ShutDown;
+                self.checks.cancel();
+                Ok(Value::Null)
+            }
+            (Phase::Running, "formwork/checked") => {
+                self.checks.waiting.push(json!(id));
+                return Ok(());
+            }
+            (Phase::Running, _) => {
+                let Self { documents, workspace, published, abilities, .. } = &*self;
+                guarded(|| {
+                    Requests { documents, workspace, published, abilities: *abilities }
+                        .answer(&method, params)
+                })
+            }
+        };
+        self.output.respond(json!(id), result)
+    }
+
+    fn notification(&mut self, Notification { method, params }: Notification) -> Result<(), Failure> {
+        match method.as_str() {
+            _ if self.phase != Phase::Running => {}
+            "initialized" if self.abilities.watches_files => {
+                let watchers = [json!({ "globPattern": "**/*.{pkl,yaml,yml,json,tfvars}" })];
+                let method = "workspace/didChangeWatchedFiles";
+                let watching =
+                    json!({ "id": "files", "method": method, "registerOptions": { "watchers": watchers } });
+                let params = json!({ "registrations": [watching] });
+                self.output.send(
+                    json!({ "id": "files", "method": "client/registerCapability", "params": params }),
+                )?;
+            }
+            "textDocument/didOpen" => {
+                let opened = parse::<DidOpenTextDocumentParams>(params)?.text_document;
+                self.set_text(&opened.uri, opened.version, opened.text)?;
+            }
+            "textDocument/didChange" => self.change(parse(params)?)?,
+            "textDocument/didClose" => {
+                let Some(closed) = self.documents.close(&document_of(params)?) else { return Ok(()) };
+                self.published.outdate(closed.path.as_deref());
+                self.output.notify(
+                    "textDocument/publishDiagnostics",
+                    json!({ "uri": closed.uri, "diagnostics": [] }),
+                )?;
+                self.checks.schedule();
+            }
+            "textDocument/didSave" | "workspace/didChangeWatchedFiles" => {
+                self.published.outdate(None);
+                self.checks.schedule();
+            }
+            "workspace/didChangeConfiguration" if params["settings"].get("formwork").is_some() => {
+                self.configure(&params["settings"])?;
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn configure(&mut self, sent: &Value) -> io::Result<()> {
+        self.published.outdate(None);
+        self.checks.forget_failure();
+        self.checks.schedule();
+        match self.given.overridden_by(sent) {
+            Ok(settings) => self.settings = settings,
+            Err(error) => self
+                .output
+                .warn(&format!("Formwork ignores its settings, because one is invalid: {error}"))?,
+        }
+        Ok(())
+    }
+
+    /// The server asks for whole texts, but some editors send parts all the same.
+    fn change(&mut self, params: DidChangeTextDocumentParams) -> io::Result<()> {
+        let uri = params.text_document.text_document_identifier.uri;
+        let Some(document) = self.documents.get(&uri) else { return Ok(()) };
+        let (mut text, mut is_doubtful) = (document.module.text().as_str().to_owned(), document.is_doubtful);
+        for change in params.content_changes {
+            match change {
+                TextDocumentContentChangeEvent::TextDocumentContentChangeWholeDocument(whole) => {
+                    (text, is_doubtful) = (whole.text, false);
+                }
+                TextDocumentContentChangeEvent::TextDocumentContentChangePartial(part) => {
+                    let before = Text::new(text.as_str());
+                    let [start, end] =
+                        [part.range.start, part.range.end].map(|it| offset(&before, it) as usize);
+                    text.replace_range(start..end.max(start), &part.text);
+                }
+            }
+        }
+        self.set_text(&uri, params.text_document.version, text)?;
+        if is_doubtful {
+            self.documents.doubt_all();
+        }
+        Ok(())
+    }
+
+    fn set_text(&mut self, uri: &Uri, version: i32, text: String) -> io::Result<()> {
+        let path = path_of(&uri.0);
+        self.published.outdate(path.as_deref());
+        self.checks.schedule();
+        self.documents.set(uri.clone(), version, text, path.and_then(|it| self.workspace.origin(&it)));
+        let Some(document) = self.documents.get(uri) else { return Ok(()) };
+        self.published.send_document(&mut self.output, &self.documents, document)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_panic_fails_only_its_request() {
+        let failed = guarded::<()>(|| panic!("a bug"));
+        assert!(matches!(failed, Err(Failure(ErrorCode::InternalError, _))));
+    }
+}

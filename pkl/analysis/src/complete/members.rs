@@ -1,0 +1,134 @@
+//! Completes properties, members and the names in scope.
+
+use super::{Item, ItemKind, Site, TAB_STOP};
+use crate::Description;
+use crate::resolve::{Declaration, Declared, Resolver, Type};
+use crate::tree::Node;
+use pkl_parser::ast::{ModifierKind, PropertyValue, TypeKind};
+use std::collections::HashMap;
+
+/// Groups the declarations of each name, keeping their order. Names with `$` are by convention not for people.
+fn by_name(declarations: Vec<Declaration>) -> Vec<Vec<Declaration>> {
+    let (mut groups, mut places) = (Vec::<Vec<Declaration>>::new(), HashMap::new());
+    for declaration in declarations.into_iter().filter(|it| !it.name().starts_with('$')) {
+        let key = (declaration.name().to_owned(), declaration.is_method());
+        let at = *places.entry(key).or_insert(groups.len());
+        if at == groups.len() {
+            groups.push(Vec::new());
+        }
+        groups[at].push(declaration);
+    }
+    groups
+}
+
+/// A quick test that most optional properties fail.
+fn may_be_required(property: &Declaration) -> bool {
+    let (Some(Node::Property(id)), ast) = (property.node(), property.module.ast()) else { return false };
+    let is_nullable = ast[id].ty.is_none_or(|it| matches!(ast[it].kind, TypeKind::Nullable(_)));
+    let may_be_demanded =
+        || ast[ast[id].annotations].iter().any(|it| property.module.source(it.span).contains("required"));
+    matches!(ast[id].value, PropertyValue::None) && (!is_nullable || may_be_demanded())
+}
+
+/// A property that a body may set.
+pub(super) struct Settable {
+    label: String,
+    /// The start of its assignment, with a tab stop.
+    pub(super) assignment: String,
+    /// Its name, as it is written.
+    written: String,
+    pub(super) description: Description,
+}
+
+impl Site<'_> {
+    /// The properties of a type that can be set, the required ones first.
+    pub(super) fn settable(&self, of: &Type, only_required: bool) -> Vec<Settable> {
+        let resolver = &self.resolver;
+        let mut members = resolver.members(&self.module, of, None);
+        members.retain(|it| matches!(it.node(), Some(Node::Property(_))));
+        let is_closed = |it: &Declaration| {
+            [ModifierKind::Fixed, ModifierKind::Const, ModifierKind::External]
+                .into_iter()
+                .any(|kind| it.has(kind))
+        };
+        let settable = |chain: Vec<Declaration>| {
+            let typed = chain.iter().find(|it| it.is_typed()).unwrap_or(&chain[0]);
+            let written = typed.module.source(typed.span()).to_owned();
+            let amended = resolver.value_of(typed).amended();
+            let takes_body = !matches!(amended, Type::Union(..))
+                && resolver.is_built_in(&self.module, &amended, &["Object"]);
+            let assignment = if takes_body {
+                format!("{written} {{ {TAB_STOP} }}")
+            } else {
+                format!("{written} = {TAB_STOP}")
+            };
+            let mut description = resolver.description(&chain);
+            // An amended object may have given it a value.
+            description.is_required &= chain[0].is_typed();
+            Settable { label: typed.name().to_owned(), assignment, written, description }
+        };
+        let is_wanted = |chain: &Vec<Declaration>| {
+            !chain.iter().any(is_closed) && (!only_required || may_be_required(&chain[0]))
+        };
+        let mut found: Vec<_> = by_name(members).into_iter().filter(is_wanted).map(settable).collect();
+        found.retain(|it| it.description.is_required || !only_required);
+        found.sort_by_key(|it| !it.description.is_required);
+        found
+    }
+
+    /// The inherited properties that a module, a class or a body does not set yet.
+    pub(super) fn unset_properties(&self, holder: Node) -> Vec<Item> {
+        let own = Resolver::offered_by(&self.module, holder, None);
+        let has_value = self.following.starts_with(['=', '{', ':']);
+        let item = |it: Settable| Item {
+            text: if has_value { it.written } else { it.assignment },
+            description: it.description,
+            ..Item::plain(it.label, ItemKind::Property)
+        };
+        let inherited = self.settable(&self.resolver.superclass(&self.module, holder, &[]), false);
+        inherited.into_iter().filter(|it| own.iter().all(|set| set.name() != it.label)).map(item).collect()
+    }
+
+    /// The members that may follow a dot.
+    pub(super) fn members_of(&self, of: &Type) -> Vec<Item> {
+        by_name(self.resolver.members(&self.module, of, None))
+            .iter()
+            .map(|chain| self.reference(chain))
+            .collect()
+    }
+
+    /// The names that can be read or called at a node.
+    pub(super) fn in_scope(&self, node: Node) -> Vec<Item> {
+        // A later declaration of a name is hidden by the first, not overridden.
+        by_name(self.resolver.visible(&self.module, node))
+            .iter()
+            .map(|chain| self.reference(&chain[..1]))
+            .collect()
+    }
+
+    pub(super) fn reference(&self, chain: &[Declaration]) -> Item {
+        let first = &chain[0];
+        let mut text = first.module.source(first.span()).to_owned();
+        let kind = match first.what {
+            Declared::Import(_) => ItemKind::Module,
+            Declared::Parameter(..) => ItemKind::Variable,
+            Declared::Node(Node::Property(_)) => ItemKind::Property,
+            Declared::Node(node @ Node::Method(_)) => {
+                if !self.following.starts_with('(') {
+                    text.push('(');
+                    text.extend(node.parameters(first.module.ast()).first().map(|_| TAB_STOP));
+                    text.push(')');
+                }
+                ItemKind::Method
+            }
+            Declared::Node(_) => ItemKind::Class,
+        };
+        let description = if kind == ItemKind::Module {
+            // Its documentation would need the module to be read.
+            Description { signature: self.resolver.signature(first), ..Description::default() }
+        } else {
+            Description { is_required: false, ..self.resolver.description(chain) }
+        };
+        Item { text, description, ..Item::plain(first.name(), kind) }
+    }
+}

@@ -1,0 +1,198 @@
+//! Completes types, with their imports and their required properties.
+//!
+//! A package may have thousands of modules. Those are offered by their file names, and read once few are left.
+
+use super::cursor::{self, Cursor};
+use super::{Item, ItemKind, Site, TAB_STOP};
+use crate::resolve::{Declaration, Declared, Resolver, Type};
+use crate::tree::Node;
+use crate::{Description, Module, Sources};
+use pkl_parser::ast::{ModifierKind, Name};
+use pkl_parser::{TokenKind, import_name, tokenize};
+use std::rc::Rc;
+
+/// A package with at most this many modules is always read.
+const SMALL_PACKAGE: usize = 12;
+/// The modules of the other packages are read if at most this many match the word.
+const FEW_MATCHES: usize = 6;
+/// The most modules that are offered unread.
+const MAX_UNREAD: usize = 150;
+
+/// The letters and digits of a name, in lower case.
+fn folded(name: &str) -> String {
+    name.chars().filter(|it| it.is_alphanumeric()).flat_map(char::to_lowercase).collect()
+}
+
+/// The item for the main class of a module that was offered [unread](Item::unread) at an offset.
+pub fn finish(sources: &dyn Sources, module: &Rc<Module>, offset: u32, address: &str) -> Option<Item> {
+    let Cursor::Name { module: patched, found, word } = cursor::at(module, offset)? else { return None };
+    let site = Site::new(sources, module, patched, word, offset);
+    let expected = match found.node {
+        Node::Expr(id) => Some(site.resolver.expected(&site.module, id)),
+        node => site.instantiation(node),
+    };
+    let mut items = site.unimported(address, expected.as_ref());
+    let is_named_alike =
+        |it: &Item| it.label.rsplit('.').next().map(folded) == Some(folded(import_name(address)));
+    let main = items.iter().position(is_named_alike);
+    let main = main.or_else(|| items.iter().position(|it| !it.description.annotations.is_empty()));
+    let item = (!items.is_empty()).then(|| items.swap_remove(main.unwrap_or(0)))?;
+    Some(if matches!(found.node, Node::Expr(_)) { with_new(item) } else { item })
+}
+
+fn with_new(item: Item) -> Item {
+    Item { text: format!("new {}", item.text), ..item }
+}
+
+impl Site<'_> {
+    /// The types that may follow these parts of a name, and whether there are more. After `new`, there is an `expected` type.
+    pub(super) fn types(&self, before: &[Name], expected: Option<&Type>) -> (Vec<Item>, bool) {
+        let (module, resolver) = (&self.module, &self.resolver);
+        let (imports, named): (Vec<_>, Vec<_>) =
+            resolver.types_after(module, before, None).into_iter().partition(|it| it.node().is_none());
+        let (built_in, named): (Vec<_>, Vec<_>) =
+            named.into_iter().partition(|it| it.module.uri() == "pkl:base");
+        let mut items: Vec<Item> = named.iter().filter_map(|it| self.class(it, "", expected)).collect();
+        let built_in = built_in.iter().filter_map(|it| self.class(it, "", expected));
+        if !before.is_empty() {
+            return (items.into_iter().chain(built_in).collect(), false);
+        }
+        for import in &imports {
+            let Declared::Import(at) = import.what else { continue };
+            let classes =
+                resolver.imported(module, at).map(|it| resolver.types_of(&it, None)).unwrap_or_default();
+            let qualifier = format!("{}.", module.source(import.span()));
+            items.extend(classes.iter().filter_map(|it| self.class(it, &qualifier, expected)));
+        }
+        items.extend(imports.into_iter().map(|it| self.reference(&[it])).chain(built_in));
+        let is_partial = self.add_unimported(expected, &mut items);
+        (items, is_partial)
+    }
+
+    /// The objects that can be added to a listing.
+    pub(super) fn new_objects(&self, expected: &Type) -> (Vec<Item>, bool) {
+        if !self.resolver.is_built_in(&self.module, &expected.amended(), &["Object"]) {
+            return (Vec::new(), false);
+        }
+        let (items, is_partial) = self.types(&[], Some(expected));
+        let is_object = |it: &Item| it.kind == ItemKind::Class || it.unread.is_some();
+        (items.into_iter().filter(is_object).map(with_new).collect(), is_partial)
+    }
+
+    /// The item for a class or an alias; `None` if `new` cannot be followed by it here.
+    fn class(&self, declaration: &Declaration, qualifier: &str, expected: Option<&Type>) -> Option<Item> {
+        let mut text = format!("{qualifier}{}", declaration.module.source(declaration.span()));
+        if let Some(expected) = expected {
+            let instance = self.resolver.instance(declaration, Rc::default());
+            let is_object = self.resolver.is_built_in(&self.module, &instance, &["Object"]);
+            if declaration.has(ModifierKind::Abstract)
+                || !is_object
+                || matches!(instance, Type::Union(..))
+                || !self.resolver.fits(&self.module, &instance, expected)
+            {
+                return None;
+            }
+            if !self.following.starts_with(['{', '.', '<']) {
+                let lines: Vec<String> =
+                    self.settable(&instance, true).into_iter().map(|it| it.assignment).collect();
+                let lines = if lines.is_empty() { TAB_STOP.to_string() } else { lines.join("\n  ") };
+                text = format!("{text} {{\n  {lines}\n}}");
+            }
+        }
+        let description = self.resolver.description(std::slice::from_ref(declaration));
+        Some(Item {
+            text,
+            description,
+            ..Item::plain(format!("{qualifier}{}", declaration.name()), ItemKind::Class)
+        })
+    }
+
+    /// Adds the types of the modules that are not imported yet, and returns whether that depends on the word.
+    fn add_unimported(&self, expected: Option<&Type>, items: &mut Vec<Item>) -> bool {
+        let packages = self.resolver.sources.packages(self.module.uri());
+        let imported: Vec<&str> = self.module.addresses().map(|(address, _)| address).collect();
+        let (typed, mut matches) = (folded(self.typed), Vec::new());
+        for package in packages.iter() {
+            for address in package.iter().filter(|it| !imported.contains(&it.as_str())) {
+                if package.len() <= SMALL_PACKAGE {
+                    items.extend(self.unimported(address, expected));
+                } else if folded(address.trim_end_matches(".pkl")).contains(&typed) {
+                    let name = folded(import_name(address));
+                    matches.push((
+                        (name != typed, !name.starts_with(&typed), package.len(), address.len()),
+                        address,
+                    ));
+                }
+            }
+        }
+        matches.sort_unstable();
+        let is_few = matches.len() <= FEW_MATCHES;
+        for (at, ((is_other, ..), address)) in matches.into_iter().take(MAX_UNREAD).enumerate() {
+            if is_few || !is_other && at < FEW_MATCHES {
+                items.extend(self.unimported(address, expected));
+                continue;
+            }
+            let (name, import) = self.import(address);
+            items.push(Item {
+                text: format!("{name}."),
+                description: Description {
+                    signature: format!("import \"{address}\""),
+                    ..Description::default()
+                },
+                import: Some(import),
+                unread: Some(address.clone()),
+                ..Item::plain(address.trim_start_matches('@').trim_end_matches(".pkl"), ItemKind::Module)
+            });
+        }
+        packages.iter().any(|it| it.len() > SMALL_PACKAGE)
+    }
+
+    /// The types of a module, each with the clause that imports it.
+    fn unimported(&self, address: &str, expected: Option<&Type>) -> Vec<Item> {
+        let Some(module) = self.resolver.import(&self.module, address) else { return Vec::new() };
+        let (name, import) = self.import(address);
+        let item = |class: &Declaration| {
+            let mut item = self.class(class, &format!("{name}."), expected)?;
+            item.description.signature = format!("{} // {address}", item.description.signature);
+            Some(Item { import: Some(import.clone()), ..item })
+        };
+        self.resolver.types_of(&module, None).iter().filter_map(item).collect()
+    }
+
+    /// A free name for a module, and the clause that imports it with the offset at which that belongs.
+    fn import(&self, address: &str) -> (String, (u32, String)) {
+        let (module, ast) = (&self.module, self.module.ast());
+        let is_free = |name: &String| {
+            let (tokens, _) = tokenize(name);
+            tokens
+                .first()
+                .is_some_and(|it| it.kind == TokenKind::Identifier && it.span.len() as usize == name.len())
+                && Resolver::declared_in(module, Node::Module, Some(name)).is_empty()
+        };
+        // `queue`, then `sqs_queue`, and so on.
+        let path = address.trim_start_matches('@').trim_end_matches(".pkl");
+        let starts = path.rmatch_indices('/').map(|(at, _)| at + 1).chain([0]);
+        let plain = |text: &str| text.replace(|letter: char| !letter.is_alphanumeric(), "_");
+        let name =
+            starts.map(|at| plain(&path[at..])).find(is_free).unwrap_or_else(|| format!("_{}", plain(path)));
+        let alias = if name == import_name(address) { String::new() } else { format!(" as {name}") };
+        let clause = format!("import \"{address}\"{alias}");
+        let imports = &ast[module.root().imports];
+        // Packages come before the project's own files, and each group is sorted.
+        let is_later = |other: &str| {
+            !other.starts_with('@') && !other.contains(':') || other.starts_with('@') && other > address
+        };
+        let earlier = imports.iter().take_while(|it| !ast.constant(it.uri).is_some_and(is_later)).last();
+        let line_end = |offset: u32| {
+            let text = module.text();
+            text.offset(crate::Position { column: u32::MAX, ..text.position(offset) })
+        };
+        let insertion = match (earlier, imports.first(), module.root().decl) {
+            (Some(earlier), ..) => (line_end(earlier.span.end), format!("\n{clause}")),
+            (None, Some(first), _) => (first.span.start, format!("{clause}\n")),
+            (None, None, Some(header)) => (line_end(header.span.end), format!("\n\n{clause}")),
+            (None, None, None) => (module.text().offset_of_place(1, 1), format!("{clause}\n\n")),
+        };
+        (name, insertion)
+    }
+}

@@ -1,0 +1,275 @@
+//! Describes the name under the cursor, and finds its declaration.
+
+use crate::module::{Occurrence, Role};
+use crate::resolve::{Declaration, Declared, Resolver, Type};
+use crate::tree::Node;
+use crate::{Module, Sources};
+use pkl_parser::Span;
+use pkl_parser::ast::{ModifierKind, PropertyValue, TypeKind};
+use std::rc::Rc;
+
+/// The most characters of a default value that are shown.
+const MAX_DEFAULT: usize = 200;
+
+/// A declaration, for people.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Description {
+    /// Its name and type, as Pkl.
+    pub signature: String,
+    /// Its doc comment.
+    pub documentation: Option<String>,
+    /// The source of a property's default value.
+    pub default: Option<String>,
+    /// Whether it is a property that must be set.
+    pub is_required: bool,
+    /// Its annotations, and those of the declarations that it overrides.
+    pub annotations: Vec<Annotation>,
+}
+
+/// An annotation as it is written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Annotation {
+    /// The name of its class, without the module.
+    pub name: String,
+    /// Its properties, each with the source of its value.
+    pub properties: Vec<(String, String)>,
+}
+
+impl Annotation {
+    /// The source of a property's value.
+    pub fn get(&self, name: &str) -> Option<&str> {
+        self.properties.iter().find(|(own, _)| own == name).map(|(_, value)| value.as_str())
+    }
+}
+
+/// The place of a declaration.
+pub struct Definition {
+    /// Its module.
+    pub module: Rc<Module>,
+    /// Its name; empty for a module without one.
+    pub span: Span,
+}
+
+/// Describes the name or the address at an offset, and returns its place too.
+pub fn describe(sources: &dyn Sources, module: &Rc<Module>, offset: u32) -> Option<(Span, Description)> {
+    let resolver = Resolver::new(sources);
+    let (span, declaration) = declaration_at(&resolver, module, offset)?;
+    let mut chain = resolver.overridden(&declaration);
+    chain.insert(0, declaration);
+    Some((span, resolver.description(&chain)))
+}
+
+/// The declaration of the name or the address at an offset. That of a property which is being set is the one with its type.
+pub fn definition(sources: &dyn Sources, module: &Rc<Module>, offset: u32) -> Option<Definition> {
+    let resolver = Resolver::new(sources);
+    let (span, mut declaration) = declaration_at(&resolver, module, offset)?;
+    if Rc::ptr_eq(&declaration.module, module) && declaration.span() == span {
+        let mut overridden = resolver.overridden(&declaration);
+        if !overridden.is_empty() {
+            declaration =
+                overridden.swap_remove(overridden.iter().position(Declaration::is_typed).unwrap_or(0));
+        }
+    }
+    Some(Definition { span: declaration.span(), module: declaration.module })
+}
+
+fn declaration_at(resolver: &Resolver<'_>, module: &Rc<Module>, offset: u32) -> Option<(Span, Declaration)> {
+    let ast = module.ast();
+    if let Some((address, span)) = module.addresses().find(|(_, span)| span.contains(offset)) {
+        return Some((
+            span,
+            Declaration::new(&resolver.import(module, address)?, Declared::Node(Node::Module)),
+        ));
+    }
+    let mut aliases =
+        ast[module.root().imports].iter().enumerate().filter_map(|(at, it)| Some((at, it.alias?.span)));
+    if let Some((at, span)) = aliases.find(|(_, span)| span.start <= offset && offset <= span.end) {
+        return Some((span, Declaration::new(module, Declared::Import(at))));
+    }
+    let Occurrence { node, span, role } = module.name_at(offset)?;
+    let declaration = match (node, role) {
+        (_, Role::Parameter(at)) => Declaration::new(module, Declared::Parameter(node, at)),
+        (Node::Type(id), Role::Part(at)) => {
+            let TypeKind::Declared { name, .. } = ast[id].kind else { return None };
+            resolver.type_named(module, &ast[name][..=at])?
+        }
+        (Node::Expr(id), _) => resolver.referent(module, id)?,
+        _ => Declaration::new(module, Declared::Node(node)),
+    };
+    Some((span, declaration))
+}
+
+/// Source on one line.
+fn flat(source: &str) -> String {
+    source.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+impl Resolver<'_> {
+    /// Describes a declaration, given with those that it overrides.
+    pub(crate) fn description(&self, chain: &[Declaration]) -> Description {
+        let Some(first) = chain.first() else { return Description::default() };
+        // Bodies and amending modules only set a property. What it is, is said further up.
+        let declared = &chain[..=chain.iter().rposition(Declaration::is_typed).unwrap_or(chain.len() - 1)];
+        let is_in_class = |it: &&Declaration| {
+            it.is_typed() || matches!(it.node().and_then(|node| it.module.parent(node)), Some(Node::Class(_)))
+        };
+        let typed = chain.iter().find(|it| it.is_typed());
+        let default = typed.and_then(|_| declared.iter().filter(is_in_class).find_map(default_of));
+        let annotations: Vec<Annotation> = declared.iter().flat_map(annotations_of).collect();
+        // A schema may demand a property whose type allows none.
+        let is_demanded = annotations.iter().any(|it| it.get("required") == Some("true"));
+        let is_required = default.is_none()
+            && typed.is_some_and(|it| {
+                is_demanded
+                    || !it.has(ModifierKind::External) && !self.has_default(&it.module, &self.value_of(it))
+            });
+        let documentation = chain.iter().find_map(|it| self.documentation(it));
+        Description {
+            signature: self.signature(typed.unwrap_or(first)),
+            documentation,
+            default,
+            is_required,
+            annotations,
+        }
+    }
+
+    /// Whether a property of a type has a value without being given one. An unknown type is taken to have one.
+    fn has_default(&self, from: &Module, of: &Type) -> bool {
+        match of {
+            Type::Union(members, default) => {
+                default.and_then(|at| members.get(at)).is_some_and(|it| self.has_default(from, it))
+            }
+            Type::Function(..) => false,
+            Type::Class(module, Some(id), _) => {
+                let modifiers = module.modifiers(Node::Class(*id));
+                !modifiers.contains(ModifierKind::Abstract) && !modifiers.contains(ModifierKind::External)
+                    || self.is_built_in(from, of, &["Collection", "Map", "Null"])
+            }
+            _ => true,
+        }
+    }
+
+    fn documentation(&self, declaration: &Declaration) -> Option<String> {
+        let (module, ast) = (&declaration.module, declaration.module.ast());
+        let comment = match declaration.what {
+            Declared::Import(at) => {
+                return self.documentation(&Declaration::new(
+                    &self.imported(module, at)?,
+                    Declared::Node(Node::Module),
+                ));
+            }
+            Declared::Node(Node::Module) => module.root().decl?.doc,
+            Declared::Node(Node::Class(id)) => ast[id].doc,
+            Declared::Node(Node::Alias(id)) => ast[id].doc,
+            Declared::Node(Node::Property(id)) => ast[id].doc,
+            Declared::Node(Node::Method(id)) => ast[id].doc,
+            _ => None,
+        };
+        Some(comment?.text(module.text().as_str()).into_owned())
+    }
+
+    pub(crate) fn signature(&self, declaration: &Declaration) -> String {
+        let (module, ast) = (&declaration.module, declaration.module.ast());
+        let name = module.source(declaration.span());
+        let source = |span: Span| flat(module.source(span));
+        let with_type = |written: Option<_>| {
+            let inferred = || shown(&self.value_of(declaration), 3);
+            format!(
+                "{name}: {}",
+                written.map_or_else(inferred, |id: pkl_parser::ast::TypeId| source(ast[id].span))
+            )
+        };
+        match declaration.what {
+            Declared::Import(at) => source(ast[module.root().imports][at].span),
+            Declared::Parameter(node, at) => with_type(node.parameters(ast)[at].ty),
+            Declared::Node(Node::Property(id)) => with_type(ast[id].ty),
+            Declared::Node(Node::Alias(id)) => format!("typealias {name} = {}", source(ast[ast[id].ty].span)),
+            Declared::Node(Node::Class(id)) => {
+                let parent = ast[id].superclass.map(|it| format!(" extends {}", source(ast[it].span)));
+                format!("class {name}{}", parent.unwrap_or_default())
+            }
+            Declared::Node(Node::Method(id)) => {
+                let parameters: Vec<String> = ast[ast[id].params].iter().map(|it| source(it.span)).collect();
+                let result = ast[id].return_type.map(|it| format!(": {}", source(ast[it].span)));
+                format!("function {name}({}){}", parameters.join(", "), result.unwrap_or_default())
+            }
+            Declared::Node(_) => format!("module {}", module_name(module)),
+        }
+    }
+}
+
+fn module_name(module: &Module) -> String {
+    let parts = module.root().decl.map_or(&[][..], |it| &module.ast()[it.name]);
+    match (parts.first(), parts.last()) {
+        (Some(first), Some(last)) => module.source(first.span.to(last.span)).to_owned(),
+        _ => pkl_parser::import_name(module.uri()).to_owned(),
+    }
+}
+
+/// A type as Pkl, down to a depth.
+fn shown(of: &Type, depth: u8) -> String {
+    let Some(depth) = depth.checked_sub(1) else { return "…".to_owned() };
+    let all = |types: &[Type], separator| {
+        types.iter().map(|it| shown(it, depth)).collect::<Vec<_>>().join(separator)
+    };
+    match of {
+        Type::Unknown => "unknown".to_owned(),
+        Type::Class(module, None, _) => module_name(module),
+        Type::Class(module, Some(id), arguments) => {
+            let name = module.source(module.ast()[*id].name.span);
+            if arguments.iter().any(Type::is_known) {
+                format!("{name}<{}>", all(arguments, ", "))
+            } else {
+                name.to_owned()
+            }
+        }
+        Type::Object(_, _, amended) if amended.is_known() => shown(amended, depth + 1),
+        Type::Object(..) => "Object".to_owned(),
+        Type::Literal(text) => text.to_string(),
+        Type::Nullable(inner) if matches!(**inner, Type::Union(..)) => {
+            format!("({})?", shown(inner, depth + 1))
+        }
+        Type::Nullable(inner) => format!("{}?", shown(inner, depth + 1)),
+        Type::Union(members, _) => all(members, " | "),
+        Type::Function(parameters, result) => {
+            format!("({}) -> {}", all(parameters, ", "), shown(result, depth))
+        }
+    }
+}
+
+fn default_of(declaration: &Declaration) -> Option<String> {
+    let (Some(Node::Property(id)), ast) = (declaration.node(), declaration.module.ast()) else { return None };
+    let span = match ast[id].value {
+        PropertyValue::None => return None,
+        PropertyValue::Expr(value) => ast[value].span,
+        PropertyValue::Bodies(bodies) => ast[*ast[bodies].first()?].span,
+    };
+    let source = flat(declaration.module.source(span));
+    Some(match source.char_indices().nth(MAX_DEFAULT) {
+        Some((end, _)) => format!("{}…", &source[..end]),
+        None => source,
+    })
+}
+
+fn annotations_of(declaration: &Declaration) -> Vec<Annotation> {
+    let (module, ast) = (&declaration.module, declaration.module.ast());
+    let property = |node: Node| {
+        let value = default_of(&Declaration::new(module, Declared::Node(node)))?;
+        Some((module.word(module.name(node)?.span).to_owned(), value))
+    };
+    let annotation = |it: &pkl_parser::ast::Annotation| Annotation {
+        name: module.source(ast[it.ty].span).rsplit('.').next().unwrap_or_default().to_owned(),
+        properties: it
+            .body
+            .into_iter()
+            .flat_map(|body| module.members(Node::Body(body)))
+            .filter_map(property)
+            .collect(),
+    };
+    declaration
+        .node()
+        .into_iter()
+        .flat_map(|node| node.annotations(ast, module.root()))
+        .map(annotation)
+        .collect()
+}

@@ -1,0 +1,96 @@
+//! The outline of a module.
+
+use crate::Module;
+use crate::tree::Node;
+use pkl_parser::Span;
+use pkl_parser::ast::{ExprKind, ObjectMemberKind, PropertyValue};
+
+/// How deep the outline goes, and how deep the tree is searched for it.
+const MAX_DEPTH: usize = 48;
+
+/// An entry of the outline.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Symbol {
+    /// Its name; for an element, its class.
+    pub name: String,
+    /// Its type; for an element, the first string that it sets.
+    pub detail: Option<String>,
+    /// Its kind.
+    pub kind: SymbolKind,
+    /// All of it.
+    pub span: Span,
+    /// Its name.
+    pub name_span: Span,
+    /// The entries within it.
+    pub children: Vec<Self>,
+}
+
+/// The kinds of entries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SymbolKind {
+    /// A class or a type alias.
+    Type,
+    /// A property.
+    Property,
+    /// A method.
+    Method,
+    /// An entry or an element of an object.
+    Object,
+}
+
+/// The classes, properties, methods and objects of a module.
+pub fn outline(module: &Module) -> Vec<Symbol> {
+    below(module, Node::Module, 0)
+}
+
+fn below(module: &Module, node: Node, depth: usize) -> Vec<Symbol> {
+    let is_searched = |it: &Node| depth < MAX_DEPTH && !matches!(it, Node::Annotation(..) | Node::Type(_));
+    let mut symbols = Vec::new();
+    for child in module.children(node).into_iter().filter(is_searched) {
+        let children = below(module, child, depth + 1);
+        // Editors reject an entry without a name.
+        match symbol(module, child).filter(|it| !it.name.trim().is_empty()) {
+            Some(symbol) => symbols.push(Symbol { children, ..symbol }),
+            None => symbols.extend(children),
+        }
+    }
+    symbols
+}
+
+fn symbol(module: &Module, node: Node) -> Option<Symbol> {
+    let ast = module.ast();
+    let first_string = |member: Node| match member {
+        Node::Property(id) => match ast[id].value {
+            PropertyValue::Expr(value) if matches!(ast[value].kind, ExprKind::String(_)) => {
+                Some(ast[value].span)
+            }
+            _ => None,
+        },
+        _ => None,
+    };
+    let (kind, span, name_span, detail) = match node {
+        Node::Class(id) => (SymbolKind::Type, ast[id].span, ast[id].name.span, None),
+        Node::Alias(id) => (SymbolKind::Type, ast[id].span, ast[id].name.span, None),
+        Node::Method(id) => (SymbolKind::Method, ast[id].span, ast[id].name.span, None),
+        Node::Property(id) => {
+            (SymbolKind::Property, ast[id].span, ast[id].name.span, ast[id].ty.map(|it| ast[it].span))
+        }
+        Node::Member(body, at) => {
+            let member = ast[ast[body].members][at];
+            match member.kind {
+                ObjectMemberKind::Entry { key, .. } => (SymbolKind::Object, member.span, ast[key].span, None),
+                ObjectMemberKind::Element(value) => {
+                    let ExprKind::New { ty, body } = ast[value].kind else { return None };
+                    let keyword = Span::new(member.span.start, member.span.start + 3);
+                    let detail = module.members(Node::Body(body)).into_iter().find_map(first_string);
+                    (SymbolKind::Object, member.span, ty.map_or(keyword, |it| ast[it].span), detail)
+                }
+                _ => return None,
+            }
+        }
+        _ => return None,
+    };
+    let line = |span| module.source(span).lines().next().unwrap_or_default().to_owned();
+    let (name, detail) = (line(name_span), detail.map(line));
+    Some(Symbol { name, detail, kind, span: span.to(name_span), name_span, children: Vec::new() })
+}

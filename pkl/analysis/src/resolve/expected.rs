@@ -1,0 +1,102 @@
+//! The types that their places demand of bodies and expressions, from the outside in.
+
+use super::scope::arguments;
+use super::{Declaration, Declared, Question, Resolver, Type};
+use crate::Module;
+use crate::tree::Node;
+use pkl_parser::ast::{BinaryOp, BodyId, ExprId, ExprKind, ObjectMemberKind};
+use std::rc::Rc;
+
+impl Resolver<'_> {
+    /// The object that a body's members belong to.
+    pub(crate) fn object(&self, module: &Rc<Module>, body: BodyId) -> Type {
+        let body = module.object_body(body);
+        Type::Object(Rc::clone(module), body, self.amended_by(module, body).into())
+    }
+
+    /// The type of the elements, or of the entries' values, of that object.
+    pub(crate) fn element_of(&self, module: &Rc<Module>, body: BodyId) -> Type {
+        self.content(module, &self.object(module, body), false)
+    }
+
+    /// The object that a body amends.
+    pub(crate) fn amended_by(&self, module: &Rc<Module>, body: BodyId) -> Type {
+        let node = Node::Body(body);
+        self.ask(module, node, Question::Amended, || {
+            let Some(parent) = module.parent(node) else { return Type::Unknown };
+            // In `name { } { }`, each body amends the one before it.
+            let before = module.children(parent).into_iter().take_while(|it| *it != node).last();
+            let found = match (parent, before) {
+                (_, Some(Node::Body(before))) => self.object(module, before),
+                (Node::Annotation(written, _), _) | (Node::Expr(_), Some(Node::Type(written))) => {
+                    self.written(module, written, &[])
+                }
+                (Node::Expr(_), Some(Node::Expr(receiver))) => self.type_of(module, receiver),
+                (Node::Expr(id), _) => self.expected(module, id),
+                (Node::Member(outer, _), _) => self.element_of(module, outer),
+                _ => {
+                    let overridden = self.overridden(&Declaration::new(module, Declared::Node(parent)));
+                    Type::any_of(overridden.first().map(|it| self.value_of(it)))
+                }
+            };
+            found.amended()
+        })
+    }
+
+    /// The type that an expression must have where it stands.
+    pub(crate) fn expected(&self, module: &Rc<Module>, id: ExprId) -> Type {
+        let (ast, node) = (module.ast(), Node::Expr(id));
+        self.ask(module, node, Question::Expected, || match module.parent(node) {
+            Some(parent @ Node::Property(_)) => {
+                self.demanded_of(&Declaration::new(module, Declared::Node(parent)))
+            }
+            Some(Node::Method(method)) => {
+                ast[method].return_type.map(|written| self.written(module, written, &[])).unwrap_or_default()
+            }
+            Some(parent @ Node::Member(body, _)) => match parent.member(ast) {
+                Some(ObjectMemberKind::Entry { key, .. }) if key == id => {
+                    self.content(module, &self.object(module, body), true)
+                }
+                Some(ObjectMemberKind::Element(_) | ObjectMemberKind::Entry { .. }) => {
+                    self.element_of(module, body)
+                }
+                Some(ObjectMemberKind::Predicate { condition, .. }) if condition != id => {
+                    self.element_of(module, body)
+                }
+                _ => Type::Unknown,
+            },
+            Some(Node::Expr(parent)) => self.expected_within(module, parent, id),
+            _ => Type::Unknown,
+        })
+    }
+
+    fn expected_within(&self, module: &Rc<Module>, parent: ExprId, id: ExprId) -> Type {
+        match module.ast()[parent].kind {
+            ExprKind::If { condition: other, .. } | ExprKind::Let { value: other, .. } if other == id => {
+                Type::Unknown
+            }
+            ExprKind::Parenthesized(_)
+            | ExprKind::If { .. }
+            | ExprKind::Let { .. }
+            | ExprKind::Trace(_)
+            | ExprKind::Binary { op: BinaryOp::Coalesce, .. } => self.expected(module, parent),
+            ExprKind::Binary { op: BinaryOp::Equal | BinaryOp::NotEqual, left, .. } if left != id => {
+                self.type_of(module, left)
+            }
+            ExprKind::Function { .. } => {
+                let expected = self.expected(module, parent);
+                let result =
+                    |it: &Type| if let Type::Function(_, it) = it { Some((**it).clone()) } else { None };
+                expected.alternatives().into_iter().find_map(result).unwrap_or_default()
+            }
+            _ => self.expected_argument(module, parent, id).unwrap_or_default(),
+        }
+    }
+
+    fn expected_argument(&self, module: &Rc<Module>, call: ExprId, id: ExprId) -> Option<Type> {
+        let at = module.ast()[arguments(module, call)?].iter().position(|it| *it == id)?;
+        let method = self.referent(module, call)?;
+        let written = method.node()?.parameters(method.module.ast()).get(at)?.ty?;
+        Some(self.written(&method.module, written, &method.bindings))
+    }
+}

@@ -1,0 +1,218 @@
+//! The members of a type, and their types.
+
+use super::types::bind;
+use super::{Bindings, Declaration, Declared, Question, Resolver, Type, Wanted};
+use crate::Module;
+use crate::tree::Node;
+use pkl_parser::ast::{ModifierKind, ObjectMemberKind, PropertyValue};
+use std::collections::HashMap;
+use std::rc::Rc;
+
+/// The most classes and bodies that one type is searched through. Classes may extend each other in a circle.
+const MAX_LAYERS: usize = 64;
+
+/// A body, a class or a module that gives a type some of its members.
+pub(crate) struct Layer {
+    module: Rc<Module>,
+    holder: Node,
+    bindings: Bindings,
+}
+
+impl Layer {
+    /// Its name, if it is a class of `pkl:base`.
+    fn built_in(&self) -> Option<&str> {
+        let name = self.module.name(self.holder).filter(|_| self.module.uri() == "pkl:base")?;
+        Some(self.module.word(name.span))
+    }
+}
+
+impl Resolver<'_> {
+    /// The layers of each alternative of a type, the most specific first.
+    pub(crate) fn layers(&self, from: &Module, of: &Type) -> Vec<Layer> {
+        let mut layers = Vec::new();
+        for alternative in of.alternatives() {
+            let mut open = vec![alternative.clone()];
+            for _ in 0..MAX_LAYERS {
+                let Some(next) = open.pop() else { break };
+                match next {
+                    Type::Unknown => {}
+                    Type::Literal(_) => open.push(self.built_in(from, "String")),
+                    Type::Function(parameters, result) => {
+                        if let Type::Class(base, id, _) =
+                            self.built_in(from, &format!("Function{}", parameters.len()))
+                        {
+                            let arguments = parameters.iter().cloned().chain([(*result).clone()]).collect();
+                            open.push(Type::Class(base, id, arguments));
+                        }
+                    }
+                    Type::Nullable(_) | Type::Union(..) => {
+                        open.extend(next.alternatives().into_iter().rev().cloned());
+                    }
+                    Type::Object(module, body, amended) => {
+                        open.push((*amended).clone());
+                        layers.push(Layer { module, holder: Node::Body(body), bindings: Rc::default() });
+                    }
+                    Type::Class(module, id, arguments) => {
+                        let holder = id.map_or(Node::Module, Node::Class);
+                        let bindings = id.map(|id| bind(&module, module.ast()[id].type_params, &arguments));
+                        let layer = Layer { module, holder, bindings: bindings.unwrap_or_default() };
+                        open.push(self.superclass(&layer.module, holder, &layer.bindings));
+                        layers.push(layer);
+                    }
+                }
+            }
+        }
+        layers
+    }
+
+    /// The type that a module, a class or a body builds on.
+    pub(crate) fn superclass(&self, module: &Rc<Module>, holder: Node, bindings: &[(String, Type)]) -> Type {
+        match holder {
+            Node::Body(body) => self.amended_by(module, module.object_body(body)),
+            Node::Class(id) => match module.ast()[id].superclass {
+                Some(written) => self.written(module, written, bindings),
+                None if module.uri() == "pkl:base" && module.word(module.ast()[id].name.span) == "Any" => {
+                    Type::Unknown
+                }
+                None => self.built_in(module, "Typed"),
+            },
+            _ if module.base().is_none() => self.built_in(module, "Module"),
+            _ => self.module_base(module).map(|it| Type::plain(&it, None)).unwrap_or_default(),
+        }
+    }
+
+    /// The declarations of a module, a class or a body, including the local ones.
+    pub(crate) fn declared_in(module: &Rc<Module>, holder: Node, wanted: Wanted<'_>) -> Vec<Declaration> {
+        if let (Node::Module, Some(name)) = (holder, wanted) {
+            let names = module.names.get_or_init(|| {
+                let mut names = HashMap::<String, Vec<Declared>>::new();
+                for it in Self::declared_in(module, holder, None) {
+                    names.entry(it.name().to_owned()).or_default().push(it.what);
+                }
+                names
+            });
+            return names
+                .get(name)
+                .into_iter()
+                .flatten()
+                .map(|what| Declaration::new(module, *what))
+                .collect();
+        }
+        let mut nodes = module.members(holder);
+        // The properties that `when` generates are the object's own.
+        let mut next = 0;
+        while let Some(node) = nodes.get(next) {
+            if let Some(ObjectMemberKind::When { then, otherwise, .. }) = node.member(module.ast()) {
+                nodes.extend(
+                    [then].into_iter().chain(otherwise).flat_map(|it| module.members(Node::Body(it))),
+                );
+            }
+            next += 1;
+        }
+        let imports = if holder == Node::Module { module.root().imports.len() } else { 0 };
+        let named = nodes.into_iter().filter(|it| !matches!(it, Node::Member(..))).map(Declared::Node);
+        (named.chain((0..imports).map(Declared::Import)))
+            .filter(|what| wanted.is_none_or(|name| module.word(what.span(module)) == name))
+            .map(|what| Declaration::new(module, what))
+            .collect()
+    }
+
+    /// Those of them that can be reached from outside.
+    pub(crate) fn offered_by(module: &Rc<Module>, holder: Node, wanted: Wanted<'_>) -> Vec<Declaration> {
+        let mut found = Self::declared_in(module, holder, wanted);
+        found.retain(|it| it.node().is_some() && !it.has(ModifierKind::Local));
+        found
+    }
+
+    /// The members of a type, the most specific declaration of each name first.
+    pub(crate) fn members(&self, from: &Module, of: &Type, wanted: Wanted<'_>) -> Vec<Declaration> {
+        let of_layer = |Layer { module, holder, bindings }: Layer| {
+            let found = Self::offered_by(&module, holder, wanted).into_iter();
+            found.map(move |it| Declaration { bindings: Rc::clone(&bindings), ..it })
+        };
+        self.layers(from, of).into_iter().flat_map(of_layer).collect()
+    }
+
+    /// The declarations that a property or a method overrides.
+    pub(crate) fn overridden(&self, member: &Declaration) -> Vec<Declaration> {
+        let holder = member.node().and_then(|node| member.module.parent(node));
+        let is_member = matches!(member.node(), Some(Node::Property(_) | Node::Method(_)));
+        let Some(holder) = holder.filter(|_| is_member && !member.has(ModifierKind::Local)) else {
+            return Vec::new();
+        };
+        let inherited = self.superclass(&member.module, holder, &member.bindings);
+        let mut found = self.members(&member.module, &inherited, Some(member.name()));
+        found.retain(|it| it.is_method() == member.is_method());
+        found
+    }
+
+    /// The type that a property must have, whatever its value.
+    pub(crate) fn demanded_of(&self, property: &Declaration) -> Type {
+        if property.is_typed() {
+            return self.value_of(property);
+        }
+        let overridden = self.overridden(property);
+        let typed = overridden.iter().find(|it| it.is_typed()).or(overridden.first());
+        typed.map(|it| self.value_of(it)).unwrap_or_default()
+    }
+
+    /// The type of the value that a name stands for.
+    pub(crate) fn value_of(&self, declaration: &Declaration) -> Type {
+        let Declaration { module, what, bindings } = declaration;
+        let ast = module.ast();
+        match *what {
+            Declared::Import(_) => self.instance(declaration, Rc::default()),
+            Declared::Parameter(node, at) => self.parameter(module, node, at),
+            Declared::Node(Node::Class(_)) => self.built_in(module, "Class"),
+            Declared::Node(node @ Node::Property(id)) => self.ask(module, node, Question::Type, || {
+                if let Some(written) = ast[id].ty {
+                    return self.written(module, written, bindings);
+                }
+                match ast[id].value {
+                    PropertyValue::None => Type::Unknown,
+                    PropertyValue::Expr(value) => {
+                        self.type_of(module, value).or_else(|| self.demanded_of(declaration))
+                    }
+                    PropertyValue::Bodies(bodies) => {
+                        ast[bodies].last().map(|body| self.object(module, *body)).unwrap_or_default()
+                    }
+                }
+            }),
+            Declared::Node(_) => Type::Unknown,
+        }
+    }
+
+    /// The type of the keys, or else of the values, of a listing, a mapping or a collection.
+    pub(crate) fn content(&self, from: &Module, of: &Type, is_key: bool) -> Type {
+        let content = |layer: Layer| {
+            let argument = |at: usize| layer.bindings.get(at).map(|(_, it)| it.clone());
+            match layer.built_in()? {
+                "Mapping" | "Map" => argument(usize::from(!is_key)),
+                "Listing" | "Collection" if !is_key => argument(0),
+                "Listing" | "Collection" | "IntSeq" => Some(self.built_in(from, "Int")),
+                _ => None,
+            }
+        };
+        Type::any_of(self.layers(from, of).into_iter().filter_map(content))
+    }
+
+    /// Whether a type is, or extends, one of these classes of `pkl:base`.
+    pub(crate) fn is_built_in(&self, from: &Module, of: &Type, names: &[&str]) -> bool {
+        self.layers(from, of).iter().any(|layer| layer.built_in().is_some_and(|name| names.contains(&name)))
+    }
+
+    /// Whether an instance of a class is accepted where a type is expected, as far as that is known.
+    pub(crate) fn fits(&self, from: &Module, class: &Type, expected: &Type) -> bool {
+        let layers = self.layers(from, class);
+        expected.alternatives().into_iter().any(|it| match it {
+            Type::Class(module, id, _) => {
+                let holder = id.map_or(Node::Module, Node::Class);
+                // One file may be reached by several URIs.
+                let is_same = |other: &Module| other.text().as_str() == module.text().as_str();
+                layers.iter().any(|layer| layer.holder == holder && is_same(&layer.module))
+            }
+            Type::Literal(_) => false,
+            _ => true,
+        })
+    }
+}

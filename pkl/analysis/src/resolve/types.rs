@@ -1,0 +1,117 @@
+//! Resolves written types.
+
+use super::{Bindings, Declaration, Declared, Question, Resolver, Type, Wanted};
+use crate::Module;
+use crate::tree::Node;
+use pkl_parser::ast::{List, Name, TypeId, TypeKind, TypeParameter};
+use std::rc::Rc;
+
+/// Pairs type parameters with their arguments.
+pub(super) fn bind(module: &Module, parameters: List<TypeParameter>, arguments: &[Type]) -> Bindings {
+    let pair = |(at, it): (usize, &TypeParameter)| {
+        (module.word(it.name.span).to_owned(), arguments.get(at).cloned().unwrap_or_default())
+    };
+    module.ast()[parameters].iter().enumerate().map(pair).collect()
+}
+
+fn is_type(declaration: &Declaration) -> bool {
+    matches!(declaration.what, Declared::Import(_) | Declared::Node(Node::Class(_) | Node::Alias(_)))
+}
+
+impl Resolver<'_> {
+    pub(crate) fn written(&self, module: &Rc<Module>, id: TypeId, bindings: &[(String, Type)]) -> Type {
+        self.ask(module, Node::Type(id), Question::Type, || {
+            let ast = module.ast();
+            let one = |id: TypeId| self.written(module, id, bindings);
+            let all = |list: List<TypeId>| ast[list].iter().copied().map(one).collect::<Rc<[Type]>>();
+            match ast[id].kind {
+                TypeKind::Error | TypeKind::Unknown | TypeKind::Nothing => Type::Unknown,
+                TypeKind::Module => Type::plain(module, None),
+                TypeKind::StringLiteral(text) => Type::Literal(module.source(ast[text].span).into()),
+                TypeKind::Nullable(inner) => Type::Nullable(one(inner).into()),
+                TypeKind::Parenthesized(inner) | TypeKind::Constrained { base: inner, .. } => one(inner),
+                TypeKind::Union { members, default } => {
+                    Type::Union(all(members), default.map(|at| at as usize))
+                }
+                TypeKind::Function { params, result } => Type::Function(all(params), one(result).into()),
+                TypeKind::Declared { name, args } => {
+                    if let [only] = &ast[name]
+                        && let Some((_, bound)) = bindings.iter().find(|(it, _)| it == module.word(only.span))
+                    {
+                        return bound.clone();
+                    }
+                    self.type_named(module, &ast[name])
+                        .map(|it| self.instance(&it, all(args)))
+                        .unwrap_or_default()
+                }
+            }
+        })
+    }
+
+    /// The type that a class, an alias or an import declares.
+    pub(crate) fn instance(&self, declaration: &Declaration, arguments: Rc<[Type]>) -> Type {
+        let module = &declaration.module;
+        match declaration.what {
+            Declared::Import(at) => {
+                self.imported(module, at).map(|it| Type::plain(&it, None)).unwrap_or_default()
+            }
+            Declared::Node(Node::Module) => Type::plain(module, None),
+            Declared::Node(Node::Class(id)) => Type::Class(Rc::clone(module), Some(id), arguments),
+            Declared::Node(Node::Alias(id)) => {
+                let alias = module.ast()[id];
+                self.written(module, alias.ty, &bind(module, alias.type_params, &arguments))
+            }
+            _ => Type::Unknown,
+        }
+    }
+
+    /// The declaration of a type's dotted name.
+    pub(crate) fn type_named(&self, module: &Rc<Module>, parts: &[Name]) -> Option<Declaration> {
+        let (last, before) = parts.split_last()?;
+        self.types_after(module, before, Some(module.word(last.span))).into_iter().next()
+    }
+
+    /// The types that may follow these parts of a dotted name.
+    pub(crate) fn types_after(
+        &self,
+        module: &Rc<Module>,
+        before: &[Name],
+        wanted: Wanted<'_>,
+    ) -> Vec<Declaration> {
+        let own = |wanted| Self::declared_in(module, Node::Module, wanted).into_iter().filter(is_type);
+        match before {
+            [] => {
+                let mut found: Vec<_> = own(wanted).collect();
+                if wanted.is_none() || found.is_empty() {
+                    found.extend(self.of_base(module, wanted).into_iter().filter(is_type));
+                }
+                if wanted.is_none() || found.is_empty() {
+                    found.extend(
+                        self.module_base(module).map(|it| self.types_of(&it, wanted)).unwrap_or_default(),
+                    );
+                }
+                found
+            }
+            [first] => {
+                let imported = own(Some(module.word(first.span))).find_map(|it| match it.what {
+                    Declared::Import(at) => self.imported(module, at),
+                    _ => None,
+                });
+                imported.map(|it| self.types_of(&it, wanted)).unwrap_or_default()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// The classes and aliases that a module offers to others, with those that it inherits.
+    pub(crate) fn types_of(&self, module: &Rc<Module>, wanted: Wanted<'_>) -> Vec<Declaration> {
+        /// Modules may extend each other in a circle.
+        const MAX_BASES: usize = 32;
+        let chain = std::iter::successors(Some(Rc::clone(module)), |it| self.module_base(it)).take(MAX_BASES);
+        chain.flat_map(|it| Self::offered_by(&it, Node::Module, wanted)).filter(is_type).collect()
+    }
+
+    pub(crate) fn module_base(&self, module: &Module) -> Option<Rc<Module>> {
+        self.import(module, module.base()?)
+    }
+}

@@ -1,0 +1,77 @@
+//! Where the modules that a text imports come from.
+
+use crate::Module;
+use std::collections::HashMap;
+use std::rc::Rc;
+
+/// The host's access to modules.
+pub trait Sources {
+    /// The module that the one at `base` imports as `address`.
+    fn import(&self, base: &str, address: &str) -> Option<Rc<Module>>;
+
+    /// The entries of a directory, given as an address that is empty or ends with `/` or `:`. So do the names of directories.
+    fn list(&self, base: &str, directory: &str) -> Vec<String>;
+
+    /// For each package that the module at `base` depends on, the addresses of its modules. None of them is read.
+    fn packages(&self, base: &str) -> Rc<Vec<Vec<String>>>;
+}
+
+/// The most source text whose trees are kept.
+const MAX_BYTES: usize = 8 << 20;
+
+/// Parsed modules by URI. Each is kept until its stamp changes, or others that were used more recently need its room.
+pub struct Cache<Stamp> {
+    /// Each module with its stamp and the time of its last use.
+    modules: HashMap<String, (Rc<Module>, Stamp, u64)>,
+    uses: u64,
+}
+
+impl<Stamp> Default for Cache<Stamp> {
+    fn default() -> Self {
+        Self { modules: HashMap::new(), uses: 0 }
+    }
+}
+
+impl<Stamp: PartialEq> Cache<Stamp> {
+    /// The module at a URI. It is read unless it was last read with an equal stamp.
+    pub fn get(
+        &mut self,
+        uri: &str,
+        stamp: Stamp,
+        read: impl FnOnce() -> Option<String>,
+    ) -> Option<Rc<Module>> {
+        self.uses += 1;
+        if let Some((module, _, used)) = self.modules.get_mut(uri).filter(|(_, kept, _)| *kept == stamp) {
+            *used = self.uses;
+            return Some(Rc::clone(module));
+        }
+        self.modules.remove(uri);
+        let module = Module::parse(uri, read()?);
+        let size = |module: &Module| module.text().as_str().len();
+        let mut total = size(&module) + self.modules.values().map(|(it, ..)| size(it)).sum::<usize>();
+        while total > MAX_BYTES
+            && let Some(oldest) =
+                self.modules.iter().min_by_key(|(_, (.., used))| *used).map(|(uri, _)| uri.clone())
+        {
+            total -= self.modules.remove(&oldest).map_or(0, |(it, ..)| size(&it));
+        }
+        self.modules.insert(uri.to_owned(), (Rc::clone(&module), stamp, self.uses));
+        Some(module)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_module_is_read_again_only_after_a_change_or_an_eviction() {
+        let mut cache = Cache::default();
+        let mut text = |uri: &str, stamp: u8, text: &str| {
+            cache.get(uri, stamp, || Some(text.to_owned())).map(|it| it.text().as_str().len())
+        };
+        assert_eq!([text("a", 1, " "), text("a", 1, "  "), text("a", 2, "   ")], [1, 1, 3].map(Some));
+        text("large", 1, &" ".repeat(MAX_BYTES));
+        assert_eq!(text("a", 2, "    "), Some(4));
+    }
+}
