@@ -324,7 +324,12 @@ impl Directory {
 
     /// Makes what was done to its names durable.
     pub(super) fn flush(&self) -> Result<(), Fault> {
-        match rustix::fs::fsync(&self.descriptor) {
+        let shared = |it: Stat| {
+            super::flushes::shared((it.st_dev.into(), it.st_ino.into()), || {
+                rustix::fs::fsync(&self.descriptor)
+            })
+        };
+        match rustix::fs::fstat(&self.descriptor).and_then(shared) {
             // Some file systems can't.
             Ok(()) | Err(Errno::INVAL) => Ok(()),
             Err(errno) => Err(Fault::system(errno, format_args!("flush `{}`", self.path)).after_effect()),

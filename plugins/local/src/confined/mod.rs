@@ -6,6 +6,7 @@
 //! else in this crate reaches files through a [`Directory`], which also refuses Formwork's own files.
 
 mod directory;
+mod flushes;
 mod leftovers;
 mod path;
 mod private;

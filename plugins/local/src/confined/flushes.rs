@@ -1,0 +1,98 @@
+//! Lets the calls that change one directory share a flush of it.
+
+use rustix::io::Errno;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
+
+/// A directory's device and inode.
+pub(super) type Identity = (i128, i128);
+
+/// The directories that a call is flushing. It holds the directory open meanwhile, so no other has its identity.
+static ACTIVE: Mutex<BTreeMap<Identity, Weak<Flushes>>> = Mutex::new(BTreeMap::new());
+
+/// The flushes of one directory, numbered from 1 in the order in which they start. One runs at a time.
+#[derive(Default)]
+struct Flushes {
+    progress: Mutex<Progress>,
+    ended: Condvar,
+}
+
+#[derive(Default)]
+struct Progress {
+    started: u64,
+    ended: u64,
+    /// The last flush that failed.
+    failed: Option<(u64, Errno)>,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Returns once a flush that started after this call has ended: this caller's `flush`, or another's.
+pub(super) fn shared(directory: Identity, flush: impl FnOnce() -> Result<(), Errno>) -> Result<(), Errno> {
+    let flushes = {
+        let mut active = lock(&ACTIVE);
+        active.retain(|_, flushes| flushes.strong_count() > 0);
+        let flushes = active.get(&directory).and_then(Weak::upgrade).unwrap_or_default();
+        active.insert(directory, Arc::downgrade(&flushes));
+        flushes
+    };
+    let mut progress = lock(&flushes.progress);
+    // A flush that is running may have missed this caller's change.
+    let (running, needed) = (progress.ended + 1, progress.started + 1);
+    while progress.ended < needed && progress.started > progress.ended {
+        progress = flushes.ended.wait(progress).unwrap_or_else(PoisonError::into_inner);
+    }
+    if progress.ended < needed {
+        progress.started = needed;
+        drop(progress);
+        let outcome = flush();
+        progress = lock(&flushes.progress);
+        progress.ended = needed;
+        progress.failed = outcome.err().map(|errno| (needed, errno)).or(progress.failed);
+        flushes.ended.notify_all();
+    }
+    // A failed flush may have dropped the change, although a later one succeeds.
+    progress.failed.filter(|(number, _)| *number >= running).map_or(Ok(()), |(_, errno)| Err(errno))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+
+    #[test]
+    fn every_change_is_covered_by_a_flush_that_started_after_it() {
+        let [changes, durable, flushes] = [0; 3].map(AtomicU64::new);
+        let flush = || {
+            let covered = changes.load(SeqCst);
+            std::thread::sleep(std::time::Duration::from_millis(2));
+            durable.fetch_max(covered, SeqCst);
+            flushes.fetch_add(1, SeqCst);
+            Ok(())
+        };
+        std::thread::scope(|scope| {
+            for _ in 0..16 {
+                scope.spawn(|| {
+                    for _ in 0..20 {
+                        let own = changes.fetch_add(1, SeqCst) + 1;
+                        assert_eq!(shared((0, 1), flush), Ok(()));
+                        assert!(durable.load(SeqCst) >= own);
+                    }
+                });
+            }
+        });
+        assert!(flushes.load(SeqCst) < 320);
+    }
+
+    #[test]
+    fn a_failed_flush_fails_all_who_share_it_and_nobody_later() {
+        std::thread::scope(|scope| {
+            for _ in 0..16 {
+                scope.spawn(|| assert_eq!(shared((0, 2), || Err(Errno::IO)), Err(Errno::IO)));
+            }
+        });
+        assert_eq!(shared((0, 2), || Ok(())), Ok(()));
+    }
+}
