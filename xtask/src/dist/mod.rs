@@ -1,4 +1,7 @@
-//! `cargo xtask dist`: the archive that users install, and its checksum.
+//! `cargo xtask dist`: the archive and the Debian package that users install, and their checksums.
+
+pub(crate) mod check;
+mod debian;
 
 use crate::{TaskError, output, root};
 use sha2::{Digest as _, Sha256};
@@ -13,34 +16,67 @@ const COMPLETIONS: [(&str, &str); 3] = [
     ("zsh", "share/zsh/site-functions/_formwork"),
 ];
 
-/// Builds the binary unless `--bin` names one, packs it, and prints the archive's path.
+/// A path below the prefix, its mode and its content.
+type File = (&'static str, u32, Vec<u8>);
+
+/// Builds the binary unless `--bin` names one, packs it, and prints the paths of the packages.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
-    let (mut binary, mut directory) = (None, None);
+    let (mut binary, mut directory, mut target) = (None, None, None);
     for option in arguments.chunks(2) {
         match option {
             ["--bin", path] => binary = Some(absolute(path)?),
             ["--out", path] => directory = Some(absolute(path)?),
+            ["--target", name] => target = Some((*name).to_owned()),
             _ => return Err(TaskError::Usage),
         }
     }
-    let built =
-        root().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into())).join("dist");
+    let host = output("rustc", &["--print", "host-tuple"])?.trim().to_owned();
+    // A binary that is built here for Linux is static, so that it runs on every distribution.
+    let target = target
+        .unwrap_or_else(|| if binary.is_some() { host } else { host.replace("-linux-gnu", "-linux-musl") });
+    let builds = root().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()));
     if binary.is_none() {
-        eprintln!("building formwork with the profile `dist`; this takes several minutes");
-        output("cargo", &["build", "--quiet", "--profile=dist", "--locked", "-p", "formwork"])?;
+        build(&target)?;
     }
-    let binary = binary.unwrap_or_else(|| built.join("formwork"));
-    println!("{}", pack(&binary, &directory.unwrap_or(built))?.display());
+    let binary = binary.unwrap_or_else(|| builds.join(&target).join("dist/formwork"));
+    let directory = directory.unwrap_or_else(|| builds.join("dist"));
+    fs::create_dir_all(&directory).map_err(failed(&directory))?;
+    let version = output(&binary.to_string_lossy(), &["--version"])?.trim().to_owned();
+    let files = contents(&binary, &version)?;
+    let modified = fs::metadata(&binary).and_then(|found| found.modified()).map_err(failed(&binary))?;
+    let seconds = modified.duration_since(std::time::UNIX_EPOCH).unwrap_or_default().as_secs();
+    let name = format!("{}-{target}", version.replace(' ', "-"));
+    let mut packages = vec![archive(&directory, &name, seconds, &files)?];
+    // Only a static binary has no dependencies to declare.
+    if let Some(processor) = target.strip_suffix("-unknown-linux-musl") {
+        let version = version.trim_start_matches("formwork ");
+        packages.push(debian::pack(&directory, version, processor, seconds, &files)?);
+    }
+    for package in packages {
+        write_checksum(&package)?;
+        println!("{}", package.display());
+    }
     Ok(())
 }
 
-/// Writes `formwork-VERSION-TARGET.tar.gz` and its `.sha256` into a directory.
-fn pack(binary: &Path, directory: &Path) -> Result<PathBuf, TaskError> {
-    let formwork = |arguments: &[&str]| output(&binary.to_string_lossy(), arguments);
-    let version = formwork(&["--version"])?.trim().to_owned();
-    let name =
-        format!("{}-{}", version.replace(' ', "-"), output("rustc", &["--print", "host-tuple"])?.trim());
+fn build(target: &str) -> Result<(), TaskError> {
+    if target.ends_with("-musl") && output("musl-gcc", &["--version"]).is_err() {
+        let stderr = "a static binary needs musl's C compiler: run `apt-get install musl-tools`".to_owned();
+        return Err(TaskError::Failed { command: "musl-gcc".to_owned(), stderr });
+    }
+    if !Path::new(output("rustc", &["--print", "target-libdir", "--target", target])?.trim()).is_dir() {
+        output("rustup", &["target", "add", target])?;
+    }
+    eprintln!(
+        "building formwork for {target} with the profile `dist`; this takes about 40 minutes on two cores"
+    );
+    output("cargo", &["build", "--quiet", "--profile=dist", "--locked", "-p", "formwork", "--target", target])
+        .map(drop)
+}
 
+/// The files that every package has.
+fn contents(binary: &Path, version: &str) -> Result<Vec<File>, TaskError> {
+    let formwork = |arguments: &[&str]| output(&binary.to_string_lossy(), arguments);
     let help = formwork(&["--help"])?;
     let mut commands = Vec::new();
     for command in listed(&help, &formwork(&["list-commands"])?) {
@@ -59,28 +95,33 @@ fn pack(binary: &Path, directory: &Path) -> Result<PathBuf, TaskError> {
             0o644,
             read(&root().join("crates/console/assets/vendor/lit-html.LICENSE.txt"))?,
         ),
-        ("share/man/man1/formwork.1", 0o644, man_page(&version, &help, &commands).into_bytes()),
+        ("share/man/man1/formwork.1", 0o644, man_page(version, &help, &commands).into_bytes()),
     ];
     for (shell, path) in COMPLETIONS {
         files.push((path, 0o644, formwork(&["completions", shell])?.into_bytes()));
     }
+    Ok(files)
+}
 
-    fs::create_dir_all(directory).map_err(failed(directory))?;
+/// Writes `NAME.tar.gz` into a directory.
+fn archive(directory: &Path, name: &str, modified: u64, files: &[File]) -> Result<PathBuf, TaskError> {
     let tar = directory.join(format!("{name}.tar"));
-    let modified = fs::metadata(binary).and_then(|found| found.modified()).map_err(failed(binary))?;
-    let seconds = modified.duration_since(std::time::UNIX_EPOCH).unwrap_or_default().as_secs();
-    write_tar(&tar, &name, seconds, &files).map_err(failed(&tar))?;
+    write_tar(&tar, name, modified, files).map_err(failed(&tar))?;
     // The system's gzip, because this program's dependencies are not optimised.
     output("gzip", &["--force", "--no-name", &tar.to_string_lossy()])?;
-    let archive = directory.join(format!("{name}.tar.gz"));
-    let digest = formwork_secret::hex(&Sha256::digest(read(&archive)?));
-    let checksum = directory.join(format!("{name}.tar.gz.sha256"));
-    fs::write(&checksum, format!("{digest}  {name}.tar.gz\n")).map_err(failed(&checksum))?;
-    Ok(archive)
+    Ok(directory.join(format!("{name}.tar.gz")))
+}
+
+/// Writes a `.sha256` file beside a package, in the format of `sha256sum`.
+fn write_checksum(package: &Path) -> Result<(), TaskError> {
+    let name = package.file_name().unwrap_or_default().to_string_lossy();
+    let digest = formwork_secret::hex(&Sha256::digest(read(package)?));
+    let checksum = package.with_file_name(format!("{name}.sha256"));
+    fs::write(&checksum, format!("{digest}  {name}\n")).map_err(failed(&checksum))
 }
 
 /// Writes files owned by root, and no directories: unpacking into `/usr/local` must not change those that exist.
-fn write_tar(path: &Path, top: &str, modified: u64, files: &[(&str, u32, Vec<u8>)]) -> io::Result<()> {
+fn write_tar(path: &Path, top: &str, modified: u64, files: &[File]) -> io::Result<()> {
     let mut archive = tar::Builder::new(fs::File::create(path)?);
     for (path, mode, content) in files {
         let mut header = tar::Header::new_gnu();

@@ -1,0 +1,74 @@
+//! `cargo xtask dist-check`: installs Formwork as a user would, and tries each installation with an empty home.
+
+use super::{absolute, failed};
+use crate::{TaskError, output, root};
+use std::io::{BufRead as _, BufReader};
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+/// Each argument is an archive, a Debian package, or `git` for this checkout's last commit.
+pub(crate) fn run(sources: &[&str]) -> Result<(), TaskError> {
+    if sources.is_empty() {
+        return Err(TaskError::Usage);
+    }
+    for source in sources {
+        let scratch = tempfile::tempdir().map_err(failed(Path::new(source)))?;
+        let prefix = scratch.path().to_string_lossy();
+        let binary = install(source, &prefix)?;
+        try_out(&scratch.path().join(binary), &scratch.path().join("home"))?;
+        println!("{source}: ran `init` and `apply`, and served the console");
+    }
+    Ok(())
+}
+
+/// Installs below a directory, and returns the binary's path in it.
+fn install(source: &str, prefix: &str) -> Result<&'static str, TaskError> {
+    if source == "git" {
+        let url = format!("file://{}", root().display());
+        let commit = output("git", &["rev-parse", "HEAD"])?;
+        let from = ["install", "--quiet", "--locked", "--git", &url, "--rev", commit.trim()];
+        output("cargo", &[&from[..], &["--profile", "quick", "--root", prefix, "formwork"]].concat())?;
+        return Ok("bin/formwork");
+    }
+    let package = absolute(source)?;
+    if package.extension().is_some_and(|it| it == "deb") {
+        let (root, log) = (format!("--root={prefix}"), format!("--log={prefix}/dpkg.log"));
+        output(
+            "dpkg",
+            &[&root, &log, "--force-not-root", "--force-bad-path", "--install", &package.to_string_lossy()],
+        )?;
+        return Ok("usr/bin/formwork");
+    }
+    output("tar", &["-xzf", &package.to_string_lossy(), "--strip-components=1", "-C", prefix])?;
+    Ok("bin/formwork")
+}
+
+fn try_out(binary: &Path, home: &Path) -> Result<(), TaskError> {
+    std::fs::create_dir(home).map_err(failed(home))?;
+    let formwork = |line: &str| {
+        let mut command = Command::new(binary);
+        command.args(line.split(' ')).current_dir(home).env_clear().env("HOME", home).stdin(Stdio::null());
+        command
+    };
+    let failure =
+        |line: &str, stderr: String| TaskError::Failed { command: format!("formwork {line}"), stderr };
+    for line in ["init site", "apply site --yes", "plan site --detailed-exitcode"] {
+        let ended = formwork(line).output().map_err(failed(binary))?;
+        if !ended.status.success() {
+            return Err(failure(line, String::from_utf8_lossy(&ended.stderr).into_owned()));
+        }
+    }
+    let line = "console --no-open --listen 127.0.0.1:0";
+    let mut console = formwork(line).stdout(Stdio::piped()).spawn().map_err(failed(binary))?;
+    let lines =
+        console.stdout.take().into_iter().flat_map(|it| BufReader::new(it).lines().map_while(Result::ok));
+    let link = lines.into_iter().find(|line| line.starts_with("http://127.0.0.1:"));
+    let page =
+        link.map(|link| output("curl", &["--fail", "--silent", "--location", "--noproxy", "*", link.trim()]));
+    let _ = console.kill();
+    let _ = console.wait();
+    match page.transpose()? {
+        Some(page) if page.contains("<script") => Ok(()),
+        _ => Err(failure(line, "it served no page".to_owned())),
+    }
+}
