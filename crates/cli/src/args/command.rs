@@ -25,12 +25,12 @@ pub(crate) struct Watch {
     pub(crate) status_output_layout: Layout,
 }
 
-/// formae's older names for `command list` and `agent status`.
+/// formae's older names for `command list` and `server status`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Status {
     /// Show recent commands; machine output includes the state of each resource
     Command(RecentCommands),
-    /// Same as `agent status`
+    /// Same as `server status`
     Agent(FormaOutput),
 }
 
@@ -50,7 +50,16 @@ pub(crate) enum Commands {
     /// Show a command's progress and the result for each resource
     Status(CommandStatus),
     /// List commands, newest first
-    List(CommandList),
+    List(CommandsOf),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct CommandsOf {
+    /// List only the commands of this stack or formation
+    #[arg(long, value_name = "NAME")]
+    pub(crate) stack: Option<String>,
+    #[command(flatten)]
+    pub(crate) list: CommandList,
 }
 
 #[derive(Debug, Args)]
@@ -97,6 +106,9 @@ pub(crate) struct Cancel {
     /// Cancel the commands that match this query: `stack:site`
     #[arg(long, value_name = "QUERY", conflicts_with = "id", allow_hyphen_values = true)]
     pub(crate) query: Option<String>,
+    /// Cancel the commands of this stack or formation
+    #[arg(long, value_name = "NAME", conflicts_with = "id")]
+    pub(crate) stack: Option<String>,
     /// Stop now and skip the rollback
     #[arg(long)]
     pub(crate) force: bool,

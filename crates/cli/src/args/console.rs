@@ -4,7 +4,7 @@ use clap::Args;
 
 #[derive(Debug, Args)]
 pub(crate) struct Console {
-    /// The loopback address of the agent that starts if none runs [default: 127.0.0.1:5047, or a free port]
+    /// The loopback address of the server that starts if none runs [default: 127.0.0.1:5047, or a free port]
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) listen: Option<String>,
     /// Only print the link, and do not open a browser

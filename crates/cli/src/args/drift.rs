@@ -1,7 +1,7 @@
 //! Arguments of `drift`.
 
 use super::pkl::assignment;
-use super::{Assignment, ParameterArgs, VarFiles};
+use super::{Assignment, FormaOutput, ParameterArgs, VarFiles};
 use clap::Args;
 use std::path::PathBuf;
 
@@ -20,9 +20,9 @@ pub(crate) struct Drift {
     /// The formation's name
     #[arg(long = "name", value_name = "NAME", conflicts_with_all = ["name", "formation_id", "stack"])]
     pub(crate) formation_name: Option<String>,
-    /// The stack's name, even if it looks like a formation's id
+    /// The stack or formation
     #[arg(long, value_name = "NAME", conflicts_with_all = ["name", "formation_id"])]
-    stack: Option<String>,
+    pub(crate) stack: Option<String>,
     /// The project's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
@@ -51,6 +51,8 @@ pub(crate) struct Drift {
     /// Exit with 10 if there is drift
     #[arg(long)]
     pub(crate) detailed_exitcode: bool,
+    #[command(flatten)]
+    pub(crate) output: FormaOutput,
 }
 
 impl Drift {
@@ -70,7 +72,7 @@ impl Drift {
 
     /// Makes it a command on the formation with this id.
     pub(crate) fn set_formation(&mut self, id: String) {
-        (self.formation_id, self.name, self.project_id) = (Some(id), None, None);
+        (self.formation_id, self.name, self.stack, self.project_id) = (Some(id), None, None, None);
     }
 
     /// The formation, if one is named.

@@ -11,7 +11,7 @@ use std::path::PathBuf;
 #[derive(Debug, Args)]
 pub(crate) struct FormaFile {
     /// The forma: a Pkl module, or an evaluated forma in a `.json` file
-    #[arg(value_name = "FILE")]
+    #[arg(value_name = "FILE", default_value = super::DEFAULT_FORMA)]
     pub(crate) file: PathBuf,
     /// Set a property of the forma (repeatable)
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
@@ -142,7 +142,7 @@ pub(crate) struct FormaApply {
     /// The project's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
-    /// With `--simulate` or `--plan-out`: exit with 10 if there are changes
+    /// With `--dry-run` or `--plan-out`: exit with 10 if there are changes
     #[arg(long)]
     pub(crate) detailed_exitcode: bool,
     #[command(flatten)]
@@ -162,6 +162,7 @@ enum Mode {
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum AfterFailure {
     /// Continue with the steps that do not depend on it
+    #[value(alias = "keep")]
     Continue,
     /// Stop, and delete the resources that this apply created; updates, moves and deletes are not undone
     Rollback,
@@ -215,12 +216,21 @@ pub(crate) struct FormaDestroy {
     pub(crate) forma: MaybeForma,
     #[command(flatten)]
     pub(crate) template: TemplateFlags,
+    /// Destroy all of this stack or formation
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["query", "name"])]
+    pub(crate) stack: Option<String>,
+    /// The value of `--stack`, if the line names no file and a property of the default forma has taken the flag.
+    #[arg(skip)]
+    pub(crate) stack_property: Option<String>,
     /// Destroy the resources that match this query: `stack:site type:LOCAL::*`
     #[arg(long, value_name = "QUERY", conflicts_with_all = ["file", "property", "var_file", "name"], allow_hyphen_values = true)]
     pub(crate) query: Option<String>,
     /// Show the plan without destroying anything
     #[arg(long)]
     pub(crate) simulate: bool,
+    /// Show the plan and save it to a file, for `apply --plan`
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["yes", "adopt", "discard", "submit"])]
+    pub(crate) plan_out: Option<PathBuf>,
     /// Show the plan and keep it on the server for approval
     #[arg(long, conflicts_with_all = ["yes", "simulate", "adopt", "discard"])]
     pub(crate) submit: bool,
@@ -415,10 +425,16 @@ pub(crate) struct InventoryList {
     /// Show at most this many; 0 shows all
     #[arg(long, value_name = "N", default_value_t = 0)]
     pub(crate) max_results: usize,
+    /// Include formations in the JSON; a table always has them
+    #[arg(long)]
+    pub(crate) formations: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct InventoryOf {
+    /// Only this stack
+    #[arg(long, value_name = "NAME")]
+    pub(crate) stack: Option<String>,
     /// List only the entries that match this query: `stack:site -type:LOCAL::* label:"my file"`
     #[arg(long, value_name = "QUERY", allow_hyphen_values = true)]
     pub(crate) query: Option<String>,

@@ -6,14 +6,13 @@ use clap::error::{ContextKind, ContextValue};
 use std::ffi::OsString;
 
 /// For a command (empty: any) and the flag or subcommand that it lacks, the advice. `{}` is the program's name.
-const TIPS: [(&str, &str, &str); 15] = [
+const TIPS: [(&str, &str, &str); 14] = [
     ("destroy", "--mode", "`destroy` has no mode: it deletes the resources that the forma declares"),
-    ("destroy", "--stack", "to destroy a stack, run `{} destroy --query 'stack:NAME'`"),
-    ("inventory", "--stack", "to list a stack, run `{} inventory resources --query 'stack:NAME'`"),
+    ("inventory", "--stack", "to list a stack, run `{} inventory resources --stack NAME`"),
     ("inventory", "--query", "name what to list: `{} inventory resources --query QUERY`"),
-    ("eval", "--beautify", "`--output-consumer machine` prints JSON; the default is YAML"),
+    ("eval", "--beautify", "`--json` prints JSON; the default is YAML"),
     ("eval", "--colorize", "`--color` controls colour"),
-    ("agent", "--watch", "run `watch {} agent status`"),
+    ("agent", "--watch", "run `watch {} server status`"),
     ("project", "--plugin-dir", "install the plugin first: `{} plugin install PATH`"),
     ("", "--config", "`{} configure` saves a server and a token as a profile, and `--profile` selects it"),
     ("", "--channel", "there is no plugin catalogue: run `{} plugin install PATH`"),
@@ -89,9 +88,8 @@ mod tests {
     #[test]
     fn the_others_say_what_to_type() {
         for (line, expected) in [
-            ("destroy --stack site", "destroy --query 'stack:NAME'"),
             ("destroy --watch --mode patch --forma-file main.pkl", "`destroy` has no mode"),
-            ("inventory --stack site", "inventory resources --query 'stack:NAME'"),
+            ("inventory --stack site", "inventory resources --stack NAME"),
             ("profile use dev", "configure --profile NAME"),
             ("upgrade --version 1", "does not update itself"),
             ("apply --config formae.conf.pkl --mode patch main.pkl", "`--profile` selects it"),

@@ -46,6 +46,7 @@ pub(crate) enum OnFailure {
     /// Delete the resources that this deploy created
     Rollback,
     /// Keep them, and continue with the steps that do not depend on the failed one
+    #[value(name = "continue", alias = "keep")]
     Keep,
 }
 

@@ -13,7 +13,7 @@ pub(crate) struct History {
     #[arg(value_name = "NAME|ID")]
     subject: Option<String>,
     /// Only the operations of this stack or formation
-    #[arg(long, visible_alias = "stack", value_name = "NAME", conflicts_with = "subject")]
+    #[arg(long, value_name = "NAME", conflicts_with = "subject")]
     name: Option<String>,
     /// Only those that changed this resource: LABEL, STACK/LABEL or STACK/TYPE/LABEL
     #[arg(long, value_name = "RESOURCE")]

@@ -33,7 +33,7 @@ const EQUIVALENTS: &[(&[&str], &str, &str)] = &[
     (&["force-unlock", "unlock"], "stop the operation that locks a stack", "cancel"),
     (&["config"], "save a server and a token", "configure"),
     (&["whoami"], "see who is logged in", "get-current-user"),
-    (&["serve", "server"], "run the server", "agent start"),
+    (&["serve"], "run the server", "server start"),
 ];
 
 /// The same for the subcommands of `terraform providers`, and for those of package managers.

@@ -135,9 +135,9 @@ impl FormaLine {
     /// [`DEFAULT_FORMA`], if the line names no file and nothing that stands in for one.
     fn default_file(&self, line: &[OsString], tree: &Command) -> Option<PathBuf> {
         let instead: &[&str] = match self.name {
-            "eval" => return None,
+            "eval" => &[],
             // `destroy --name site` must never destroy `main.pkl` because that has a property `name`.
-            "destroy" => &["--query", "--name", "--formwork-name"],
+            "destroy" => &["--query", "--name", "--formwork-name", "--formwork-stack"],
             _ => &["--plan"],
         };
         let words: Vec<_> = line[self.start - 1..].iter().map(|word| word.to_string_lossy()).collect();
@@ -166,11 +166,16 @@ impl FormaLine {
         }
         let command = command.mut_args(|arg| {
             let Some(long) = arg.get_long() else { return arg };
-            let mut names = vec![long.to_owned()];
-            if !self.is_reserved(long) {
-                names.push(format!("{OWN}{long}"));
+            let spellings = std::iter::once(long).chain(arg.get_all_aliases().into_iter().flatten());
+            let mut names = Vec::new();
+            for name in spellings {
+                names.push(name.to_owned());
+                if !self.is_reserved(name) && !name.starts_with(OWN) {
+                    names.push(format!("{OWN}{name}"));
+                }
             }
-            names.extend(arg.get_all_aliases().into_iter().flatten().map(str::to_owned));
+            // The global flag has its prefixed name as an alias already.
+            names.dedup();
             let mut free = names.into_iter().filter(|name| !taken.contains(name));
             // A flag with neither a long nor a short name would become a positional argument.
             let first = free.next().unwrap_or_else(|| format!("{OWN}{OWN}{long}"));
@@ -241,17 +246,21 @@ fn id(flag: &str) -> String {
     format!("property:{flag}")
 }
 
-/// Whether a property has taken the value of `--environment`.
-pub(super) fn hides_environment(matches: &ArgMatches, parameters: &[Parameter]) -> bool {
-    let property = parameters.iter().find(|it| kebab(&it.flag) == ENVIRONMENT);
-    property.zip(matches.subcommand()).is_some_and(|(it, (_, matches))| matches.contains_id(&id(&it.flag)))
+/// The value of a flag that is on the line, if a property has taken it.
+pub(super) fn taken<'m>(flag: &str, matches: &'m ArgMatches, parameters: &[Parameter]) -> Option<&'m String> {
+    let property = parameters.iter().find(|it| kebab(&it.flag) == flag)?;
+    matches.subcommand()?.1.try_get_one(&id(&property.flag)).ok()?
 }
 
 /// Adds the values of the properties' flags to those that `-p` gives.
 pub(super) fn take(command: &mut Static, matches: &ArgMatches, parameters: &[Parameter]) {
     let given = match command {
         Static::Apply(arguments) => &mut arguments.forma.property,
-        Static::Destroy(arguments) => &mut arguments.forma.property,
+        Static::Destroy(arguments) => {
+            let stack = taken("stack", matches, parameters).filter(|_| arguments.forma.file.is_none());
+            arguments.stack_property = stack.cloned();
+            &mut arguments.forma.property
+        }
         Static::Eval(arguments) => &mut arguments.forma.property,
         Static::Plan(arguments) => &mut arguments.apply.forma.property,
         Static::Validate(arguments) => &mut arguments.forma.property,

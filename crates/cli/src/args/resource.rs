@@ -15,6 +15,8 @@ use std::fmt;
 
 /// The id of the flag of an action whose body is an object of strings.
 const TEXTS: &str = "texts";
+const PARENT_BY_PLACE: &str = "parent-by-place";
+const DOCUMENT: &str = "document";
 
 /// A command on a resource type.
 #[derive(Debug)]
@@ -100,7 +102,8 @@ fn commands(route: &'static RestRoute, schema: &Schema) -> Vec<Command> {
         all.push(
             command(create)
                 .arg(text("project-id", "The project's id [default: the credential's project]"))
-                .args(property_flags(schema)),
+                .args(property_flags(schema))
+                .args(document_flag(route)),
         );
     }
     let filters = route.list_filters.iter().filter(|filter| !is_parent(route, filter));
@@ -108,11 +111,13 @@ fn commands(route: &'static RestRoute, schema: &Schema) -> Vec<Command> {
         command(route.list)
             .args(page_flags())
             .args(filters.map(|filter| text(&kebab(filter), "List only the items with this value")))
-            .args(parent_flag(route)),
+            .args(parent_by_flag_or_place(route)),
     );
     all.push(command(route.get).args(id_flags(route)).args(parent_flag(route)));
     if let Some(update) = route.update {
-        all.push(command(update).args(id_flags(route)).args(property_flags(schema)));
+        all.push(
+            command(update).args(id_flags(route)).args(property_flags(schema)).args(document_flag(route)),
+        );
     }
     if let Some(delete) = route.delete {
         let force = Arg::new("force").long("force").action(ArgAction::SetTrue);
@@ -192,6 +197,13 @@ fn parent_flag(route: &RestRoute) -> Option<Arg> {
     Some(flag.value_name("ID").help("The id of the parent object").required(true))
 }
 
+/// A list takes no other id, so its parent's may be positional.
+fn parent_by_flag_or_place(route: &RestRoute) -> Vec<Arg> {
+    let Some(flag) = parent_flag(route) else { return Vec::new() };
+    let place = Arg::new(PARENT_BY_PLACE).value_name("ID").help("The id of the parent object");
+    vec![place.conflicts_with(flag.get_id()).required_unless_present(flag.get_id()), flag.required(false)]
+}
+
 /// The call of a parsed command, if it is one of a resource type.
 pub(super) fn call(name: &str, matches: &ArgMatches) -> Option<ResourceCall> {
     rest_routes().iter().find_map(|route| {
@@ -223,7 +235,8 @@ pub(super) fn call(name: &str, matches: &ArgMatches) -> Option<ResourceCall> {
 
 fn parent(route: &RestRoute, matches: &ArgMatches) -> Option<String> {
     let property = route.parent?.property;
-    matches.get_one::<String>(&format!("property.{property}")).cloned()
+    let by_place = matches.try_get_one::<String>(PARENT_BY_PLACE).ok().flatten();
+    by_place.or_else(|| matches.get_one::<String>(&format!("property.{property}"))).cloned()
 }
 
 impl ResourceCall {
@@ -268,6 +281,14 @@ fn property_flags(schema: &Schema) -> impl Iterator<Item = Arg> {
         let help = property.doc.trim_end_matches('.').to_owned();
         with_value(property.kind, Arg::new(format!("property.{name}")).long(flag).help(help))
     })
+}
+
+/// The flag for a guardrail's `document`, which the routes take in place of its rules' own properties.
+fn document_flag(route: &RestRoute) -> Option<Arg> {
+    let flag = Arg::new(DOCUMENT)
+        .long(DOCUMENT)
+        .help("`class`, `default_class`, `guard` and the like, as one object");
+    (route.type_name == "guardrail").then(|| with_value(Kind::Object, flag))
 }
 
 /// The flags for an action's request body.
@@ -340,6 +361,11 @@ fn body(route: &RestRoute, matches: &ArgMatches, creates: bool) -> Result<Map<St
     if creates && let Some(project) = matches.get_one::<String>("project-id") {
         members.insert("project_id".to_owned(), Value::from(project.as_str()));
     }
+    if let Some(text) = document_flag(route).and_then(|_| matches.get_one::<String>(DOCUMENT)) {
+        let document =
+            parsed(Kind::Object, text).map_err(|expected| format!("`--{DOCUMENT}` must be {expected}"))?;
+        members.insert(DOCUMENT.to_owned(), document);
+    }
     let Some((_, schema)) = rest_schema(route.type_name) else { return Ok(members) };
     for (name, property) in &schema.properties {
         if let Some(text) = matches.get_one::<String>(&format!("property.{name}")) {
@@ -380,7 +406,7 @@ pub(super) fn parsed(kind: Kind, text: &str) -> Result<Value, String> {
         Kind::Boolean => parsed(Value::is_boolean, "`true` or `false`"),
         Kind::Integer => parsed(|value| value.is_i64() || value.is_u64(), "a whole number"),
         Kind::Number => parsed(Value::is_number, "a number"),
-        Kind::Array => parsed(Value::is_array, "a JSON array"),
+        Kind::Array => soat_names::list_of(text).map_or_else(|| parsed(Value::is_array, "a JSON array"), Ok),
         Kind::Object => parsed(Value::is_object, "a JSON object"),
     }
 }
@@ -399,6 +425,15 @@ fn given<'a>(matches: &ArgMatches, names: impl IntoIterator<Item = &'a str>) -> 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_list_takes_its_parent_by_flag_or_by_place() {
+        for line in ["f list-session-messages s", "f list-session-messages --session-id s"] {
+            let matches = add_commands(Command::new("f")).get_matches_from(line.split(' '));
+            let (name, matches) = matches.subcommand().expect("a command");
+            assert_eq!(call(name, matches).expect("a call").collection(), "/sessions/s/messages");
+        }
+    }
 
     #[test]
     fn a_command_says_in_a_sentence_what_it_does() {

@@ -5,7 +5,7 @@ use serde_json::Value;
 use std::ffi::OsString;
 
 /// Our name of a command, and SOAT's.
-const COMMANDS: [(&str, &str); 7] = [
+const COMMANDS: [(&str, &str); 8] = [
     ("update-agent", "patch-agent"),
     ("send-session-message", "add-session-message"),
     ("start-run", "start-orchestration-run"),
@@ -13,6 +13,7 @@ const COMMANDS: [(&str, &str); 7] = [
     ("get-run", "get-orchestration-run"),
     ("cancel-run", "cancel-orchestration-run"),
     ("run-eval", "start-eval-run"),
+    ("list-task-history", "get-task-history"),
 ];
 
 /// The other names of a command.

@@ -44,7 +44,7 @@ pub(crate) fn kebab(name: &str) -> String {
 }
 
 /// The commands that take only subcommands, so that the word after them is never a value.
-pub(super) const FAMILIES: [&str; 16] = [
+pub(super) const FAMILIES: [&str; 17] = [
     "admin",
     "agent",
     "chart",
@@ -59,6 +59,7 @@ pub(super) const FAMILIES: [&str; 16] = [
     "review",
     "rules",
     "schema",
+    "server",
     "state",
     "status",
 ];

@@ -35,12 +35,15 @@ pub(crate) struct StateApproval {
 pub(crate) enum State {
     /// List managed resources
     List {
-        /// List only the resources of this stack
+        /// List only the resources of this stack or formation
         #[arg(long, value_name = "STACK")]
         stack: Option<String>,
         /// List the resources of this formation
         #[arg(long, value_name = "NAME", conflicts_with = "stack")]
         name: Option<String>,
+        /// Include the resources of formations in the JSON; a table always has them
+        #[arg(long)]
+        formations: bool,
         #[command(flatten)]
         scope: StateScope,
     },
@@ -48,7 +51,7 @@ pub(crate) enum State {
     Show {
         /// LABEL, STACK/LABEL or STACK/TYPE/LABEL
         resource: String,
-        /// The formation that has the resource
+        /// The stack or formation that has the resource
         #[arg(long, value_name = "NAME")]
         name: Option<String>,
         #[command(flatten)]
@@ -101,7 +104,7 @@ pub(crate) struct ShowOutput {
     /// Print only this output's value: a string without quotes, anything else as JSON
     pub(crate) name: Option<String>,
     /// The stack or formation; needed only if several have outputs
-    #[arg(long, visible_alias = "name", value_name = "STACK")]
+    #[arg(long, alias = "name", value_name = "STACK")]
     pub(crate) stack: Option<String>,
     /// Print the values of secret outputs too. Each one that is read is recorded in the audit log
     #[arg(long)]

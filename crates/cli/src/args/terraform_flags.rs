@@ -6,14 +6,13 @@ use clap::error::{ContextKind, ContextValue};
 use std::ffi::OsString;
 
 /// Terraform's name, and the flag that has its purpose. A name that is the same here needs only a second dash.
-const EQUIVALENTS: [(&str, &str); 7] = [
+const EQUIVALENTS: [(&str, &str); 6] = [
     ("auto-approve", "--yes"),
     ("var", "--property NAME=VALUE"),
     ("out", "--plan-out FILE"),
     ("target", "--only LABEL"),
-    ("json", "--output-consumer machine"),
     ("no-color", "--color never"),
-    ("destroy", "--simulate"),
+    ("destroy", "--dry-run"),
 ];
 
 /// Names the equivalent in an error about an unknown flag, if the command has one.
@@ -65,8 +64,8 @@ mod tests {
             ("plan -var a=1", "-var", "use `--property NAME=VALUE`"),
             ("plan -var-file=a.tfvars", "-var-file", "use `--var-file`"),
             ("plan --target web", "--target", "use `--only LABEL`"),
-            ("plan -destroy", "-destroy", "use `destroy --simulate`"),
-            ("state list -json", "-json", "use `--output-consumer machine`"),
+            ("plan -destroy", "-destroy", "use `destroy --dry-run`"),
+            ("state list -json", "-json", "use `--json`"),
             ("output -raw url", "-raw", "without quotes"),
             ("fmt -check", "-check", "use `--check`"),
         ] {

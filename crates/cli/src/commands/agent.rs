@@ -1,5 +1,6 @@
 //! The agent: the process that serves a data directory until it is stopped.
 
+use crate::ui::server_name::SERVER;
 use crate::args::{Agent, AgentStart, FormaOutput, Global};
 use crate::context::context;
 use crate::error::CommandError;
@@ -56,20 +57,20 @@ async fn start(mut settings: Settings, arguments: &AgentStart) -> Result<Exit, C
     let host = match occupy(&settings, listen.as_ref(), &mut stop).await? {
         Started::Here(host) => host,
         Started::Already(pid) => {
-            return Err(CommandError::Agent(format!("the agent is already running (pid {pid})")));
+            return Err(CommandError::Agent(format!("the server is already running (pid {pid})")));
         }
         Started::Interrupted => return Ok(Exit::Interrupted),
     };
-    say(format_args!("agent: listening on {}", settings.data_dir.agent_socket().display()));
+    say(format_args!("{SERVER}: listening on {}", settings.data_dir.agent_socket().display()));
     if let Some(url) = host.url() {
-        say(format_args!("agent: listening on {url}"));
+        say(format_args!("{SERVER}: listening on {url}"));
     }
     let is_exposed = matches!(listen, Some((address, None)) if !address.ip().to_canonical().is_loopback());
     if is_exposed && settings.trusted_proxies.is_empty() {
         say(format_args!("warning: tokens cross the network unencrypted: pass `--tls-cert` and `--tls-key`"));
     }
     host.serve_until(&settings, Box::pin(stop.wait())).await;
-    say(format_args!("agent: stopped"));
+    say(format_args!("{SERVER}: stopped"));
     Ok(Exit::Done)
 }
 
@@ -96,7 +97,7 @@ pub(super) async fn occupy(
             Some(holder) if holder.resident => return Ok(Started::Already(holder.pid)),
             Some(holder) if !has_announced_wait => {
                 has_announced_wait = true;
-                say(format_args!("agent: waiting for a command (pid {}) to end", holder.pid));
+                say(format_args!("{SERVER}: waiting for a command (pid {}) to end", holder.pid));
             }
             _ => tokio::select! {
                 () = tokio::time::sleep(POLL_INTERVAL) => {}
@@ -135,12 +136,12 @@ async fn status(settings: &Settings, output: &FormaOutput) -> Result<Exit, Comma
 
 async fn stop(settings: &Settings) -> Result<Exit, CommandError> {
     let Some(running) = holder(settings)? else {
-        say(format_args!("agent: not running"));
+        say(format_args!("{SERVER}: not running"));
         return Ok(Exit::Done);
     };
     let pid = i32::try_from(running.pid).ok().and_then(Pid::from_raw);
     let pid = pid.ok_or_else(|| {
-        CommandError::Agent("cannot stop the agent: its lock file has no process id".to_owned())
+        CommandError::Agent("cannot stop the server: its lock file has no process id".to_owned())
     })?;
     kill_process(pid, Signal::TERM)
         .map_err(|error| CommandError::Agent(format!("cannot signal process {}: {error}", running.pid)))?;
@@ -154,6 +155,6 @@ async fn stop(settings: &Settings) -> Result<Exit, CommandError> {
         Ok(stopped) => stopped?,
         Err(_) => return Err(CommandError::Agent(format!("process {} did not stop in time", running.pid))),
     }
-    say(format_args!("agent: stopped"));
+    say(format_args!("{SERVER}: stopped"));
     Ok(Exit::Done)
 }

@@ -19,7 +19,7 @@ use std::sync::Arc;
 pub(crate) async fn run(session: &Session, command: &Commands) -> Result<Exit, CommandError> {
     match command {
         Commands::Status(arguments) => status(session, arguments).await,
-        Commands::List(arguments) => list(session, arguments).await,
+        Commands::List(arguments) => list(session, &arguments.list).await,
     }
 }
 

@@ -15,7 +15,8 @@ pub(crate) fn run(arguments: &Completions) -> Result<Exit, CommandError> {
 pub(crate) fn list() -> Result<Exit, CommandError> {
     let tree = command_tree();
     let shown = tree.get_subcommands().filter(|command| !command.is_hide_set());
-    let names: Vec<_> = shown.map(clap::Command::get_name).collect();
+    // Scripts may look for the released name of `server`.
+    let names: Vec<_> = shown.map(clap::Command::get_name).chain(["agent"]).collect();
     json::print_text(&format!("{}\n", names.join("\n")))?;
     Ok(Exit::Done)
 }

@@ -1,5 +1,6 @@
 //! `console`: prints and opens a link that signs a browser in. If no agent runs, this process becomes one.
 
+use crate::ui::server_name::SERVER;
 use super::agent::{self, Started};
 use crate::args::{Console, Global};
 use crate::context::context;
@@ -38,9 +39,9 @@ pub(super) async fn run(global: &Global, arguments: &Console) -> Result<Exit, Co
         host.stop().await;
         return shown;
     }
-    say(format_args!("agent: serving the console until you press Ctrl-C"));
+    say(format_args!("{SERVER}: serving the console until you press Ctrl-C"));
     host.serve_until(&settings, Box::pin(stop.wait())).await;
-    say(format_args!("agent: stopped"));
+    say(format_args!("{SERVER}: stopped"));
     Ok(Exit::Done)
 }
 
@@ -50,7 +51,7 @@ fn address(settings: &Settings, arguments: &Console) -> Result<SocketAddr, Comma
     if let Some(text) = &arguments.listen {
         return Some(Settings::parse_listen(text)?).filter(is_loopback).ok_or_else(|| {
             let message =
-                "`--listen` must be a loopback address: to serve other machines, run `formwork agent start`";
+                "`--listen` must be a loopback address: to serve other machines, run `formwork server start`";
             CommandError::Argument(message.to_owned())
         });
     }

@@ -1,11 +1,11 @@
 //! Finds formations by name, so that a name works wherever an id does.
 
-use crate::args::{Drift, Static};
+use crate::args::Static;
 use crate::error::CommandError;
 use crate::session::Session;
 use crate::ui::hint;
 use formwork_api::view::decode;
-use formwork_api::{FormaStack, HttpMethod, Page};
+use formwork_api::{HttpMethod, Page};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -14,6 +14,8 @@ use serde_json::Value;
 pub(super) struct StoredFormation {
     pub(super) id: String,
     pub(super) name: String,
+    #[serde(default)]
+    pub(super) created_at: Value,
     /// The last applied template, with its credentials masked.
     #[serde(default)]
     pub(super) template: Value,
@@ -73,7 +75,6 @@ pub(super) async fn resolve(session: &Session, command: &mut Static) -> Result<(
             }
             return Ok(());
         }
-        Static::Drift(it) => return resolve_drift(session, it).await,
         _ => return Ok(()),
     };
     if let Some(id) = id_of(session, formation.get(), formation.project_id.as_deref()).await? {
@@ -82,45 +83,13 @@ pub(super) async fn resolve(session: &Session, command: &mut Static) -> Result<(
     Ok(())
 }
 
-/// Resolves `drift NAME`. A stack wins over a formation of the same name, unless `--file` is a template.
-async fn resolve_drift(session: &Session, drift: &mut Drift) -> Result<(), CommandError> {
-    drift.take_file();
-    let project = drift.project_id.as_deref();
-    let is_forma = drift.file.as_ref().map(|file| file.extension().is_some_and(|it| it == "pkl"));
-    let id = if let Some(name) = &drift.formation_name {
-        Some(require(session, name, project).await?.id)
-    } else if let Some(given) = drift.formation() {
-        id_of(session, given, project).await?
-    } else if let Some(name) = drift.positional().filter(|_| is_forma != Some(true)) {
-        match id_of(session, name, project).await? {
-            Some(_) if is_forma.is_none() && has_stack(session, name, project).await? => None,
-            id => id,
-        }
-    } else {
-        None
-    };
-    if let Some(id) = id {
-        drift.set_formation(id);
-    }
-    Ok(())
-}
-
-async fn has_stack(session: &Session, name: &str, project: Option<&str>) -> Result<bool, CommandError> {
-    let query: Vec<_> = project.map(|id| ("project_id", id)).into_iter().collect();
-    match session.client().request(HttpMethod::Get, "/stacks", &query, None).await.map_err(CommandError::from)
-    {
-        Ok(answer) => {
-            let stacks: Vec<FormaStack> = decode(&answer.body.unwrap_or_default())?;
-            Ok(stacks.iter().any(|stack| stack.label == name))
-        }
-        Err(CommandError::Api { error, .. }) if error.status == 403 => Ok(false),
-        Err(error) => Err(error),
-    }
-}
-
 /// Looks up a formation's id by name. Returns `None` without a request if `text` is already an id, so using ids needs
 /// no permission to list.
-async fn id_of(session: &Session, text: &str, project: Option<&str>) -> Result<Option<String>, CommandError> {
+pub(super) async fn id_of(
+    session: &Session,
+    text: &str,
+    project: Option<&str>,
+) -> Result<Option<String>, CommandError> {
     if is_id(text) {
         return Ok(None);
     }

@@ -19,7 +19,7 @@ pub(super) fn report_source(session: &mut Session, global: &Global, command: &Co
     let Command::Static(command) = command else { return };
     let file = match command {
         Static::Apply(it) if !it.simulate || it.submit || it.plan_out.is_some() => it.forma.file.as_deref(),
-        Static::Destroy(it) if !it.simulate => it.forma.file.as_deref(),
+        Static::Destroy(it) if !it.simulate || it.plan_out.is_some() => it.forma.file.as_deref(),
         Static::State(it) if !it.only_reads() => None,
         Static::PlanFormation(it) if it.save => it.template.file().map(PathBuf::as_path),
         Static::CreateFormation(it) => it.template.file().map(PathBuf::as_path),
@@ -52,8 +52,7 @@ pub(super) async fn run(session: &Session, arguments: &History) -> Result<Exit, 
         (Err(CommandError::Refused { error, .. }), [("stack", name)])
             if error.body.known_meta().unknown_fields.is_some() =>
         {
-            let term = format!("stack:\"{}\"", name.replace('\\', r"\\").replace('"', "\\\""));
-            let query = list.query.iter().cloned().chain([term]).collect::<Vec<_>>().join(" ");
+            let query = super::stacks::query(name, list.query.as_deref())?;
             search(session, &crate::args::CommandList { query: Some(query), ..list.clone() }, &[]).await?
         }
         (found, _) => found?,
@@ -62,6 +61,9 @@ pub(super) async fn run(session: &Session, arguments: &History) -> Result<Exit, 
         fetch_details(session, &mut found).await?;
     }
     let (commands, about) = (as_typed(&found)?, provenances(&found)?);
+    if let Some(name) = arguments.stack().filter(|_| commands.commands.is_empty()) {
+        super::stacks::note_unknown(session, name, list.project_id.as_deref()).await;
+    }
     print_output(&list.output, &found, || match list.output_layout {
         Layout::Detailed => shown::print_all(&commands, Layout::Detailed),
         Layout::Summary => json::print_text(&ui::list(&commands, &about)),

@@ -13,9 +13,10 @@ use formwork_model::{
 };
 use formwork_platform::Platform;
 use owo_colors::OwoColorize as _;
+use serde_json::Value;
 use std::error::Error;
 
-/// Prints an error and its causes on stderr. An error response from the server is printed as JSON, for scripts, after
+/// Prints an error and its causes on stderr. For a script, an error response from the server is printed as JSON, after
 /// its source locations in the template.
 pub(crate) fn print(error: &CommandError) {
     match error {
@@ -81,6 +82,10 @@ pub(crate) fn print_syntax(name: &str, source: &str, diagnostics: &[pkl_parser::
 fn print_response(error: &ApiError, source: Option<&SourceText>) {
     let details = error.body.known_meta().details;
     print_details(&details, Severity::Error, source);
+    if !super::machine::is_stderr_json() {
+        print_summary(error);
+        return print_facts(error);
+    }
     let mut body = serde_json::json!({ "status": error.status, "error": error.body });
     if !details.is_empty()
         && let Some(meta) = body["error"]["meta"].as_object_mut()
@@ -93,8 +98,44 @@ fn print_response(error: &ApiError, source: Option<&SourceText>) {
 
 /// Prints the server's rejection of a forma, with its source locations and without JSON.
 fn print_refusal(error: &ApiError, map: &SourceMap) {
+    print_details_in(&error.body.known_meta().details, Severity::Error, map);
+    print_summary(error);
+}
+
+/// Prints the members of a rejection's `meta` that no other line shows, and each item of a list on a line of its own.
+fn print_facts(error: &ApiError) {
+    let meta = error.body.meta.as_ref().and_then(Value::as_object).into_iter().flatten();
+    let meta = meta.filter(|(name, _)| *name != "failures" || undeleted(error).is_empty());
+    for (name, value) in
+        meta.filter(|(name, _)| !["details", "dependents", "precise_code"].contains(&name.as_str()))
+    {
+        for item in value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice) {
+            say(format_args!("  {}: {}", text::lines(&name.replace('_', " ")), text::lines(&in_words(item))));
+        }
+    }
+}
+
+fn in_words(value: &Value) -> String {
+    let parts: Vec<String> = match value {
+        Value::String(text) => return text.clone(),
+        Value::Array(items) => items.iter().map(in_words).collect(),
+        Value::Object(members) => {
+            members.iter().map(|(name, it)| format!("{name} {}", in_words(it))).collect()
+        }
+        other => return other.to_string(),
+    };
+    parts.join(", ")
+}
+
+/// The resources that a destroy cannot delete, each with its cause.
+fn undeleted(error: &ApiError) -> &[Value] {
+    let meta = error.body.meta.as_ref().filter(|_| error.body.code == "FORMATION_DELETE_FAILED");
+    meta.and_then(|meta| meta["failures"].as_array()).map_or(&[], Vec::as_slice)
+}
+
+/// Prints what a rejection says apart from its details.
+fn print_summary(error: &ApiError) {
     let meta = error.body.known_meta();
-    print_details_in(&meta.details, Severity::Error, map);
     if meta.details.is_empty() {
         let heading = "error".style(Styles::new().error);
         say(format_args!(
@@ -106,6 +147,16 @@ fn print_refusal(error: &ApiError, map: &SourceMap) {
         if error.body.shown_code() != error.body.code {
             say(format_args!("  explain: formwork explain {}", text::lines(error.body.shown_code())));
         }
+    }
+    for failure in undeleted(error) {
+        let member = |name: &str| failure[name].as_str().unwrap_or_default();
+        say(format_args!("  {}: {}", text::lines(member("logical_id")), text::lines(member("error"))));
+    }
+    if undeleted(error).iter().any(|failure| failure["resource_type"] == "agent") {
+        print_hint(Some(
+            "delete an agent and its history with `formwork delete-agent ID --force`, or keep it: apply it with \
+             `deletion_policy: retain` first",
+        ));
     }
     for dependent in &meta.dependents {
         say(format_args!(

@@ -10,8 +10,8 @@ use std::sync::{Mutex, OnceLock, PoisonError};
 const OMITTED: char = '…';
 
 /// The commands that never use a profile.
-const LOCAL: [&str; 10] =
-    ["admin", "agent", "chart", "explain", "fmt", "help", "init", "module", "pkl", "provider"];
+const LOCAL: [&str; 11] =
+    ["admin", "agent", "chart", "explain", "fmt", "help", "init", "module", "pkl", "provider", "server"];
 
 /// The commands that never use an environment.
 const OUTSIDE_PROJECTS: [&str; 8] =

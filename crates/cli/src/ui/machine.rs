@@ -1,21 +1,30 @@
 //! Machine output. If the command fails, the one document on stdout is the error.
 
 use super::{json, yaml};
-use crate::args::{Agent, Command, Commands, Consumer, FormaOutput, Inventory, Machine, Static, Status};
+use crate::args::{Agent, Command, Commands, Consumer, FormaOutput, Global, Inventory, Machine, Static, Status};
 use crate::error::{CommandError, PklError};
 use formwork_api::{Detail, ErrorBody, ErrorDetail};
 use formwork_client::error::{EvalError, FileError, SessionError};
 use formwork_model::{Diagnostics, WireCode};
 use std::error::Error;
-use std::io;
+use std::io::{self, IsTerminal as _};
 use std::sync::OnceLock;
 
 /// The format of the error document on stdout, if the command has machine output.
 static ERROR_FORMAT: OnceLock<Option<Machine>> = OnceLock::new();
 
+/// Whether the command of this process prints text unless it is asked for JSON.
+static IS_FOR_PEOPLE: OnceLock<bool> = OnceLock::new();
+
 /// Records the command of this process, which decides whether [`print_error`] prints anything.
-pub(crate) fn choose(command: &Command) {
-    ERROR_FORMAT.get_or_init(|| format(command));
+pub(crate) fn choose(global: &Global, command: &Command) {
+    ERROR_FORMAT.get_or_init(|| format(command).or(global.json.then_some(Machine::Json)));
+    IS_FOR_PEOPLE.get_or_init(|| global.is_for_people());
+}
+
+/// Whether a script may read stderr: the command always prints JSON, and stderr is no terminal.
+pub(super) fn is_stderr_json() -> bool {
+    IS_FOR_PEOPLE.get() != Some(&true) && !io::stderr().is_terminal()
 }
 
 /// Prints one document on stdout.
@@ -43,7 +52,7 @@ fn output(command: &Command) -> Option<&FormaOutput> {
         Static::Validate(arguments) => Some(&arguments.output),
         Static::Eval(arguments) => Some(&arguments.output),
         Static::Command(Commands::Status(arguments)) => Some(&arguments.output),
-        Static::Command(Commands::List(arguments)) => Some(&arguments.output),
+        Static::Command(Commands::List(arguments)) => Some(&arguments.list.output),
         Static::Status(Status::Command(arguments)) => Some(&arguments.list.output),
         Static::Agent(Agent::Status(output)) => Some(output),
         Static::History(arguments) => Some(&arguments.list.output),
@@ -51,6 +60,7 @@ fn output(command: &Command) -> Option<&FormaOutput> {
         Static::Rollback(arguments) => Some(&arguments.scope.output),
         Static::Review(command) => Some(command.output()),
         Static::Rules(command) => Some(&command.scope().output),
+        Static::Drift(arguments) => Some(&arguments.output),
         Static::Cancel(arguments) => Some(&arguments.output),
         Static::Discover(arguments) => Some(&arguments.output),
         Static::Sync(arguments) => Some(&arguments.of.output),
@@ -73,7 +83,8 @@ pub(crate) fn print_error(error: &CommandError) {
     let _ = print(&document, format);
 }
 
-fn detail(error: &CommandError) -> ErrorDetail {
+/// An error in the form of a server's.
+pub(crate) fn detail(error: &CommandError) -> ErrorDetail {
     let of = |code: WireCode| ErrorDetail {
         code: code.as_str().to_owned(),
         message: with_causes(error),

@@ -25,6 +25,7 @@ pub(crate) mod plan_report;
 pub(crate) mod progress;
 pub(crate) mod review;
 pub(crate) mod source_lines;
+pub(crate) mod server_name;
 pub(crate) mod style;
 pub(crate) mod sync;
 pub(crate) mod table;

@@ -1,5 +1,6 @@
 //! The text of the client library's notices.
 
+use crate::ui::server_name::SERVER;
 use super::{error, say, text};
 use formwork_client::context::Notice;
 use formwork_config::name;
@@ -15,7 +16,7 @@ pub(crate) fn print(notice: Notice<'_>) {
         Notice::StillRunning => {
             "this process is still running an operation, and will exit when it ends".to_owned()
         }
-        Notice::AgentsPaused(line) => format!("agent: {line}"),
+        Notice::AgentsPaused(line) => format!("{SERVER}: {line}"),
         Notice::SqliteAfterPostgres { ledger, marker } => format!(
             "warning: this data directory was used with PostgreSQL, but `{}` is not set, so the ledger is `{}`. \
              Set the variable, or delete `{}` to use SQLite",

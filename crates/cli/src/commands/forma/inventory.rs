@@ -1,7 +1,8 @@
 //! `inventory`, `discover` and `sync`.
 
-use crate::args::{FormaDiscover, FormaSync, Inventory};
+use crate::args::{Consumer, FormaDiscover, FormaSync, Inventory, InventoryList};
 use crate::commands::answer::{print_decoded, print_output, query_source, send_request};
+use crate::commands::stacks;
 use crate::commands::unread::Gaps;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -9,6 +10,7 @@ use crate::session::Session;
 use crate::ui::{inventory as shown, say, sync as seen};
 use formwork_api::view::{SyncReport, decode};
 use formwork_api::{Discover, HttpMethod, Synchronize};
+use serde_json::{Value, json};
 
 pub(crate) async fn inventory(session: &Session, command: &Inventory) -> Result<Exit, CommandError> {
     let (path, list) = match command {
@@ -23,6 +25,13 @@ pub(crate) async fn inventory(session: &Session, command: &Inventory) -> Result<
     let parameters: Vec<(&str, &str)> = project.chain(wanted).collect();
     let source = query_source(arguments.query.as_deref().unwrap_or_default());
     let mut found = send_request(session, HttpMethod::Get, path, &parameters, None, &source).await?;
+    if let Some(items) = found.as_array_mut() {
+        items.extend(formations(session, command, list).await?);
+        narrow(command, arguments.stack.as_deref(), items)?;
+        if let Some(query) = arguments.query.as_ref().filter(|_| items.is_empty()) {
+            stacks::note_unknown_in(session, query, arguments.project_id.as_deref()).await;
+        }
+    }
     let most = list.max_results;
     if let Some(items) = found.as_array_mut().filter(|items| most > 0 && items.len() > most) {
         say(format_args!("showing {most} of {}; `--max-results 0` shows all", items.len()));
@@ -37,12 +46,69 @@ pub(crate) async fn inventory(session: &Session, command: &Inventory) -> Result<
     Ok(Exit::Done)
 }
 
+/// Applies `--stack` to the lists whose queries have no such term.
+fn narrow(command: &Inventory, stack: Option<&str>, items: &mut Vec<Value>) -> Result<(), CommandError> {
+    let Some(stack) = stack else { return Ok(()) };
+    match command {
+        Inventory::Resources(_) => {}
+        Inventory::Stacks(_) => items.retain(|it| it["Label"] == stack),
+        Inventory::Policies(_) => {
+            items.retain(|it| it["AttachedStacks"].as_array().is_some_and(|all| all.contains(&json!(stack))));
+        }
+        Inventory::Targets(_) => {
+            let message = "a target belongs to no stack. Leave out `--stack`";
+            return Err(CommandError::Argument(message.to_owned()));
+        }
+    }
+    Ok(())
+}
+
+/// The formations or their resources, in the form of the list's other items. The server's queries do not cover them.
+async fn formations(
+    session: &Session,
+    command: &Inventory,
+    list: &InventoryList,
+) -> Result<Vec<Value>, CommandError> {
+    let of = &list.of;
+    let only_stack = of.stack.as_deref().map(|name| stacks::query(name, None)).transpose()?;
+    let has_query = of.query.is_some() && of.query != only_stack;
+    if list.formations && has_query {
+        let message = "`--query` does not search formations. Pass `--stack NAME`, or leave out `--formations`";
+        return Err(CommandError::Argument(message.to_owned()));
+    }
+    let is_wanted = list.formations || of.output.output_consumer == Consumer::Human;
+    if !is_wanted || has_query || matches!(command, Inventory::Targets(_) | Inventory::Policies(_)) {
+        return Ok(Vec::new());
+    }
+    let mut items = Vec::new();
+    let all = super::state::of_formations(session, of.project_id.as_deref(), of.stack.as_deref()).await?;
+    for (formation, entries) in all {
+        if matches!(command, Inventory::Stacks(_)) {
+            items.push(json!({
+                "ID": formation.id, "Label": formation.name, "Description": "A formation", "Resources": entries.len(),
+                "CreatedAt": formation.created_at, "FormationID": formation.id,
+            }));
+            continue;
+        }
+        items.extend(entries.into_iter().map(|(it, _)| {
+            json!({
+                "Id": it.address, "Label": it.label, "Type": it.type_name, "Stack": it.stack, "Target": it.target,
+                "NativeID": it.id, "Managed": true, "FormationID": formation.id,
+            })
+        }));
+    }
+    Ok(items)
+}
+
 pub(crate) async fn discover(session: &Session, arguments: &FormaDiscover) -> Result<Exit, CommandError> {
     let request = Discover { project_id: arguments.project_id.clone(), target: arguments.target.clone() };
     let body = serde_json::to_value(&request).unwrap_or_default();
     let client = session.client().clone().with_timeout(None);
-    let found = client.request(HttpMethod::Post, "/admin/discover", &[], Some(&body)).await?;
-    let found = found.body.unwrap_or_default();
+    let found = client.request(HttpMethod::Post, "/admin/discover", &[], Some(&body)).await;
+    if let Some(target) = arguments.target.as_ref().filter(|_| found.is_err()) {
+        stacks::note_unknown_target(session, target, arguments.project_id.as_deref()).await;
+    }
+    let found = found?.body.unwrap_or_default();
     print_decoded(&arguments.output, &found, shown::print_found)?;
     let gaps = Gaps { unread: found["left_out"].as_array().map_or(0, Vec::len) as u64, is_busy: false };
     gaps.report("discovery");

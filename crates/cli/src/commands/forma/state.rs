@@ -1,9 +1,9 @@
 //! `state list`, `state show`, `state mv` and `state rm`.
 
 use super::work::{Route, StateEdit, Work};
-use crate::args::{State, StateApproval, StateScope};
+use crate::args::{Consumer, State, StateApproval, StateScope};
 use crate::commands::answer::{print_output, send_request};
-use crate::commands::formation_name;
+use crate::commands::{formation_name, stacks};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
@@ -19,18 +19,40 @@ use std::sync::Arc;
 
 pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, CommandError> {
     let scope = command.scope();
+    let project = scope.project_id.as_deref();
     match command {
-        State::List { stack, name, .. } => {
-            let mut entries = entries(session, scope, name.as_deref(), None).await?;
+        State::List { stack, name, formations, .. } => {
+            let mut entries = if let Some(name) = name {
+                let formation = formation_name::require(session, name, project).await?;
+                entries(session, project, Some(&formation.id), None).await?
+            } else {
+                let mut entries = entries(session, project, None, None).await?;
+                if *formations || scope.output.output_consumer == Consumer::Human {
+                    let all = of_formations(session, project, stack.as_deref()).await?;
+                    entries.extend(all.into_iter().flat_map(|(_, entries)| entries));
+                }
+                entries
+            };
             entries.retain(|(entry, _)| stack.as_ref().is_none_or(|stack| entry.stack == *stack));
+            if let Some(stack) = stack.as_ref().filter(|_| entries.is_empty()) {
+                stacks::note_unknown(session, stack, project).await;
+            }
             let (entries, response): (Vec<_>, Vec<_>) = entries.into_iter().unzip();
             print_output(&scope.output, &Value::Array(response), || {
                 json::print_text(&format_table(entries))
             })?;
         }
         State::Show { resource, name, .. } => {
+            let (formation, address) = match name {
+                None => (None, resource.clone()),
+                Some(name) => match formation_name::id_of(session, name, project).await? {
+                    None if stacks::exists(session, name, project).await? => (None, format!("{name}/{resource}")),
+                    None => (Some(formation_name::require(session, name, project).await?.id), resource.clone()),
+                    id => (id, resource.clone()),
+                },
+            };
             let (entry, response) =
-                entries(session, scope, name.as_deref(), Some(resource)).await?.pop().unwrap_or_default();
+                entries(session, project, formation.as_deref(), Some(&address)).await?.pop().unwrap_or_default();
             print_output(&scope.output, &response, || json::print_text(&format_entry(&entry)))?;
         }
         State::Mv { source, destination, approval, .. } => {
@@ -51,11 +73,31 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
     Ok(Exit::Done)
 }
 
+/// The formations that the caller may read, or the one with this name, each with its entries.
+pub(super) async fn of_formations(
+    session: &Session,
+    project: Option<&str>,
+    name: Option<&str>,
+) -> Result<Vec<(formation_name::StoredFormation, Vec<(StateEntry, Value)>)>, CommandError> {
+    let mut all = Vec::new();
+    for formation in stacks::formations(session, project).await? {
+        if name.is_some_and(|name| name != formation.name) {
+            continue;
+        }
+        match entries(session, project, Some(&formation.id), None).await {
+            // It is hidden from the caller, in another project, or was deleted just now.
+            Err(CommandError::Refused { error, .. }) if matches!(error.status, 403 | 404) => {}
+            entries => all.push((formation, entries?)),
+        }
+    }
+    Ok(all)
+}
+
 /// Each entry, with its JSON for machine output.
 async fn entries(
     session: &Session,
-    scope: &StateScope,
-    formation: Option<&str>,
+    project: Option<&str>,
+    formation_id: Option<&str>,
     address: Option<&str>,
 ) -> Result<Vec<(StateEntry, Value)>, CommandError> {
     if address == Some("") {
@@ -63,13 +105,8 @@ async fn entries(
             "the resource's name is empty; `state list` shows the names".to_owned(),
         ));
     }
-    let project = scope.project_id.as_deref().map(|id| ("project_id", id));
-    let mut query: Vec<_> = project.into_iter().chain(address.map(|it| ("address", it))).collect();
-    let formation = match formation {
-        Some(name) => Some(formation_name::require(session, name, scope.project_id.as_deref()).await?),
-        None => None,
-    };
-    query.extend(formation.iter().map(|found| ("formation_id", found.id.as_str())));
+    let query = [("project_id", project), ("address", address), ("formation_id", formation_id)];
+    let query: Vec<_> = query.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
     match send_request(session, HttpMethod::Get, "/state", &query, None, &Arc::default()).await? {
         Value::Array(entries) => entries.into_iter().map(|json| Ok((decode(&json)?, json))).collect(),
         _ => Ok(Vec::new()),

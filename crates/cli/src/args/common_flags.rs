@@ -1,0 +1,238 @@
+//! `--json`, `--dry-run` and `--stack`, which mean the same on every command that has them. Each takes the place of a
+//! released spelling, which keeps working and is hidden from help.
+
+use super::subjects::Page;
+use clap::{Arg, ArgAction, ArgMatches, Command};
+use std::ffi::OsString;
+
+const JSON: &str = "json";
+const STACK: &str = "stack";
+const CONSUMER: &str = "output_consumer";
+
+/// The commands whose `--name` is a formation's, each by its path.
+const NAME_IS_STACK: [&str; 6] = ["apply", "plan", "history", "state show", "create-formation", "apply-plan"];
+
+/// The commands whose first argument is a stack.
+const STACK_BY_PLACE: [&[&str]; 3] = [&["rollback"], &["review", "require"], &["review", "lift"]];
+
+/// The commands among those of formations and the platform whose result is not JSON.
+const PRINT_TEXT: [&str; 3] = ["chat", "diff-formation-revisions", "download-file"];
+
+/// Gives every command of the tree the common spellings.
+pub(super) fn unify(tree: Command) -> Command {
+    let mut for_people = commands_for_people();
+    for_people.extend(PRINT_TEXT);
+    tree.mut_subcommands(|command| {
+        let name = command.get_name().to_owned();
+        let prints_json = !for_people.contains(&name.as_str());
+        below(command, &name, prints_json)
+    })
+}
+
+/// The commands that print text unless they are asked for JSON.
+pub(super) fn commands_for_people() -> Vec<&'static str> {
+    let subjects = [Page::Main, Page::Teams].into_iter().flat_map(Page::subjects);
+    subjects.flat_map(|subject| subject.commands).copied().chain(["status"]).collect()
+}
+
+fn below(command: Command, path: &str, prints_json: bool) -> Command {
+    if command.has_subcommands() {
+        return command.mut_subcommands(|sub| {
+            let path = format!("{path} {}", sub.get_name());
+            below(sub, &path, prints_json)
+        });
+    }
+    let has = |long: &str| command.get_arguments().any(|it| it.get_long() == Some(long));
+    let (has_json, has_consumer, has_stack) = (has(JSON), has("output-consumer"), has(STACK));
+    let has_property = has("property");
+    let json = Arg::new(JSON).long(JSON).action(ArgAction::SetTrue);
+    let json = json.help("Print the result, or the error, as one JSON document");
+    let command = command.mut_args(|arg| match arg.get_long() {
+        Some("simulate") => arg.long("dry-run").alias("simulate"),
+        Some("dry-run") => arg.alias("simulate"),
+        Some("name") if NAME_IS_STACK.contains(&path) => arg.long(STACK).alias("name"),
+        Some("name" | "formation-id") if has_stack => arg.hide(true),
+        Some("formation-id") => arg.alias(STACK),
+        Some("parameter" | "parameters") if has_property => arg.hide(true),
+        Some("output-consumer") => arg.hide(true).default_value_if(JSON, "true", "machine"),
+        Some("output-schema") if path != "extract" => arg.hide(true).conflicts_with(JSON),
+        Some("format") if path == "graph" => arg.default_value_if(JSON, "true", JSON).conflicts_with(JSON),
+        Some("format") if path == "plan" => arg.conflicts_with(JSON),
+        _ => arg,
+    });
+    match () {
+        () if has_json => command,
+        () if has_consumer => command.arg(json.conflicts_with(CONSUMER)),
+        () if path == "graph" => command.arg(json),
+        // It would say nothing new in the help of a command that always prints JSON.
+        () if prints_json => command.arg(json.hide(true)),
+        () => command,
+    }
+}
+
+/// Turns `--stack NAME` into the first argument of the commands that take a stack by place.
+pub(super) fn place_stack(line: &mut Vec<OsString>) {
+    // Before the command there are only global flags, each with one value.
+    let mut first = 1;
+    while let Some(flag) = line.get(first).and_then(|it| it.to_str()).filter(|it| it.starts_with("--")) {
+        first += if flag.contains('=') { 1 } else { 2 };
+    }
+    let is_command = |path: &&[&str]| line.get(first..first + path.len()).is_some_and(|words| words == *path);
+    let Some(start) = STACK_BY_PLACE.into_iter().find(is_command).map(|path| first + path.len()) else {
+        return;
+    };
+    for at in start..line.len() {
+        let word = line[at].to_string_lossy();
+        let (name, length) = match word.strip_prefix("--stack=") {
+            Some(name) => (Some(name.into()), 1),
+            None => (line.get(at + 1).filter(|_| word == "--stack").cloned(), 2),
+        };
+        if let Some(name) = name.filter(|name: &OsString| !name.as_encoded_bytes().starts_with(b"-")) {
+            line.drain(at..at + length);
+            line.insert(start, name);
+            return;
+        }
+    }
+}
+
+/// Whether a parsed line has `--json`, on a command that got the flag here.
+pub(super) fn asks_for_json(matches: &ArgMatches, command: &str) -> bool {
+    let levels = std::iter::successors(Some(matches), |matches| Some(matches.subcommand()?.1));
+    let is_given = levels.last().is_some_and(|it| matches!(it.try_get_one(JSON), Ok(Some(true))));
+    is_given && (command == "graph" || !commands_for_people().contains(&command))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::args::{Command, Consumer, Parameter, Static, command_tree, parse};
+
+    /// The commands whose result is a file's text, a conversation, a process or a line of confirmation.
+    const WITHOUT_JSON: [&str; 15] = [
+        "admin",
+        "chart",
+        "chat",
+        "completions",
+        "configure",
+        "console",
+        "diff-formation-revisions",
+        "download-file",
+        "explain",
+        "fmt",
+        "import",
+        "init",
+        "list-commands",
+        "pkl",
+        "version",
+    ];
+    const ALSO_WITHOUT_JSON: [&str; 13] = [
+        "login",
+        "logout",
+        "lsp",
+        "mcp",
+        "module remove",
+        "plugin go-sdk",
+        "plugin init",
+        "project init",
+        "provider remove",
+        "schema add",
+        "schema from-crd",
+        "server start",
+        "server stop",
+    ];
+
+    fn leaves(command: &clap::Command, path: &str, found: &mut Vec<(String, clap::Command)>) {
+        for sub in command.get_subcommands().filter(|it| it.get_name() != "help") {
+            let path = format!("{path} {}", sub.get_name()).trim().to_owned();
+            if sub.has_subcommands() { leaves(sub, &path, found) } else { found.push((path, sub.clone())) }
+        }
+    }
+
+    fn parsed(line: &str, property: &str) -> Static {
+        let file = tempfile::Builder::new().suffix(".pkl").tempfile().expect("a file");
+        let line = format!("f {line}").replace("FILE", &file.path().to_string_lossy());
+        let property =
+            Parameter { flag: property.into(), type_name: "String".into(), doc: None, default: None };
+        match parse(line.split(' ').map(Into::into), |_| vec![property]).expect(&line).command {
+            Command::Static(command) => command,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn every_command_has_the_four_flags_where_they_apply_and_shows_no_older_spelling() {
+        let (mut tree, mut all) = (command_tree(), Vec::new());
+        tree.build();
+        leaves(&tree, "", &mut all);
+        assert!(all.len() > 300);
+        for (path, command) in all {
+            let takes = |long: &str| {
+                let aliases = |it: &clap::Arg| it.get_all_aliases().is_some_and(|all| all.contains(&long));
+                command.get_arguments().any(|it| it.get_long() == Some(long) || aliases(it))
+            };
+            let shows = |long: &str| {
+                let aliases =
+                    |it: &clap::Arg| it.get_visible_aliases().is_some_and(|all| all.contains(&long));
+                command
+                    .get_arguments()
+                    .any(|it| !it.is_hide_set() && (it.get_long() == Some(long) || aliases(it)))
+            };
+            let family = path.split(' ').next().expect("a name");
+            let is_exempt = WITHOUT_JSON.contains(&family) || ALSO_WITHOUT_JSON.contains(&path.as_str());
+            assert!(takes("environment"), "{path}");
+            assert!(takes("json") || is_exempt, "{path} lacks --json");
+            assert_eq!(takes("dry-run"), takes("simulate"), "{path}");
+            assert!(takes("stack") || !takes("formation-id"), "{path} lacks --stack");
+            assert!(
+                takes("stack")
+                    || !takes("query")
+                    || !super::commands_for_people().contains(&family)
+                    || family == "status",
+                "{path}"
+            );
+            assert!(!(shows("stack") && shows("name")), "{path} shows --name");
+            assert!(!shows("simulate") && !shows("output-consumer"), "{path}");
+        }
+    }
+
+    #[test]
+    fn the_new_and_the_released_spellings_mean_the_same() {
+        for flags in ["--json --dry-run --stack s", "--output-consumer machine --simulate --name s"] {
+            let Static::Apply(it) = parsed(&format!("apply FILE {flags}"), "other") else {
+                panic!("{flags}")
+            };
+            assert!(it.simulate && it.output.output_consumer == Consumer::Machine, "{flags}");
+            assert_eq!(it.template.name.as_deref(), Some("s"));
+        }
+        for line in
+            ["rollback --to x --stack s", "--profile p rollback --stack=s --to x", "rollback s --to x"]
+        {
+            assert!(matches!(parsed(line, "other"), Static::Rollback(it) if it.stack == "s"), "{line}");
+        }
+        let history = parsed("history --resource rollback --stack s", "other");
+        assert!(matches!(history, Static::History(it) if it.stack() == Some("s") && it.resource.is_some()));
+    }
+
+    #[test]
+    fn a_value_is_not_taken_for_the_command_rollback() {
+        let destroy = parsed("destroy --message rollback --stack s", "other");
+        assert!(matches!(destroy, Static::Destroy(it) if it.stack.is_some() && it.forma.file.is_none()));
+        let apply = parsed("apply --on-failure rollback --stack s FILE", "stack");
+        assert!(matches!(apply, Static::Apply(it) if it.forma.property.len() == 1));
+    }
+
+    #[test]
+    fn a_property_wins_over_each_new_flag() {
+        for property in ["json", "dry-run", "stack"] {
+            let Static::Destroy(it) = parsed(&format!("destroy FILE --{property} x --simulate"), property)
+            else {
+                panic!("{property}")
+            };
+            assert!(it.simulate && it.stack.is_none() && it.output.output_consumer == Consumer::Human);
+            assert_eq!(it.forma.property.len(), 1, "{property}");
+        }
+        let Static::Apply(it) = parsed("apply FILE --formwork-name s", "name") else {
+            panic!("not an apply")
+        };
+        assert_eq!(it.template.name.as_deref(), Some("s"));
+    }
+}

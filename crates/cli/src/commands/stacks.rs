@@ -1,0 +1,233 @@
+//! Stacks and formations under one name: what `--stack` refers to, and the nearest name to a misspelt one.
+
+use super::formation_name::{self, StoredFormation};
+use crate::args::{Commands, Drift, Inventory, Static};
+use crate::error::CommandError;
+use crate::session::Session;
+use crate::ui::{hint, say};
+use formwork_api::view::decode;
+use formwork_api::{FormaStack, FormaTarget, HttpMethod, Page};
+use formwork_diagnostics::clean;
+use formwork_model::Suggest;
+use serde::de::DeserializeOwned;
+
+/// How many formations are requested at once.
+const PAGE: usize = 100;
+
+/// Requests a list; `None` if the caller may not see it.
+async fn listed<T: DeserializeOwned>(
+    session: &Session,
+    path: &str,
+    project: Option<&str>,
+    more: &[(&str, &str)],
+) -> Result<Option<T>, CommandError> {
+    let query: Vec<_> =
+        project.map(|id| ("project_id", id)).into_iter().chain(more.iter().copied()).collect();
+    match session.client().request(HttpMethod::Get, path, &query, None).await.map_err(CommandError::from) {
+        Ok(answer) => Ok(Some(decode(&answer.body.unwrap_or_default())?)),
+        Err(CommandError::Api { error, .. }) if error.status == 403 => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// The formations that the caller may list.
+pub(super) async fn formations(
+    session: &Session,
+    project: Option<&str>,
+) -> Result<Vec<StoredFormation>, CommandError> {
+    let mut all = Vec::new();
+    loop {
+        let (limit, offset) = (PAGE.to_string(), all.len().to_string());
+        let page = listed(session, "/formations", project, &[("limit", &limit), ("offset", &offset)]).await?;
+        let page = page.map(|page: Page<StoredFormation>| page.data).unwrap_or_default();
+        let is_last = page.len() < PAGE;
+        all.extend(page);
+        if is_last {
+            return Ok(all);
+        }
+    }
+}
+
+async fn labels(session: &Session, project: Option<&str>) -> Result<Option<Vec<String>>, CommandError> {
+    let stacks: Option<Vec<FormaStack>> = listed(session, "/stacks", project, &[]).await?;
+    Ok(stacks.map(|stacks| stacks.into_iter().map(|it| it.label).collect()))
+}
+
+/// Whether the caller can see a stack with this name.
+pub(super) async fn exists(
+    session: &Session,
+    name: &str,
+    project: Option<&str>,
+) -> Result<bool, CommandError> {
+    Ok(labels(session, project).await?.is_some_and(|labels| labels.iter().any(|it| it == name)))
+}
+
+/// The id of the formation that a name refers to. A stack of the same name wins.
+async fn formation(
+    session: &Session,
+    name: &str,
+    project: Option<&str>,
+) -> Result<Option<String>, CommandError> {
+    match formation_name::id_of(session, name, project).await? {
+        Some(_) if exists(session, name, project).await? => Ok(None),
+        id => Ok(id),
+    }
+}
+
+/// A query for one stack, joined with another query.
+///
+/// # Errors
+/// The name would be read as a pattern, or the other query names a stack, which would be selected too.
+pub(super) fn query(name: &str, other: Option<&str>) -> Result<String, CommandError> {
+    if name.is_empty() || name.contains('*') {
+        let message = "`--stack` takes one stack's name. For a pattern, pass `--query 'stack:PATTERN'`";
+        return Err(CommandError::Argument(message.to_owned()));
+    }
+    let mut terms = other.unwrap_or_default().split_whitespace();
+    if terms.any(|term| term.trim_start_matches('+').starts_with("stack:")) {
+        let message = "`--stack` cannot be combined with `stack:` in `--query`. Pass only one of them";
+        return Err(CommandError::Argument(message.to_owned()));
+    }
+    let term = format!("stack:\"{}\"", name.replace('\\', r"\\").replace('"', "\\\""));
+    Ok(other.map_or_else(|| term.clone(), |other| format!("{other} {term}")))
+}
+
+/// Turns `--stack` into the query or the formation that the command works on.
+///
+/// # Errors
+/// A request fails, or `destroy` cannot tell what the name refers to.
+pub(super) async fn resolve(session: &Session, command: &mut Static) -> Result<(), CommandError> {
+    let (stack, text) = match command {
+        Static::Destroy(it) => {
+            let Some(name) = it.stack.take() else { return Ok(()) };
+            let project = it.project_id.as_deref();
+            let is_formation =
+                it.forma.file.is_some() || formation_name::id_of(session, &name, project).await?.is_some();
+            if is_formation && it.forma.file.is_none() && exists(session, &name, project).await? {
+                let (program, name) = (hint::program(), crate::ui::text::shell_word(&name));
+                return Err(CommandError::Argument(format!(
+                    "a stack and a formation are both named {name}. Run `{program} destroy --query stack:{name}` for \
+                     the stack, or `{program} destroy --name {name}` for the formation"
+                )));
+            }
+            if is_formation {
+                it.template.name = Some(name);
+            } else if !it.forma.property.is_empty() || !it.forma.var_files.paths.is_empty() {
+                let message = "`--stack` destroys the whole stack and evaluates no forma, so it takes no properties. \
+                               Leave them out, or name the forma in place of `--stack`";
+                return Err(CommandError::Argument(message.to_owned()));
+            } else {
+                it.query = Some(query(&name, None)?);
+                if !exists(session, &name, project).await? {
+                    note_unknown(session, &name, project).await;
+                    return Err(CommandError::Nothing("nothing was destroyed".to_owned()));
+                }
+            }
+            return Ok(());
+        }
+        Static::Drift(it) => return resolve_drift(session, it).await,
+        Static::Sync(it) => (&it.of.stack, &mut it.of.query),
+        Static::Inventory(Inventory::Resources(it)) => (&it.of.stack, &mut it.of.query),
+        Static::Command(Commands::List(it)) => (&it.stack, &mut it.list.query),
+        Static::Cancel(it) => (&it.stack, &mut it.query),
+        _ => return Ok(()),
+    };
+    if let Some(name) = stack {
+        *text = Some(query(name, text.as_deref())?);
+    }
+    Ok(())
+}
+
+/// Guards a `destroy --stack NAME` whose flag has set a property of the default forma.
+///
+/// # Errors
+/// A stack or a formation has this name, and the forma would destroy other ones.
+pub(super) async fn check_property(
+    session: &Session,
+    name: &str,
+    forma: &formwork_forma::Forma,
+    project: Option<&str>,
+) -> Result<(), CommandError> {
+    if forma.resources.iter().any(|it| *it.stack == *name) {
+        return Ok(());
+    }
+    let cause = "`--stack` sets the property `stack` of `main.pkl`, which declares other stacks";
+    if !exists(session, name, project).await?
+        && formation_name::id_of(session, name, project).await?.is_none()
+    {
+        crate::ui::notice::warn(cause);
+        return Ok(());
+    }
+    let (program, name) = (hint::program(), crate::ui::text::shell_word(name));
+    Err(CommandError::Argument(format!(
+        "{cause}, so nothing was destroyed. Run `{program} destroy --formwork-stack {name}` to destroy {name}, or \
+         `{program} destroy main.pkl --stack {name}` to set the property"
+    )))
+}
+
+/// Resolves `drift NAME`. A stack wins over a formation of the same name, unless `--file` is a template.
+async fn resolve_drift(session: &Session, drift: &mut Drift) -> Result<(), CommandError> {
+    drift.take_file();
+    let project = drift.project_id.as_deref();
+    let is_forma = drift.file.as_ref().map(|file| file.extension().is_some_and(|it| it == "pkl"));
+    let id = if let Some(name) = &drift.formation_name {
+        Some(formation_name::require(session, name, project).await?.id)
+    } else if let Some(name) = drift.stack.as_deref().filter(|_| is_forma != Some(true)) {
+        match is_forma {
+            None => formation(session, name, project).await?,
+            Some(_) => formation_name::id_of(session, name, project).await?,
+        }
+    } else if let Some(given) = drift.formation() {
+        formation_name::id_of(session, given, project).await?
+    } else if let Some(name) = drift.positional().filter(|_| is_forma != Some(true)) {
+        match formation_name::id_of(session, name, project).await? {
+            Some(_) if is_forma.is_none() && exists(session, name, project).await? => None,
+            id => id,
+        }
+    } else {
+        None
+    };
+    if let Some(id) = id {
+        drift.set_formation(id);
+    }
+    Ok(())
+}
+
+/// Prints a note for each stack that a query names and that does not exist.
+pub(super) async fn note_unknown_in(session: &Session, query: &str, project: Option<&str>) {
+    let names = query.split(' ').filter_map(|term| term.strip_prefix("stack:"));
+    let unquoted =
+        names.map(|name| name.strip_prefix('"').and_then(|it| it.strip_suffix('"')).unwrap_or(name));
+    for name in unquoted.filter(|name| !name.contains(['*', '"', '\\'])) {
+        note_unknown(session, name, project).await;
+    }
+}
+
+/// Prints a note if no stack or formation has this name. It only advises, so a failed request prints nothing.
+pub(super) async fn note_unknown(session: &Session, name: &str, project: Option<&str>) {
+    let (Ok(Some(mut names)), Ok(formations)) =
+        (labels(session, project).await, formations(session, project).await)
+    else {
+        return;
+    };
+    names.extend(formations.into_iter().map(|it| it.name));
+    note("stack", name, &names);
+}
+
+/// The same for a target.
+pub(super) async fn note_unknown_target(session: &Session, name: &str, project: Option<&str>) {
+    if let Ok(Some(targets)) = listed::<Vec<FormaTarget>>(session, "/targets", project, &[]).await {
+        note("target", name, &targets.into_iter().map(|it| it.label).collect::<Vec<_>>());
+    }
+}
+
+fn note(noun: &str, name: &str, known: &[String]) {
+    if known.iter().any(|it| it == name) || name.starts_with('$') {
+        return;
+    }
+    let advice = match Suggest::default().nearest(name, known.iter().map(String::as_str)) {
+        Some(near) => format!("Did you mean `{}`?", clean(near)),
+        None => format!("`{} inventory {noun}s` lists them", hint::program()),
+    };
+    say(format_args!("note: there is no {noun} `{}`. {advice}", clean(name)));
+}

@@ -1,0 +1,116 @@
+//! `--json`, `--dry-run` and `--stack` on stacks and formations alike, and the answers to misspelt names.
+
+use crate::common::{Home, text};
+use std::io::Read as _;
+
+const FORMA: &str = r#"extends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+import "@local/fs.pkl"
+import "@local/target.pkl"
+forma {
+  new formae.Stack { label = "site" }
+  new formae.Target { label = "disk"; config = new target.Config { root = read("env:HOME") } }
+  new fs.File { label = "a"; path = "a.txt"; content = "A" }
+}
+"#;
+
+fn run(home: &Home, line: &str) -> crate::common::Ran {
+    home.run(&line.split(' ').collect::<Vec<_>>())
+}
+
+/// A project with the stack `site` and the formation `pages`, which have one file each.
+pub(super) fn both() -> Home {
+    let home = Home::new();
+    run(&home, "init").ok();
+    home.write("main.pkl", FORMA);
+    let template = format!(
+        "resources:\n  Disk: {{ type: target, properties: {{ namespace: LOCAL, config: {{ Root: {} }} }} }}\n  \
+         B: {{ type: LOCAL::FS::File, target: Disk, properties: {{ path: b.txt, content: B }} }}\n",
+        home.path().display()
+    );
+    home.write("pages.yaml", template);
+    run(&home, "apply --yes --on-failure keep").ok();
+    run(&home, "apply pages.yaml --stack pages --yes").ok();
+    home
+}
+
+#[test]
+fn one_spelling_serves_stacks_and_formations() {
+    let home = both();
+    let count = |line: &str| run(&home, line).ok().json().as_array().expect("a list").len();
+    assert_eq!([count("state list --json"), count("state list --json --formations")], [1, 3]);
+    assert_eq!([count("inventory stacks --json"), count("inventory stacks --json --formations")], [1, 2]);
+    assert_eq!(count("inventory resources --json --formations --stack pages"), 2);
+    for line in ["state list", "inventory resources", "inventory stacks"] {
+        let table = run(&home, line).ok().stdout;
+        assert!(table.contains("site") && table.contains("pages"), "{table}");
+    }
+    for (stack, label) in [("site", "a"), ("pages", "B")] {
+        assert_eq!(
+            text(&run(&home, &format!("state show {label} --stack {stack} --json")).ok().json(), "stack"),
+            stack
+        );
+        assert_eq!(run(&home, &format!("drift --stack {stack} --json")).ok().json()["drifted"], false);
+        let file = home.path().join(format!("{}.txt", label.to_lowercase()));
+        run(&home, &format!("destroy --stack {stack} --dry-run --yes")).ok();
+        assert!(file.exists());
+        run(&home, &format!("destroy --stack {stack} --yes")).ok();
+        assert!(!file.exists());
+    }
+    assert!(run(&home, "eval --json").ok().json().is_object());
+    assert!(run(&home, "graph --json").ok().json().is_object());
+    assert_eq!(
+        run(&home, "get-formation --stack pages --json").exits(1).json()["error"]["code"],
+        "RESOURCE_NOT_FOUND"
+    );
+}
+
+#[test]
+fn a_misspelt_or_ambiguous_name_gets_advice_in_words() {
+    let home = both();
+    let lines = [
+        "history sitee",
+        "state list --stack page",
+        "inventory resources --stack sitee",
+        "drift sitee",
+        "discover --target disc",
+        "destroy --stack sitee --yes",
+        "destroy --stack * --yes",
+        "destroy main.pkl --stack site --yes",
+    ];
+    let shown: String = lines.iter().map(|line| run(&home, line).shown()).collect();
+    crate::golden!("misspelt_names", shown);
+    home.write("empty.yaml", "resources:\n  M: { type: memory, properties: { name: m } }\n");
+    run(&home, "apply empty.yaml --stack site --yes").ok();
+    assert!(run(&home, "destroy --stack site --yes").stderr.contains("both named site"));
+    assert!(home.path().join("a.txt").exists());
+}
+
+#[test]
+fn stack_never_selects_another_stack_than_the_one_it_names() {
+    let home = both();
+    for line in ["destroy --stack site -p a=b --yes", "cancel --stack pages --query stack:site"] {
+        assert!(run(&home, line).exits(2).stderr.contains("`--stack`"), "{line}");
+    }
+    let properties = "class P {\n  stack: String = \"lamp\"\n  dryRun: Boolean = false\n}\nproperties: P\n";
+    home.write("main.pkl", format!("{FORMA}{properties}"));
+    assert!(run(&home, "destroy --stack pages --yes").exits(2).stderr.contains("--formwork-stack pages"));
+    assert!(run(&home, "destroy --dry-run").exits(2).stderr.contains("pass `--simulate`"));
+    run(&home, "destroy --formwork-stack pages --yes").ok();
+    assert_eq!(["a.txt", "b.txt"].map(|name| home.path().join(name).exists()), [true, false]);
+}
+
+#[test]
+fn a_rejection_is_json_only_where_a_script_may_read_it() {
+    let home = Home::new();
+    assert!(run(&home, "get-project proj_none").exits(1).stderr.contains(r#""status": 404"#));
+    let (mut screen, terminal) = crate::common::terminal();
+    let mut command = home.command(&["get-project", "proj_none"]);
+    assert_eq!(command.stderr(terminal).status().expect("it runs").code(), Some(1));
+    drop(command);
+    let mut shown = Vec::new();
+    // Reading ends with an error once the terminal is closed.
+    let _ = screen.read_to_end(&mut shown);
+    let shown = String::from_utf8_lossy(&shown);
+    assert!(shown.contains("RESOURCE_NOT_FOUND") && !shown.contains('{'), "{shown}");
+}
