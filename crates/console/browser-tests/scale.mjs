@@ -1,9 +1,11 @@
-// With 10,000 resources, each screen appears within a second and makes fewer than ten requests. Needs an optimised binary.
+// With 10,000 resources and 1,000 operations, each screen appears within a second and makes fewer than ten requests.
+// FORMWORK_TEST_OPERATIONS sets another number of operations. Needs an optimised binary.
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { loaded } from "./browser.mjs";
 
 const RESOURCES = 10_000;
+const OPERATIONS = Number(process.env.FORMWORK_TEST_OPERATIONS ?? 1000);
 
 /** @param {string} content */
 const files = (content) => [
@@ -15,6 +17,8 @@ export const TESTS = {
   async "each screen appears within a second"(world, browser) {
     await world.apply("large", files("old"));
     const operation = (await world.api("commands/status?stack=large")).Commands[0].CommandId;
+    for (let number = 1; number < OPERATIONS; number++)
+      await world.apply("counter", [`new fs.File { label = "count"; path = "count"; content = "${number}" }`]);
     const review = await world.submit("large", files("new"), "Change every file");
     for (let number = 1; number <= 500; number++)
       fs.writeFileSync(world.path("files", "large", `${number}.txt`), "drifted");
@@ -30,7 +34,8 @@ export const TESTS = {
       [`graph?stack=large&around=${address}`, "Around file-5000"],
       ["reviews", "10,000 to update"],
       [`reviews/${review}`, "10,000 to update"],
-      ["history", "Set up large"],
+      ["history", "Set up counter"],
+      ["history?stack=large", "Set up large"],
       [`history/${operation}`, "to create"],
       [`operations/${operation}`, "resources done"],
       ["drift", "500 drifted resources"],
