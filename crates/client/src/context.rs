@@ -34,7 +34,7 @@ pub struct Context {
     /// The limits for evaluating a forma. They override those of the environment and the project.
     pub eval_limits: EvalLimits,
     /// The limits on what evaluations may reach, if they must be harmless.
-    pub confinement: Option<crate::pkl::Confinement>,
+    pub confinement: Option<crate::confinement::Confinement>,
     /// Lists the plugins that are compiled into the program, with the directories for their files.
     pub built_in: fn(&DataDir) -> BuiltInPlugins,
     /// Creates the expander for the sources of a forma. Without one, a forma with a source is an error.

@@ -1,9 +1,9 @@
 //! The sources of Pkl packages: the cache, downloads and the built-in mirror.
 
 use crate::addresses::NeverOwnHost;
+use crate::confinement::NoNetwork;
 use crate::context::{Context, Notice};
 use crate::error::EvalError;
-use crate::pkl::confined::NoNetwork;
 use crate::settings::effective::Effective;
 use crate::settings::user_settings::UserSettings;
 use crate::settings::{EvalOptions, environment, proxies};

@@ -3,6 +3,7 @@
 //! **Architecture invariant:** every evaluator of a confined [`Context`] is built by `Host::with`, which applies all of
 //! this. No setting of a `PklProject` can widen it.
 
+use crate::confinement::{Confinement, REFUSED};
 use crate::context::Context;
 use crate::error::EvalError;
 use crate::files::normal;
@@ -13,52 +14,13 @@ use formwork_forma::library;
 use formwork_model::{Diagnostic, DiagnosticCode, Json};
 use pkl_core::host::{Listed, ModuleReader, ReadError, Resource, ResourceReader};
 use pkl_core::reader::{FileView, percent_decode};
-use pkl_core::{Cancellation, ErrorCode, EvaluatorBuilder};
-use pkl_project::{Client, Declared, FetchError, LOCKFILE, PROJECT_FILE, Project};
+use pkl_core::{ErrorCode, EvaluatorBuilder};
+use pkl_project::{Declared, LOCKFILE, ModulePath, PROJECT_FILE, Project};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
-
-/// The limits of an evaluation that must be harmless. Set it as [`Context::confinement`].
-///
-/// Modules read only files of the project, the definitions of other projects, the Pkl modules of its local dependencies,
-/// and the package cache. Nothing is downloaded, and no external reader, Helm or kustomize is run.
-#[derive(Clone, Default)]
-#[non_exhaustive]
-pub struct Confinement {
-    /// The environment variables that may be read, including any `FORMWORK_VAR_*`.
-    pub variables: Vec<String>,
-    /// The longest that one evaluation may take.
-    pub time: Duration,
-    /// The directory below which files may be read. By default it is that of the module's project, or else the module's.
-    pub root: Option<PathBuf>,
-    /// Stops running evaluations, and fails later ones.
-    pub cancellation: Cancellation,
-    /// Unsaved texts that are read in place of files, by absolute path.
-    pub buffers: Arc<BTreeMap<PathBuf, Arc<str>>>,
-    /// Whether the result is only looked at. Then no schema is restored or fetched, no plugin starts, and RSA keys are
-    /// placeholders.
-    pub is_preview: bool,
-}
 
 impl Confinement {
-    /// Allows these environment variables, and this much time.
-    pub fn new(variables: Vec<String>, time: Duration) -> Self {
-        Self { variables, time, ..Self::default() }
-    }
-
-    /// Whether an error's message says that a confinement, and not the module, is the cause.
-    pub fn is_refusal(message: &str) -> bool {
-        message.contains(REFUSED) || message.contains("is not within the root directory")
-    }
-
-    /// The unsaved text of a file.
-    pub(crate) fn buffer(&self, path: &Path) -> Option<Arc<str>> {
-        self.buffers.get(&normal(path)).cloned()
-    }
-
     /// Removes from the settings whatever reaches outside `root`.
     pub(super) fn restrict(settings: &mut Effective, root: &Path) {
         settings.module_path.retain(|path| is_inside(path, root));
@@ -71,7 +33,12 @@ impl Confinement {
     pub(super) fn files(&self, root: &Path, project: Option<&Project>) -> Arc<dyn FileView> {
         let mut dependencies = Vec::new();
         project.inspect(|project| collect_local(project, &mut dependencies));
-        Arc::new(Files { confinement: self.clone(), root: real(root), dependencies })
+        Arc::new(Files {
+            confinement: self.clone(),
+            root: real(root),
+            dependencies,
+            has_project: project.is_some(),
+        })
     }
 
     /// Guards the readers of the environment and of the built-in functions.
@@ -86,16 +53,6 @@ impl Confinement {
         })
     }
 }
-
-/// Buffers may hold secrets.
-impl fmt::Debug for Confinement {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_struct("Confinement").field("root", &self.root).finish_non_exhaustive()
-    }
-}
-
-/// The words by which [`Confinement::is_refusal`] knows a message.
-const REFUSED: &str = "in a confined evaluation";
 
 /// The environment variables that evaluations in a context may read.
 pub(crate) fn variables(context: &Context) -> BTreeMap<String, String> {
@@ -135,14 +92,64 @@ fn real(path: &Path) -> PathBuf {
     path.canonicalize().unwrap_or_else(|_| normal(path))
 }
 
-/// Whether a path, and every link in it if it is a directory, leads to something below `root`.
+/// Whether a path, and all that can be reached through it if it is a directory, is below `root`.
 fn is_inside(path: &Path, root: &Path) -> bool {
-    let stays = |entry: std::fs::DirEntry| match entry.file_type() {
-        Ok(kind) if kind.is_symlink() => real(&entry.path()).starts_with(real(root)),
-        Ok(kind) if kind.is_dir() => is_inside(&entry.path(), root),
-        kind => kind.is_ok(),
-    };
-    real(path).starts_with(real(root)) && std::fs::read_dir(path).into_iter().flatten().flatten().all(stays)
+    let (root, mut open, mut seen) = (real(root), vec![path.to_owned()], BTreeSet::new());
+    while let Some(path) = open.pop() {
+        // A link to an open pipe, such as the standard input, exists and has no real path.
+        let is_unnamed = path.exists() && path.canonicalize().is_err();
+        let path = real(&path);
+        if is_unnamed || !path.starts_with(&root) {
+            return false;
+        }
+        if seen.insert(path.clone()) {
+            let entries = std::fs::read_dir(path).into_iter().flatten().flatten();
+            open.extend(
+                entries.filter(|it| !it.file_type().is_ok_and(|kind| kind.is_file())).map(|it| it.path()),
+            );
+        }
+    }
+    true
+}
+
+/// The reader of `modulepath:`. Confined, it rejects a path that leaves its directories once it is decoded.
+#[derive(Clone)]
+pub(super) struct SearchPath {
+    pub(super) reader: ModulePath,
+    pub(super) is_confined: bool,
+}
+
+impl SearchPath {
+    fn reader_of(&self, uri: &str) -> Result<&ModulePath, ReadError> {
+        let path = percent_decode(uri.strip_prefix("modulepath:").unwrap_or(uri).trim_start_matches('/'));
+        let stays =
+            Path::new(&path).components().all(|it| matches!(it, Component::Normal(_) | Component::CurDir));
+        if stays || !self.is_confined { Ok(&self.reader) } else { Err(ReadError::OutsideRoot) }
+    }
+}
+
+impl ModuleReader for SearchPath {
+    fn scheme(&self) -> &str {
+        ModuleReader::scheme(&self.reader)
+    }
+
+    fn read(&self, uri: &str) -> Result<String, ReadError> {
+        ModuleReader::read(self.reader_of(uri)?, uri)
+    }
+}
+
+impl ResourceReader for SearchPath {
+    fn scheme(&self) -> &str {
+        ResourceReader::scheme(&self.reader)
+    }
+
+    fn read(&self, uri: &str) -> Result<Option<Resource>, ReadError> {
+        ResourceReader::read(self.reader_of(uri)?, uri)
+    }
+
+    fn list(&self, uri: &str) -> Result<Vec<Listed>, ReadError> {
+        ResourceReader::list(self.reader_of(uri)?, uri)
+    }
 }
 
 fn collect_local(project: &Project, directories: &mut Vec<PathBuf>) {
@@ -161,6 +168,7 @@ struct Files {
     confinement: Confinement,
     root: PathBuf,
     dependencies: Vec<PathBuf>,
+    has_project: bool,
 }
 
 impl FileView for Files {
@@ -170,8 +178,8 @@ impl FileView for Files {
         let is_definition = name.contains(PROJECT_FILE) || name == "VERSION";
         let is_code = path.is_dir() || path.extension().is_some_and(|it| it == "pkl");
         path.starts_with(&self.root)
-            || is_definition && !path.is_dir()
-            || is_code && self.dependencies.iter().any(|it| path.starts_with(it))
+            || is_definition && !self.has_project && !path.is_dir()
+            || (is_code || is_definition) && self.dependencies.iter().any(|it| path.starts_with(it))
     }
 
     fn text(&self, path: &Path) -> Option<Arc<str>> {
@@ -264,17 +272,6 @@ impl ResourceReader for Refusing {
 
     fn list(&self, _: &str) -> Result<Vec<Listed>, ReadError> {
         self.refusal()
-    }
-}
-
-/// The client of a confined evaluation.
-pub(crate) struct NoNetwork;
-
-impl Client for NoNetwork {
-    fn get(&self, url: &str, _limit: u64) -> Result<Vec<u8>, FetchError> {
-        let reason =
-            format!("Nothing is downloaded {REFUSED}. `formwork validate` downloads missing packages.");
-        Err(FetchError::Failed { url: url.to_owned(), reason })
     }
 }
 

@@ -180,9 +180,10 @@ impl Host {
         let confined = context.confinement.as_ref().and_then(|it| Some((it, it.root.as_deref()?)));
         let settings = &mut settings.clone();
         if let Some((_, root)) = confined {
-            confined::Confinement::restrict(settings, root);
+            super::Confinement::restrict(settings, root);
         }
-        let module_path = ModulePath::open(&settings.module_path).map_err(EvalError::ModulePath)?;
+        let reader = ModulePath::open(&settings.module_path).map_err(EvalError::ModulePath)?;
+        let module_path = confined::SearchPath { reader, is_confined: confined.is_some() };
         let packages = Arc::new(packages::packages(context, settings, options.verbose)?);
         let mut dependencies = ProjectDependencies::new(Arc::clone(&packages), project.clone());
         if settings.resolves {

@@ -8,5 +8,5 @@ mod properties;
 mod readers;
 mod trees;
 
-pub use confined::Confinement;
+pub use crate::confinement::Confinement;
 pub use host::{Host, working_directory};
