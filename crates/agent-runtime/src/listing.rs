@@ -109,7 +109,7 @@ impl Listing {
 }
 
 /// The `limit` and `offset` of a list.
-fn paging(call: &Call) -> Result<(usize, usize)> {
+pub(crate) fn paging(call: &Call) -> Result<(usize, usize)> {
     let number = |name: &str, default: usize| {
         let given = call.request.query.get(name).map_or(Ok(default), |text| text.parse());
         given.map_err(|_| Error::invalid(format!("`{name}` must be a whole number, 0 or more")))

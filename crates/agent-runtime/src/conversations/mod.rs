@@ -131,6 +131,7 @@ async fn generate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     if caller.is_denied("agents:CreateAgentGeneration", &agent) {
         drop(runtime.authorise(&caller, "agents:CreateAgentGeneration", &agent).await?);
     }
+    crate::tool_context::refuse_reserved(&body.tool_context)?;
     caller.add_tool_context(&body.tool_context)?;
     let delivery =
         Delivery::of(&call, &body, json!({ "status": "accepted", "conversation_id": conversation.id }))?;

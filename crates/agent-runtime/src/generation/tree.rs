@@ -44,17 +44,9 @@ pub(super) fn root_of(trace: &Record) -> Result<String> {
     Ok(trace.properties::<Trace>()?.root_trace_id.unwrap_or_else(|| trace.id.clone()))
 }
 
-fn number(call: &Call, name: &str, default: usize) -> Result<usize> {
-    let malformed = |_| Error::invalid(format!("`{name}` must be a whole number, 0 or more"));
-    call.request.query.get(name).map_or(Ok(default), |text| text.parse().map_err(malformed))
-}
-
 async fn tree(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
-    let (limit, offset) = (number(&call, "limit", 50)?.min(100), number(&call, "offset", 0)?);
-    if limit == 0 {
-        return Err(Error::invalid("`limit` must be between 1 and 100"));
-    }
+    let (limit, offset) = crate::listing::paging(&call)?;
     let mut actions =
         rest_routes().iter().filter(|route| route.type_name == "trace").flat_map(|route| route.actions);
     let listing = actions.find_map(|action| Some((action, action.lists.as_ref()?)));

@@ -3,7 +3,7 @@
 use super::{Gate, Question, counts};
 use crate::route::{Call, Reply, Route};
 use crate::tools::{Arguments, Scope};
-use crate::{Result, Runtime};
+use crate::{Caller, Permit, Record, Result, Runtime};
 use formwork_http::Method;
 use formwork_model::Json;
 use serde::Deserialize;
@@ -31,6 +31,18 @@ struct Body {
     tool_id: Option<String>,
 }
 
+/// The answer shows what the guardrail reads, so the caller must be allowed to get that. Returns the permit for the call
+/// of the context tool.
+async fn demand_sources(runtime: &Runtime, caller: &Caller, record: &Record) -> Result<Option<Permit>> {
+    let (opened, project) = (super::open(runtime, record)?, &record.project);
+    if opened.expose().variables().iter().any(|path| path.starts_with("runtime.usage")) {
+        drop(runtime.authorise_any(caller, "usage:GetUsage", project, "usage").await?);
+    }
+    let Some(id) = &opened.expose().context_tool_id else { return Ok(None) };
+    let Some(tool) = runtime.find(project, "tool", id).await? else { return Ok(None) };
+    runtime.authorise(caller, "tools:CallTool", &tool).await.map(Some)
+}
+
 async fn evaluate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let guardrail = runtime.named(&caller, "guardrail", call.id(0)).await?;
@@ -40,7 +52,8 @@ async fn evaluate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         Some(id) => Some(runtime.readable(&caller, "tools:GetTool", "tool", id).await?),
         None => None,
     };
-    runtime.write(move |tx| tx.audit(permit)).await?;
+    let call_permit = demand_sources(&runtime, &caller, &guardrail).await?;
+    runtime.write(move |tx| [permit].into_iter().chain(call_permit).try_for_each(|it| tx.audit(it))).await?;
     let gate = Gate { context: guardrail_context.into(), ..Gate::default() };
     let scope = Scope::new(&runtime, &caller, &guardrail.project, &gate);
     let name = tool.as_ref().and_then(|tool| tool.text("name"));

@@ -183,7 +183,7 @@ impl Question<'_> {
 
     /// One guardrail's verdict, and the values of the variables that it names.
     async fn ask(&self, scope: &Scope<'_>, record: &Record) -> Result<(Verdict, Arguments)> {
-        let opened: Secret<Guardrail> = Secret::new(record.parse(scope.runtime.open(record)?.expose())?);
+        let opened = open(scope.runtime, record)?;
         let guardrail = opened.expose();
         let variables = guardrail.variables();
         let usage = spent::read(scope, &variables).await?;
@@ -205,6 +205,10 @@ impl Question<'_> {
         let expires_in = guardrail.expires_in.map_or(EXPIRES_IN, |seconds| seconds.0);
         Ok((Verdict { decision, guardrail_id: record.id.clone(), ruling, expires_in }, read.collect()))
     }
+}
+
+fn open(runtime: &Runtime, guardrail: &Record) -> Result<Secret<Guardrail>> {
+    guardrail.parse(runtime.open(guardrail)?.expose()).map(Secret::new)
 }
 
 /// The request's context, with the result of the guardrail's context tool over it or in its place.

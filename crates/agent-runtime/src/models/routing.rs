@@ -3,6 +3,7 @@
 use super::provider::{Class, Endpoint, Facts};
 use super::{Binding, Completion, OnText, Prompt};
 use crate::usage::{self, Attribution, ModelUse};
+use crate::whole::Whole;
 use crate::{Code, Error, Result, Runtime};
 use formwork_model::{Json, ProjectId, WireCode};
 use formwork_rules::Backoff;
@@ -48,8 +49,8 @@ struct Declared {
     targets: Vec<DeclaredTarget>,
     #[serde(default)]
     retry_on: Vec<Class>,
-    failure_threshold: Option<u64>,
-    cooldown_seconds: Option<u64>,
+    failure_threshold: Option<Whole>,
+    cooldown_seconds: Option<Whole>,
 }
 
 #[derive(Deserialize)]
@@ -57,7 +58,7 @@ struct DeclaredTarget {
     ai_provider_id: String,
     model: Option<String>,
     timeout_seconds: Option<f64>,
-    max_retries: Option<u64>,
+    max_retries: Option<Whole>,
 }
 
 struct Route {
@@ -116,14 +117,14 @@ impl Models {
             targets.push(Target {
                 endpoint: endpoint(runtime, project, &target.ai_provider_id, target.model.as_deref()).await?,
                 timeout: seconds.map_or(TIMEOUT, Duration::from_secs_f64),
-                retries: target.max_retries.unwrap_or(0),
+                retries: target.max_retries.map_or(0, |it| it.0),
             });
         }
         let route = Route {
             id,
             retry_on: route.retry_on,
-            failure_threshold: route.failure_threshold.unwrap_or(3),
-            cooldown: Duration::from_secs(route.cooldown_seconds.unwrap_or(60)),
+            failure_threshold: route.failure_threshold.map_or(3, |it| it.0),
+            cooldown: Duration::from_secs(route.cooldown_seconds.map_or(60, |it| it.0)),
         };
         Ok(Self { targets, route: Some(route) })
     }

@@ -20,10 +20,11 @@ const GENERATE: &str = "create-agent-generation";
 const NOT_FOR_MODELS: [&str; 3] = ["tool_context", "guardrail_context", "stream"];
 
 /// SOAT's names of actions, and ours.
-const ALIASES: [(&str, &str); 7] = [
+const ALIASES: [(&str, &str); 8] = [
     ("add-session-message", "send-session-message"),
     ("cancel-orchestration-run", "cancel-run"),
     ("get-orchestration-run", "get-run"),
+    ("get-task-history", "list-task-history"),
     ("list-orchestration-runs", "list-runs"),
     ("patch-agent", "update-agent"),
     ("start-eval-run", "run-eval"),

@@ -6,8 +6,7 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::json;
-use formwork_api::view::decode;
-use formwork_api::{Client, HttpMethod, Page};
+use formwork_api::{Client, HttpMethod};
 use formwork_platform::ActionMethod;
 use serde_json::Value;
 
@@ -22,7 +21,8 @@ pub(crate) async fn run(session: &Session, call: ResourceCall) -> Result<Exit, C
             show(session, HttpMethod::Post, path, &[], Some(&body)).await
         }
         ResourceAction::List { query } if query.is_empty() && asks_for_whole_history() => {
-            all(session, path).await
+            let whole = format!("{}/transitions", path.trim_end_matches("/history"));
+            show(session, HttpMethod::Get, &whole, &[], None).await
         }
         ResourceAction::List { query } => {
             let query: Vec<_> = query.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
@@ -55,23 +55,6 @@ pub(crate) async fn run(session: &Session, call: ResourceCall) -> Result<Exit, C
         ResourceAction::Delete { id, force } => {
             let query: &[_] = if force { &[("force", "true")] } else { &[] };
             show(session, HttpMethod::Delete, &item(&id), query, None).await
-        }
-    }
-}
-
-/// Prints the items of all pages as one array.
-async fn all(session: &Session, path: &str) -> Result<Exit, CommandError> {
-    let mut items = Vec::new();
-    loop {
-        let offset = items.len().to_string();
-        let query = [("limit", "100"), ("offset", offset.as_str())];
-        let answer = session.client().request(HttpMethod::Get, path, &query, None).await?;
-        let Page { data, total, .. }: Page<Value> = decode(&answer.body.unwrap_or_default())?;
-        let is_empty = data.is_empty();
-        items.extend(data);
-        if is_empty || items.len() as u64 >= total {
-            json::print(&Value::Array(items))?;
-            return Ok(Exit::Done);
         }
     }
 }

@@ -18,7 +18,7 @@ pub(super) struct Trigger;
 
 const CREATED_BY: &str = "created_by";
 /// The properties that say what a firing does.
-const DEEDS: [&str; 5] = ["target_type", "target_id", "action", "input", "policy_id"];
+const DEEDS: [&str; 6] = ["target_type", "target_id", "action", "input", "policy_id", "event_pattern"];
 const PAUSED: &str = "paused";
 
 static ROUTE: RestRoute = RestRoute {

@@ -23,6 +23,7 @@ pub fn caused_by<T>(triggers: Vec<String>, job: impl FnOnce() -> T) -> T {
     job()
 }
 
-pub(super) fn current() -> Vec<String> {
+/// The triggers that caused the running job, the first cause first.
+pub fn current() -> Vec<String> {
     CAUSES.with_borrow(Clone::clone)
 }

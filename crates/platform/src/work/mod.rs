@@ -15,7 +15,7 @@ mod upgraded;
 
 pub use crate::types::{NewFiring, task as tasks};
 pub use crate::versions::{find_version, restore_version};
-pub use causes::caused_by;
+pub use causes::{caused_by, current as current_causes};
 pub(crate) use events::redeliver;
 pub use events::{Event, emit, has_queued_deliveries};
 pub use firings::EVENTS_PER_MINUTE;

@@ -55,7 +55,7 @@ pub(in crate::jobs) fn routes() -> Vec<Route> {
         Route::new(
             Method::GET,
             path,
-            "getTaskHistory",
+            "listTaskTransitions",
             "Show a task's whole history, from its creation",
             history,
         )
@@ -104,6 +104,9 @@ async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         _ => caller.project(project_id.as_deref())?,
     };
     let permit = runtime.authorise_any(&caller, CREATE, &project, TYPE).await?;
+    if state.is_some() {
+        drop(runtime.authorise_any(&caller, MOVE, &project, TYPE).await?);
+    }
     let by = Mover {
         is_machine: false,
         ..mover(&call, &caller, &kept(&caller, &project), tool_context.as_ref())?

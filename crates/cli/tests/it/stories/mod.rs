@@ -95,7 +95,9 @@ fn a_new_document_opens_a_task_that_is_checked_approved_and_pruned() {
     let approval = &until(&home, "list-approvals", |page| page["total"] == 1)["data"][0];
     assert_eq!(provider.requests_to("/check")[0].body["id"], document["id"]);
     ask(&home, &format!("approve-approval --approval-id {}", text(approval, "id")));
-    let history = ask(&home, &format!("get-task-history --task-id {}", text(approval, "task_id")));
+    let history = ask(&home, &format!("list-task-transitions --task-id {}", text(approval, "task_id")));
+    let page = ask(&home, &format!("get-task-history --task-id {} --limit 5", text(approval, "task_id")));
+    assert_eq!(page["data"][0]["to_state"], "published");
     assert_eq!(json!([history[0]["to_state"], history[1]["to_state"]]), json!(["checking", "published"]));
     until(&home, "list-webhook-deliveries --status success", |page| page["total"] == 2);
     until(&home, "list-trigger-firings --status succeeded", |page| page["total"] == 1);

@@ -44,6 +44,13 @@ pub(crate) fn place(
     by: &Mover,
 ) -> Result<StoredObject, DomainError> {
     let (machine, mut standing) = (Machine::of(tx, key, task)?, Standing::of(task)?);
+    if let Some(state) = state.filter(|state| machine.is_behind_approval(state)) {
+        let message = format!(
+            "A task reaches the state '{state}' only with an approval. Create it without `state`, and then run \
+             `formwork transition-task`."
+        );
+        return Err(crate::Refusal::new(WireCode::TaskTransitionConflict, message).into());
+    }
     let state = state.map_or_else(|| machine.initial(), Ok)?;
     standing.placement =
         Some(Placement { state: state.to_owned(), principal_kind: by.kind, principal_id: by.id().cloned() });

@@ -141,6 +141,16 @@ impl PlatformType for Task {
 
     /// A task goes by its workflow as that is now.
     fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
+        // An approver decides on the payload that the task had when the approval was asked for.
+        if let Some(approval) = queued::of(scene.system, "gate")["approval_id"].as_str()
+            && scene.changes("payload")
+        {
+            let message = format!(
+                "Task '{}' waits for an approval, so its payload cannot change. Approve or reject '{approval}' first.",
+                scene.id
+            );
+            return Err(Refusal::new(WireCode::TaskTransitionConflict, message).into());
+        }
         let workflow = scene.after.get("workflow_id").and_then(Json::as_str).unwrap_or_default();
         let machine = if let Some(version) = scene.system.get(PINNED).and_then(Json::as_u64) {
             Machine::pinned(tx, scene.key, scene.project, workflow, version)?

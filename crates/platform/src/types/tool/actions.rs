@@ -11,16 +11,16 @@ const OTHERS: &str = "abort-agent-release acknowledge-exception add-conversation
     create-formation create-project create-usage-threshold create-user delete-formation delete-project \
     delete-usage-threshold delete-user download-file download-file-base64 evaluate-guardrail \
     generate-conversation-message generate-session-response get-ai-provider-prices get-approval \
-    get-current-user get-document-status get-exception get-formation get-orchestration-run \
-    get-price-book get-project get-project-prices get-task-history get-usage get-usage-receipt get-user \
+    get-current-user get-document-status get-exception get-formation get-orchestration-run get-price-book \
+    get-project get-project-prices get-task-history get-usage get-usage-receipt get-user \
     get-webhook-delivery ingest-document list-approvals list-audit-entries list-eval-results \
     list-exceptions list-formation-events list-formations list-orchestration-runs list-projects \
-    list-usage-meters list-usage-thresholds list-users list-webhook-deliveries patch-agent \
-    plan-formation promote-agent-release redeliver-webhook-delivery reingest-document reject-approval \
-    resolve-exception resume-orchestration-run search-knowledge set-agent-release start-eval-run \
-    start-orchestration-run submit-agent-tool-outputs submit-human-input submit-session-tool-outputs \
-    update-ai-provider-prices update-formation update-project update-project-prices upload-file-base64 \
-    upsert-price-book validate-formation validate-orchestration";
+    list-task-transitions list-usage-meters list-usage-thresholds list-users list-webhook-deliveries \
+    patch-agent plan-formation promote-agent-release redeliver-webhook-delivery reingest-document \
+    reject-approval resolve-exception resume-orchestration-run search-knowledge set-agent-release \
+    start-eval-run start-orchestration-run submit-agent-tool-outputs submit-human-input \
+    submit-session-tool-outputs update-ai-provider-prices update-formation update-project \
+    update-project-prices upload-file-base64 upsert-price-book validate-formation validate-orchestration";
 
 /// Operations of SOAT that no tool can call here. They are accepted, so that a template written for SOAT deploys.
 const ABSENT: &str = "bootstrap-user complete-ingestion-callback create-presigned-url \
