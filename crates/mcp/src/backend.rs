@@ -8,6 +8,9 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+/// The `State` that a backend gives to a command whose process has died.
+pub const INTERRUPTED: &str = "Interrupted";
+
 /// Runs jobs with the routes, permissions and checks of the CLI.
 pub trait Backend: Send + Sync + 'static {
     /// Runs one job for the MCP client of this name. The call blocks, and several may run at once.
@@ -84,6 +87,8 @@ pub struct Source {
     pub file: String,
     /// The values, as `-p` takes them.
     pub variables: Vec<(String, String)>,
+    /// The names of those that are lists or objects. The backend must check that their types take those.
+    pub collections: Vec<String>,
 }
 
 /// A request for a plan.

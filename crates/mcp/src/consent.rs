@@ -6,6 +6,7 @@
 use crate::Failure;
 use crate::limit::cut;
 use crate::plans::{self, KeptPlan, Stage};
+use formwork_api::SettingChange;
 use formwork_api::view::{Change, FormaResult};
 use formwork_model::{TARGET_STACK, WireCode};
 use rmcp::RoleServer;
@@ -15,13 +16,15 @@ use rmcp::model::{
 };
 use rmcp::service::RequestContext;
 use serde::Deserialize as _;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::time::Duration;
 
 /// The most lines about resources in a question.
 const MAX_LINES: usize = 25;
+/// The most stacks that a question names.
+const MAX_NAMES: usize = 10;
 /// How long a question can be answered.
 const PATIENCE: Duration = Duration::from_secs(3_600);
 /// The name of the question among a result's input requests.
@@ -123,17 +126,10 @@ impl Question {
         let (created, updated): (Vec<&Change>, Vec<&Change>) =
             mild.into_iter().partition(|it| plans::action(it) == "create");
         let grave_settings: Vec<_> = settings.iter().filter(|it| plans::is_grave(it)).collect();
-        let of_stack = |stack: Option<&str>| stack.map(|it| format!(" of {}", word(it))).unwrap_or_default();
 
-        let mut lines: Vec<String> = grave.iter().map(|it| line(result, it)).collect();
-        lines.extend(grave_settings.iter().map(|it| {
-            format!(
-                "change the {} {}{}",
-                word(&it.kind),
-                word(&it.change.name),
-                of_stack(it.stack.as_deref())
-            )
-        }));
+        // Settings come first, since the counts do not include them.
+        let mut lines: Vec<String> = grave_settings.iter().map(|it| setting_line(it)).collect();
+        lines.extend(grave.iter().map(|it| line(result, it)));
         lines.extend(updated.iter().map(|it| line(result, it)));
         let mut types = BTreeMap::new();
         for change in created {
@@ -141,15 +137,17 @@ impl Question {
         }
         lines.extend(types.iter().map(|(name, count)| format!("create {count} {name}")));
         let mild_settings = settings.iter().filter(|it| !plans::is_grave(it));
-        let kinds: BTreeSet<_> =
-            mild_settings.map(|it| (word(&it.kind), of_stack(it.stack.as_deref()))).collect();
-        lines.extend(kinds.iter().map(|(kind, stack)| format!("set the {kind}{stack}")));
+        lines.extend(mild_settings.map(setting_line).collect::<BTreeSet<_>>());
 
         let counts: Vec<String> =
             plans::counts(result).iter().map(|(action, n)| format!("{n} to {action}")).collect();
         let stacks = plans::stacks(result);
         let mut message = "Apply this Formwork plan?\n".to_owned();
-        for (name, value) in [("Stacks", listed(&stacks)), ("Changes", counts.join(", "))] {
+        let mut shown_stacks = listed(&stacks);
+        if stacks.len() > MAX_NAMES {
+            let _ = write!(shown_stacks, " and {} more", stacks.len() - MAX_NAMES);
+        }
+        for (name, value) in [("Stacks", shown_stacks), ("Changes", counts.join(", "))] {
             if !value.is_empty() {
                 let _ = write!(message, "\n{name}: {value}");
             }
@@ -160,6 +158,10 @@ impl Question {
         }
         if lines.len() > MAX_LINES {
             let _ = write!(message, "\n  and {} more", lines.len() - MAX_LINES);
+            let hidden = (grave_settings.len() + grave.len()).saturating_sub(MAX_LINES);
+            if hidden > 0 {
+                let _ = write!(message, ", of which {hidden} can destroy data");
+            }
         }
         if let Some(command) = command {
             let _ = write!(message, "\n\nTo see every value, run: {command} --dry-run");
@@ -175,7 +177,14 @@ impl Question {
         let names =
             names.filter(|_| !grave.is_empty() || !grave_settings.is_empty() || !result.drift.is_empty());
         if let Some(names) = &names {
-            let _ = write!(message, "\n\nThis plan can destroy data. To apply it, type: {names}");
+            let is_dangerous = !result.drift.is_empty()
+                || grave
+                    .iter()
+                    .any(|it| plans::destroys(it) || protection(it).is_some_and(|(_, is_lost)| is_lost))
+                || grave_settings.iter().any(|it| endangers(it));
+            let warning =
+                if is_dangerous { "This plan can destroy data. To apply it" } else { "To apply this plan" };
+            let _ = write!(message, "\n\n{warning}, type: {names}");
         }
         Self { message, names }
     }
@@ -211,13 +220,24 @@ impl Question {
 fn line(result: &FormaResult, change: &Change) -> String {
     let names = [change.stack.as_deref().unwrap_or_default(), &change.resource_type, &change.logical_id];
     let mut line = format!("{} {}", word(plans::action(change)), names.map(word).join("/"));
+    if let Some(stack) = change.details.moved_from.get("stack") {
+        let _ = write!(line, ", out of the stack {}", word(stack));
+    }
+    for what in ["label", "target"] {
+        if let Some(old) = change.details.moved_from.get(what) {
+            let _ = write!(line, ", from the {what} {}", word(old));
+        }
+    }
+    if plans::action(change) == "overwrite" {
+        line.push_str(", adopting an existing object and changing it");
+    }
     let is_gone = |it: &&formwork_api::InnerChange| matches!(it.action.as_str(), "delete" | "replace");
     let inner = change.details.inner_changes.iter().filter(is_gone).count();
     if inner > 0 {
         let _ = write!(line, ", deleting or replacing {inner} of its objects");
     }
-    if change.details.settings.iter().any(|it| it.name == "deletion policy") {
-        line.push_str(", changing its protection");
+    if let Some((effect, _)) = protection(change) {
+        let _ = write!(line, ", {effect}");
     }
     if plans::overwrites_drift(result, change) {
         line.push_str(", overwriting changes made outside Formwork");
@@ -225,9 +245,71 @@ fn line(result: &FormaResult, change: &Change) -> String {
     line
 }
 
+/// The change of a resource's deletion policy, and whether it loses a safeguard.
+fn protection(change: &Change) -> Option<(&'static str, bool)> {
+    let setting = change.details.settings.iter().find(|it| it.name == "deletion policy")?;
+    Some(match setting.after.as_ref().and_then(Value::as_str) {
+        Some("protect") => ("protecting it from deletion", false),
+        Some("retain") => ("keeping its object if it is removed", false),
+        _ => ("removing its protection", true),
+    })
+}
+
+/// Whether a grave setting adds a danger. One of a newer server counts.
+fn endangers(SettingChange { kind, change, .. }: &SettingChange) -> bool {
+    match kind.as_str() {
+        "policy" => change.after.is_some(),
+        "safeguard" => change.after != Some(Value::Bool(true)),
+        "parameter" => false,
+        _ => true,
+    }
+}
+
+/// Says what a setting will do. A forma chooses a policy's name, so that alone would not tell.
+fn setting_line(SettingChange { kind, stack, change, .. }: &SettingChange) -> String {
+    let name = word(&change.name);
+    let stack = stack
+        .as_deref()
+        .map_or_else(|| format!("each stack with the policy {name}"), |it| format!("the stack {}", word(it)));
+    let text = |value: Option<&Value>| word(value.and_then(Value::as_str).unwrap_or_default());
+    match (kind.as_str(), &change.after) {
+        ("policy", None) if change.before.as_ref().is_some_and(|it| it["Type"] == "ttl") => {
+            format!("remove the TTL that would destroy {stack}")
+        }
+        ("output", None) => format!("remove an output of {stack}"),
+        ("project", _) => format!("record that this project owns {stack}"),
+        ("policy", None) => format!("remove the policy {name} from {stack}"),
+        ("policy", Some(policy)) if policy["Type"] == "ttl" => {
+            let when = policy["TTLSeconds"].as_u64().map_or_else(
+                || format!("at {}", text(policy.get("ExpiresAt"))),
+                |seconds| format!("{seconds} s after its creation"),
+            );
+            let more = if policy["OnDependents"] == "cascade" {
+                ", with its dependents in other stacks"
+            } else {
+                ""
+            };
+            format!("destroy {stack} {when}{more}")
+        }
+        ("policy", Some(policy)) if policy["Type"] == "auto-reconcile" => {
+            format!("keep overwriting changes made outside Formwork in {stack}")
+        }
+        ("policy", Some(_)) => {
+            format!("put {stack} under the policy {name}, which may destroy it or overwrite changes")
+        }
+        ("safeguard", Some(Value::Bool(true))) => format!("turn on `{name}` for {stack}"),
+        ("safeguard", _) => format!("turn off `{name}` for {stack}"),
+        ("label", after) => {
+            format!("rename the stack {} to {}", text(change.before.as_ref()), text(after.as_ref()))
+        }
+        ("parameter", _) => format!("change the parameter {name} of {stack}"),
+        _ => format!("set the {} of {stack}", word(kind)),
+    }
+}
+
 /// The first few names. The person could not type hundreds.
 fn listed(names: &BTreeSet<&str>) -> String {
-    names.iter().take(10).map(|it| word(it)).collect::<Vec<_>>().join(", ")
+    names.iter().take(MAX_NAMES).map(|it| word(it)).collect::<Vec<_>>().join(", ")
 }
 
 fn word(name: &str) -> String {

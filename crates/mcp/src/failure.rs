@@ -52,8 +52,9 @@ impl Failure {
         let hint = tool_hint(&self.code).or(self.hint.as_deref());
         let mut document = limit::without_empty(json!({
             "code": self.code,
-            "message": self.message,
+            "message": reworded(&self.message),
             "hint": hint,
+            "note": flag_note([Some(&*self.message), hint]),
             "facts": self.facts,
             "warnings": problems(&self.warnings, 5),
         }));
@@ -63,6 +64,22 @@ impl Failure {
         }
         document
     }
+}
+
+/// A message of the server, which calls every source a template.
+pub(crate) fn reworded(message: &str) -> &str {
+    if message == "Invalid template" { "The source is invalid." } else { message }
+}
+
+/// A note for texts that name a flag, unless they say whose it is.
+pub(crate) fn flag_note(texts: [Option<&str>; 2]) -> Option<&'static str> {
+    let is_flag = |word: &str| word.strip_prefix("--").is_some_and(|it| it.starts_with(char::is_alphabetic));
+    let has_flag = |text: &str| text.split([' ', '`']).any(is_flag) && !text.contains("he person");
+    texts
+        .into_iter()
+        .flatten()
+        .any(has_flag)
+        .then_some("Flags are for the person's command line, not for tools.")
 }
 
 /// The next step in terms of tools, where the CLI's hint names a flag.
@@ -90,6 +107,7 @@ fn problem(detail: &Detail) -> Value {
         "code": detail.precise_code().or(detail.code.as_deref()),
         "message": detail.message,
         "hint": detail.hint,
+        "note": flag_note([Some(&*detail.message), detail.hint.as_deref()]),
         "notes": detail.notes.iter().filter(is_note).collect::<Vec<_>>(),
     }))
 }

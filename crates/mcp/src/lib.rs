@@ -19,7 +19,7 @@ mod tools;
 mod transport;
 mod types;
 
-pub use backend::{Backend, Get, Job, PlanJob, Reply, SavedPlan, Schemas, Source};
+pub use backend::{Backend, Get, INTERRUPTED, Job, PlanJob, Reply, SavedPlan, Schemas, Source};
 pub use failure::Failure;
 pub use reach::Reach;
 pub use server::{Options, serve};

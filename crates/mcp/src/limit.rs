@@ -144,6 +144,28 @@ pub(crate) fn text(head: Value, text: &str, offset: usize) -> Value {
     document
 }
 
+/// Like [`text`], for source code. Anything less than the whole is named `part`, so that it cannot pass for a file.
+pub(crate) fn source(head: Value, code: &str, offset: usize) -> Value {
+    let mut document = text(head, code, offset);
+    if (offset > 0 || document.get("next_offset").is_some())
+        && let Some(part) = document.as_object_mut().and_then(|it| it.shift_remove("text"))
+    {
+        document["part"] = part;
+        document["next"] = "Not a whole file. Join all parts, or narrow the query.".into();
+    }
+    document
+}
+
+/// Whether a document fits in a result as it is.
+pub(crate) fn fits(document: &Value) -> bool {
+    cost(document) <= BUDGET - RESERVE
+}
+
+/// Whether these members stay whole beside a list.
+pub(crate) fn fits_beside_list(head: &Value) -> bool {
+    cost(head) <= HEAD
+}
+
 /// A document, shortened if necessary. With an offset, a part of its whole JSON text instead.
 pub(crate) fn whole_or_part(document: Value, offset: Option<usize>) -> Value {
     if let Some(offset) = offset {
@@ -192,6 +214,17 @@ mod tests {
             offset = part["next_offset"].as_u64().map(|it| usize::try_from(it).unwrap());
         }
         assert_eq!(whole, document.to_string());
+    }
+
+    #[test]
+    fn a_part_of_source_code_is_not_named_like_the_whole() {
+        assert_eq!(source(json!({}), "a = 1", 0), json!({ "text": "a = 1" }));
+        let long = "a = 1\n".repeat(2_000);
+        for offset in [0, 11_000] {
+            let part = source(json!({}), &long, offset);
+            assert!(part.get("text").is_none() && part["part"].is_string(), "{part}");
+            assert_eq!(fitted(part.clone()), part);
+        }
     }
 
     #[test]

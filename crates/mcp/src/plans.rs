@@ -64,7 +64,7 @@ impl Plans {
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         all.iter().find(|it| it.id == id).cloned().ok_or_else(|| {
             Failure::not_found(format!(
-                "There is no plan with this id. A server keeps its last {KEPT} plans."
+                "There is no plan with this id. A server keeps its last {KEPT} plans, and forgets them when it restarts."
             ))
             .hint("call `plan`, and pass its `plan_id`")
         })
@@ -72,11 +72,13 @@ impl Plans {
 }
 
 /// The action as the CLI shows it, or `record` for drift that the source has absorbed and the state has not. The CLI
-/// records that without asking, which an assistant may not.
+/// records that without asking, which an assistant may not. A `no-op` has a cause only if it writes to the state.
+/// An adoption that also changes the object is an `overwrite`: no record has the values that it loses.
 pub(crate) fn action(change: &Change) -> &str {
     match change.action.as_str() {
         "no-op" if !change.details.settings.is_empty() => "update",
-        "no-op" if change.cause.iter().any(|it| it.text.ends_with("is already as declared")) => "record",
+        "no-op" if !change.cause.is_empty() && !change.resource_type.contains("::DataSource::") => "record",
+        "adopt" if change.details.properties.as_ref().is_none_or(|it| !it.is_empty()) => "overwrite",
         "update" if !change.details.moved_from.is_empty() => "move",
         "delete" if change.details.keeps_object => "forget",
         action => action,
@@ -97,7 +99,7 @@ pub(crate) fn overwrites_drift(result: &FormaResult, change: &Change) -> bool {
         .any(|it| it.logical_id == change.logical_id && it.resource_type == change.resource_type)
 }
 
-/// Whether a change deletes or replaces anything. An action of a newer server counts.
+/// Whether a change deletes, replaces or overwrites anything. An action of a newer server counts.
 pub(crate) fn destroys(change: &Change) -> bool {
     let is_harmless =
         |action: &str| matches!(action, "create" | "update" | "adopt" | "move" | "record" | "no-op");
@@ -158,7 +160,18 @@ pub(crate) fn beyond(result: &FormaResult, allowed: &[String]) -> Option<String>
     };
     let target = || changes(result).into_iter().find(is_shared);
     let policy = || result.plan.settings.iter().find(|it| it.stack.is_none());
+    // The plan does not have the settings of a shared policy that a stack begins to use.
+    let may_cascade = |it: &&SettingChange| {
+        let policy = it.change.after.as_ref().filter(|_| it.kind == "policy");
+        policy.is_some_and(|it| it["OnDependents"] == "cascade" || it["$ref"].is_string())
+    };
+    let cascading = || result.plan.settings.iter().find(may_cascade);
     (stack.map(|it| format!("the stack `{it}`")))
         .or_else(|| target().map(|it| format!("the target `{}`, which other stacks may use", it.logical_id)))
         .or_else(|| policy().map(|it| format!("the shared {} `{}`", it.kind, it.change.name)))
+        .or_else(|| {
+            cascading().map(|it| {
+                format!("the policy `{}`, which may destroy resources of other stacks", it.change.name)
+            })
+        })
 }

@@ -4,7 +4,7 @@
 //! rights. A provider cannot be confined, so this knows only the usual ways.
 
 use formwork_api::FormaTarget;
-use serde_json::Value;
+use serde_json::{Map, Value};
 use std::path::{Path, PathBuf};
 
 /// The namespaces whose types read files, run programs or fetch any URL while they are planned.
@@ -63,17 +63,28 @@ impl Reach {
         })
     }
 
-    /// Checks a parsed template.
+    /// Whether the limits name this namespace.
+    pub fn limits(namespace: &str) -> bool {
+        OF_MACHINE.iter().any(|it| it.eq_ignore_ascii_case(namespace))
+    }
+
+    /// Checks a parsed template, with the values that are given for its parameters.
     ///
     /// # Errors
     /// As [`check_forma`](Self::check_forma).
-    pub fn check_template(&self, template: &Value) -> Result<(), String> {
+    pub fn check_template(&self, template: &Value, given: &Map<String, Value>) -> Result<(), String> {
         template["resources"].as_object().into_iter().flatten().try_for_each(|(label, resource)| {
             if resource["type"] != formwork_model::TARGET_TYPE {
                 return self.check_type(&resource["type"]);
             }
-            let properties = &resource["properties"];
-            self.check_target(label, properties["namespace"].as_str(), &properties["config"], None)
+            let properties = resolved(&resource["properties"], template, given);
+            let namespace = properties["namespace"].as_str();
+            let check =
+                |stored: Option<&Value>| self.check_target(label, namespace, &properties["config"], stored);
+            // Several formations may have a target of this name.
+            let mut stored =
+                self.stored.iter().filter(|it| it.label == *label && Some(&*it.namespace) == namespace);
+            if stored.any(|it| check(Some(&it.config)).is_ok()) { Ok(()) } else { check(None) }
         })
     }
 
@@ -121,6 +132,41 @@ impl Reach {
         let exists = |it: &&Path| it.symlink_metadata().is_ok();
         let real = Path::new(path).ancestors().find(exists).and_then(|it| it.canonicalize().ok());
         !path.split('/').any(|name| name == "..") && real.is_some_and(|it| it.starts_with(&self.root))
+    }
+}
+
+/// A part of a template, with the values of parameters in place of `param` and `sub`. A parameter without a value gives
+/// null, since the server configures nothing with it. Whatever only the server knows stays as it is written.
+fn resolved(part: &Value, template: &Value, given: &Map<String, Value>) -> Value {
+    let parameter = |name: &str| {
+        let declared =
+            template["parameters"].get(name).filter(|_| template["resources"].get(name).is_none())?;
+        let default = || declared.get("use_previous_value").is_none().then(|| &declared["default"]);
+        given.get(name).or_else(default).filter(|it| **it != "").cloned()
+    };
+    let substituted = |text: &str| {
+        let mut pieces = text.split("${");
+        let mut whole = pieces.next()?.to_owned();
+        for piece in pieces {
+            let (name, rest) = piece.split_once('}')?;
+            let value = parameter(name)?;
+            if value.is_null() {
+                return Some(value);
+            }
+            whole.extend([value.as_str()?, rest]);
+        }
+        Some(Value::from(whole))
+    };
+    match part {
+        Value::Array(items) => items.iter().map(|it| resolved(it, template, given)).collect(),
+        Value::Object(members) => {
+            let only = |key: &str| part[key].as_str().filter(|_| members.len() == 1);
+            let known = only("param").and_then(parameter).or_else(|| only("sub").and_then(substituted));
+            known.unwrap_or_else(|| {
+                members.iter().map(|(key, it)| (key.clone(), resolved(it, template, given))).collect()
+            })
+        }
+        other => other.clone(),
     }
 }
 
@@ -197,6 +243,33 @@ mod tests {
     }
 
     #[test]
+    fn a_templates_root_is_judged_by_the_value_of_its_parameter() {
+        let project = tempfile::tempdir().unwrap();
+        let inside = project.path().to_str().unwrap();
+        let (param, sub) = (json!({ "param": "R" }), json!({ "sub": "${R}/site" }));
+        for (label, root, declared, given, is_allowed) in [
+            ("new", &param, json!({}), Some(inside), true),
+            ("new", &sub, json!({ "default": inside }), None, true),
+            ("new", &param, json!({}), None, true),
+            ("new", &param, json!({ "default": inside }), Some("/srv"), false),
+            ("new", &sub, json!({ "default": "/srv" }), None, false),
+            ("new", &param, json!({ "default": "/srv" }), Some(""), false),
+            ("new", &param, json!({ "default": inside, "use_previous_value": true }), None, false),
+            ("new", &json!({ "sub": "${R}/${Other.path}" }), json!({}), Some(inside), false),
+            ("old", &param, json!({}), Some("/srv"), true),
+        ] {
+            let target = json!({ "type": "target", "properties": { "namespace": "LOCAL", "config": { "Root": root } } });
+            let template = json!({ "parameters": { "R": declared }, "resources": { label: target } });
+            let given = given.map(|it| ("R".to_owned(), Value::from(it))).into_iter().collect();
+            assert_eq!(
+                reach(project.path()).check_template(&template, &given).is_ok(),
+                is_allowed,
+                "{template}"
+            );
+        }
+    }
+
+    #[test]
     fn a_type_that_uses_the_machine_needs_trust() {
         let reach = reach(Path::new("."));
         for (name, is_allowed) in [
@@ -207,13 +280,14 @@ mod tests {
         ] {
             assert_eq!(reach.check_forma(&json!({ "Resources": [{ "Type": name }] })).is_ok(), is_allowed);
             assert_eq!(
-                reach.check_template(&json!({ "resources": { "A": { "type": name } } })).is_ok(),
+                reach.check_template(&json!({ "resources": { "A": { "type": name } } }), &Map::new()).is_ok(),
                 is_allowed
             );
         }
         let target =
             json!({ "type": "target", "properties": { "namespace": "LOCAL", "config": { "Root": "/" } } });
-        let refusal = reach.check_template(&json!({ "resources": { "T": target } })).unwrap_err();
+        let refusal =
+            reach.check_template(&json!({ "resources": { "T": target } }), &Map::new()).unwrap_err();
         assert!(refusal.contains("`--trust LOCAL`"), "{refusal}");
     }
 }

@@ -8,20 +8,24 @@ use crate::types::Catalogs;
 use crate::{Backend, limit};
 use rmcp::model::{
     CallToolRequestParams, CallToolResponse, CallToolResult, ContentBlock, ErrorData, Implementation,
-    ListResourcesResult, ListToolsResult, PaginatedRequestParams, ReadResourceRequestParams,
-    ReadResourceResponse, ReadResourceResult, Resource, ResourceContents, ServerCapabilities, ServerConfig,
+    ListResourcesResult, ListToolsResult, PaginatedRequestParams, ProgressNotificationParam,
+    ReadResourceRequestParams, ReadResourceResponse, ReadResourceResult, Resource, ResourceContents,
+    ServerCapabilities, ServerConfig,
 };
 use rmcp::service::{RequestContext, ServerInitializeError};
 use rmcp::{RoleServer, ServerHandler, ServiceExt as _};
 use std::io::{self, Read, Write};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::Semaphore;
 
 /// The address of the guide.
 const GUIDE_URI: &str = "formwork://guide";
 /// The number of jobs that run at once.
 const MAX_JOBS: usize = 4;
+/// The time between two progress notifications.
+const HEARTBEAT: Duration = Duration::from_secs(2);
 
 /// The person's choices for a server.
 #[derive(Clone, Debug, Default)]
@@ -63,6 +67,26 @@ pub async fn serve(
                 | ServerInitializeError::InitializeFailed(_),
             ) => {}
             Err(error) => return Err(io::Error::other(error.to_string())),
+        }
+    }
+}
+
+/// Reports the seconds that a call has taken, if the client asks for progress, so that it does not give up.
+async fn with_progress<T>(
+    context: &RequestContext<RoleServer>,
+    mut work: impl Future<Output = T> + Unpin,
+) -> T {
+    let Some(token) = context.meta.get_progress_token() else { return work.await };
+    let mut seconds = 0.0;
+    loop {
+        if let Ok(outcome) = tokio::time::timeout(HEARTBEAT, &mut work).await {
+            return outcome;
+        }
+        seconds += HEARTBEAT.as_secs_f64();
+        if !context.ct.is_cancelled() {
+            // The work goes on without a client.
+            let _ =
+                context.peer.notify_progress(ProgressNotificationParam::new(token.clone(), seconds)).await;
         }
     }
 }
@@ -111,8 +135,11 @@ impl ServerHandler for Server {
         context: RequestContext<RoleServer>,
     ) -> Result<CallToolResponse, ErrorData> {
         let call = Call { state: &self.0, request: &request, context: &context };
-        Ok(match Box::pin(tools::run(&call)).await {
+        Ok(match with_progress(&context, Box::pin(tools::run(&call))).await {
             Ok(Outcome::Document(document)) => CallToolResult::structured(limit::fitted(document)).into(),
+            Ok(Outcome::Failed(document)) => {
+                CallToolResult::error(vec![ContentBlock::text(limit::fitted(document).to_string())]).into()
+            }
             Ok(Outcome::Question(question)) => question.into(),
             Ok(Outcome::NoSuchTool) => {
                 let name = limit::cut(&request.name, 60);

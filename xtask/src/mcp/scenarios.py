@@ -164,6 +164,11 @@ def the_next_command_finishes_a_killed_apply(world: World) -> None:
         os.kill(world.server_pid(), signal.SIGKILL)
         assert "error" in client.receive()
     assert len(world.written()) < count
+    with world.connect() as client:
+        (listed,) = client.call("history")["operations"]
+        stopped = client.call("get_operation", id=listed["id"])
+        assert listed["status"] == stopped["status"] == "interrupted", stopped
+        assert "drifted" not in client.call("drift")
     assert "recovered operation" in world.run("apply", "--yes")
     assert len(world.written()) == count
     world.run("plan", "--detailed-exitcode")

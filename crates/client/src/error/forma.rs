@@ -57,6 +57,11 @@ pub enum UsageError {
     MissingValue { name: String },
     #[error("`{}` and `{}` both set `{name}`; unset one", keys[0], keys[1])]
     VariableTwice { name: String, keys: [String; 2] },
+    #[error(
+        "`{key}` is set, but an assistant may not read it, so its variable would lose that value. The person can \
+         start `formwork mcp` with `--env {key}`"
+    )]
+    VariableWithheld { key: String },
     #[error("cannot set the property `{name}`: `{}` is already evaluated. Use the Pkl module instead", path.display())]
     PropertyForJson { name: String, path: PathBuf },
     #[error("cannot use `--var-file`: `{}` is already evaluated. Use the Pkl module instead", path.display())]

@@ -25,7 +25,7 @@ pub struct Parameter {
 
 impl Parameter {
     /// Whether its values are all strings, all numbers or all Booleans.
-    pub(super) fn is_scalar(&self) -> bool {
+    pub fn is_scalar(&self) -> bool {
         ["String", "Int", "Float", "Boolean", "VALUE"].contains(&self.type_name.as_str())
     }
 }

@@ -21,6 +21,8 @@ pub struct Variables<'a> {
     /// The names that the forma or the template declares.
     declared: Vec<String>,
     found: IndexMap<String, Given<'a>>,
+    /// The environment variables that a confinement hides and no file overrides, by the names that they would set.
+    withheld: IndexMap<String, String>,
 }
 
 /// A variable's value, and where it is from.
@@ -97,13 +99,21 @@ impl<'a> Variables<'a> {
 
     /// No variables.
     pub(super) fn new(declared: Vec<String>) -> Self {
-        Self { declared, found: IndexMap::new() }
+        Self { declared, found: IndexMap::new(), withheld: IndexMap::new() }
     }
 
     /// The variables that the environment sets.
     pub(super) fn from_environment(context: &Context, declared: Vec<String>) -> Result<Self, UsageError> {
         let mut variables = Self::new(declared);
-        for (key, text) in crate::pkl::confined::variables(context) {
+        let readable = crate::pkl::confined::variables(context);
+        for key in
+            environment::texts().into_keys().filter(|it| !readable.contains_key(it) && !context.is_preview())
+        {
+            let Some(own) = key.strip_prefix(PREFIX) else { continue };
+            let name = declared_name(own, &variables.declared).unwrap_or(own).to_owned();
+            variables.withheld.insert(name, key);
+        }
+        for (key, text) in readable {
             let Some(own) = key.strip_prefix(PREFIX) else { continue };
             let name = declared_name(own, &variables.declared).unwrap_or(own).to_owned();
             let given = Given {
@@ -131,6 +141,7 @@ impl<'a> Variables<'a> {
                     let problem = format!("`{other}` and `{key}` both set `{name}`; remove one");
                     return Err(FileError::invalid(path, problem).into());
                 }
+                self.withheld.shift_remove(&name);
                 if value.is_null() {
                     // `null` unsets a value from an earlier source.
                     self.found.shift_remove(&name);
@@ -141,6 +152,21 @@ impl<'a> Variables<'a> {
             }
         }
         Ok(self)
+    }
+
+    /// Checks that a confinement hides no value that the source would get without it. `flags` override the environment.
+    ///
+    /// # Errors
+    /// A variable that is declared or was read would silently get its default.
+    pub fn demand_none_withheld(
+        &self,
+        flags: &[Assignment],
+        was_read: impl Fn(&str) -> bool,
+    ) -> Result<(), LoadError> {
+        let is_used =
+            |name: &str| (self.is_declared(name) || was_read(name)) && flags.iter().all(|it| it.name != name);
+        let lost = self.withheld.iter().find(|(name, _)| is_used(name));
+        lost.map_or(Ok(()), |(_, key)| Err(UsageError::VariableWithheld { key: key.clone() }.into()))
     }
 
     fn demand_scalars(&self, is_scalar: impl Fn(&str) -> bool) -> Result<(), FileError> {

@@ -32,7 +32,8 @@ pub(super) async fn run(call: &Call<'_>, Apply { plan_id }: Apply) -> Result<Out
         Stage::Submitted(review, url) => submitted(call, review, url.as_deref()).await,
         Stage::Started(None) | Stage::Planned | Stage::Asked(_) => json!({ "status": "no_changes" }),
     };
-    Ok(Outcome::Document(document))
+    let has_failed = matches!(document["status"].as_str(), Some("failed" | "canceled" | "rejected"));
+    Ok(if has_failed { Outcome::Failed(document) } else { Outcome::Document(document) })
 }
 
 /// Starts or submits a plan. Returns the outcome if it did neither.
@@ -116,8 +117,9 @@ async fn submitted(call: &Call<'_>, id: &str, url: Option<&str>) -> Value {
         "applied" => "It was approved and applied.".to_owned(),
         "rejected" | "outdated" => "Nothing was applied. Tell the person.".to_owned(),
         _ => format!(
-            "Nothing was applied: a person must approve it, at `url` or with `formwork review approve {id}`. Do not \
-             approve it yourself."
+            "Nothing was applied: a person must approve it, {} or with `formwork review approve {id}`. Do not \
+             approve it yourself.",
+            if url.is_some() { "at `url`" } else { "in `formwork console`" }
         ),
     };
     limit::without_empty(json!({

@@ -160,7 +160,7 @@ const TOOLS: &[Tool] = &[
         description: "Pkl for the stored or discovered resources that match a query of list_resources. Writes nothing.",
         inputs: &[("query", "string", ""), OFFSET],
         required: &["query"],
-        outputs: "text is_safe? reports[] next_offset#",
+        outputs: "text part is_safe? reports[] next_offset#",
         is_open_world: true,
     },
 ];

@@ -23,30 +23,60 @@ pub(super) async fn list(call: &Call<'_>, Query { query, offset }: Query) -> Res
     let Some(query) = query.filter(|it| !it.trim().is_empty()) else { return overview(call, offset).await };
     // One more than a page shows whether the list goes on.
     let (most, skipped) = ((PAGE + 1).to_string(), offset.to_string());
-    let query = [("query", Some(&*query)), ("limit", Some(&*most)), ("offset", Some(&*skipped))];
-    let found: Vec<FormaResource> = call.get(Get::new("/resources/summary", &query)).await?;
+    let search = [("query", Some(&*query)), ("limit", Some(&*most)), ("offset", Some(&*skipped))];
+    let requests = vec![Get::new("/resources/summary", &search), all_formations()];
+    let (found, formations): (Vec<FormaResource>, Option<Page<Formation>>) =
+        call.job(Job::Read(requests)).await?.decode()?;
+    let only_stack = query.trim().strip_prefix("stack:").map(|it| it.trim_matches('"'));
+    if let Some(name) = only_stack.filter(|_| found.is_empty())
+        && let Some(formation) = formation(call, name).await?
+    {
+        let entry = |it: &StateEntry| {
+            limit::without_empty(json!({ "address": it.address, "target": it.target, "id": it.id }))
+        };
+        let entries = of_formation(call, &formation, None).await?.iter().map(entry).collect();
+        return Ok(limit::page_of(json!({}), "resources", entries, offset));
+    }
+    let is_partial =
+        formations.is_some_and(|it| !it.data.is_empty()) && (only_stack.is_none() || found.is_empty());
+    let note =
+        "Formations were not searched. The query `stack:NAME`, with no other term, lists one's resources.";
+    let head = limit::without_empty(json!({ "note": is_partial.then_some(note) }));
     let total = (found.len() <= PAGE).then(|| offset.saturating_add(found.len()));
     let entry = |it: &FormaResource| {
         let address = format!("{}/{}/{}", it.stack, it.type_name, it.label);
         limit::without_empty(json!({ "address": address, "target": it.target, "id": it.native_id }))
     };
-    Ok(limit::page(json!({}), "resources", found.iter().take(PAGE).map(entry), (offset, total)))
+    Ok(limit::page(head, "resources", found.iter().take(PAGE).map(entry), (offset, total)))
 }
 
 #[derive(Deserialize)]
-struct Formation {
-    id: String,
-    name: String,
+pub(super) struct Formation {
+    pub(super) id: String,
+    pub(super) name: String,
     status: String,
     outputs: Option<Value>,
 }
 
+pub(super) fn all_formations() -> Get {
+    Get::new("/formations", &[("limit", Some("100"))]).optional()
+}
+
+fn no_such_stack() -> Failure {
+    Failure::not_found("There is no such stack or formation.").hint("`list_resources` lists them")
+}
+
+/// Fails if the caller may list stacks, and no stack or formation has this name.
+pub(super) async fn demand_stack(call: &Call<'_>, name: &str) -> Result<(), Failure> {
+    let stacks: Option<Vec<FormaStack>> = call.get(Get::new("/stacks", &[]).optional()).await?;
+    if stacks.is_none_or(|all| all.iter().any(|it| it.label == name)) {
+        return Ok(());
+    }
+    formation(call, name).await?.map(drop).ok_or_else(no_such_stack)
+}
+
 async fn overview(call: &Call<'_>, offset: usize) -> Result<Value, Failure> {
-    let requests = vec![
-        Get::new("/stacks", &[]),
-        Get::new("/targets", &[]).optional(),
-        Get::new("/formations", &[("limit", Some("100"))]).optional(),
-    ];
+    let requests = vec![Get::new("/stacks", &[]), Get::new("/targets", &[]).optional(), all_formations()];
     let (stacks, targets, formations): (Vec<FormaStack>, Option<Vec<FormaTarget>>, Option<Page<Formation>>) =
         call.job(Job::Read(requests)).await?.decode()?;
     let targets = targets.iter().flatten().map(|it| json!({ "label": it.label, "namespace": it.namespace }));
@@ -98,14 +128,42 @@ async fn of_formation(
     call.get(Get::new("/state", &[("formation_id", Some(&formation.id)), ("address", label)])).await
 }
 
+/// The resource with this logical id, in whichever formation has one.
+async fn in_any_formation(call: &Call<'_>, label: &str) -> Result<Option<StateEntry>, Failure> {
+    let formations: Option<Page<Formation>> = call.get(all_formations()).await?;
+    let formations = formations.map(|it| it.data).unwrap_or_default();
+    let request = |it: &Formation| Get::new("/state", &[("formation_id", Some(&it.id))]).optional();
+    let requests = formations.iter().map(request).collect();
+    let all: Vec<Option<Vec<StateEntry>>> = call.job(Job::Read(requests)).await?.decode()?;
+    let owners: Vec<&Formation> = (formations.iter().zip(&all))
+        .filter(|(_, entries)| entries.iter().flatten().any(|it| it.label == label))
+        .map(|(formation, _)| formation)
+        .collect();
+    match owners[..] {
+        [] => Ok(None),
+        // A list has no properties.
+        [only] => Ok(of_formation(call, only, Some(label)).await?.pop()),
+        [one, other, ..] => Err(Failure::invalid(format!(
+            "The address is ambiguous: it fits `{}/{label}` and `{}/{label}`.",
+            one.name, other.name
+        ))),
+    }
+}
+
 async fn entry(call: &Call<'_>, address: &str) -> Result<Value, Failure> {
-    let mut found: Result<Vec<StateEntry>, _> =
+    let mut found: Result<Vec<StateEntry>, Failure> =
         call.get(Get::new("/state", &[("address", Some(address))])).await;
     if found.is_err()
         && let Some((name, rest)) = address.split_once('/')
         && let Ok(Some(formation)) = formation(call, name).await
     {
         found = of_formation(call, &formation, rest.rsplit('/').next()).await;
+    }
+    if found.as_ref().is_err_and(|it| it.message.starts_with("There is no resource"))
+        && !address.contains('/')
+        && let Some(entry) = in_any_formation(call, address).await?
+    {
+        found = Ok(vec![entry]);
     }
     let it = found?.pop().ok_or_else(|| Failure::not_found("There is no resource with this address."))?;
     Ok(json!({
@@ -119,15 +177,13 @@ async fn entry(call: &Call<'_>, address: &str) -> Result<Value, Failure> {
     }))
 }
 
-/// No query finds the resources of a formation, so they are listed with its outputs.
+/// The outputs of a stack, or the outputs and the resources of a formation.
 async fn outputs(call: &Call<'_>, stack: &str) -> Result<Value, Failure> {
     let all: Vec<StackOutputs> = call.get(Get::new("/outputs", &[])).await?;
     if let Some(it) = all.into_iter().find(|it| it.stack == stack) {
         return Ok(json!({ "outputs": it.outputs, "secret": it.secret, "unavailable": it.unavailable }));
     }
-    let missing =
-        || Failure::not_found("There is no such stack or formation.").hint("`list_resources` lists them");
-    let formation = formation(call, stack).await?.ok_or_else(missing)?;
+    let formation = formation(call, stack).await?.ok_or_else(no_such_stack)?;
     let entries = of_formation(call, &formation, None).await?;
     let resources: Vec<String> =
         entries.iter().map(|it| format!("{stack}/{}/{}", it.type_name, it.label)).collect();
@@ -184,7 +240,14 @@ pub(super) struct Extract {
 
 pub(super) async fn extract(call: &Call<'_>, Extract { query, offset }: Extract) -> Result<Value, Failure> {
     let request = Get::new("/extract", &[("query", Some(&query)), ("secrets", Some("keep"))]);
-    let ExtractedForma { files, mut reports, packages, .. } = call.get(request).await?;
+    let for_person = |failure: Failure| {
+        if !failure.message.contains("output schema") {
+            return failure;
+        }
+        Failure::invalid("This tool does not extract a formation.")
+            .hint("the person can run `formwork extract` with `--output-schema formation`")
+    };
+    let ExtractedForma { files, mut reports, packages, .. } = call.get(request).await.map_err(for_person)?;
     let is_unsafe = |loss: &str| matches!(loss, "would-replace" | "would-delete" | "invalid");
     reports.sort_by_key(|it| !is_unsafe(&it.loss));
     let mut head = json!({ "is_safe": !reports.iter().any(|it| is_unsafe(&it.loss)), "packages": packages });
@@ -192,5 +255,5 @@ pub(super) async fn extract(call: &Call<'_>, Extract { query, offset }: Extract)
         head["reports"] = json!(reports);
     }
     let text: String = files.into_iter().map(|it| it.text).collect();
-    Ok(limit::text(limit::without_empty(head), &text, offset))
+    Ok(limit::source(limit::without_empty(head), &text, offset))
 }

@@ -46,6 +46,8 @@ pub(crate) struct Call<'a> {
 /// The result of a call that has not failed.
 pub(crate) enum Outcome {
     Document(Value),
+    /// The call has started an operation, which has failed.
+    Failed(Value),
     /// The client must ask the person, and call again.
     Question(InputRequiredResult),
     NoSuchTool,

@@ -1,7 +1,7 @@
 //! `get_operation` and `history`.
 
-use super::Call;
-use crate::{Failure, Get, Job, limit};
+use super::{Call, inventory};
+use crate::{Failure, Get, INTERRUPTED, Job, limit};
 use formwork_api::{CommandDetails, CommandStatus, CommandStatuses, CommandUpdate, Provenance};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -34,9 +34,13 @@ pub(super) async fn wait(call: &Call<'_>, id: &str, seconds: u64, offset: usize)
         call.job(Job::Operation { id: id.to_owned(), seconds }).await?.decode()?;
     let command = found.commands.pop().ok_or_else(Failure::unexpected)?;
     let updates = command.resource_updates.as_deref().unwrap_or_default();
+    let is_interrupted = command.state == INTERRUPTED;
+    let status_of = |it: &CommandUpdate| {
+        status(if is_interrupted && it.state == "InProgress" { INTERRUPTED } else { &it.state }).to_owned()
+    };
     let mut progress = BTreeMap::new();
     for update in updates {
-        *progress.entry(status(&update.state)).or_insert(0_usize) += 1;
+        *progress.entry(status_of(update)).or_insert(0_usize) += 1;
     }
     let mut unfinished: Vec<&CommandUpdate> = updates.iter().filter(|it| it.state != "Success").collect();
     unfinished.sort_by_key(|it| (it.state != "Failed", it.state != "InProgress"));
@@ -44,7 +48,7 @@ pub(super) async fn wait(call: &Call<'_>, id: &str, seconds: u64, offset: usize)
         limit::without_empty(json!({
             "action": it.operation,
             "address": format!("{}/{}/{}", it.stack_name, it.resource_type, it.resource_label),
-            "status": status(&it.state),
+            "status": status_of(it),
             "provider_message": it.error_message.as_ref().or(it.state_message.as_ref()),
         }))
     };
@@ -54,10 +58,21 @@ pub(super) async fn wait(call: &Call<'_>, id: &str, seconds: u64, offset: usize)
         "stacks": command.stacks,
         "progress": progress,
         "error": command.error.as_ref().map(|it| json!({ "code": it.shown_code(), "message": it.message })),
-        "next": command.end_ts.is_none().then_some("It has not ended. Call `get_operation` with its id."),
+        "next": command.end_ts.is_none().then(|| advice(&command)),
     });
     let unfinished = unfinished.into_iter().map(entry).collect();
     Ok(limit::without_empty(limit::page_of(limit::without_empty(head), "unfinished", unfinished, offset)))
+}
+
+/// The next step for an operation that has not ended.
+fn advice(command: &CommandStatus) -> String {
+    let finish =
+        format!("the person can finish it with `formwork command status {} --watch`", command.command_id);
+    if command.state == INTERRUPTED {
+        format!("Its process has died, so waiting does not help; {finish}.")
+    } else {
+        format!("It has not ended. Call `get_operation` with its id. If it makes no progress, {finish}.")
+    }
 }
 
 fn status(state: &str) -> &str {
@@ -69,6 +84,7 @@ fn status(state: &str) -> &str {
         "Canceling" => "canceling",
         "Canceled" => "canceled",
         "Rejected" => "rejected",
+        INTERRUPTED => "interrupted",
         other => other,
     }
 }
@@ -107,6 +123,13 @@ pub(super) async fn history(call: &Call<'_>, arguments: History) -> Result<Value
         ("before", arguments.before.as_deref()),
     ];
     let Listed { commands, more } = call.get(Get::new("/commands/status", &query)).await?;
+    if let Some(stack) = arguments.stack.as_deref().filter(|_| commands.is_empty()) {
+        // A stack that was destroyed still has its history.
+        let any = Get::new("/commands/status", &[("max_results", Some("1")), ("stack", Some(stack))]);
+        if call.get::<Listed>(any).await?.commands.is_empty() {
+            inventory::demand_stack(call, stack).await?;
+        }
+    }
     let mut document = limit::first(json!({}), "operations", commands.iter().map(entry).collect(), "");
     let shown = document["operations"].as_array().map_or(0, Vec::len);
     if let Some(last) = commands[..shown].last().filter(|_| more || shown < commands.len()) {
@@ -134,5 +157,6 @@ fn entry(ListedCommand { status: command, details }: &ListedCommand) -> Value {
         "commit": about.commit,
         "message": about.message,
         "error": command.error.as_ref().map(formwork_api::ErrorDetail::shown_code),
+        "next": (command.state == INTERRUPTED).then(|| advice(command)),
     }))
 }

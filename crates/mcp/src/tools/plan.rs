@@ -2,7 +2,7 @@
 
 use super::Call;
 use super::source::{at, source};
-use crate::failure::{all_problems, problems, tool_hint};
+use crate::failure::{all_problems, flag_note, problems, reworded, tool_hint};
 use crate::plans::{self, KeptPlan};
 use crate::{Failure, Get, Job, PlanJob, limit};
 use formwork_api::view::{Change, FormaResult};
@@ -34,7 +34,7 @@ pub(super) async fn make(call: &Call<'_>, arguments: Make) -> Result<Value, Fail
     let id = format!("{ID_PREFIX}{}", formwork_secret::hex(&formwork_secret::random_bytes::<8>()));
     let job = PlanJob {
         id: id.clone(),
-        source: source(file, variables),
+        source: source(file, variables)?,
         formation,
         destroy,
         patch,
@@ -68,6 +68,7 @@ pub(super) async fn make(call: &Call<'_>, arguments: Make) -> Result<Value, Fail
     let head = json!({
         "plan_id": plan.id,
         "counts": plans::counts(result),
+        "targets_in_counts": targets(result),
         "stacks": plans::stacks(result),
         "refusals": result.plan.refusals.iter().map(refusal).collect::<Vec<_>>(),
         "not_permitted": result.plan.unauthorized_actions.iter().take(5).collect::<Vec<_>>(),
@@ -84,10 +85,18 @@ pub(super) async fn make(call: &Call<'_>, arguments: Make) -> Result<Value, Fail
     Ok(document)
 }
 
+/// How many of the changes are to targets, if any are.
+fn targets(result: &FormaResult) -> Option<usize> {
+    let changes = plans::changes(result);
+    Some(changes.iter().filter(|it| it.resource_type == formwork_model::TARGET_TYPE).count())
+        .filter(|it| *it > 0)
+}
+
 fn refusal(error: &ErrorDetail) -> Value {
     limit::without_empty(json!({
         "code": error.shown_code(),
-        "message": error.message,
+        "message": reworded(&error.message),
+        "note": flag_note([Some(&*error.message), None]),
         "hint": tool_hint(&error.code),
         "errors": problems(&error.known_meta().details, SHOWN_WARNINGS),
     }))
@@ -122,6 +131,8 @@ fn summary(result: &FormaResult, change: &Change) -> Value {
         "address": plans::address(change),
         "at": at(change.place.as_ref()),
         "cause": plans::destroys(change).then(|| causes(change)),
+        "effect": (action == "overwrite").then_some("adopts an existing object, and changes it"),
+        "moved_from": (!details.moved_from.is_empty()).then_some(&details.moved_from),
         "changed": changed.map(|it| &it.name).collect::<Vec<_>>(),
         "objects": inner.collect::<Vec<_>>(),
         "overwrites_drift": plans::overwrites_drift(result, change).then_some(true),
@@ -131,6 +142,9 @@ fn summary(result: &FormaResult, change: &Change) -> Value {
 
 fn setting(setting: &SettingChange) -> Value {
     let SettingChange { kind, stack, effect, change, .. } = setting;
+    let owner =
+        (kind == "project").then_some("records the id of the project that owns the stack; no object changes");
+    let effect = effect.as_deref().or(owner);
     limit::without_empty(json!({
         "setting": kind, "stack": stack, "name": change.name, "before": change.before, "after": change.after, "effect": effect,
     }))
@@ -154,7 +168,8 @@ pub(super) async fn get(call: &Call<'_>, arguments: Show) -> Result<Value, Failu
 
 fn show(result: &FormaResult, Show { address, offset, .. }: &Show) -> Result<Value, Failure> {
     let Some(address) = address else {
-        let head = json!({ "counts": plans::counts(result) });
+        let head = json!({ "counts": plans::counts(result), "targets_in_counts": targets(result) });
+        let head = limit::without_empty(head);
         return Ok(limit::page_of(head, "changes", entries(result), offset.unwrap_or(0)));
     };
     let is_named = |it: &&Change| {

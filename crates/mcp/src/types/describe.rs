@@ -63,6 +63,10 @@ pub(crate) fn describe(
     if let Some(entry) = entry.filter(|_| opened.is_none() && *offset == 0) {
         let config = config_of(catalog, &resolver, &class);
         head["terraform"] = json!(entry.terraform);
+        head["about_properties"] = json!(entry.terraform.as_ref().map(|name| format!(
+            "They are those of Terraform's `{name}`, in camel case; its documentation covers any without a `doc`. A \
+             provider's schema does not say which changes replace a resource; `plan` does."
+        )));
         head["example"] = example::forma(&resolver, entry, &class, config.as_ref()).into();
         head["target"] =
             json!(config.map(|it| format!("Its settings: `describe_type` of `{}#Config`.", it.uri)));
@@ -158,7 +162,7 @@ fn add_references(head: &mut Value, resolver: &Resolver<'_>, res: Option<&Field>
     let which = if has_all { "an output or a property" } else { "an output" };
     head["references"] = format!(
         "`myResource.res.NAME` refers to {which}. In a string, write `formae.embed(\"…\\(ref)…\")`. For JSON text such as \
-         a policy, write `formae.json(new Dynamic {{ … }})`. `explain` shows both."
+         a policy, write `formae.json(new Dynamic {{ … }})`, whose strings need no `embed`. `explain` shows both."
     )
     .into();
     head["outputs"] = outputs.into();

@@ -12,6 +12,10 @@ fn with(mut value: Value, key: &str, member: Value) -> Value {
     value
 }
 
+fn policy(stack: &str, after: &Value) -> Value {
+    json!({ "kind": "policy", "stack": stack, "name": "keep-backups", "after": after })
+}
+
 fn plan(peer: &mut Peer, plan: &Value, drift: &Value) -> Value {
     let answer = json!({ "changes_required": true, "plan": with(plan.clone(), "plan_hash", "same".into()), "drift": drift });
     json!({ "plan_id": peer.call("plan", &json!({ "variables": { "plan": answer } }))["plan_id"] })
@@ -43,6 +47,68 @@ fn the_question_is_written_from_the_plan_and_a_name_cannot_add_a_sentence() {
     insta::assert_snapshot!(
         ask(&mut peer, &id)["inputRequests"]["consent"]["params"]["message"].as_str().unwrap()
     );
+}
+
+#[test]
+fn the_question_says_what_a_setting_does_and_what_it_leaves_out() {
+    let mut peer = Peer::modern(applying(&[]));
+    let mut question = |planned: Value| {
+        let id = plan(&mut peer, &planned, &json!([]));
+        ask(&mut peer, &id)["inputRequests"]["consent"]["params"]["message"].as_str().unwrap().to_owned()
+    };
+    let settings = json!([
+        policy("a", &json!({ "Type": "ttl", "TTLSeconds": 1, "OnDependents": "cascade" })),
+        policy("b", &json!({ "Type": "ttl", "ExpiresAt": "2030-01-01T00:00:00Z" })),
+        policy("c", &json!({ "Type": "auto-reconcile" })),
+        policy("d", &json!({ "$ref": "policy://keep-backups" })),
+        { "kind": "safeguard", "stack": "a", "name": "protect", "before": true },
+        { "kind": "label", "stack": "new", "name": "", "before": "prod", "after": "new" },
+    ]);
+    let moved = with(change("new", "update", "x"), "moved_from", json!({ "stack": "prod" }));
+    insta::assert_snapshot!(question(json!({ "changes": [moved], "settings": settings })));
+
+    let deletes: Vec<Value> = (0..30).map(|n| change(&format!("s{n}"), "delete", "x")).collect();
+    let long = question(json!({ "changes": deletes }));
+    assert!(
+        long.contains("and 20 more\n") && long.contains("and 5 more, of which 5 can destroy data"),
+        "{long}"
+    );
+}
+
+#[test]
+fn the_question_warns_of_a_loss_and_only_of_that() {
+    let mut peer = Peer::modern(applying(&[]));
+    let resource = |action, key, value| json!({ "changes": [with(change("s", action, "a"), key, value)] });
+    let protection =
+        |after| resource("no-op", "settings", json!([{ "name": "deletion policy", "after": after }]));
+    let setting = |it| json!({ "changes": [], "settings": [it] });
+    let ttl = json!({ "kind": "policy", "stack": "s", "name": "ttl", "before": { "Type": "ttl" } });
+    let output = json!({ "kind": "output", "stack": "s", "name": "o", "before": 1 });
+    let content = json!([{ "name": "content", "before": "precious", "after": "new" }]);
+    for (planned, line, is_typed, is_dangerous) in [
+        (resource("adopt", "properties", content), "overwrite s/A::B::C/a, adopting", true, true),
+        (resource("adopt", "properties", json!([])), "adopt s/A::B::C/a", false, false),
+        (resource("update", "moved_from", json!({ "label": "b" })), "from the label b", false, false),
+        (protection("protect"), "protecting it", true, false),
+        (protection("delete"), "removing its protection", true, true),
+        (setting(ttl), "remove the TTL", true, false),
+        (setting(output), "remove an output", false, false),
+    ] {
+        let id = plan(&mut peer, &planned, &json!([]));
+        let asked = ask(&mut peer, &id);
+        let message = asked["inputRequests"]["consent"]["params"]["message"].as_str().unwrap();
+        let found = [line, "type: s", "can destroy data"].map(|it| message.contains(it));
+        assert_eq!(found, [true, is_typed, is_dangerous], "{message}");
+    }
+}
+
+#[test]
+fn a_no_op_is_work_only_if_it_records_a_resource() {
+    let mut peer = Peer::modern(applying(&[]));
+    let recorded = with(change("s", "no-op", "a"), "cause", json!([{ "text": "in any words" }]));
+    let read = with(recorded.clone(), "resource_type", "A::DataSource::C".into());
+    let id = plan(&mut peer, &json!({ "changes": [recorded, read, change("s", "no-op", "b")] }), &json!([]));
+    assert_eq!(peer.call("get_plan", &id)["counts"], json!({ "record": 1 }));
 }
 
 #[test]
@@ -98,6 +164,9 @@ fn the_allowed_stacks_must_cover_all_that_a_plan_touches() {
         (json!([own]), json!([renamed]), false),
         (json!([own]), json!([{ "kind": "output", "stack": "prod", "name": "a" }]), false),
         (json!([own]), json!([{ "kind": "policy", "name": "shared" }]), false),
+        (json!([own]), json!([policy("dev", &json!({ "Type": "ttl", "OnDependents": "abort" }))]), true),
+        (json!([own]), json!([policy("dev", &json!({ "Type": "ttl", "OnDependents": "cascade" }))]), false),
+        (json!([own]), json!([policy("dev", &json!({ "$ref": "policy://shared" }))]), false),
     ] {
         let id = plan(&mut peer, &json!({ "changes": changes, "settings": settings }), &json!([]));
         let result = ask(&mut peer, &id);

@@ -11,6 +11,8 @@ use std::sync::{Arc, Mutex};
 pub(crate) struct Recorder {
     /// The client and the text of each plan that was started.
     pub(crate) started: Mutex<Vec<(String, String)>>,
+    /// `explain` waits while this is locked.
+    pub(crate) gate: Mutex<()>,
 }
 
 impl Backend for Recorder {
@@ -36,6 +38,10 @@ impl Backend for Recorder {
                     command: Some("formwork apply".to_owned()),
                     submission: None
                 })
+            }
+            Job::Explain(code) => {
+                drop(self.gate.lock().unwrap());
+                code.into()
             }
             Job::Preview(_) => empty,
             Job::Start(text) => {
@@ -92,8 +98,8 @@ impl Peer {
 
     /// Sends a request, and returns the next message.
     pub(crate) fn request(&mut self, method: &str, mut params: Value) -> Value {
-        if let Some(meta) = &self.meta {
-            params["_meta"] = meta.clone();
+        for (name, value) in self.meta.iter().filter_map(Value::as_object).flatten() {
+            params["_meta"][name] = value.clone();
         }
         self.send(
             json!({ "jsonrpc": "2.0", "id": 1, "method": method, "params": params }).to_string().as_bytes(),

@@ -64,3 +64,19 @@ fn a_malformed_or_oversized_message_gets_an_error_and_the_server_goes_on() {
     let error = peer.call("get_plan", &json!({ "plan_id": "plan_1", "force": true }));
     assert!(error["message"].as_str().unwrap().contains("unknown field `force`"), "{error}");
 }
+
+#[test]
+fn a_long_call_reports_progress_until_its_result() {
+    let mut peer = Peer::modern(Options::default());
+    let backend = std::sync::Arc::clone(&peer.backend);
+    let closed = backend.gate.lock().unwrap();
+    let call =
+        json!({ "name": "explain", "arguments": { "code": "slow" }, "_meta": { "progressToken": "t" } });
+    let mut message = peer.request("tools/call", call);
+    drop(closed);
+    assert_eq!(message["params"]["progressToken"], "t", "{message}");
+    while message["method"] == "notifications/progress" {
+        message = peer.receive();
+    }
+    assert!(message["result"].to_string().contains("slow"), "{message}");
+}

@@ -1,21 +1,21 @@
 //! Runs the jobs of tools through the code of the commands that they stand for.
 
 use super::project;
-use crate::args::{self, Command, Mcp, Static};
+use crate::args::{self, Assignment, Command, Mcp, ParameterArgs, Static};
 use crate::commands::answer::send_request;
 use crate::commands::language::Language;
-use crate::commands::{command, drift, forma, formation_name, review, rules, template_values};
+use crate::commands::{command, drift, forma, formation_name, review, rules, stacks, template_values};
 use crate::context::context;
 use crate::error::{CommandError, SourceText};
 use crate::session::supervision::{ReviewRequest, Supervision, TakenPlan, Warnings, forbidden};
 use crate::session::{Session, lock_wait};
 use crate::ui::hint;
 use crate::ui::text::shell_word;
-use formwork_api::HttpMethod;
 use formwork_api::view::decode;
+use formwork_api::{FormaTarget, HttpMethod, StateEntry};
 use formwork_client::pkl::Host;
 use formwork_client::settings::{EvalOptions, ProjectOptions, cache_directory};
-use formwork_mcp::{Get, Job, PlanJob, Reach, SavedPlan, Schemas, Source};
+use formwork_mcp::{Get, INTERRUPTED, Job, PlanJob, Reach, SavedPlan, Schemas, Source};
 use pkl_project::Declared;
 use serde_json::{Value, json};
 use std::ffi::OsString;
@@ -57,13 +57,19 @@ impl Scope<'_> {
             Job::Read(requests) => {
                 let mut responses = Vec::new();
                 for request in &requests {
-                    responses.push(self.get(session, request).await?);
+                    let mut response = self.get(session, request).await?;
+                    mark_interrupted(session, &mut response);
+                    responses.push(response);
                 }
                 Ok(responses.into())
             }
             Job::Operation { id, seconds } => {
-                let found = command::fetch(session, &id).await?;
-                if command::single_command(&found)?.end_ts.is_some() {
+                let mut found = command::fetch(session, &id).await?;
+                // A server that may apply has just resumed it.
+                let is_resumed = self.arguments.allow_apply;
+                if command::single_command(&found)?.end_ts.is_some()
+                    || !is_resumed && mark_interrupted(session, &mut found)
+                {
                     return Ok(found);
                 }
                 // Whether it has ended or not, its state is the answer.
@@ -75,7 +81,7 @@ impl Scope<'_> {
                 command::fetch(session, &id).await
             }
             Job::Validate(source) => {
-                let file = self.supervise(session, &source).await?;
+                let file = self.supervise(session, &source, None).await?;
                 let Static::Validate(arguments) =
                     self.parse("validate", Some((&file, &source)), Vec::new())?
                 else {
@@ -127,8 +133,14 @@ impl Scope<'_> {
     }
 
     /// Limits what a source may reach while it is planned. Returns its path.
-    async fn supervise(&self, session: &mut Session, source: &Source) -> Result<PathBuf, CommandError> {
+    async fn supervise(
+        &self,
+        session: &mut Session,
+        source: &Source,
+        formation: Option<&str>,
+    ) -> Result<PathBuf, CommandError> {
         let file = project::source(self.root, &source.file)?;
+        demand_types_fit(&file, source)?;
         let targets =
             Get { path: "/targets".to_owned(), query: Vec::new(), is_in_project: true, is_optional: true };
         let stored: Option<_> = decode(&self.get(session, &targets).await?)?;
@@ -137,13 +149,59 @@ impl Scope<'_> {
         // A file in JSON may be taken for a template as soon as a formation is named.
         if Language::of(&file, true) == Language::Template {
             let text = SourceText { name: String::new(), text: formwork_client::files::text(&file)? };
-            reach
-                .check_template(&template_values::template_value(&text))
-                .map_err(|reason| forbidden(&reason))?;
+            let assignment = |(name, value): &(String, String)| Assignment {
+                name: name.clone(),
+                value: Some(value.clone()),
+            };
+            let flags: Vec<Assignment> = source.variables.iter().map(assignment).collect();
+            let sources = (&self.arguments.var_files, flags.as_slice());
+            let given = template_values::template_parameters(&text, sources, &ParameterArgs::default())?;
+            let (template, given) = (template_values::template_value(&text), given.unwrap_or_default());
+            let mut reach = Reach { stored: Vec::new(), ..reach.clone() };
+            if reach.check_template(&template, &given).is_err() {
+                reach.stored = self.formation_targets(session, formation).await?;
+                reach.check_template(&template, &given).map_err(|reason| forbidden(&reason))?;
+            }
         }
         let check = Arc::new(move |forma: &Value| reach.check_forma(forma));
         session.supervise(Supervision { check, warnings: self.warnings.clone(), plan: None.into() });
         Ok(file)
+    }
+
+    /// The stored targets of one formation, or of all.
+    async fn formation_targets(
+        &self,
+        session: &Session,
+        name: Option<&str>,
+    ) -> Result<Vec<FormaTarget>, CommandError> {
+        let mut targets = Vec::new();
+        for formation in stacks::formations(session, self.arguments.project_id.as_deref()).await? {
+            if name.is_some_and(|it| it != formation.name && it != formation.id) {
+                continue;
+            }
+            // Only a request for one address returns properties.
+            let state = |address: Option<&str>| {
+                let query =
+                    [("formation_id", &*formation.id)].into_iter().chain(address.map(|it| ("address", it)));
+                let query = query.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+                Get { path: "/state".to_owned(), query, is_in_project: true, is_optional: true }
+            };
+            let entries: Option<Vec<StateEntry>> = decode(&self.get(session, &state(None)).await?)?;
+            for entry in
+                entries.into_iter().flatten().filter(|it| it.type_name == formwork_model::TARGET_TYPE)
+            {
+                let whole = self.get(session, &state(Some(&entry.label))).await?;
+                let it = &whole[0]["properties"];
+                if !it["namespace"].is_string() {
+                    continue;
+                }
+                targets.push(decode(&json!({
+                    "Label": entry.label, "Namespace": it["namespace"], "Config": it["config"],
+                    "Discoverable": false, "Health": "unknown",
+                }))?);
+            }
+        }
+        Ok(targets)
     }
 
     /// The arguments of a command. Each of the assistant's values is joined to its flag, so none can be another flag.
@@ -170,13 +228,14 @@ impl Scope<'_> {
     }
 
     async fn plan(&self, session: &mut Session, job: PlanJob) -> Result<Value, CommandError> {
-        let file = self.supervise(session, &job.source).await?;
+        let file = self.supervise(session, &job.source, job.formation.as_deref()).await?;
         self.prepare_change(session, Some(&file))?;
         let is_template = Language::of(&file, job.formation.is_some()) == Language::Template;
         let mistake = match (is_template, &job.formation) {
             (true, _) if job.destroy => Some(
                 "the deletion of a formation cannot be saved as a plan. The person can run `formwork destroy --stack NAME`",
             ),
+            (true, _) if job.patch => Some("`patch` is only for a forma"),
             (true, None) => Some("a template needs the name of its formation. Pass `formation`"),
             (false, Some(_)) => Some("`formation` is only for a template. A forma names its own stacks"),
             _ => None,
@@ -210,7 +269,12 @@ impl Scope<'_> {
     ) -> Result<Value, CommandError> {
         let mut file = None;
         if let Some(source) = &source {
-            file = Some(self.supervise(session, source).await?);
+            let path = self.supervise(session, source, stack.as_deref()).await?;
+            if stack.is_none() && Language::of(&path, false) == Language::Template {
+                let message = "a template needs the name of its formation. Pass it as `stack`";
+                return Err(CommandError::Argument(message.to_owned()));
+            }
+            file = Some(path);
             if let Some(project) = context().project()? {
                 project.require_environment()?;
             }
@@ -218,9 +282,37 @@ impl Scope<'_> {
         let flags = stack.iter().map(|name| flag("stack", name)).collect();
         let mut command = self.parse("drift", file.as_deref().zip(source.as_ref()), flags)?;
         formation_name::resolve(session, &mut command).await?;
+        stacks::resolve(session, &mut command).await?;
         let Static::Drift(arguments) = command else { unreachable!("`drift` parses as itself") };
         drift::survey(session, &arguments).await
     }
+}
+
+/// Marks the commands of a response that no process runs. That is certain only if this process, which resumes none, holds
+/// a store of this machine. Returns whether it has marked any.
+fn mark_interrupted(session: &Session, response: &mut Value) -> bool {
+    let is_alone = session.is_embedded() && session.address().is_none();
+    let commands = response.get_mut("Commands").and_then(Value::as_array_mut).filter(|_| is_alone);
+    let mut has_marked = false;
+    for command in commands.into_iter().flatten().filter(|it| it["EndTs"].is_null()) {
+        (command["State"], has_marked) = (INTERRUPTED.into(), true);
+    }
+    has_marked
+}
+
+/// Fails if a list or an object is given for a scalar, which would take its JSON as text.
+fn demand_types_fit(file: &Path, source: &Source) -> Result<(), CommandError> {
+    if source.collections.is_empty() {
+        return Ok(());
+    }
+    let is_template = Language::of(file, true) == Language::Template;
+    let declared =
+        if is_template { Vec::new() } else { formwork_client::forma::parameters(&context(), file) };
+    let is_scalar =
+        |name: &&String| is_template || declared.iter().any(|it| it.flag == **name && it.is_scalar());
+    source.collections.iter().find(is_scalar).map_or(Ok(()), |name| {
+        Err(CommandError::Argument(format!("the variable `{name}` must be a string, a number or a Boolean")))
+    })
 }
 
 fn flag(name: &str, value: impl AsRef<std::ffi::OsStr>) -> OsString {

@@ -12,7 +12,7 @@ mod workers;
 use crate::args::{Global, Mcp};
 use crate::error::CommandError;
 use crate::exit::Exit;
-use formwork_mcp::Options;
+use formwork_mcp::{Backend as _, Get, Job, Options, Reach};
 use std::sync::Arc;
 use workers::Workers;
 
@@ -24,6 +24,7 @@ pub(super) fn run(global: &Global, arguments: &Mcp) -> Result<Exit, CommandError
     } else {
         let root = project::root(arguments.directory.as_deref())?;
         let workers = Arc::new(Workers::new(root.clone()));
+        arguments.trusted.iter().try_for_each(|it| demand_namespace(&workers, it))?;
         let options = Options { root, allow_apply: arguments.allow_apply, stacks: arguments.stacks.clone() };
         let served = runtime.block_on(formwork_mcp::serve(
             workers.clone(),
@@ -36,4 +37,31 @@ pub(super) fn run(global: &Global, arguments: &Mcp) -> Result<Exit, CommandError
     };
     runtime.shutdown_background();
     outcome.map(|()| Exit::Done)
+}
+
+/// Fails if `--trust` names no plugin. If they cannot be listed, the server starts, and its tools say why.
+fn demand_namespace(workers: &Workers, name: &str) -> Result<(), CommandError> {
+    if Reach::limits(name) || crate::built_in::has_name_or_namespace(name) {
+        return Ok(());
+    }
+    let request =
+        Get { path: "/plugins".to_owned(), query: Vec::new(), is_in_project: false, is_optional: false };
+    let reply = |job| workers.run("", job).ok().map(|it| it.body);
+    let is_named = |it: &str| it.eq_ignore_ascii_case(name);
+    let is_installed = reply(Job::Read(vec![request])).is_none_or(|body| {
+        body[0]
+            .as_array()
+            .is_none_or(|all| all.iter().filter_map(|it| it["Namespace"].as_str()).any(is_named))
+    });
+    let is_declared = || {
+        reply(Job::Schemas).is_none_or(|body| {
+            body["packages"].as_object().is_none_or(|all| all.keys().any(|it| is_named(it)))
+        })
+    };
+    if is_installed || is_declared() {
+        return Ok(());
+    }
+    Err(CommandError::Argument(format!(
+        "`--trust {name}` names no plugin. `formwork plugin list` shows their namespaces"
+    )))
 }

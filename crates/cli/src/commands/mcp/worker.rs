@@ -87,7 +87,17 @@ async fn connect(global: &Global, arguments: &Mcp, job: &Job) -> Result<Session,
 
 fn answer(outcome: Result<Value, CommandError>, warnings: &Warnings) -> Result<(), CommandError> {
     let warnings = readable(warnings.take());
+    // The source would mean something else on the command line, such as a stack without its outputs.
+    let (errors, warnings): (Vec<_>, Vec<_>) = warnings.into_iter().partition(|it| is_refused(&it.notes));
     let outcome = match outcome {
+        _ if !errors.is_empty() => {
+            let message = "A part of the forma cannot be evaluated for an assistant.";
+            Err(Failure {
+                errors,
+                warnings,
+                ..Failure::new(formwork_model::WireCode::ValidationFailed, message)
+            })
+        }
         Ok(body) => Ok(Reply { body, warnings }),
         Err(error) => Err(Failure { warnings, ..failure(&error) }),
     };
@@ -109,10 +119,15 @@ fn failure(error: &CommandError) -> Failure {
     }
 }
 
+/// Whether the notes of a diagnostic name the confinement as its cause.
+fn is_refused(notes: &[String]) -> bool {
+    notes.iter().any(|it| Confinement::is_refusal(it))
+}
+
 /// Explains the confinement. A message may also quote a string in which references and secrets are encoded.
 fn readable(mut details: Vec<Detail>) -> Vec<Detail> {
     for Detail { message, hint, notes, .. } in &mut details {
-        if Confinement::is_refusal(message) {
+        if Confinement::is_refusal(message) || is_refused(notes) {
             *hint = Some(CONFINED.to_owned());
         } else if message.starts_with("Evaluation timed out") {
             // They name a flag that does not raise this limit.

@@ -68,6 +68,59 @@ fn an_assistant_applies_with_consent_and_submits_where_a_review_is_required() {
     assert_eq!(server.ended(), Some(0));
 }
 
+const TEMPLATE: &str = r#"
+parameters:
+  Root: { type: string }
+  Word: { type: string, no_echo: true }
+resources:
+  Here: { type: target, properties: { namespace: LOCAL, config: { Root: { param: Root } } } }
+  Page: { type: LOCAL::FS::File, target: Here, properties: { path: page, content: { sub: "x${Word}" } } }
+"#;
+
+#[test]
+fn an_assistant_finds_a_formation_and_no_variable_gets_a_value_that_nobody_gave() {
+    let home = Home::new();
+    home.run(&["init", "site"]).ok();
+    home.write("site/t.yaml", TEMPLATE);
+    let mut command = home.command(&["mcp", "site", "--allow-apply"]);
+    let mut child =
+        command.env("FORMWORK_VAR_greeting", "real").stdin(Stdio::piped()).spawn().expect("it starts");
+    let (input, output) = child.stdin.take().zip(child.stdout.take()).expect("pipes");
+    let (_server, mut client) = (Agent::from(child), Client { input, output: BufReader::new(output) });
+    let about = json!({ "name": "editor", "version": "1" });
+    let handshake = json!({ "protocolVersion": "2025-11-25", "capabilities": { "elicitation": {} }, "clientInfo": about });
+    client.exchange(json!({ "id": 0, "method": "initialize", "params": handshake }));
+
+    let root = home.path().join("site");
+    let plan =
+        json!({ "file": "t.yaml", "formation": "web", "variables": { "Root": root, "Word": "secret" } });
+    assert_eq!(client.apply(&plan, &json!({ "apply": true }))["status"], "succeeded");
+    assert_eq!(
+        client.call("get_resource", &json!({ "address": "Page" }), &Value::Null)["properties"]["path"],
+        "page"
+    );
+    home.write("site/page", "by hand");
+    // A root outside the project is allowed once a person has applied it.
+    let outside = format!("Root={}", home.path().display());
+    home.run(&["apply", "site/t.yaml", "--stack", "far", "-p", &outside, "-p", "Word=w", "--yes"]).ok();
+    let far = |name| json!({ "file": "t.yaml", "formation": name, "variables": { "Root": home.path(), "Word": "w" } });
+    for (tool, arguments, expected) in [
+        ("list_resources", json!({ "query": "stack:web" }), "web/LOCAL::FS::File/Page"),
+        ("get_resource", json!({ "address": "web/Page" }), r#""sha256":{"no_echo":true}"#),
+        ("get_resource", json!({ "address": "Page" }), "ambiguous"),
+        ("plan", far("far"), "plan_id"),
+        ("plan", far("web"), "FORBIDDEN"),
+        ("drift", json!({ "stack": "web" }), r#""stack":"web""#),
+        ("history", json!({ "stack": "wbe" }), "no such stack"),
+        ("plan", json!({}), "`--env FORMWORK_VAR_greeting`"),
+        ("plan", json!({ "variables": { "greeting": null } }), "is null"),
+        ("plan", json!({ "variables": { "greeting": { "a": 1 } } }), "must be a string"),
+    ] {
+        let result = client.call(tool, &arguments, &Value::Null).to_string();
+        assert!(result.contains(expected), "{tool}: {result}");
+    }
+}
+
 #[test]
 fn a_saved_destroy_runs_only_as_it_was_planned() {
     let home = Home::new();
