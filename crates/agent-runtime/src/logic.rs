@@ -5,17 +5,15 @@ use formwork_model::Json;
 use formwork_platform::records;
 use serde_json::Map;
 
-type Evaluate = fn(&Json, &Json) -> Result<Json, String>;
-
-fn evaluated(how: Evaluate, expression: &Json, data: &Json) -> Result<Json> {
-    how(expression, data).map_err(|problem| {
+fn evaluated(value: Result<Json, String>) -> Result<Json> {
+    value.map_err(|problem| {
         Error::new(Code::ExpressionFailed, format!("An expression cannot be evaluated: {problem}"))
     })
 }
 
 /// The value of an expression.
 pub fn evaluate(expression: &Json, data: &Json) -> Result<Json> {
-    evaluated(records::evaluate, expression, data)
+    evaluated(records::evaluate(expression, data))
 }
 
 /// Whether the value of an expression is true by the rules of JSON Logic.
@@ -31,39 +29,35 @@ pub fn text(value: &Json) -> String {
 /// The value of a mapping. An object whose only key names an operator is evaluated, at any depth; everything else is
 /// literal.
 pub fn map(mapping: &Json, data: &Json) -> Result<Json> {
-    mapped(records::evaluate, mapping, data)
+    evaluated(records::evaluate_mapping(mapping, data, false))
 }
 
 /// [`map`] in an orchestration run. There `result` of a list is that list, because graphs that were written when a
 /// `tool` node wrapped its list in `{result}` still read it so.
 pub fn in_run(mapping: &Json, data: &Json) -> Result<Json> {
-    mapped(records::evaluate_in_run, mapping, data)
+    evaluated(records::evaluate_mapping(mapping, data, true))
 }
 
 /// [`holds`] in an orchestration run.
 pub fn holds_in_run(expression: &Json, data: &Json) -> Result<bool> {
-    evaluated(records::evaluate_in_run, expression, data).map(|value| records::is_true(&value))
+    evaluated(records::evaluate_in_run(expression, data)).map(|value| records::is_true(&value))
 }
 
-/// [`in_run`] key by key: a key that happens to name an operator is still a key.
+/// [`map`] key by key: a key that happens to name an operator is still a key.
+pub fn members(members: &Map<String, Json>, data: &Json) -> Result<Map<String, Json>> {
+    by_key(members, |values| map(values, data))
+}
+
+/// [`members`] in an orchestration run.
 pub fn members_in_run(members: &Map<String, Json>, data: &Json) -> Result<Json> {
-    members.iter().map(|(name, member)| Ok((name.clone(), in_run(member, data)?))).collect()
+    by_key(members, |values| in_run(values, data)).map(Json::Object)
 }
 
-/// The recursion ends with the depth of stored JSON, which is bounded.
-fn mapped(how: Evaluate, mapping: &Json, data: &Json) -> Result<Json> {
-    match mapping {
-        Json::Array(items) => items.iter().map(|item| mapped(how, item, data)).collect(),
-        Json::Object(members)
-            if members.len() == 1 && members.keys().all(|name| records::is_operator(name)) =>
-        {
-            evaluated(how, mapping, data)
-        }
-        Json::Object(members) => {
-            members.iter().map(|(name, member)| Ok((name.clone(), mapped(how, member, data)?))).collect()
-        }
-        literal => Ok(literal.clone()),
-    }
+/// The members are evaluated as one list, so that they share a budget.
+fn by_key(members: &Map<String, Json>, how: impl FnOnce(&Json) -> Result<Json>) -> Result<Map<String, Json>> {
+    let mut values = how(&members.values().cloned().collect())?;
+    let values = values.as_array_mut().into_iter().flatten().map(Json::take);
+    Ok(members.keys().cloned().zip(values).collect())
 }
 
 #[cfg(test)]

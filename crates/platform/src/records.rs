@@ -138,11 +138,6 @@ pub fn end_reply(
     crate::types::end_reply(tx, key, generation)
 }
 
-/// Whether a name is an operator of JSON Logic.
-pub fn is_operator(name: &str) -> bool {
-    crate::json_logic::is_operator(name)
-}
-
 /// The value of a JSON Logic expression, within a bounded cost.
 ///
 /// # Errors
@@ -157,6 +152,14 @@ pub fn evaluate(logic: &Json, data: &Json) -> Result<Json, String> {
 /// As for [`evaluate`].
 pub fn evaluate_in_run(logic: &Json, data: &Json) -> Result<Json, String> {
     crate::json_logic::evaluate(logic, data, true).map_err(|error| error.to_string())
+}
+
+/// The same for a mapping, in a run or outside one.
+///
+/// # Errors
+/// As for [`evaluate`].
+pub fn evaluate_mapping(mapping: &Json, data: &Json, is_in_run: bool) -> Result<Json, String> {
+    crate::json_logic::map(mapping, data, is_in_run).map_err(|error| error.to_string())
 }
 
 /// Whether a value is true in JSON Logic.

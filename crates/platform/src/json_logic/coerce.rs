@@ -1,4 +1,5 @@
-//! How values convert and compare. These are JavaScript's rules, as SOAT's engine applies them.
+//! How values convert and compare. These are JavaScript's rules, as SOAT's engine applies them, except where deployed
+//! guards rely on others.
 
 use super::evaluation::Fault;
 use formwork_model::Json;
@@ -89,23 +90,36 @@ pub(super) fn is_same(one: &Json, other: &Json) -> bool {
     }
 }
 
+/// Loose equality; `None` if the values compare as numbers. A guard that asks for `!= ""` must not pass for a missing
+/// value, and one that looks for `true` must not overlook `"true"`.
+fn is_alike(one: &Json, other: &Json) -> Option<bool> {
+    let is_plain = |value: &Json| value.is_null() || value.is_array() || value.is_object();
+    match (one, other) {
+        (Json::String(one), Json::String(other)) => Some(one == other),
+        (Json::String(text), Json::Null) | (Json::Null, Json::String(text)) => Some(text.is_empty()),
+        (Json::String(text), Json::Bool(flag)) | (Json::Bool(flag), Json::String(text)) => {
+            Some(text.parse() == Ok(*flag))
+        }
+        _ => (is_plain(one) && is_plain(other)).then(|| is_same(one, other)),
+    }
+}
+
 /// Whether a comparison operator holds for two values.
 pub(super) fn compares(operator: &str, one: &Json, other: &Json) -> Result<bool, Fault> {
-    let is_scalar = |value: &Json| !value.is_array() && !value.is_object();
     let is_textual = |value: &Json| value.is_string() || value.is_null();
-    // Null differs from a list or an object, and those compare by their contents.
-    let is_plain = |value: &Json| value.is_null() || !is_scalar(value);
-    let needs_no_number = (is_textual(one) && is_textual(other)) || (is_plain(one) && is_plain(other));
-    if operator.len() == 3 || (needs_no_number && matches!(operator, "==" | "!=")) {
-        return Ok(is_same(one, other) == operator.starts_with('='));
+    let equal = match operator {
+        "===" | "!==" => Some(is_same(one, other)),
+        "==" | "!=" => is_alike(one, other),
+        _ => None,
+    };
+    if let Some(equal) = equal {
+        return Ok(equal == operator.starts_with('='));
     }
     let order = match (one, other, number(one), number(other)) {
         (Json::String(one), Json::String(other), ..) => Some(one.encode_utf16().cmp(other.encode_utf16())),
         (.., Some(one), Some(other)) => one.partial_cmp(&other),
         _ if is_textual(one) && is_textual(other) => None,
-        (Json::String(_), Json::Bool(_), ..) | (Json::Bool(_), Json::String(_), ..) => {
-            return Ok(operator == "!=");
-        }
+        (Json::String(_), Json::Bool(_), ..) | (Json::Bool(_), Json::String(_), ..) => None,
         _ => return Err(Fault::NotANumber),
     };
     Ok(order.is_some_and(match operator {

@@ -86,7 +86,24 @@ impl<'l> Evaluation<'l> {
         }
     }
 
-    pub(super) fn holds(&mut self, logic: &'l Json, scope: Scope<'_>) -> Result<bool, Fault> {
+    /// The value of a mapping. The recursion ends with the depth of stored JSON, which is bounded.
+    pub(super) fn mapping(&mut self, mapping: &'l Json, scope: Scope<'_>) -> Result<Json, Fault> {
+        match mapping {
+            Json::Array(items) => items.iter().map(|item| self.mapping(item, scope)).collect(),
+            Json::Object(members)
+                if members.len() == 1 && members.keys().all(|name| super::is_operator(name)) =>
+            {
+                self.whole(mapping, scope)
+            }
+            Json::Object(members) => members
+                .iter()
+                .map(|(name, member)| Ok((name.clone(), self.mapping(member, scope)?)))
+                .collect(),
+            literal => Ok(literal.clone()),
+        }
+    }
+
+    fn holds(&mut self, logic: &'l Json, scope: Scope<'_>) -> Result<bool, Fault> {
         self.value(logic, scope).map(|value| is_true(&value))
     }
 
@@ -291,7 +308,7 @@ impl<'l> Evaluation<'l> {
             "missing_some" => {
                 let names: Vec<&Json> = list(argument(1))?.iter().collect();
                 let absent = missing(&names, scope);
-                let present = Json::from(names.len() - absent.len());
+                let present = Json::from(names.iter().filter(|name| !name.is_null()).count() - absent.len());
                 owned(if compares(">=", &present, argument(0))? { Vec::new() } else { absent })
             }
             _ => owned(calculate(operator, &values)?),
@@ -301,7 +318,9 @@ impl<'l> Evaluation<'l> {
 }
 
 fn missing(names: &[&Json], scope: Scope<'_>) -> Vec<Json> {
-    names.iter().copied().filter(|name| scope.read(&split(&text(name))).is_none()).cloned().collect()
+    // An `if` without an else leaves a null in a list of names.
+    let names = names.iter().copied().filter(|name| !name.is_null());
+    names.filter(|name| scope.read(&split(&text(name))).is_none()).cloned().collect()
 }
 
 /// An operator that reads only its arguments.
@@ -315,8 +334,9 @@ fn calculate(operator: &str, values: &[&Json]) -> Result<Json, Fault> {
         }
         ("cat", _) => values.iter().filter(|it| !it.is_null()).map(|it| text(it)).collect::<String>().into(),
         ("merge", _) => values.iter().flat_map(|value| one_or_more(value)).cloned().collect(),
-        ("in", [item, Json::String(whole), ..]) if !whole.is_empty() => whole.contains(&text(item)).into(),
-        ("in", [item, all, ..]) => items(all)?.iter().any(|other| is_same(item, other)).into(),
+        ("in", [Json::String(part), Json::String(whole), ..]) => whole.contains(part.as_str()).into(),
+        ("in", [item, Json::Array(all), ..]) => all.iter().any(|other| is_same(item, other)).into(),
+        ("in", [_, _, ..]) => false.into(),
         ("substr", [whole, bounds @ ..]) if !whole.is_array() && !whole.is_object() => {
             substring(&if whole.is_null() { String::new() } else { text(whole) }, bounds).into()
         }

@@ -1,4 +1,4 @@
-use super::guard::{Unevaluated, evaluate};
+use super::guard::{Unevaluated, evaluate, map};
 use formwork_model::Json;
 use serde_json::json;
 
@@ -39,7 +39,6 @@ const AS_IN_SOAT: &str = r#"
 {"==":[{"var":"num"},7]} => true
 {"===":[{"var":"num"},7]} => false
 {"==":[null,0]} => true
-{"==":[null,""]} => false
 {"==":["a",1]} => fails
 {"!=":[1,2,1]} => true
 {"!==":[1,1]} => false
@@ -104,6 +103,18 @@ const OUR_OWN: &str = r#"
 {"cat":["o: ",{"var":"p.1"}]} => "o: {\"id\":2,\"t\":[]}"
 {"var":"z.a"} => null
 {"==":["a",true]} => false
+{"==":["true",true]} => true
+{"==":["1",true]} => false
+{"!=":[false,"false"]} => false
+{"!=":[{"var":"none"},""]} => false
+{"==":["",null]} => true
+{"in":[{"var":"e"},"admin"]} => false
+{"in":[{"var":"none"},"annulled"]} => false
+{"in":[5,"15"]} => false
+{"in":["",""]} => true
+{"in":["a",{"var":"o"}]} => false
+{"missing":{"merge":["n",{"if":[false,["q"]]}]}} => []
+{"missing_some":[1,["q",null]]} => ["q"]
 {"all":[{"var":"o"},true]} => fails
 {"reduce":[{"var":"p"},{"merge":[{"var":"accumulator"},[{"var":"current"}]]},[]]} => [{"id":1,"t":["a"]},{"id":2,"t":[]}]
 "#;
@@ -147,4 +158,11 @@ fn what_grows_without_bound_is_stopped_and_a_long_sum_is_not() {
     for endless in [reduce(json!([carried()]), json!(0)), json!({ "try": [doubling, 1] })] {
         assert_eq!(evaluate(&endless, &data, false), Err(Unevaluated::TooCostly), "{endless}");
     }
+}
+
+#[test]
+fn the_expressions_of_a_mapping_share_one_budget() {
+    let data = json!({ "s": "x".repeat(1 << 20) });
+    let copies = |count: usize| map(&json!(vec![json!({ "var": "s" }); count]), &data, false).map(drop);
+    assert_eq!([copies(2), copies(100)], [Ok(()), Err(Unevaluated::TooCostly)]);
 }

@@ -34,7 +34,8 @@ pub(crate) fn holds(logic: &Json, data: &Json) -> Result<bool, Unevaluated> {
     if let Some(path) = inexact_that_is_read(logic, data) {
         return Err(Unevaluated::Inexact(path));
     }
-    within(MOST_COST_OF_GUARD, logic, data, false).map(|value| is_true(&value))
+    within(MOST_COST_OF_GUARD, data, false, |evaluation, scope| evaluation.whole(logic, scope))
+        .map(|value| is_true(&value))
 }
 
 /// The value of an expression. With `lists_have_result`, the member `result` of a list is that list.
@@ -42,13 +43,26 @@ pub(crate) fn holds(logic: &Json, data: &Json) -> Result<bool, Unevaluated> {
 /// # Errors
 /// [`Unevaluated`].
 pub(crate) fn evaluate(logic: &Json, data: &Json, lists_have_result: bool) -> Result<Json, Unevaluated> {
-    within(MOST_COST, logic, data, lists_have_result)
+    within(MOST_COST, data, lists_have_result, |evaluation, scope| evaluation.whole(logic, scope))
 }
 
-fn within(budget: usize, logic: &Json, data: &Json, lists_have_result: bool) -> Result<Json, Unevaluated> {
+/// The same for a mapping. All its expressions share one budget.
+///
+/// # Errors
+/// [`Unevaluated`].
+pub(crate) fn map(mapping: &Json, data: &Json, lists_have_result: bool) -> Result<Json, Unevaluated> {
+    within(MOST_COST, data, lists_have_result, |evaluation, scope| evaluation.mapping(mapping, scope))
+}
+
+fn within<'l>(
+    budget: usize,
+    data: &Json,
+    lists_have_result: bool,
+    run: impl FnOnce(&mut Evaluation<'l>, Scope<'_>) -> Result<Json, Fault>,
+) -> Result<Json, Unevaluated> {
     let scope = Scope { data, index: None, outer: None, lists_have_result, scanned: &Cell::new(0) };
     let mut evaluation = Evaluation::new(budget);
-    let problem = match evaluation.whole(logic, scope) {
+    let problem = match run(&mut evaluation, scope) {
         Ok(value) => return Ok(value),
         Err(Fault::TooCostly) => return Err(Unevaluated::TooCostly),
         Err(Fault::NotANumber) => "a value is not a number, or a calculation has no result",

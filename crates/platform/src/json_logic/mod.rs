@@ -10,7 +10,7 @@ mod operators;
 mod paths;
 
 pub(crate) use coerce::{is_true, text};
-pub(crate) use guard::{evaluate, holds, inexact_literal};
+pub(crate) use guard::{evaluate, holds, inexact_literal, map};
 
 use crate::{Findings, Node};
 use formwork_model::{DiagnosticCode, Path};
@@ -92,7 +92,7 @@ pub(crate) fn check_mapping(mapping: Node<'_>, at: &Path, findings: &mut Finding
     }
 }
 
-pub(crate) fn is_operator(name: &str) -> bool {
+fn is_operator(name: &str) -> bool {
     operator(name).is_some()
 }
 
