@@ -70,6 +70,12 @@ impl Graph {
         self.nodes.iter().filter(move |node| !sources.contains(&*node.id))
     }
 
+    /// Whether a decision on a node is a refusal that no edge is meant for.
+    pub(super) fn ends_branch(&self, node: &str, decision: Decision) -> bool {
+        let is_meant = |edge: &Edge| edge.from == node && edge.is_followed(&Json::Null, Some(decision));
+        decision != Decision::Approved && !self.edges.iter().any(is_meant)
+    }
+
     /// The nodes that a completed node activates. `artifacts` has those of all completed nodes, by id.
     pub(super) fn successors(
         &self,

@@ -1,6 +1,6 @@
 //! The record of a run.
 
-use super::graph::Graph;
+use super::graph::{Decision, Graph};
 use super::progress::{Progress, RequiredAction};
 use super::state::StateSchema;
 use crate::jobs::set;
@@ -61,6 +61,7 @@ pub(super) struct Facts {
     /// There is none before the first round.
     state: Option<IgnoredAny>,
     pub(super) output: Json,
+    pub(super) refusal: Option<Decision>,
     pub(super) error: Option<Failure>,
 }
 

@@ -1,6 +1,7 @@
 //! `sub_orchestration` and `loop` nodes.
 
 use super::execution::Execution;
+use crate::jobs::runs::graph::Decision;
 use crate::jobs::runs::progress::{Outcome, Waits};
 use crate::jobs::runs::record::{Asked, Facts, RUN, Status};
 use crate::jobs::runs::start::{NewRun, START, check_input, start};
@@ -16,6 +17,14 @@ const MOST_ITEMS: usize = 1000;
 const MOST_PARALLEL: u64 = 32;
 /// A node sleeps along with a child run that sleeps for longer.
 const PATIENCE: Duration = Duration::from_secs(10);
+
+/// A parent must not go on as if a call had run that was refused in its child.
+fn ended(refusal: Option<Decision>, artifact: Json) -> Outcome {
+    match refusal {
+        Some(refusal) => Outcome::Decided(refusal, artifact),
+        None => Outcome::Done(artifact),
+    }
+}
 
 impl Execution<'_> {
     /// Starts a child run, or finds the one that this attempt started before, and waits for it.
@@ -36,7 +45,7 @@ impl Execution<'_> {
         let Attended { record: child, goes_on } = attend(runtime, &child, PATIENCE).await?;
         let (facts, id): (Facts, _) = (child.system_part()?, child.object.id);
         let problem = match (goes_on, facts.status) {
-            (_, Status::Succeeded) => return Ok(Outcome::Done(facts.output)),
+            (_, Status::Succeeded) => return Ok(ended(facts.refusal, facts.output)),
             (_, Status::Failed) => {
                 format!("failed: {}", facts.error.map(|it| it.message).unwrap_or_default())
             }
@@ -57,7 +66,7 @@ impl Execution<'_> {
         let items = self.items()?;
         let variable = self.node.item_variable.as_deref().unwrap_or("item");
         let parallelism = self.node.parallelism.unwrap_or(5).clamp(1, MOST_PARALLEL);
-        let mut results = Vec::new();
+        let (mut results, mut refusal) = (Vec::new(), None);
         for batch in items.chunks(usize::try_from(parallelism).unwrap_or(1)) {
             let mut children = Vec::new();
             for (index, item) in batch.iter().enumerate() {
@@ -66,7 +75,11 @@ impl Execution<'_> {
             let (mut sleeps, mut first, mut waiting) = (Vec::new(), None, Vec::new());
             for outcome in try_join_all(children).await? {
                 match outcome {
-                    Outcome::Done(output) | Outcome::Decided(_, output) => results.push(output),
+                    Outcome::Done(output) => results.push(output),
+                    Outcome::Decided(decision, output) => {
+                        refusal.get_or_insert(decision);
+                        results.push(output);
+                    }
                     Outcome::Sleep(time) => sleeps.push(time),
                     Outcome::Await(action, ids) => {
                         first.get_or_insert(action);
@@ -81,7 +94,7 @@ impl Execution<'_> {
                 return Ok(Outcome::Await(action, waiting));
             }
         }
-        Ok(Outcome::Done(json!({ "results": results })))
+        Ok(ended(refusal, json!({ "results": results })))
     }
 
     fn items(&self) -> Result<Vec<Json>> {

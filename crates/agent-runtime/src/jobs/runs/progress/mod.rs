@@ -34,6 +34,9 @@ pub(super) struct Progress {
     open_nodes: Vec<Open>,
     stored_bytes: usize,
     decisions: BTreeMap<String, Decision>,
+    /// The first refusal that ended a branch. It is the decision on the node that started this run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refusal: Option<Decision>,
     /// The trace of the first `agent` node.
     pub(super) trace_id: Option<String>,
     usage: Option<Usage>,
@@ -333,6 +336,8 @@ impl Progress {
             return Err(error);
         }
         for open in &settled {
+            let decision = self.decisions.get(&open.node).copied();
+            self.refusal = self.refusal.or(decision.filter(|it| graph.ends_branch(&open.node, *it)));
             for successor in graph.successors(&open.node, &self.state["nodes"], &self.decisions) {
                 self.activate(successor);
             }
