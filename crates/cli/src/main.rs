@@ -31,6 +31,10 @@ fn main() -> ExitCode {
     if let Some(exit) = built_in::serve_if_asked() {
         return exit;
     }
+    #[cfg(feature = "agents")]
+    if let Some(exit) = formwork_agent_runtime::extract_text_if_asked() {
+        return exit;
+    }
     let scan = |flag| args::scan_flag(std::env::args_os(), flag);
     context::configure(scan("profile"), args::scan_eval_limits(std::env::args_os()));
     let parameters = |file: &Path| {

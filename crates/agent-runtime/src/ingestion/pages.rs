@@ -2,14 +2,14 @@
 
 use crate::{Code, Error, Result};
 use formwork_model::Json;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 pub(super) const MOST_PAGES: usize = 10_000;
 pub(super) const MOST_TEXT_BYTES: usize = 8 << 20;
 const FORM_FEED: char = '\u{c}';
 
 /// The text of each page, in order. A page without text is empty.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Pages(Vec<String>);
 
 pub(super) fn too_large() -> Error {

@@ -5,11 +5,11 @@ use super::Chunking;
 use crate::{Code, Error, Result, Runtime};
 use formwork_model::{Json, ProjectId, Secret};
 use formwork_platform::glob_matches;
-use serde::{Deserialize, Deserializer};
+use serde::{Deserialize, Deserializer, Serialize};
 use std::cmp::Reverse;
 
 /// What we extract ourselves.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Format {
     Text,
     Html,

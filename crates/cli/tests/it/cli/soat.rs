@@ -19,6 +19,18 @@ fn a_file_is_uploaded_in_base64_ingested_and_found() {
     assert_eq!(audit["total"], 1);
 }
 
+#[cfg(target_os = "linux")]
+#[test]
+fn a_small_page_that_fills_the_memory_fails_only_its_document() {
+    let home = Home::called("soat");
+    // Each paragraph opens all the unclosed elements again.
+    let unclosed = (0..1000).map(|number| format!("<b a={number}>")).collect::<Vec<_>>().concat();
+    home.write("page.html", format!("<p>{unclosed}{}", "<p>x".repeat(4000)));
+    let file = home.json(&["upload-file", "--path", "page.html"]);
+    let document = home.json(&["ingest-document", "--file-id", text(&file, "id"), "--wait", "true"]);
+    assert!(text(&document, "error_message").contains("too much memory"), "{document}");
+}
+
 #[test]
 fn a_guardrail_takes_a_document_and_configure_asks() {
     let home = Home::called("soat");
