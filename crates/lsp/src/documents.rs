@@ -23,6 +23,13 @@ pub(crate) struct Document {
     pub(crate) is_doubtful: bool,
 }
 
+impl Document {
+    /// Whether its text is known to be the editor's. U+FFFD may stand for something that is not Unicode.
+    pub(crate) fn is_exact(&self) -> bool {
+        !self.is_doubtful && !self.module.text().as_str().contains(char::REPLACEMENT_CHARACTER)
+    }
+}
+
 #[derive(Default)]
 pub(crate) struct Documents {
     open: HashMap<Uri, Document>,

@@ -79,7 +79,9 @@ fn end_of_line(input: &mut impl BufRead) -> io::Result<Option<Vec<u8>>> {
 
 /// `None` for a response, since the server waits for none.
 fn parse(body: &[u8]) -> Option<Incoming> {
-    let Ok(value) = serde_json::from_slice::<Value>(body) else {
+    let Ok(value) =
+        serde_json::from_slice::<Value>(body).or_else(|_| serde_json::from_slice(&repaired(body)))
+    else {
         return Some(unreadable(ErrorCode::ParseError, "The message is not JSON, or is nested too deeply."));
     };
     let has = |member: &str| value.get(member).is_some();
@@ -93,8 +95,30 @@ fn parse(body: &[u8]) -> Option<Incoming> {
         (true, false) => Notification::deserialize(value).ok().map(Incoming::Notification),
     };
     let invalid =
-        || Failure(ErrorCode::InvalidRequest, "The message is no request and no notification.".to_owned());
+        || Failure(ErrorCode::InvalidRequest, "The message is not a request or a notification.".to_owned());
     Some(message.unwrap_or_else(|| Incoming::Unreadable(id, invalid())))
+}
+
+/// A body with U+FFFD in place of invalid bytes and lone surrogates. Editors send whatever a buffer holds.
+fn repaired(body: &[u8]) -> Vec<u8> {
+    fn unit(bytes: &[u8], at: usize) -> Option<u16> {
+        let digits = bytes.get(at..at + 6)?.strip_prefix(br"\u")?;
+        u16::from_str_radix(std::str::from_utf8(digits).ok()?, 16).ok()
+    }
+    let (mut bytes, mut at) = (String::from_utf8_lossy(body).into_owned().into_bytes(), 0);
+    while at < bytes.len() {
+        let length = match (unit(&bytes, at), unit(&bytes, at + 6)) {
+            (Some(0xD800..=0xDBFF), Some(0xDC00..=0xDFFF)) => 12,
+            (Some(0xD800..=0xDFFF), _) => {
+                bytes[at..at + 6].copy_from_slice(br"\ufffd");
+                6
+            }
+            _ if bytes[at] == b'\\' => 2,
+            _ => 1,
+        };
+        at += length;
+    }
+    bytes
 }
 
 /// The way to the editor.

@@ -74,6 +74,10 @@ pub(super) fn read(context: &Context, path: &Path) -> Result<VarFile, LoadError>
     if !is_env && !["pkl", "json", "yaml", "yml", "tfvars", "env"].contains(&extension.as_str()) {
         return Err(UsageError::VarFileFormat { path: path.to_owned() }.into());
     }
+    // A link to the standard input would take the messages of an editor or an assistant.
+    if context.confinement.is_some() && path.exists() && !path.is_file() {
+        return Err(FileError::invalid(path, "it is not a regular file".to_owned()).into());
+    }
     let text = files::text(path)?;
     let parsed = match extension.as_str() {
         "pkl" => from_pkl(context, path, &text)?,

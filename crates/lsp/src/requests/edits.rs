@@ -16,7 +16,7 @@ fn split_mark(text: &str) -> (&str, &str) {
 impl Requests<'_> {
     /// `None` if the text has syntax errors. It keeps its line ends.
     pub(super) fn formatting(&self, uri: &Uri) -> Option<Vec<TextEdit>> {
-        let text = self.documents.get(uri).filter(|it| !it.is_doubtful)?.module.text();
+        let text = self.documents.get(uri).filter(|it| it.is_exact())?.module.text();
         let (mark, source) = split_mark(text.as_str());
         let formatted = pkl_format::format(source).ok()?.replace("\r\n", "\n").replace('\n', text.line_end());
         Some(edits(text, &format!("{mark}{formatted}")))
@@ -47,7 +47,7 @@ impl Requests<'_> {
         for (path, before, after) in &fix.files {
             let open = self.documents.at(path);
             let text = match open {
-                Some(open) if open.is_doubtful => return None,
+                Some(open) if !open.is_exact() => return None,
                 Some(open) => open.module.text().clone(),
                 None => Text::new(formwork_client::files::text(path).ok()?),
             };
