@@ -31,7 +31,7 @@ const MAX_LISTED: usize = 20_000;
 /// When a file was last written, and its size.
 type Written = Option<(SystemTime, u64)>;
 
-fn written(path: &Path) -> Written {
+pub(crate) fn written(path: &Path) -> Written {
     let found = path.metadata().ok()?;
     Some((found.modified().ok()?, found.len()))
 }

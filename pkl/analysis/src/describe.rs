@@ -10,6 +10,8 @@ use std::rc::Rc;
 
 /// The most characters of a default value that are shown.
 const MAX_DEFAULT: usize = 200;
+/// The most alternatives or arguments of an inferred type that are shown. Nested aliases multiply them.
+const MAX_LISTED: usize = 12;
 
 /// A declaration, for people.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -123,7 +125,12 @@ impl Resolver<'_> {
                 is_demanded
                     || !it.has(ModifierKind::External) && !self.has_default(&it.module, &self.value_of(it))
             });
-        let documentation = chain.iter().find_map(|it| self.documentation(it));
+        let owner = default.as_ref().filter(|it| it.contains("this")).and_then(|_| owner_of_view(first));
+        let mirrored = owner.map(|it| Self::offered_by(&first.module, it, Some(first.name())));
+        let documentation =
+            chain.iter().chain(mirrored.iter().flatten()).find_map(|it| self.documentation(it));
+        // How a view derives its properties is of no use to its reader.
+        let default = default.filter(|_| owner.is_none());
         Description {
             signature: self.signature(typed.unwrap_or(first)),
             documentation,
@@ -198,6 +205,20 @@ impl Resolver<'_> {
     }
 }
 
+/// For `name` in `object.view.name`, the class of `object`. Both properties must be hidden, and in one module.
+fn owner_of_view(property: &Declaration) -> Option<Node> {
+    let (module, ast) = (&property.module, property.module.ast());
+    let view = module.parent(property.node().filter(|_| property.has(ModifierKind::Hidden))?)?;
+    let Node::Class(id) = view else { return None };
+    let name = module.source(ast[id].name.span);
+    let is_view = |member: Node| {
+        matches!(member, Node::Property(id) if ast[id].ty.is_some_and(|it| module.source(ast[it].span) == name))
+            && module.modifiers(member).contains(ModifierKind::Hidden)
+    };
+    let mut classes = module.members(Node::Module).into_iter().filter(|it| matches!(it, Node::Class(_)));
+    classes.find(|class| *class != view && module.members(*class).into_iter().any(is_view))
+}
+
 fn module_name(module: &Module) -> String {
     let parts = module.root().decl.map_or(&[][..], |it| &module.ast()[it.name]);
     match (parts.first(), parts.last()) {
@@ -210,7 +231,14 @@ fn module_name(module: &Module) -> String {
 fn shown(of: &Type, depth: u8) -> String {
     let Some(depth) = depth.checked_sub(1) else { return "…".to_owned() };
     let all = |types: &[Type], separator| {
-        types.iter().map(|it| shown(it, depth)).collect::<Vec<_>>().join(separator)
+        let rest = (types.len() > MAX_LISTED).then(|| "…".to_owned());
+        types
+            .iter()
+            .take(MAX_LISTED)
+            .map(|it| shown(it, depth))
+            .chain(rest)
+            .collect::<Vec<_>>()
+            .join(separator)
     };
     match of {
         Type::Unknown => "unknown".to_owned(),

@@ -12,6 +12,9 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 
+/// The most errors of other files that a forma points to.
+const MAX_RELATED: usize = 20;
+
 /// A diagnostic in a file.
 #[derive(Clone, PartialEq)]
 pub(crate) struct Finding {
@@ -37,6 +40,8 @@ pub(super) struct Places<'a> {
     entry: &'a Path,
     buffers: &'a BTreeMap<PathBuf, Arc<str>>,
     texts: RefCell<HashMap<PathBuf, Rc<Text>>>,
+    /// Whether the project has environments, and none is selected.
+    lacks_environment: bool,
 }
 
 /// The file that places call by a name; `None` for a module of a package.
@@ -47,8 +52,12 @@ pub(super) fn path_named(name: &str) -> Option<PathBuf> {
 }
 
 impl<'a> Places<'a> {
-    pub(super) fn new(entry: &'a Path, buffers: &'a BTreeMap<PathBuf, Arc<str>>) -> Self {
-        Self { entry, buffers, texts: RefCell::default() }
+    pub(super) fn new(
+        entry: &'a Path,
+        buffers: &'a BTreeMap<PathBuf, Arc<str>>,
+        lacks_environment: bool,
+    ) -> Self {
+        Self { entry, buffers, texts: RefCell::default(), lacks_environment }
     }
 
     pub(super) fn text(&self, path: &Path) -> Rc<Text> {
@@ -97,8 +106,22 @@ impl<'a> Places<'a> {
         self.at(None, severity, message)
     }
 
+    /// A note for a forma whose errors are all in other files, so that it does not look valid.
+    pub(super) fn errors_elsewhere(&self, findings: &[Finding]) -> Option<Finding> {
+        let errors = findings.iter().filter(|it| it.severity == DiagnosticSeverity::Error);
+        let first = errors.clone().next().filter(|_| errors.clone().all(|it| it.path != self.entry))?;
+        let (module, directory) = (self.entry_module(), self.entry.parent()?);
+        let import = module.addresses().find(|(address, _)| normal(&directory.join(address)) == first.path);
+        let name = first.path.strip_prefix(directory).unwrap_or(&first.path).display();
+        let message = format!("This forma fails in `{name}`: {}", first.message);
+        let related = errors.take(MAX_RELATED).map(|it| (it.path.clone(), it.range, it.message.clone()));
+        let note = self.at_entry(DiagnosticSeverity::Information, &message);
+        let range = import.map_or(note.range, |(_, span)| range(module.text(), span));
+        Some(Finding { range, related: related.collect(), ..note })
+    }
+
     pub(super) fn finding(&self, diagnostic: &Diagnostic) -> Finding {
-        let (severity, hint) = judged(diagnostic);
+        let (severity, hint) = judged(diagnostic, self.lacks_environment);
         let elsewhere =
             diagnostic.place.iter().filter(|it| path_named(&it.file).is_none()).map(|it| format!("in {it}"));
         let lines: Vec<String> =
@@ -125,7 +148,7 @@ impl<'a> Places<'a> {
 }
 
 /// The severity and the hint of a diagnostic. What only the editor's confinement causes is not held against the forma.
-fn judged(diagnostic: &Diagnostic) -> (DiagnosticSeverity, Option<&str>) {
+fn judged(diagnostic: &Diagnostic, lacks_environment: bool) -> (DiagnosticSeverity, Option<&str>) {
     let (message, hint) = (&diagnostic.message, diagnostic.hint.as_deref());
     let own = hint.unwrap_or_default();
     let is_refused = std::iter::once(message).chain(&diagnostic.notes).any(|it| Confinement::is_refusal(it));
@@ -137,10 +160,12 @@ fn judged(diagnostic: &Diagnostic) -> (DiagnosticSeverity, Option<&str>) {
     } else if is_refused {
         (DiagnosticSeverity::Hint, Some("the editor does not check this; `formwork validate` does"))
     } else if own.starts_with("pass it with `-p ") || own.starts_with("it is secret: set `") {
-        (
-            DiagnosticSeverity::Hint,
-            Some("to check what depends on it, name a file with its value in the setting `varFiles`"),
-        )
+        let hint = if lacks_environment {
+            "name an environment of `formwork.json` in the setting `environment`, or a file with the value in `varFiles`"
+        } else {
+            "to check what depends on it, name a file with its value in the setting `varFiles`"
+        };
+        (DiagnosticSeverity::Hint, Some(hint))
     } else if message.starts_with("Evaluation timed out")
         || message.starts_with("The evaluation needs more than")
     {

@@ -16,6 +16,14 @@ const MAX_SINGLE_FIXES: usize = 12;
 const MAX_VALUE: usize = 120;
 const MAX_VALUES: usize = 4;
 
+/// The state's stacks, as far as the user may list them.
+#[derive(Default)]
+pub(super) struct Stacks {
+    pub(super) applied: Vec<AppliedStack>,
+    /// The other environments without a listed stack. Theirs may be hidden, or in another state.
+    pub(super) unseen: Vec<String>,
+}
+
 /// The fixes for one change, or the reason that there are none.
 #[derive(Clone, Default)]
 struct Remedy {
@@ -85,7 +93,7 @@ impl Check<'_> {
         &self,
         forma: &Forma,
         found: &[Divergence],
-        stacks: Option<Vec<AppliedStack>>,
+        stacks: Option<Stacks>,
     ) -> Vec<Finding> {
         let finding = |resource: &Resource, path: Option<&Path>, code: &str, message: &str| {
             let place = match path {
@@ -134,16 +142,19 @@ impl Check<'_> {
     }
 
     /// One for each change, as `drift --absorb --yes` would judge it.
-    fn remedies(&self, changes: &[Drifted], stacks: Vec<AppliedStack>) -> Option<Vec<Remedy>> {
+    fn remedies(&self, changes: &[Drifted], stacks: Stacks) -> Option<Vec<Remedy>> {
         let (host, evaluated) = forma::evaluate(&self.confined, &self.input).ok()?;
-        let neighbours = Neighbours::find(&host, &evaluated.forma, &self.input, stacks).ok()?;
+        let neighbours = Neighbours::find(&host, &evaluated.forma, &self.input, stacks.applied).ok()?;
         let guard = |edited: &[SourceFile]| {
             let changed = neighbours.changed_by(edited);
             if changed.is_empty() { Ok(()) } else { Err(Obstacle::OtherStacks(changed)) }
         };
         let all = host.absorb(&evaluated.forma, changes, &guard).ok()?;
         let accepted = all.outcomes.iter().filter(|it| it.refusal.is_none()).count();
-        let of_all = fix(&all, format!("Absorb all {accepted} changes that can be absorbed"));
+        let doubt = (!stacks.unseen.is_empty())
+            .then(|| format!(" (other environments may share this code: `{}`)", stacks.unseen.join("`, `")));
+        let of_all = fix(&all, format!("Absorb all {accepted} changes that can be absorbed"))
+            .filter(|_| doubt.is_none());
         let mut singles = 0;
         let remedy = |(change, outcome): (&Drifted, &formwork_absorb::Outcome<'_>)| {
             if let Some(refusal) = &outcome.refusal {
@@ -152,7 +163,7 @@ impl Check<'_> {
             let title = match &change.drift {
                 Unabsorbed::Gone => format!("Remove the declaration of `{}`", change.label),
                 Unabsorbed::Changed(_) => format!("Absorb this change of `{}`", change.label),
-            };
+            } + doubt.as_deref().unwrap_or_default();
             if accepted == 1 {
                 return Remedy { fixes: fix(&all, title).into_iter().collect(), obstacle: None };
             }

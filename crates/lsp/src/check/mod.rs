@@ -83,8 +83,6 @@ impl Job {
     /// Reports on each forma, perhaps several times.
     pub(crate) fn run(&self, report: &dyn Fn(Report)) {
         for entry in self.entries.iter().take_while(|_| !self.cancellation.is_cancelled()) {
-            let send =
-                |findings, live_failure| report(Report { entry: entry.clone(), findings, live_failure });
             let root = root_of(entry);
             let var_files: Vec<PathBuf> = self.settings.var_files.iter().map(|it| root.join(it)).collect();
             let mut unconfined = self.context.clone().with_observer(Arc::new(Silent));
@@ -103,8 +101,14 @@ impl Job {
                 command: "apply",
                 mode: "reconcile",
             };
-            Check { job: self, unconfined, confined, input, places: Places::new(entry, &self.buffers) }
-                .run(&root, &send);
+            let lacks_environment =
+                matches!(unconfined.project(), Ok(Some(it)) if it.require_environment().is_err());
+            let places = Places::new(entry, &self.buffers, lacks_environment);
+            let check = Check { job: self, unconfined, confined, input, places };
+            check.run(&root, &|mut findings, live_failure| {
+                findings.extend(check.places.errors_elsewhere(&findings));
+                report(Report { entry: entry.clone(), findings, live_failure });
+            });
         }
     }
 }
@@ -141,7 +145,7 @@ impl Check<'_> {
         if !file.is_file() {
             let needs_project = self.places.entry_module().addresses().any(|(it, _)| it.starts_with('@'));
             return needs_project
-                .then(|| "This file is in no project. Run `formwork init` in its directory.".to_owned());
+                .then(|| "This file is not in a project. Run `formwork init` in its directory.".to_owned());
         }
         let names = definition::imported_copies(self.places.text(&file).as_str());
         let missing = names

@@ -3,6 +3,7 @@
 //! Without live state, it runs in this process on an empty store, and starts no plugin. A live session lasts for one check, so
 //! the data directory is not locked in between.
 
+use super::live::Stacks;
 use super::{Check, Finding, with_causes};
 use formwork_api::view::decode;
 use formwork_api::{
@@ -10,7 +11,7 @@ use formwork_api::{
     StackOutputs, StateEntry,
 };
 use formwork_client::context::BoxFuture;
-use formwork_client::error::SessionError;
+use formwork_client::error::{ProjectError, SessionError};
 use formwork_client::forma::AppliedStack;
 use formwork_client::project::id::Source;
 use formwork_client::session::{Need, Session};
@@ -47,7 +48,11 @@ impl Connection {
             runtime.shutdown_background();
             return Err("the server does not answer".to_owned());
         };
-        Ok(Self { session: session.map_err(|error| with_causes(&error))?, runtime, opened: Instant::now() })
+        Ok(Self {
+            session: session.map_err(|error| session_failure(&error))?,
+            runtime,
+            opened: Instant::now(),
+        })
     }
 }
 
@@ -55,6 +60,24 @@ impl Drop for Connection {
     fn drop(&mut self) {
         self.runtime.block_on(self.session.leave());
     }
+}
+
+fn session_failure(error: &SessionError) -> String {
+    let reason = with_causes(error);
+    if matches!(error, SessionError::Project(ProjectError::SeveralProfiles { .. })) {
+        return format!(
+            "{reason}\nhint: set `FORMWORK_PROFILE` for the editor, or pass `--profile` to `formwork lsp`"
+        );
+    }
+    reason
+}
+
+fn request_failure(error: &ClientError) -> String {
+    let reason = with_causes(error);
+    if reason.contains("Missing required field(s): project_id") {
+        return "no tenant is chosen\nhint: put the tenant's id in the setting `projectId`".to_owned();
+    }
+    reason
 }
 
 fn is_about_plugin(code: DiagnosticCode) -> bool {
@@ -65,7 +88,7 @@ enum Answer {
     /// The forma has these errors.
     Invalid(Vec<Detail>),
     /// How it differs from the state, and the state's stacks if it has drifted.
-    Valid(Vec<Divergence>, Vec<AppliedStack>),
+    Valid(Vec<Divergence>, Stacks),
 }
 
 impl Check<'_> {
@@ -177,7 +200,7 @@ impl Check<'_> {
             Err(error) => {
                 let details = error.api().map(|it| it.body.known_meta().details).unwrap_or_default();
                 return if details.is_empty() {
-                    Err(with_causes(&error))
+                    Err(request_failure(&error))
                 } else {
                     Ok(Answer::Invalid(details))
                 };
@@ -185,7 +208,7 @@ impl Check<'_> {
         };
         let found = decode::<LastSync>(&answer).map_err(|error| error.to_string())?.divergences;
         if found.iter().all(|it| it.drift.is_none()) {
-            return Ok(Answer::Valid(found, Vec::new()));
+            return Ok(Answer::Valid(found, Stacks::default()));
         }
         let entries: Vec<StateEntry> = self.list(client, "/state").await?;
         let applied = |stack: StackOutputs| {
@@ -194,7 +217,18 @@ impl Check<'_> {
             let source = Source { project: stack.source_project, file: stack.source_file };
             AppliedStack { label: stack.stack, source, resources }
         };
-        Ok(Answer::Valid(found, self.list(client, "/outputs").await?.into_iter().map(applied).collect()))
+        let stacks: Vec<StackOutputs> = self.list(client, "/outputs").await?;
+        let unseen = self.unseen_environments(&stacks);
+        Ok(Answer::Valid(found, Stacks { applied: stacks.into_iter().map(applied).collect(), unseen }))
+    }
+
+    /// The project's other environments that have none of these stacks.
+    fn unseen_environments(&self, stacks: &[StackOutputs]) -> Vec<String> {
+        let Ok(Some(project)) = self.unconfined.project() else { return Vec::new() };
+        let own = stacks.iter().filter(|it| it.source_project.as_deref() == Some(project.id()));
+        let seen: Vec<&str> =
+            own.filter_map(|it| it.source_environment.as_deref()).chain(project.environment()).collect();
+        project.environments().into_iter().filter(|name| !seen.contains(&name.as_str())).collect()
     }
 
     /// As for `drift --absorb`, a list that the user may not read counts as empty.

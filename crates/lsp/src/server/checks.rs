@@ -2,8 +2,8 @@
 
 use super::{Event, Phase, STACK_BYTES, Server};
 use crate::check::{EmptyServer, Job, Report};
-use crate::workspace::{project_stamp, root_of};
-use formwork_client::project::schemas;
+use crate::workspace::{project_stamp, root_of, written};
+use formwork_client::project::{Project, schemas};
 use pkl_analysis::Sources as _;
 use pkl_core::Cancellation;
 use pkl_core::reader::file_uri;
@@ -39,6 +39,8 @@ pub(super) struct Checks {
     live_failure: Option<(Instant, String)>,
     /// With the digest of the projects that it was started for. A change of those may be an upgrade of a plugin.
     empty_server: (u64, EmptyServer),
+    /// The configured entries that the user has been told are missing.
+    missing: BTreeSet<PathBuf>,
     /// The ids of the requests `formwork/checked`, which are answered once no check is running or due.
     pub(super) waiting: Vec<Value>,
 }
@@ -104,13 +106,43 @@ impl Server {
         }
     }
 
-    fn projects_digest(&self) -> u64 {
+    /// The projects of the open documents.
+    fn roots(&self) -> BTreeSet<PathBuf> {
         let files = self.documents.latest_first().into_iter().filter_map(|it| it.path.as_deref());
+        files.filter(|path| path.iter().all(|it| it != schemas::DIRECTORY)).map(root_of).collect()
+    }
+
+    fn projects_digest(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
-        for root in files.map(root_of).collect::<BTreeSet<_>>() {
+        for root in self.roots() {
             project_stamp(&root).hash(&mut hasher);
+            let mut context = self.context.clone();
+            let project = Project::select(Some(&root), self.settings.environment.as_deref());
+            context.project = project.map(|found| found.map(Arc::new));
+            let given: Vec<_> = self.settings.var_files.iter().map(|it| root.join(it)).collect();
+            for file in context.var_files(&given) {
+                written(&file).hash(&mut hasher);
+            }
         }
         hasher.finish()
+    }
+
+    /// Warns once of each configured entry that no open project has.
+    fn warn_of_missing_entries(&mut self) -> io::Result<()> {
+        let roots: Vec<_> = self.roots().into_iter().filter(|it| it.join("PklProject").is_file()).collect();
+        let Some(root) = roots.first() else { return Ok(()) };
+        for entry in &self.settings.entries {
+            if roots.iter().any(|root| root.join(entry).is_file()) {
+                self.checks.missing.remove(entry);
+            } else if self.checks.missing.insert(entry.clone()) {
+                self.output.warn(&format!(
+                    "Formwork cannot check `{}`: there is no such file. Correct the setting `entries`, whose paths are relative to `{}`.",
+                    entry.display(),
+                    root.display()
+                ))?;
+            }
+        }
+        Ok(())
     }
 
     /// The open formae and the entry files of the open documents' projects, the last changed first.
@@ -143,6 +175,7 @@ impl Server {
         if self.checks.empty_server.0 != digest {
             self.checks.empty_server = (digest, EmptyServer::default());
         }
+        self.warn_of_missing_entries()?;
         let entries = self.entries();
         for file in self.published.keep_only(&entries) {
             self.published.send_file(&mut self.output, &self.documents, &file)?;

@@ -26,6 +26,10 @@ use std::thread;
 /// The parser and the resolver recurse as deep as their limits allow. Only what is used takes memory.
 const STACK_BYTES: usize = 256 << 20;
 
+/// The files whose changes start a check: modules, variable files and a project's own.
+const WATCHED: [&str; 3] =
+    ["**/*.{pkl,yaml,yml,json,tfvars,env}", "**/.env.*", "**/{.env,PklProject,formwork.lock}"];
+
 /// How the server ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ending {
@@ -107,6 +111,14 @@ pub fn serve(
     running.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
+/// Whether a document is Pkl, by its language or its name. Any other is read from disk when it is needed.
+fn is_pkl(document: &Value) -> bool {
+    let path = document["uri"].as_str().and_then(path_of).unwrap_or_default();
+    document["languageId"].as_str().is_none_or(|it| it.eq_ignore_ascii_case("pkl"))
+        || path.extension().is_some_and(|it| it == "pkl")
+        || path.ends_with("PklProject")
+}
+
 /// Turns a panic into the failure of one message.
 fn guarded<T>(work: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure> {
     let message = "Formwork has a bug here. The server's log has the details; please report it.";
@@ -184,7 +196,7 @@ impl Server {
         match method.as_str() {
             _ if self.phase != Phase::Running => {}
             "initialized" if self.abilities.watches_files => {
-                let watchers = [json!({ "globPattern": "**/*.{pkl,yaml,yml,json,tfvars}" })];
+                let watchers = WATCHED.map(|glob| json!({ "globPattern": glob }));
                 let method = "workspace/didChangeWatchedFiles";
                 let watching =
                     json!({ "id": "files", "method": method, "registerOptions": { "watchers": watchers } });
@@ -193,7 +205,7 @@ impl Server {
                     json!({ "id": "files", "method": "client/registerCapability", "params": params }),
                 )?;
             }
-            "textDocument/didOpen" => {
+            "textDocument/didOpen" if is_pkl(&params["textDocument"]) => {
                 let opened = parse::<DidOpenTextDocumentParams>(params)?.text_document;
                 self.set_text(&opened.uri, opened.version, opened.text)?;
             }

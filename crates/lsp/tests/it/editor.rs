@@ -11,6 +11,8 @@ pub(crate) struct Editor {
     version: i32,
     /// The last diagnostics of each URI.
     diagnostics: HashMap<String, Value>,
+    /// The messages that were shown to the user.
+    pub(crate) shown: Vec<String>,
 }
 
 /// Only the characters that the tests' paths have are escaped.
@@ -33,8 +35,12 @@ impl Editor {
             output: BufReader::new(output),
             version: 0,
             diagnostics: HashMap::new(),
+            shown: Vec::new(),
         };
-        let capabilities = json!({ "workspace": { "workspaceEdit": { "documentChanges": true } } });
+        let capabilities = json!({
+            "workspace": { "workspaceEdit": { "documentChanges": true } },
+            "textDocument": { "completion": { "completionItem": { "documentationFormat": ["markdown"] } } },
+        });
         editor.request(
             "initialize",
             &json!({ "capabilities": capabilities, "initializationOptions": settings }),
@@ -58,6 +64,9 @@ impl Editor {
             let message: Value = serde_json::from_slice(&body).expect("JSON");
             if message.get("method").is_none() {
                 return message;
+            }
+            if message["method"] == "window/showMessage" {
+                self.shown.extend(message["params"]["message"].as_str().map(str::to_owned));
             }
             if let Some(uri) = message["params"]["uri"].as_str() {
                 self.diagnostics.insert(uri.to_owned(), message["params"]["diagnostics"].clone());

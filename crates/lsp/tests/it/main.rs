@@ -1,6 +1,7 @@
 //! The server in this process, on projects with a small schema of their own.
 
 mod editor;
+mod guidance;
 
 use editor::{Editor, position, uri};
 use formwork_client::context::{Context, Notice, Observer};
@@ -136,6 +137,93 @@ fn opening_a_file_is_harmless() {
     }
     server.set_nonblocking(true).expect("set");
     assert!(server.accept().is_err() && !main.with_file_name("ran").exists());
+}
+
+#[test]
+fn a_module_path_does_not_lead_out_of_the_project() {
+    if ran_in_empty_home() {
+        return;
+    }
+    let (directory, main, mut editor) = project();
+    let outside = directory.path().join("outside.txt");
+    let (pipe, _writer) = std::io::pipe().expect("a pipe");
+    let pipe_path = PathBuf::from(format!("/dev/fd/{}", std::os::fd::AsRawFd::as_raw_fd(&pipe)));
+    for (link, target) in [
+        ("plain/circle", Path::new(".")),
+        ("linked/next", Path::new("../other")),
+        ("other/out", outside.as_path()),
+        ("piped/in", pipe_path.as_path()),
+    ] {
+        let link = main.with_file_name(link);
+        fs::create_dir_all(link.parent().expect("a parent")).expect("created");
+        std::os::unix::fs::symlink(target, link).expect("linked");
+    }
+    fs::write(main.with_file_name("plain/own"), "inside").expect("written");
+    let settings = "evaluatorSettings {\n  modulePath { \"plain\"; \"linked\"; \"piped\" }";
+    fs::write(main.with_file_name("PklProject"), PROJECT.replace("evaluatorSettings {", settings))
+        .expect("written");
+    let absolute = outside.display().to_string().replace('/', "%2F");
+    for (path, expected) in [
+        ("own", "inside"),
+        ("next/out", "Cannot find"),
+        ("in", "Cannot find"),
+        (absolute.as_str(), "Refusing"),
+    ] {
+        editor.edit(&main, &forma(&format!("throw(read(\"modulepath:/{path}\").text)")));
+        let found = editor.checked(&main);
+        assert!(message(&found[0]).starts_with(expected), "{path}: {found:?}");
+    }
+}
+
+#[test]
+fn a_variable_file_is_not_read_from_a_pipe() {
+    if ran_in_empty_home() {
+        return;
+    }
+    let (_directory, main, mut editor) = project();
+    let (pipe, _writer) = std::io::pipe().expect("a pipe");
+    let target = format!("/dev/fd/{}", std::os::fd::AsRawFd::as_raw_fd(&pipe));
+    std::os::unix::fs::symlink(target, main.with_file_name("dev.yaml")).expect("linked");
+    let params = json!({ "settings": { "formwork": { "varFiles": ["dev.yaml"] } } });
+    editor.send(&json!({ "method": "workspace/didChangeConfiguration", "params": params }).to_string());
+    editor.edit(&main, &forma("\"oak\""));
+    let found = editor.checked(&main);
+    assert!(message(&found[0]).contains("not a regular file"), "{found:?}");
+}
+
+#[test]
+fn a_description_has_no_secret_no_image_and_no_endless_type() {
+    if ran_in_empty_home() {
+        return;
+    }
+    let (_directory, main, mut editor) = project();
+    let wide = ["T"; 100].join("|");
+    let text = format!(
+        "/// ![logo](logo.png)\n@Sensitive\nkey: String = \"canary\"\ntypealias A<T> = {wide}\na: A<A<A<Int>>>\nwide = a\nb = a"
+    );
+    editor.edit(&main, &text);
+    let items = editor.at("completion", &main, &json!({ "line": 6, "character": 5 }));
+    let items = items["items"].as_array().expect("items");
+    let item = |label: &str| items.iter().find(|it| it["label"] == label).expect(label);
+    let expected = "!\u{200b}[logo](logo.png)\n\nSecret: its value is never shown.";
+    assert_eq!(item("key")["documentation"]["value"], expected);
+    assert!(item("wide")["detail"].as_str().is_some_and(|it| it.len() < 20_000));
+}
+
+#[test]
+fn a_text_with_a_lone_surrogate_is_checked_and_not_edited() {
+    if ran_in_empty_home() {
+        return;
+    }
+    let (_directory, main, mut editor) = project();
+    let document = json!({ "uri": uri(&main), "languageId": "pkl", "version": 1, "text": "TEXT" });
+    let open =
+        json!({ "method": "textDocument/didOpen", "params": { "textDocument": document } }).to_string();
+    let text = r#"a=\"\ud800\ud83c\udf33\\\\ud800\udc00\""#;
+    editor.send(&open.replace("TEXT", text));
+    assert_eq!(editor.at("formatting", &main, &position("a", "a")), Value::Null);
+    let symbols = editor.at("documentSymbol", &main, &position("a", "a"));
+    assert_eq!(symbols[0]["location"]["range"]["end"]["character"], 15);
 }
 
 #[test]

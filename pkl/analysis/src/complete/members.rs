@@ -89,12 +89,14 @@ impl Site<'_> {
         inherited.into_iter().filter(|it| own.iter().all(|set| set.name() != it.label)).map(item).collect()
     }
 
-    /// The members that may follow a dot.
+    /// The members that may follow a dot. Inherited ones come last, even if they are overridden.
     pub(super) fn members_of(&self, of: &Type) -> Vec<Item> {
-        by_name(self.resolver.members(&self.module, of, None))
-            .iter()
-            .map(|chain| self.reference(chain))
-            .collect()
+        let members = self.resolver.members(&self.module, of, None);
+        let last: HashMap<_, _> =
+            members.iter().enumerate().map(|(at, it)| (it.name().to_owned(), at)).collect();
+        let mut chains = by_name(members);
+        chains.sort_by_key(|chain| last.get(chain[0].name()).copied());
+        chains.iter().map(|chain| self.reference(chain)).collect()
     }
 
     /// The names that can be read or called at a node.

@@ -58,3 +58,34 @@ fn drift_has_a_quick_fix_and_a_replacement_is_marked() {
     editor.send(r#"{"method": "exit"}"#);
     assert!(child.wait().expect("it ends").success());
 }
+
+#[test]
+fn a_fix_warns_until_the_stacks_of_the_other_environments_are_visible() {
+    let home = Home::new();
+    let other = "  new fs.File { label = \"more\"; path = \"more.txt\"; content = \"one\" }\n  new fs.File";
+    let site = SITE.replace("ROOT", &home.path().display().to_string());
+    let (main, text) = (home.path().join("main.pkl"), site.replace("  new fs.File", other));
+    home.write("main.pkl", &text);
+    home.write("prod.pkl", &site.replace("site", "prod").replace("here", "there").replace("page", "own"));
+    home.run(&["init", "--include", "local"]).ok();
+    home.write("formwork.json", r#"{"project": "site", "environments": {"dev": {}, "prod": {}}}"#);
+    home.run(&["apply", "--environment", "dev", "--yes"]).ok();
+    home.write("page.txt", "two");
+    home.write("more.txt", "two");
+    home.run(&["sync", "--environment", "dev"]).ok();
+
+    let mut child = home.command(&["lsp"]).stdin(std::process::Stdio::piped()).spawn().expect("it starts");
+    let (input, output) = (child.stdin.take().expect("piped"), child.stdout.take().expect("piped"));
+    let mut editor = Editor::start(input, output, &json!({ "liveState": true, "environment": "dev" }));
+    let mut titles = || -> Vec<Value> {
+        editor.edit(&main, &text);
+        editor.checked(&main);
+        let fixes = editor.at("codeAction", &main, &position(&text, "more.txt"));
+        fixes.as_array().expect("a list").iter().map(|it| it["title"].clone()).collect()
+    };
+    assert_eq!(titles(), ["Absorb this change of `more` (other environments may share this code: `prod`)"]);
+    home.run(&["apply", "prod.pkl", "--environment", "prod", "--yes"]).ok();
+    assert_eq!(titles(), ["Absorb this change of `more`", "Absorb all 2 changes that can be absorbed"]);
+    drop(editor);
+    child.wait().expect("it ends");
+}
