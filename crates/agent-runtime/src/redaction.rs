@@ -30,12 +30,87 @@ pub(crate) fn is_credential(name: &str) -> bool {
     spaced.split(' ').any(|word| is_one(word) || word.strip_suffix('s').is_some_and(is_one))
 }
 
-/// Adds a header's value to the secrets, and also what follows its scheme (`Bearer`).
+/// Adds a header's value to the secrets, and also what follows its scheme (`Bearer`) and its other parts.
 pub(crate) fn add_credential(secrets: &mut Redactor, value: &str) {
     secrets.add(&Secret::new(value.to_owned()));
     if let Some((_, token)) = value.split_once(' ').filter(|(_, token)| !token.contains(' ')) {
         secrets.add(&Secret::new(token.to_owned()));
     }
+    add_parts(secrets, value);
+}
+
+/// Adds every string in a JSON value, with its parts.
+pub(crate) fn add_all(secrets: &mut Redactor, value: &Json) {
+    secrets.add_json(value);
+    for_each_text(value, &mut |text| add_parts(secrets, text));
+}
+
+/// Adds what a peer can echo alone: the parts of a URL, and the values of `name=value` pairs, as in a cookie.
+///
+/// Nothing says which part of an encrypted value is the secret, so all count that are not ordinary words.
+pub(crate) fn add_parts(secrets: &mut Redactor, value: &str) {
+    if value.split_whitespace().next().is_some_and(|first| first.contains("://") && !first.contains('"')) {
+        return add_url(secrets, value.trim());
+    }
+    // A document, such as a key file, is not sent as it is.
+    if value.contains('\n') || value.starts_with('{') {
+        return;
+    }
+    for word in value.split([' ', ';', ',']) {
+        if word.contains("://") {
+            add_url(secrets, word);
+        } else {
+            word.split('&').filter(|pair| pair.contains('=')).for_each(|pair| add_pair(secrets, pair));
+        }
+    }
+}
+
+fn add_url(secrets: &mut Redactor, url: &str) {
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    let (address, query) = rest.split_once(['?', '#']).unwrap_or((rest, ""));
+    let (authority, path) = address.split_at(address.find('/').unwrap_or(address.len()));
+    let (login, host) = authority.rsplit_once('@').unwrap_or(("", authority));
+    let (user, password) = login.split_once(':').unwrap_or((login, ""));
+    add_decoded(secrets, password);
+    // Short labels are regions and the like.
+    let labels = host.split(['.', ':']).filter(|label| label.len() >= 12);
+    let pieces = path.split(['/', ':', ';', '=', '{', '}']);
+    for part in path.split('/').chain(pieces).chain(labels).chain([user]).filter(|part| !is_ordinary(part)) {
+        add_decoded(secrets, part);
+    }
+    // Even a secret that looks like a word is found where the whole path is quoted.
+    if path.rsplit_once('/').is_some_and(|(before, last)| !before.is_empty() && last.len() >= 6) {
+        add_decoded(secrets, path);
+    }
+    query.split(['&', '#']).for_each(|pair| add_pair(secrets, pair));
+}
+
+fn add_pair(secrets: &mut Redactor, pair: &str) {
+    let (name, value) = pair.split_once('=').unwrap_or((pair, pair));
+    if name.to_ascii_lowercase().ends_with("version") {
+        return;
+    }
+    let value = value.trim_matches('"');
+    if name != pair {
+        add_decoded(secrets, pair);
+    }
+    // `k` and `sig` say too little to trust a word.
+    if !is_ordinary(value) || (name != pair && (is_credential(name) || name.len() <= 3)) {
+        add_decoded(secrets, value);
+    }
+}
+
+fn add_decoded(secrets: &mut Redactor, part: &str) {
+    let decoded = |text: &str| percent_encoding::percent_decode_str(text).decode_utf8_lossy().into_owned();
+    for text in [part.to_owned(), decoded(part), decoded(&part.replace('+', " "))] {
+        secrets.add(&Secret::new(text));
+    }
+}
+
+/// Whether a text could be one word of a language.
+fn is_ordinary(text: &str) -> bool {
+    let mut letters = text.chars();
+    text.len() < 16 && letters.next().is_none_or(char::is_alphabetic) && letters.all(char::is_lowercase)
 }
 
 pub(crate) fn is_plain_header(name: &str) -> bool {
@@ -58,6 +133,20 @@ pub(crate) fn sealed_values(record: &Record, opened: &Json) -> Redactor {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn the_parts_of_a_value_are_redacted_but_not_its_ordinary_words() {
+        let mut secrets = super::Redactor::new();
+        let url = "https://ada:hunter@example.com/orders/T0K3N-1/{id}?k=swordfish&view=detailed&other=a%2Fb+c99\
+                   &api-version=2024-10-21";
+        super::add_credential(&mut secrets, url);
+        super::add_credential(&mut secrets, "theme=purple; session=S3SS10N");
+        for part in ["hunter", "T0K3N-1", "swordfish", "a/b c99", "a/b+c99", "a%2Fb+c99", "S3SS10N"] {
+            assert_eq!(secrets.redact(part), "(secret)", "{part}");
+        }
+        let plain = "detailed purple orders at example.com on 2024-10-21";
+        assert_eq!(secrets.redact(plain), plain);
+    }
+
     #[test]
     fn only_whole_words_name_a_credential() {
         let named =

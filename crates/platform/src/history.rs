@@ -2,9 +2,11 @@
 
 use crate::definition::DependentRule;
 use crate::{Platform, PlatformCatalog, PlatformError, failure::Failed, rest::content_id};
-use formwork_model::{ProjectId, TypeName};
+use formwork_model::{NativeId, ProjectId, TypeName};
 use formwork_store_core::{DomainError, DomainJob, DomainTx, Link, ListQuery, StoredObject};
+use serde::Deserialize as _;
 use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
 
 const HISTORY: [&str; 7] = [
     "message",
@@ -15,6 +17,9 @@ const HISTORY: [&str; 7] = [
     "task",
     "memory_entry",
 ];
+
+/// Says something of an object, given the ids of all that are deleted with it.
+type Find = fn(&mut dyn DomainTx, &StoredObject, &BTreeSet<String>) -> Result<Option<String>, DomainError>;
 
 impl Platform {
     /// The history that would be deleted with an object, in words (`2 message(s)`). `None` if there is none, or if the
@@ -31,16 +36,80 @@ impl Platform {
         let Some(entry) = Self::declarable(type_name) else { return Ok(None) };
         let (project, id) = (project.clone(), id.to_owned());
         let job: DomainJob = Box::new(move |tx| match tx.get(&id)?.filter(|it| entry.owns(it, &project)) {
-            Some(object) => Ok(json!(first_history(tx, &object)?)),
+            Some(object) => Ok(json!(first_history(tx, &object, &BTreeSet::new())?)),
             None => Ok(json!(null)),
         });
         let found = self.store.domain(None, None, job).await.map_err(|failure| Failed::of(failure, None))?;
         Ok(found.as_str().map(str::to_owned))
     }
+
+    /// The history of each of the objects that a plan deletes, by id. What the plan deletes by name is no history.
+    ///
+    /// # Errors
+    /// A fault of the store.
+    pub async fn histories(
+        &self,
+        project: &ProjectId,
+        deleted: &[NativeId],
+    ) -> Result<BTreeMap<String, String>, PlatformError> {
+        self.of_each(project, deleted, first_history).await
+    }
+
+    /// Why history keeps each of the objects that a plan deletes from being deleted, by id. Unlike a reference, history
+    /// cannot be removed by another step of the plan.
+    ///
+    /// # Errors
+    /// A fault of the store.
+    pub async fn kept_by_history(
+        &self,
+        project: &ProjectId,
+        deleted: &[NativeId],
+    ) -> Result<BTreeMap<String, String>, PlatformError> {
+        self.of_each(project, deleted, |tx, object, deleted| {
+            let entry = PlatformCatalog::shared().entry(&object.type_name);
+            let Some(entry) = entry.filter(|it| ["agent", "actor", "workflow"].contains(&it.name())) else {
+                return Ok(None);
+            };
+            let leaving = deleted.iter().map(String::as_str).collect();
+            let refusal = crate::deletion::blocked(tx, entry, object, false, &leaving)?;
+            // An ingestion rule also keeps its agent, but the plan may change the rule first.
+            let by_history = |refusal: &crate::Refusal| {
+                let mut counts = refusal.meta.iter().filter_map(|meta| meta.as_object()).flatten();
+                counts.any(|(name, count)| name != "ingestionRuleCount" && *count != 0)
+            };
+            Ok(refusal.filter(by_history).map(|refusal| refusal.message))
+        })
+        .await
+    }
+
+    async fn of_each(
+        &self,
+        project: &ProjectId,
+        ids: &[NativeId],
+        find: Find,
+    ) -> Result<BTreeMap<String, String>, PlatformError> {
+        let project = project.clone();
+        let ids: BTreeSet<String> = ids.iter().map(|id| id.as_str().to_owned()).collect();
+        let job: DomainJob = Box::new(move |tx| {
+            let mut found = BTreeMap::new();
+            for id in &ids {
+                if let Some(object) = tx.get(id)?.filter(|it| it.project.as_ref() == Some(&project)) {
+                    found.extend(find(tx, &object, &ids)?.map(|words| (id, words)));
+                }
+            }
+            Ok(json!(found))
+        });
+        let found = self.store.domain(None, None, job).await.map_err(|failure| Failed::of(failure, None))?;
+        Ok(BTreeMap::deserialize(found).map_err(|error| DomainError::Fault(Box::new(error)))?)
+    }
 }
 
 /// The types that take each other along form a short chain, so this goes a few calls deep whatever is stored.
-fn first_history(tx: &mut dyn DomainTx, object: &StoredObject) -> Result<Option<String>, DomainError> {
+fn first_history(
+    tx: &mut dyn DomainTx,
+    object: &StoredObject,
+    declared: &BTreeSet<String>,
+) -> Result<Option<String>, DomainError> {
     let catalog = PlatformCatalog::shared();
     let Some(entry) = catalog.entry(&object.type_name) else { return Ok(None) };
     if object.type_name == "file" && tx.get(&content_id(&object.id))?.is_some() {
@@ -56,11 +125,12 @@ fn first_history(tx: &mut dyn DomainTx, object: &StoredObject) -> Result<Option<
                 type_name: kind.name().to_owned(),
                 projects: object.project.iter().cloned().collect(),
                 linked: Some(Link { field: (*field).to_owned(), to: object.id.clone() }),
-                limit: if is_history { 1 } else { usize::MAX },
+                limit: if kind.is_declarable() { usize::MAX } else { 1 },
                 offset: 0,
             })?;
-            if is_history && page.total > 0 {
-                return Ok(Some(format!("{} {}(s)", page.total, kind.name().replace('_', " "))));
+            let count = page.total - page.items.iter().filter(|it| declared.contains(&it.id)).count();
+            if is_history && count > 0 {
+                return Ok(Some(format!("{count} {}(s)", kind.name().replace('_', " "))));
             }
             along.extend(page.items);
         }
@@ -69,7 +139,7 @@ fn first_history(tx: &mut dyn DomainTx, object: &StoredObject) -> Result<Option<
         along.extend(tx.get(id)?);
     }
     for object in &along {
-        if let Some(history) = first_history(tx, object)? {
+        if let Some(history) = first_history(tx, object, declared)? {
             return Ok(Some(history));
         }
     }

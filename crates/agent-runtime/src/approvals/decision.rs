@@ -4,6 +4,7 @@ use super::dispatch;
 use crate::generation::{self, Decided, FollowUp};
 use crate::guardrails::approvals::{APPROVAL, Resolution, Waiting};
 use crate::guardrails::{Approval, Status, Subject};
+use crate::tools::{Tool, check_arguments};
 use crate::{Code, Error, Permit, Record, Result, Runtime, Tx, conversations};
 use serde::Deserialize;
 
@@ -60,6 +61,35 @@ impl Decision {
         runtime.write(move |tx| self.write(tx)).await
     }
 
+    /// Refuses to approve a call whose tool leads elsewhere by now, or with edited arguments that do not fit the tool.
+    pub(super) async fn check_call(&self, runtime: &Runtime) -> Result<()> {
+        let Approval { subject, proposed_action: Some(proposed), .. } = self.approval.properties()? else {
+            return Ok(());
+        };
+        let (project, mut tool) = (&self.approval.project, None);
+        if let Some(id) = &proposed.tool_id
+            && let Some(record) = runtime.find(project, "tool", id).await?
+        {
+            let destination = self.approval.system_part::<Waiting>()?.destination;
+            let found = Tool::of(runtime, &record)?;
+            found.demand_destination(runtime, project, destination.as_deref()).await?;
+            tool = Some(found);
+        }
+        let Some(edited) = &self.resolution.edited_arguments else { return Ok(()) };
+        // Of an inline tool and of an action, only the agent's state has the schema.
+        if matches!(subject, Subject::ToolCall { .. }) && (tool.is_none() || proposed.action.is_some()) {
+            let held = self.sealed(runtime)?.held;
+            return check_arguments(&held.call.tool_name, &held.parameters, edited);
+        }
+        tool.map_or(Ok(()), |tool| tool.check(runtime, proposed.action.as_deref(), edited))
+    }
+
+    fn sealed(&self, runtime: &Runtime) -> Result<FollowUp> {
+        let sealed = self.approval.system_part::<Waiting>()?.paused.unwrap_or_default();
+        serde_json::from_value(runtime.unseal(&self.approval.id, &sealed)?)
+            .map_err(|_| Error::internal("the state of an approval cannot be read"))
+    }
+
     /// What the agent goes on with, if it does.
     async fn for_agent(
         &self,
@@ -90,9 +120,7 @@ impl Decision {
     }
 
     async fn follow_up(mut self, runtime: &Runtime, decided: Decided) -> Result<Record> {
-        let sealed = self.approval.system_part::<Waiting>()?.paused.unwrap_or_default();
-        let mut follow_up: FollowUp = serde_json::from_value(runtime.unseal(&self.approval.id, &sealed)?)
-            .map_err(|_| Error::internal("the state of an approval cannot be read"))?;
+        let mut follow_up = self.sealed(runtime)?;
         conversations::catch_up(runtime, &mut follow_up).await?;
         generation::follow_up(runtime, follow_up, decided, move |tx, id| {
             self.resolution.follow_up_generation_id = Some(id.to_owned());

@@ -25,7 +25,9 @@ fn is_due(approval: &Record, now: Timestamp) -> bool {
 }
 
 async fn expire(runtime: &Runtime, approval: Record) -> Result<Record> {
-    Decision { approval, resolution: Resolution::of(Status::Expired), permit: None }.store(runtime).await
+    let causes = approval.system_part::<Waiting>()?.causes;
+    let decision = Decision { approval, resolution: Resolution::of(Status::Expired), permit: None };
+    crate::causes::scope(causes, decision.store(runtime)).await
 }
 
 /// Expires the pending approvals whose time is over at `now`, except those that a restore has paused.
@@ -110,6 +112,7 @@ async fn approve(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         return Err(Error::invalid("This approval is not about a tool call. Leave `arguments` out."));
     }
     decision.resolution.edited_arguments = edited;
+    Box::pin(decision.check_call(&runtime)).await?;
     // A 401 would say that the approver's own token is not valid.
     let stored = decision.store(&runtime).await.map_err(|error| match error.status {
         401 => Error::new(Code::ApprovalCallerUnavailable, error.message),

@@ -4,7 +4,7 @@ use crate::generation::{self, FollowUp, Origin, Role, Said, SessionState};
 use crate::guardrails::approvals::APPROVAL;
 use crate::guardrails::{Approval, Status, Subject};
 use crate::models::Message;
-use crate::{Caller, Error, Record, Result, Runtime};
+use crate::{Caller, Code, Error, Record, Result, Runtime};
 use formwork_model::ProjectId;
 use formwork_store_core::{Link, ListQuery};
 use serde::Deserialize;
@@ -67,6 +67,16 @@ pub(super) async fn read(
 pub(crate) async fn catch_up(runtime: &Runtime, follow_up: &mut FollowUp) -> Result<()> {
     let (attribution, conversation) = (&follow_up.settings.attribution, &follow_up.settings.conversation_id);
     let project = &attribution.caller.project;
+    for (noun, id) in [("session", &attribution.session_id), ("conversation", conversation)] {
+        if let Some(id) = id
+            && runtime.find(project, noun, id).await?.is_none()
+        {
+            let message = format!(
+                "The {noun} '{id}' was deleted while its call waited. Run `formwork reject-approval`."
+            );
+            return Err(Error::new(Code::ApprovalOutdated, message));
+        }
+    }
     let (conversation, speakers) = match &attribution.session_id {
         Some(id) => {
             let session = runtime.find(project, "session", id).await?;

@@ -13,12 +13,14 @@ use formwork_secret::Wipe;
 use formwork_server::Shutdown;
 use serde::Deserialize;
 use serde_json::json;
-use std::sync::{Arc, PoisonError};
+use std::sync::{Arc, PoisonError, Weak};
 use std::time::Duration;
 
 const SEND: &str = "agents:SendSessionMessage";
 const SUBMIT: &str = "agents:SubmitSessionToolOutputs";
 const LONGEST_DELAY: u64 = 3600;
+/// How long a reply waits for the one that it cancels to store its calls.
+const HANDOVER: Duration = Duration::from_secs(5);
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -42,17 +44,17 @@ impl Wipe for Session {
     }
 }
 
-/// Cancels the reply that this process is preparing for a session, and returns the signal of the next one.
-fn supersede(runtime: &Runtime, session_id: &str) -> Arc<Shutdown> {
+/// Cancels the reply that this process is preparing for a session, and returns the signal of the next one, and that of
+/// the canceled one, which lives until that has ended.
+fn supersede(runtime: &Runtime, session_id: &str) -> (Arc<Shutdown>, Weak<Shutdown>) {
     let signal = Arc::new(Shutdown::new());
     let mut replies = runtime.state::<super::State>().replies.lock().unwrap_or_else(PoisonError::into_inner);
     replies.retain(|_, signal| signal.strong_count() > 0);
-    if let Some(earlier) =
-        replies.insert(session_id.to_owned(), Arc::downgrade(&signal)).and_then(|it| it.upgrade())
-    {
+    let earlier = replies.insert(session_id.to_owned(), Arc::downgrade(&signal)).unwrap_or_default();
+    if let Some(earlier) = earlier.upgrade() {
         earlier.trigger();
     }
-    signal
+    (signal, earlier)
 }
 
 /// The session's actor, and the caller with the session's tool context below the request's, and the keys that only the
@@ -92,8 +94,12 @@ async fn reply(
     let agent = runtime.get(&session.project, "agent", &opened.expose().agent_id).await?;
     let (caller, actor) = in_session(runtime, caller, session, opened.expose()).await?;
     let conversation = session.system_part::<SessionState>()?.conversation_id.unwrap_or_default();
+    let (signal, earlier) = supersede(runtime, &session.id);
+    let deadline = tokio::time::Instant::now() + HANDOVER;
+    while earlier.strong_count() > 0 && tokio::time::Instant::now() < deadline {
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
     let messages = history::read(runtime, &caller, &agent, &conversation, Speakers::Two).await?;
-    let signal = supersede(runtime, &session.id);
     let request = Request {
         messages,
         more_instructions: actor.instructions,
@@ -202,13 +208,15 @@ async fn reply_by_itself(runtime: &Runtime, caller: Caller, session: Record, del
     if delay == 0 {
         return reply_now(runtime, &caller, &session).await;
     }
-    let (handle, signal) = (runtime.handle(), supersede(runtime, &session.id));
+    let (handle, signal) = (runtime.handle(), supersede(runtime, &session.id).0);
     runtime.spawn(async move {
         tokio::select! {
             () = signal.triggered() => return,
             () = handle.stopping.triggered() => return,
             () = tokio::time::sleep(Duration::from_secs(delay)) => {}
         }
+        // The reply would wait for its holder.
+        drop(signal);
         let later =
             async { reply_now(&handle, &handle.refresh(&caller, &session.project).await?, &session).await };
         if let Err(error) = later.await {

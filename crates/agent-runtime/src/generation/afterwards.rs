@@ -23,7 +23,9 @@ pub enum Afterwards {
         /// The approval.
         approval: Box<Approval>,
     },
-    /// Every call was approved, and this is the outcome of the last follow-up, without its messages and tokens.
+    /// A guardrail stopped a call that was approved. This is `{status, guardrail_id, reason}`.
+    Blocked(Json),
+    /// Every call was approved and has succeeded, and this is the outcome of the last follow-up, without its messages and tokens.
     Done(Box<Outcome>),
 }
 
@@ -50,6 +52,26 @@ struct Generation {
 struct Failure {
     code: String,
     message: String,
+    #[serde(default)]
+    meta: Json,
+}
+
+/// Why an approved call has not done its work. It holds no content, so it outlasts a purge.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Unfulfilled {
+    /// What the model is told of a guardrail's decision.
+    Blocked(Json),
+    /// The code of the error.
+    Failed(String),
+}
+
+/// The error of a follow-up that was cut off when its approved call may have been sent.
+pub(super) fn interrupted(approval_id: &str) -> Error {
+    let message = "The generation was cut off during or after the approved call, which is never sent twice. Check at \
+                   the tool whether it took effect.";
+    let error = Error::new(Code::ApprovedCallInterrupted, message).with("approval_id", approval_id);
+    error.with("idempotency_key", format!("{approval_id}:1:0"))
 }
 
 /// What a generation's system part keeps of its end.
@@ -65,6 +87,11 @@ pub(super) struct Left {
     /// The encrypted output of a follow-up that a run or task waits for, where generations keep no content.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) awaited: Option<String>,
+    /// For a follow-up that runs a call: the approval. It is written when the generation starts.
+    #[serde(skip_serializing)]
+    pub(super) approved_by: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) unfulfilled: Option<Unfulfilled>,
 }
 
 /// The approvals that the agents which a generation called have left pending.
@@ -82,12 +109,13 @@ pub(super) async fn of_callees(
     Ok(ids)
 }
 
-/// Follows [`Outcome::approvals`] through their follow-up generations. A refusal counts only once nothing else runs or
-/// waits. A follow-up that failed or waits for a client is an error that is not transient.
+/// Follows [`Outcome::approvals`] through their follow-up generations. A refusal or a failure counts only once nothing
+/// else runs or waits. A failed call, and a follow-up that failed or waits for a client, are errors that are not transient.
 pub async fn after_approvals(runtime: &Runtime, project: &ProjectId, ids: &[String]) -> Result<Afterwards> {
     use super::store::Status::{Completed, Failed, InProgress, RequiresAction};
     let mut open: VecDeque<String> = ids.iter().cloned().collect();
     let (mut undecided, mut refused, mut last) = (Vec::new(), None, None::<Record>);
+    let mut failed = None;
     while let Some(approval_id) = open.pop_front() {
         let approval: Approval = runtime.get(project, APPROVAL, &approval_id).await?.properties()?;
         let (status, follow_up) = (approval.status, approval.follow_up_generation_id.clone());
@@ -101,29 +129,41 @@ pub async fn after_approvals(runtime: &Runtime, project: &ProjectId, ids: &[Stri
         let Some(id) = follow_up else { continue };
         let record = runtime.get(project, GENERATION, &id).await?;
         let generation: Generation = record.properties()?;
-        let error = match generation.status {
-            InProgress => return Ok(Afterwards::Running),
-            Completed => {
-                open.extend(record.system_part::<Left>()?.approval_ids);
+        let Left { approval_ids, unfulfilled, .. } = record.system_part()?;
+        open.extend(approval_ids);
+        let error = match (generation.status, unfulfilled) {
+            (InProgress, _) => return Ok(Afterwards::Running),
+            (_, Some(Unfulfilled::Blocked(told))) => {
+                refused.get_or_insert(Afterwards::Blocked(told));
+                continue;
+            }
+            (_, Some(Unfulfilled::Failed(code))) if generation.error.is_none() => Error {
+                code,
+                ..Error::new(Code::GenerationInterrupted, "The approved call did not succeed.")
+            },
+            (Completed, _) => {
                 last = last.into_iter().chain([record]).max_by_key(|record| record.updated_at);
                 continue;
             }
             // The refusal says more than the failure to react to it.
             _ if status != Status::Approved => continue,
-            RequiresAction => Error::new(
+            (RequiresAction, _) => Error::new(
                 Code::GenerationRequiresAction,
                 "After the approval, the agent called a client tool, which background work cannot answer.",
             ),
-            Failed => {
+            (Failed, _) => {
                 let lost =
                     Error::new(Code::GenerationInterrupted, "The generation after the approval failed.");
                 match generation.error {
-                    Some(Failure { code, message }) => Error { code, message, ..lost },
+                    Some(Failure { code, message, meta }) => Error { code, message, meta, ..lost },
                     None => lost,
                 }
             }
         };
-        return Err(error.with("generation_id", id));
+        failed.get_or_insert(error.with("generation_id", id));
+    }
+    if let Some(error) = failed.filter(|_| undecided.is_empty()) {
+        return Err(error);
     }
     match (refused, last) {
         _ if !undecided.is_empty() => Ok(Afterwards::Undecided(undecided)),

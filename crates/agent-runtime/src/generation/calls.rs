@@ -1,6 +1,7 @@
 //! The tool calls of one step.
 
 use super::Progress;
+use super::afterwards::{Unfulfilled, interrupted};
 use super::run::Run;
 use super::state::{Held, Returned, Step};
 use crate::guardrails::approvals::expiry;
@@ -12,6 +13,7 @@ use formwork_model::{Json, WireCode};
 use formwork_platform::records::{iso, new_id};
 use futures_util::future::join_all;
 use serde_json::json;
+use std::sync::PoisonError;
 
 /// The most calls of one step that are run.
 const MOST_CALLS: usize = 32;
@@ -23,8 +25,10 @@ enum Handled {
     Done(Json),
     /// The client must run it.
     Client,
-    /// A person must approve it.
-    Held(Verdict),
+    /// A guardrail stopped it.
+    Stopped(Verdict),
+    /// A person must approve it. The text is its tool's [`Tool::destination`].
+    Held(Verdict, Option<String>),
 }
 
 fn within_limit(result: Json) -> Json {
@@ -52,15 +56,17 @@ impl Run {
         let gone =
             |what: &str, id: &str| format!("The {what} '{id}' was deleted, so the agent ran without it.");
         for binding in self.agent.tools() {
-            let tool = match &binding.tool_id {
-                Some(id) => {
-                    let Some(record) = runtime.find(project, "tool", id).await? else {
-                        warnings.push(gone("tool", id));
-                        continue;
-                    };
-                    Tool::of(runtime, &record)?
-                }
-                None => Tool::inline(&binding.tool)?,
+            let tool = if let Some(id) = &binding.tool_id {
+                let Some(record) = runtime.find(project, "tool", id).await? else {
+                    warnings.push(gone("tool", id));
+                    continue;
+                };
+                Tool::of(runtime, &record)?
+            } else {
+                let id = self.state.settings.attribution.agent_id.as_deref().unwrap_or_default();
+                let agent = runtime.get(project, "agent", id).await?;
+                let secrets = crate::redaction::sealed_values(&agent, self.agent.opened.expose());
+                Tool::inline_with(&binding.tool, secrets)?
             };
             Offer::add(&mut offers, &mut warnings, &scope, tool).await?;
         }
@@ -107,7 +113,13 @@ impl Run {
             self.agent.active(self.rule_number(last), offers)
         };
         let handled = self.handle_all(&self.state.steps[last], &active).await?;
+        self.finished.get_mut().unwrap_or_else(PoisonError::into_inner).clear();
+        let mut failure = None;
         for (index, handled) in handled.into_iter().enumerate() {
+            if self.state.steps[last].approved {
+                failure =
+                    self.note_unfulfilled(&handled, &self.state.steps[last].calls[index].0.tool_name.clone());
+            }
             let call = self.state.steps[last].calls[index].0.clone();
             let offer = active.iter().find(|offer| offer.spec.name == call.tool_name);
             let result = match handled {
@@ -120,14 +132,56 @@ impl Run {
                     continue;
                 }
                 Ok(Handled::Done(result)) => Ok(result),
-                Ok(Handled::Held(verdict)) => self.hold(&call, offer.copied(), verdict),
+                Ok(Handled::Stopped(verdict)) => Ok(verdict.told()),
+                Ok(Handled::Held(verdict, destination)) => {
+                    self.hold(&call, offer.copied(), verdict, destination)
+                }
                 Err(error) => Err(error),
             };
             let result = returned(result);
             self.tell(|| Progress::Result { call, output: result.told() });
             self.state.steps[last].calls[index].1 = Some(result);
         }
-        Ok(())
+        // The run or task does not go on, so its agent must not either.
+        failure.filter(|_| self.is_awaited()).map_or(Ok(()), Err)
+    }
+
+    /// Whether a run or a task waits for this generation.
+    pub(super) fn is_awaited(&self) -> bool {
+        self.caller.lineage.is_awaited || self.caller.lineage.orchestration_run_id.is_some()
+    }
+
+    /// Notes that an approved call was stopped or has failed, and returns that as an error.
+    fn note_unfulfilled(&mut self, handled: &Result<Handled>, tool: &str) -> Option<Error> {
+        let (why, error) = match handled {
+            Ok(Handled::Stopped(verdict)) => {
+                (Unfulfilled::Blocked(verdict.told()), verdict.clone().demand(tool).err()?)
+            }
+            Err(error) => (Unfulfilled::Failed(error.code.clone()), error.clone()),
+            Ok(_) => return None,
+        };
+        self.unfulfilled = Some(why);
+        Some(error)
+    }
+
+    /// If the error cut the generation off, gives each call that was running a result, so that a session remembers it.
+    pub(super) fn cut_off(&mut self, error: Error) -> Error {
+        let is_cut_off = error.is(Code::GenerationCanceled)
+            || error.is(Code::GenerationTimeout)
+            || error.code == WireCode::ShuttingDown.as_str();
+        let Some(step) = self.state.steps.last_mut().filter(|_| is_cut_off) else { return error };
+        for (index, result) in self.finished.get_mut().unwrap_or_else(PoisonError::into_inner).drain(..) {
+            step.calls[index].1 = Some(result);
+        }
+        let unknown =
+            json!({ "code": error.code, "message": "The call was interrupted. It may have had its effect." });
+        for (_, result) in &mut step.calls {
+            result.get_or_insert_with(|| Returned::Error(unknown.clone()));
+        }
+        let approved = self.state.follows.as_ref().filter(|_| self.state.steps[0].approved);
+        let Some(error) = approved.map(|held| interrupted(&held.approval_id)) else { return error };
+        self.unfulfilled.get_or_insert_with(|| Unfulfilled::Failed(error.code.clone()));
+        error
     }
 
     async fn handle_all(&self, step: &Step, active: &[&Offer]) -> Result<Vec<Result<Handled>>> {
@@ -150,7 +204,14 @@ impl Run {
             self.tell(|| Progress::Call(call.clone()));
             let key = format!("{}:{}:{index}", self.state.idempotency_key, self.state.steps.len());
             let scope = Scope { idempotency_key: Some(key), ..scope.clone() };
-            running.push(Box::pin(self.handle(scope, active, call, index)));
+            running.push(Box::pin(async move {
+                let handled = self.handle(scope, active, call, index).await;
+                if let Ok(Handled::Done(result)) = &handled {
+                    let mut finished = self.finished.lock().unwrap_or_else(PoisonError::into_inner);
+                    finished.push((index, returned(Ok(result.clone()))));
+                }
+                handled
+            }));
         }
         Ok(join_all(running).await)
     }
@@ -183,6 +244,9 @@ impl Run {
         };
         offer.check(&call.args)?;
         let (tool, action) = (offer.tool.as_deref(), offer.action.as_deref());
+        if let (Some(tool), Some(held)) = (tool, approved) {
+            tool.demand_destination(scope.runtime, scope.project, held.destination.as_deref()).await?;
+        }
         let arguments = match tool {
             Some(tool) => tool.model_arguments(scope.caller, action, call.args.clone())?,
             None => call.args.as_object().cloned().unwrap_or_default(),
@@ -190,8 +254,11 @@ impl Run {
         let named = action.or(tool.is_none().then_some(WRITE_MEMORY));
         let verdict = guardrails::judge(&scope, tool, named, &arguments).await?;
         match (verdict.decision, tool) {
-            (Decision::Approval, _) => Ok(Handled::Held(verdict)),
-            (Decision::Tripwire | Decision::Blocked, _) => Ok(Handled::Done(verdict.told())),
+            (Decision::Approval, None) => Ok(Handled::Held(verdict, None)),
+            (Decision::Approval, Some(tool)) => {
+                Ok(Handled::Held(verdict, Some(tool.destination(scope.runtime, scope.project).await?)))
+            }
+            (Decision::Tripwire | Decision::Blocked, _) => Ok(Handled::Stopped(verdict)),
             (Decision::Execute, Some(tool)) if tool.kind() == Kind::Client => Ok(Handled::Client),
             (Decision::Execute, Some(tool)) => {
                 tool.execute(&scope, action, arguments).await.map(Handled::Done)
@@ -210,10 +277,15 @@ impl Run {
     }
 
     /// Keeps a call for an approval, and returns what the model is told.
-    fn hold(&mut self, call: &ToolCall, offer: Option<&Offer>, verdict: Verdict) -> Result<Json> {
+    fn hold(
+        &mut self,
+        call: &ToolCall,
+        offer: Option<&Offer>,
+        verdict: Verdict,
+        destination: Option<String>,
+    ) -> Result<Json> {
         if self.state.held.len() as u64 >= self.state.follow_ups_left {
-            let message =
-                "The call needs an approval, but this request has led to as many generations as it may.";
+            let message = "The call needs an approval, but this request has reached its limit of follow-up generations.";
             return Err(Error::new(Code::GenerationChainExceeded, message));
         }
         let (approval_id, expires_at) = (new_id("apr"), expiry(self.runtime.now(), verdict.expires_in));
@@ -223,6 +295,8 @@ impl Run {
             guardrail_id: verdict.guardrail_id,
             expires_at: expires_at.0,
             call: call.clone(),
+            destination,
+            parameters: offer.map(|offer| offer.spec.parameters.clone()).unwrap_or_default(),
             tool_id: offer.and_then(Offer::tool_id).cloned(),
             action: offer.and_then(|offer| offer.action.clone()),
             reasoning: self.state.steps.last().map(|step| step.text.clone()).unwrap_or_default(),

@@ -126,13 +126,14 @@ fn frame(progress: Progress) -> Json {
 fn last_frames(ended: Result<Outcome>) -> Vec<String> {
     match ended {
         Ok(outcome) => {
-            let generation = json!({
+            let mut generation = json!({
                 "id": outcome.generation_id,
                 "trace_id": outcome.trace_id,
                 "status": outcome.status(),
                 "stop_reason": Some(&outcome.stop_reason).filter(|reason| !reason.is_empty()),
                 "required_action": outcome.required_action(),
             });
+            outcome.annotate(&mut generation);
             vec![json!({ "choices": [], "generation": generation }).to_string(), "[DONE]".to_owned()]
         }
         Err(error) => {
@@ -240,6 +241,8 @@ fn run_of(
         cancel: None,
         progress: None,
         unsaved: Vec::new(),
+        finished: std::sync::Mutex::default(),
+        unfulfilled: None,
         warnings: Vec::new(),
         _place: place(runtime)?,
     })
@@ -364,7 +367,10 @@ pub(crate) async fn follow_up(
         idempotency_key: Some(held.approval_id.clone()),
         ..Request::default()
     };
-    let (mut run, opening) = Box::pin(prepare(runtime, &caller, &agent, request)).await?;
+    let (mut run, mut opening) = Box::pin(prepare(runtime, &caller, &agent, request)).await?;
+    if !steps.is_empty() {
+        opening.approved_by(&held.approval_id);
+    }
     run.state = state::State { steps, follows: Some(held), told, follow_ups_left, ..run.state };
     let id = run.state.generation_id.clone();
     let settled = runtime.write(move |tx| opening.write(tx, false).and_then(|()| settle(tx, &id))).await?;

@@ -1,8 +1,8 @@
 //! The loop: ask the model, run its calls, repeat.
 
-use super::afterwards::{self, Left, Output};
+use super::afterwards::{self, Left, Output, Unfulfilled};
 use super::agent::Agent;
-use super::state::{State, Step};
+use super::state::{Returned, State, Step};
 use super::store::{self, Closing, GENERATION, Status, Steps};
 use super::{Added, Outcome, Progress, answer, thread};
 use crate::knowledge::{self, Turn};
@@ -39,6 +39,9 @@ pub(super) struct Run {
     pub(super) progress: Option<mpsc::UnboundedSender<Progress>>,
     /// The model calls that have no usage event yet.
     pub(super) unsaved: Vec<ModelUse>,
+    /// The results of the running step's calls that have ended, by their index.
+    pub(super) finished: std::sync::Mutex<Vec<(usize, Returned)>>,
+    pub(super) unfulfilled: Option<Unfulfilled>,
     pub(super) warnings: Vec<String>,
     pub(super) _place: OwnedSemaphorePermit,
 }
@@ -84,7 +87,7 @@ impl Run {
         };
         let outcome = match ended {
             Ok(end) => self.outcome(end).await,
-            Err(error) => Err(error),
+            Err(error) => Err(self.cut_off(error)),
         };
         let saved = self.close(&outcome).await;
         let outcome = outcome.and_then(|outcome| saved.map(|added| Outcome { added, ..outcome }));
@@ -330,7 +333,8 @@ impl Run {
     /// Stores the steps, the usage, the end, the approvals, the reply and the event in one transaction.
     async fn close(&mut self, outcome: &Result<Outcome>) -> Result<Added> {
         let (id, routing) = (self.state.generation_id.clone(), self.state.routing.clone());
-        let mut left = Left { warnings: self.warnings.clone(), ..Left::default() };
+        let mut left =
+            Left { warnings: self.warnings.clone(), unfulfilled: self.unfulfilled.take(), ..Left::default() };
         let (mut filings, mut answer) = (Vec::new(), None);
         let closing = match outcome {
             Err(error) => Closing::failed(error),
@@ -340,10 +344,8 @@ impl Run {
                     outcome.clone();
                 answer = Some(content.clone());
                 let output = json!(Output { model, content, finish_reason, object });
-                let lineage = &self.caller.lineage;
-                let is_awaited = lineage.is_awaited || lineage.orchestration_run_id.is_some();
-                left.awaited =
-                    (is_awaited && self.state.follows.is_some()).then(|| self.runtime.seal(&id, &output));
+                left.awaited = (self.is_awaited() && self.state.follows.is_some())
+                    .then(|| self.runtime.seal(&id, &output));
                 left.approval_ids = approvals;
                 let stop_reason = Some(stop_reason);
                 Closing { status: Status::Completed, stop_reason, output, routing, ..Closing::default() }

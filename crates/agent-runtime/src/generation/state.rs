@@ -108,6 +108,12 @@ pub(crate) struct Held {
     pub(crate) call: ToolCall,
     pub(crate) tool_id: Option<String>,
     pub(crate) action: Option<String>,
+    /// Where its tool led when the call was made.
+    #[serde(default)]
+    pub(crate) destination: Option<String>,
+    /// The schema that the model was shown.
+    #[serde(default)]
+    pub(crate) parameters: Json,
     /// What the model said with the call.
     pub(crate) reasoning: String,
 }
@@ -142,6 +148,7 @@ impl FollowUp {
                 arguments: held.call.args.clone(),
             }),
             guardrail_id: Some(held.guardrail_id.clone()),
+            destination: held.destination.clone(),
             reasoning: Some(held.reasoning.clone()).filter(|text| !text.is_empty()),
             sealed: Some(runtime.seal(&held.approval_id, &json!(self))),
             ..Filing::new(subject, Timestamp(held.expires_at), 0)

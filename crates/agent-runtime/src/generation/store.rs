@@ -1,6 +1,6 @@
 //! The records of a generation: itself and its trace. One without tool calls takes two transactions.
 
-use super::afterwards::Left;
+use super::afterwards::{Left, Unfulfilled, interrupted};
 use super::state::State;
 use super::{messages, thread};
 use crate::events::{self, Event};
@@ -98,6 +98,11 @@ impl Opening {
                 "action_id": action_id,
             }),
         }
+    }
+
+    /// Notes that the generation runs the call of this approval.
+    pub(super) fn approved_by(&mut self, approval_id: &str) {
+        self.system["approved_by"] = json!(approval_id);
     }
 
     /// With `supersedes`, its session expects this generation from now on.
@@ -281,6 +286,12 @@ pub async fn fail_abandoned(runtime: &Runtime, now: formwork_model::Timestamp) -
         let failing = runtime.write(move |tx| {
             if tx.find(&seen.project, GENERATION, &seen.id)?.is_none_or(|it| it.version != seen.version) {
                 return Ok(());
+            }
+            if let Some(approval) = seen.system_part::<Left>()?.approved_by {
+                let error = interrupted(&approval);
+                let unfulfilled = Some(Unfulfilled::Failed(error.code.clone()));
+                let left = Left { unfulfilled, ..Left::default() };
+                return Closing { left, ..Closing::failed(&error) }.write(tx, &seen);
             }
             let message = "The process that ran this generation stopped. Send the request again.";
             Closing::failed(&Error::new(Code::GenerationInterrupted, message)).write(tx, &seen)

@@ -79,7 +79,7 @@ pub enum Added {
 }
 
 impl Reply {
-    /// `content` is the answer, if there is one. A follow-up that `failed` still adds what came of its decision.
+    /// `content` is the answer, if there is one. A generation that `failed` still adds the calls that it made.
     pub(super) fn new(state: &State, content: Option<String>, failed: bool) -> Option<Self> {
         let attribution = &state.settings.attribution;
         attribution.session_id.as_ref().or(state.settings.conversation_id.as_ref())?;
@@ -92,7 +92,7 @@ impl Reply {
             session_id: attribution.session_id.clone(),
             conversation_id: state.settings.conversation_id.clone(),
             is_follow_up,
-            content: content.or((failed && is_follow_up && !steps.is_empty()).then(String::new)),
+            content: content.or((failed && !steps.is_empty()).then(String::new)),
             said: Said {
                 role: Role::Assistant,
                 actor_id: None,
@@ -105,11 +105,17 @@ impl Reply {
     }
 
     pub(super) fn write(mut self, tx: &mut Tx<'_>) -> Result<Added> {
+        let mut is_superseded = false;
         if let Some(id) = &self.session_id {
             let Some(session) = tx.find(&self.project, "session", id)? else { return Ok(Added::Nothing) };
             let state: SessionState = session.system_part()?;
-            if !self.is_follow_up && state.generation_id != self.said.generation_id {
-                return Ok(Added::Superseded);
+            is_superseded = !self.is_follow_up && state.generation_id != self.said.generation_id;
+            if is_superseded {
+                if self.content.is_none() || self.said.steps.is_empty() {
+                    return Ok(Added::Superseded);
+                }
+                // The answer is not wanted any more, but the calls have had their effects.
+                (self.content, self.said.reasoning) = (Some(String::new()), None);
             }
             let active = SessionState { last_activity_at: Some(iso(tx.now()?)), ..SessionState::default() };
             tx.rewrite(&session, |_, system| merge(system, &active))?;
@@ -123,7 +129,8 @@ impl Reply {
         }
         let mut about = serde_json::Map::new();
         merge(&mut about, &self.said);
-        Ok(Added::Message(records::shown(&append_message(tx.raw, tx.key, &id, &content, about)?)?))
+        let message = append_message(tx.raw, tx.key, &id, &content, about)?;
+        Ok(if is_superseded { Added::Superseded } else { Added::Message(records::shown(&message)?) })
     }
 }
 

@@ -138,6 +138,9 @@ pub struct Filing {
     /// What a follow-up generation starts from, encrypted for `id`.
     #[serde(skip)]
     pub sealed: Option<String>,
+    /// A digest of where the call would go. The call is refused if that changes.
+    #[serde(skip)]
+    pub destination: Option<String>,
 }
 
 impl Filing {
@@ -153,6 +156,7 @@ impl Filing {
             predicted_impact: None,
             expires_at: expiry(now, expires_in),
             sealed: None,
+            destination: None,
         }
     }
 
@@ -164,8 +168,12 @@ impl Filing {
         let mut properties = json!(self);
         properties["expires_at"] = json!(iso(self.expires_at));
         let approval = tx.create(project, APPROVAL, Some(&self.id), properties, actor)?;
-        let waiting =
-            Waiting { paused: Some(self.sealed.unwrap_or_default()), expires_ms: Some(self.expires_at.0) };
+        let waiting = Waiting {
+            paused: Some(self.sealed.unwrap_or_default()),
+            expires_ms: Some(self.expires_at.0),
+            destination: self.destination,
+            causes: formwork_platform::work::current_causes(),
+        };
         let approval = tx.rewrite(&approval, |_, system| crate::records::merge(system, &waiting))?;
         announce(tx, &approval, "created")?;
         Ok(approval)
@@ -183,6 +191,11 @@ pub(crate) struct Waiting {
     /// It is there until the decision, and lists the approval for the expiry sweep.
     pub(crate) paused: Option<String>,
     pub(crate) expires_ms: Option<i64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) destination: Option<String>,
+    /// The event triggers that led to it. Its expiry inherits them, since no person takes part in that.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) causes: Vec<String>,
 }
 
 /// What a decision sets.

@@ -32,6 +32,8 @@ pub struct HeldCall {
     pub guardrail_id: String,
     /// For how many seconds it may be approved.
     pub expires_in: u64,
+    /// A digest of where it would go.
+    pub destination: String,
 }
 
 impl HeldCall {
@@ -40,6 +42,7 @@ impl HeldCall {
         Filing {
             proposed_action: Some(self.proposed),
             guardrail_id: Some(self.guardrail_id),
+            destination: Some(self.destination),
             ..Filing::new(subject, now, self.expires_in)
         }
     }
@@ -89,6 +92,7 @@ async fn attempt(
             },
             guardrail_id: verdict.guardrail_id,
             expires_in: verdict.expires_in,
+            destination: tool.destination(runtime, &record.project).await?,
         }),
     })
 }

@@ -1,6 +1,7 @@
 //! What text extraction needs of a PDF font: the characters of its codes, and how far each moves the pen.
 
 use lopdf::{Dictionary, Document, Encoding, Object};
+use std::collections::BTreeMap;
 
 /// The most bytes of a font's table of characters.
 const LARGEST_MAP: usize = 4 << 20;
@@ -8,6 +9,8 @@ const LARGEST_MAP: usize = 4 << 20;
 pub(super) struct Font<'d> {
     /// `None` if the file does not say which characters the glyphs are.
     encoding: Option<Encoding<'d>>,
+    /// The characters of the codes whose glyphs have names. They come before `encoding`.
+    named: BTreeMap<u8, String>,
     /// The bytes of one code.
     code_length: usize,
     /// The first and last code of a range, and their width in units of the font's size. In order.
@@ -32,6 +35,51 @@ fn run<'d>(first: i64, widths: impl IntoIterator<Item = &'d Object>, scale: f32)
     widths.map(|(code, width)| (code, code, width.as_float().unwrap_or(0.0) * scale)).collect()
 }
 
+/// The names of a simple font's glyphs: from the embedded Type 1 program, as TeX's fonts have them, and from
+/// `Differences`. The library reads no program, and drops all differences if it does not know one of them.
+fn glyph_names(document: &Document, font: &Dictionary) -> BTreeMap<u8, Vec<u8>> {
+    let mut names = BTreeMap::new();
+    let encoding = font.get_deref(b"Encoding", document).ok();
+    let changes = encoding.and_then(|it| it.as_dict().ok());
+    if encoding.is_none() || changes.is_some_and(|it| !it.has(b"BaseEncoding")) {
+        let descriptor = document.get_dict_in_dict(font, b"FontDescriptor");
+        let program =
+            descriptor.and_then(|it| it.get_deref(b"FontFile", document)).and_then(Object::as_stream);
+        let program = program.and_then(|it| it.get_plain_content_with_limit(LARGEST_MAP)).unwrap_or_default();
+        let text = String::from_utf8_lossy(&program);
+        let clear = text.split("eexec").next().unwrap_or_default().replace('/', " /");
+        for words in clear.split_whitespace().collect::<Vec<_>>().windows(4) {
+            if let ["dup", code, name, "put"] = words
+                && let (Ok(code), Some(name)) = (code.parse(), name.strip_prefix('/'))
+            {
+                names.insert(code, name.as_bytes().to_vec());
+            }
+        }
+    }
+    let mut code = 0_i64;
+    for item in changes.map(|it| array(document, it, b"Differences")).unwrap_or_default() {
+        match item {
+            Object::Integer(next) => code = *next,
+            Object::Name(name) => {
+                names.extend(u8::try_from(code).ok().map(|code| (code, name.clone())));
+                code = code.saturating_add(1);
+            }
+            _ => {}
+        }
+    }
+    names
+}
+
+/// The character of a glyph's name. The library shows its list of names only through a font.
+fn character(document: &Document, name: Vec<u8>) -> Option<String> {
+    let (mut encoding, mut font) = (Dictionary::new(), Dictionary::new());
+    encoding.set("Differences", vec![Object::Integer(1), Object::Name(name)]);
+    font.set("Type", Object::Name(b"Font".to_vec()));
+    font.set("Encoding", encoding);
+    let text = font.get_font_encoding(document).ok()?.bytes_to_string(&[1]).ok()?;
+    Some(text).filter(|text| !text.is_empty())
+}
+
 impl<'d> Font<'d> {
     pub(super) fn read(document: &'d Document, font: &'d Dictionary) -> Self {
         let encoding = font.get_font_encoding_with_limit(document, LARGEST_MAP).ok();
@@ -44,7 +92,12 @@ impl<'d> Font<'d> {
             let widths = run(first, array(document, font, b"Widths"), scale.unwrap_or(0.001));
             let widest = widths.iter().map(|(.., width)| width.abs()).fold(0.0, f32::max);
             let em = if scale.is_some() && widest > 0.0 { widest } else { 1.0 };
-            return Self { encoding, code_length: 1, widths, default_width: 0.5, em };
+            let names = if font.has(b"ToUnicode") { BTreeMap::new() } else { glyph_names(document, font) };
+            let named = names
+                .into_iter()
+                .filter_map(|(code, name)| Some((code, character(document, name)?)))
+                .collect();
+            return Self { encoding, named, code_length: 1, widths, default_width: 0.5, em };
         };
         let (listed, mut widths) = (array(document, descendant, b"W"), Vec::new());
         let mut rest = listed.as_slice();
@@ -68,13 +121,22 @@ impl<'d> Font<'d> {
         // For a composite font without a table, the library falls back on a Latin encoding, which gives nonsense.
         let encoding =
             encoding.filter(|it| matches!(it, Encoding::UnicodeMapEncoding(_) | Encoding::SimpleEncoding(_)));
-        Self { encoding, code_length: 2, widths, default_width, em: 1.0 }
+        Self { encoding, named: BTreeMap::new(), code_length: 2, widths, default_width, em: 1.0 }
     }
 
     /// The characters of a string, as far as they are known, and how many of its codes have none.
     pub(super) fn text(&self, bytes: &[u8]) -> (String, usize) {
-        let decoded =
-            self.encoding.as_ref().and_then(|it| it.bytes_to_string(bytes).ok()).unwrap_or_default();
+        let decode = |bytes: &[u8]| {
+            self.encoding.as_ref().and_then(|it| it.bytes_to_string(bytes).ok()).unwrap_or_default()
+        };
+        let decoded: String = if self.named.is_empty() {
+            decode(bytes)
+        } else {
+            bytes
+                .iter()
+                .map(|code| self.named.get(code).cloned().unwrap_or_else(|| decode(&[*code])))
+                .collect()
+        };
         let mut text = String::new();
         for letter in decoded.chars() {
             match letter {
@@ -100,5 +162,24 @@ impl<'d> Font<'d> {
                 range.filter(|(_, last, _)| code <= *last).map_or(self.default_width, |(.., width)| *width);
             (width, bytes == b" ")
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use lopdf::{Stream, dictionary};
+
+    #[test]
+    fn ligatures_are_read_from_the_fonts_program_and_from_differences_with_unknown_names() {
+        let mut document = Document::new();
+        let program = b"/Encoding 256 array\ndup 12 /fi put\ndup 14/ffi put\nreadonly def currentfile eexec";
+        let program = document.add_object(Stream::new(Dictionary::new(), program.to_vec()));
+        let mut font =
+            dictionary! { "Type" => "Font", "FontDescriptor" => dictionary! { "FontFile" => program } };
+        assert_eq!(Font::read(&document, &font).text(b"\x0clled o\x0ece").0, "filled office");
+        let differences = vec![Object::Integer(11), "nosuchglyph".into(), "fl".into()];
+        font.set("Encoding", dictionary! { "Differences" => differences });
+        assert_eq!(Font::read(&document, &font).text(b"\x0cat o\x0ece").0, "flat office");
     }
 }

@@ -145,8 +145,7 @@ async fn send(
     let url_is_secret = webhook.properties::<Address>().is_err();
     if url_is_secret {
         // A receiver may quote any part of it.
-        let parts = url.as_str().split(['/', '?', '&', '=', '@', ':', '#']).chain([url.as_str()]);
-        secrets.add_json(&parts.collect::<Json>());
+        crate::redaction::add_all(&mut secrets, &Json::from(url.as_str()));
     }
     let (payload, is_private) = match private_body(webhook, delivery) {
         PrivateBody::None => (&event.payload, false),

@@ -139,7 +139,7 @@ async fn end(runtime: Arc<Runtime>, call: Call, promotes: bool) -> Result<Reply>
     Ok(Reply::Json(200, changed.await?))
 }
 
-/// The newest passed run of a gate for a version of an agent.
+/// The latest finished run of a gate for a version of an agent, if it has passed.
 fn passed_run(tx: &mut Tx<'_>, agent: &Record, gate: &str, version: u64) -> Result<String> {
     let mut query = ListQuery {
         type_name: "eval_run".to_owned(),
@@ -149,19 +149,24 @@ fn passed_run(tx: &mut Tx<'_>, agent: &Record, gate: &str, version: u64) -> Resu
         offset: 0,
     };
     let mut end = tx.raw.list(&query)?.total;
-    while end > 0 {
+    let mut why = format!("Eval '{gate}' has no passed run of version {version}.");
+    'runs: while end > 0 {
         query.offset = end.saturating_sub(PAGE);
         query.limit = end - query.offset;
         for run in tx.raw.list(&query)?.items.into_iter().rev().filter_map(Record::of) {
             let facts: evals::Facts = run.system_part()?;
-            if facts.has_passed() && facts.agent_version == Some(version) && facts.agent_id == agent.id {
-                return Ok(run.object.id);
+            if facts.has_finished() && facts.agent_version == Some(version) && facts.agent_id == agent.id {
+                if facts.has_passed() {
+                    return Ok(run.object.id);
+                }
+                why = format!("The latest run of version {version}, '{}', did not pass.", run.id);
+                break 'runs;
             }
         }
         end = query.offset;
     }
     let message = format!(
-        "Eval '{gate}' has no passed run of version {version}. Run `formwork start-eval-run --eval-id {gate} \
+        "{why} Run `formwork start-eval-run --eval-id {gate} \
          --agent-version {version} --wait`. A run passes only with a `pass_threshold`, and with no item in error."
     );
     Err(Error::new(Code::PromotionGateUnmet, message)

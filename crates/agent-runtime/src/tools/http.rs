@@ -35,6 +35,7 @@ pub(super) async fn request(
     for id in ids {
         let secret = scope.runtime.secret(scope.project, id).await?;
         secrets.add(&secret);
+        crate::redaction::add_parts(secrets, secret.expose());
         values.secrets.insert(id.to_owned(), secret);
     }
     let sent_context = context::narrowed(values.context, tool.context_keys.as_deref());

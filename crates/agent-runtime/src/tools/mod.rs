@@ -1,5 +1,6 @@
 //! Tools: `http`, `builtin`, `mcp`, `pipeline` and `client`.
 
+mod approved;
 mod builtin;
 mod definition;
 mod http;
@@ -11,7 +12,7 @@ mod pipeline;
 mod template;
 
 pub(crate) use definition::Kind;
-pub(crate) use offer::Offer;
+pub(crate) use offer::{Offer, check_arguments};
 
 pub use crate::tool_context as context;
 
@@ -132,7 +133,12 @@ impl Tool {
 
     /// An inline tool. Its literal header values count as secrets, as those of a stored tool do.
     pub(crate) fn inline(properties: &Json) -> Result<Self> {
-        let (definition, mut secrets) = (Definition::read(properties)?, Redactor::new());
+        Self::inline_with(properties, Redactor::new())
+    }
+
+    /// The same, with the encrypted values of the object that holds it.
+    pub(crate) fn inline_with(properties: &Json, mut secrets: Redactor) -> Result<Self> {
+        let definition = Definition::read(properties)?;
         let Definition { execute, mcp, .. } = definition.expose();
         for (_, value) in execute.headers().chain(mcp.headers()).filter(|(name, _)| !is_plain_header(name)) {
             add_credential(&mut secrets, value);

@@ -48,14 +48,7 @@ impl Offer {
         let Some(tool) = self.tool.as_ref().filter(|_| self.action.is_none()) else { return Ok(()) };
         let Some(mut members) = arguments.as_object().cloned() else { return Ok(()) };
         members.retain(|name, _| !tool.definition().preset_parameters.contains_key(name));
-        let schema = JsonSchema::read(&self.spec.parameters).ok();
-        match schema.and_then(|schema| crate::schema::faults(&schema, &members.into())) {
-            Some(faults) => Err(Error::invalid(format!(
-                "The arguments do not follow the `parameters` of `{}`, so it did not run: {faults}",
-                self.spec.name
-            ))),
-            None => Ok(()),
-        }
+        check_arguments(&self.spec.name, &self.spec.parameters, &members.into())
     }
 
     /// Adds the offers of a tool, and a warning for each that is left out. An `mcp` tool's server is asked for its
@@ -129,6 +122,16 @@ impl Offer {
     }
 }
 
+/// Fails if arguments do not follow a schema. One that cannot be read demands nothing.
+pub(crate) fn check_arguments(tool: &str, schema: &Json, arguments: &Json) -> Result<()> {
+    match JsonSchema::read(schema).ok().and_then(|schema| crate::schema::faults(&schema, arguments)) {
+        Some(faults) => Err(Error::invalid(format!(
+            "The arguments do not follow the `parameters` of `{tool}`, so it did not run: {faults}"
+        ))),
+        None => Ok(()),
+    }
+}
+
 /// A name of at most 64 letters, digits, `_` and `-`.
 fn fit(name: &str) -> String {
     let fitted: String =
@@ -140,7 +143,7 @@ fn fit(name: &str) -> String {
 }
 
 /// The schema of an object, without the arguments that are preset.
-fn visible(schema: Json, presets: &Arguments) -> Json {
+pub(super) fn visible(schema: Json, presets: &Arguments) -> Json {
     let mut schema = if schema.is_object() { schema } else { json!({}) };
     schema["type"] = json!("object");
     let mut properties = schema["properties"].as_object().cloned().unwrap_or_default();

@@ -160,3 +160,24 @@ async fn a_chat_completes_with_its_instructions_or_the_requests() {
     assert!(frames.last().expect("a frame")["error"].is_string(), "{frames:?}");
     complete(json!({ "chat_id": chat, "ai_provider_id": provider })).await.refused(400, "VALIDATION_FAILED");
 }
+
+#[tokio::test]
+async fn a_session_remembers_the_calls_of_a_reply_that_failed_or_was_canceled() {
+    let world = World::new().await;
+    let tool = json!({ "name": "look", "execute": { "url": format!("{}/look", world.provider.origin()) } });
+    let agent =
+        world.agent(json!({ "tool_bindings": [{ "tool_id": world.create("/tools", tool).await }] })).await;
+    world.provider.serve("/look", |_| Reply::json(200, &json!({ "seen": 1 })));
+    let never = Reply::text("late").after(Duration::from_secs(600));
+    for (fails, second) in [(true, Reply::error(400, "no")), (false, never)] {
+        let session = world.create("/sessions", json!({ "agent_id": agent })).await;
+        say(&world, &session, "one").await;
+        let before = world.provider.model_calls().len();
+        world.provider.script([Reply::call("look", json!({})), second]);
+        let path = format!("/sessions/{session}");
+        world.post(&format!("{path}/generate?wait={fails}"), json!({})).await;
+        world.until(&path, |_| world.provider.model_calls().len() == before + 2).await;
+        reply(&world, &session, json!({})).await.ok();
+        assert_eq!(world.provider.model_calls()[before + 2].tool_results(), [json!({ "seen": 1 })]);
+    }
+}

@@ -133,3 +133,36 @@ async fn a_session_stops_generating_when_its_generation_is_interrupted_or_restor
         assert_eq!(world.get(&path).await["generating_at"], Json::Null, "{restores}");
     }
 }
+
+#[tokio::test]
+async fn a_rename_without_an_alias_warns_of_lost_entries_and_is_refused_for_a_used_agent() {
+    let world = World::new().await;
+    let agent = json!({ "type": "agent", "properties": { "ai_provider_id": world.ai_provider().await } });
+    let memory = json!({ "type": "memory", "properties": { "name": "m" } });
+    let entry = json!({ "type": "memory_entry", "properties": { "memory_id": { "ref": "M" }, "content": "declared" } });
+    let template = json!({ "resources": { "A": agent, "M": memory, "E": entry } });
+    let formation = world.create("/formations", json!({ "name": "f", "template": template })).await;
+    let first = async |collection: &str| world.get(collection).await["data"][0].clone();
+    let learned =
+        json!({ "memory_id": first("/memories").await["id"], "content": "Something else entirely" });
+    world.post("/memory-entries", learned).await.ok();
+    world.ask(id(&first("/agents").await, "id"), "Hi").await.ok();
+
+    let mut renamed = json!({ "resources": { "B": agent, "N": memory } });
+    let plan = json!({ "formation_id": formation, "template": renamed });
+    let plan = world.post("/formations/plan", plan).await.ok().to_string();
+    assert!(
+        plan.contains("`M` also deletes 1 memory entry(s)") && plan.contains("AGENT_HAS_DEPENDENTS"),
+        "{plan}"
+    );
+    let path = format!("/formations/{formation}");
+    let error =
+        world.send("PUT", &path, json!({ "template": renamed })).await.refused(409, "AGENT_HAS_DEPENDENTS");
+    assert!(
+        ["`alias`", "retain", "--force"].iter().all(|word| id(&error, "message").contains(word)),
+        "{error}"
+    );
+    assert_eq!(world.get("/agents").await["total"], 1);
+    renamed["resources"]["B"]["alias"] = json!("A");
+    assert_eq!(world.send("PUT", &path, json!({ "template": renamed })).await.ok()["status"], "active");
+}

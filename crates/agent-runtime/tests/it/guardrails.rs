@@ -332,3 +332,54 @@ async fn a_session_is_told_of_an_approved_call_whose_process_died() {
     let told = &world.provider.model_calls()[1].tool_results()[0];
     assert!(told["status"] == "approved" && id(told, "note").contains("may have had its effect"), "{told}");
 }
+
+#[tokio::test]
+async fn trying_a_guardrail_out_needs_the_permissions_for_what_it_reads() {
+    let world = World::new().await;
+    let tool = echo_tool(&world, "facts", json!({})).await;
+    let guard = json!({ "<": [{ "var": "runtime.usage.tokens_24h" }, 9] });
+    let guardrail = json!({ "name": "g", "class": "B", "guard": guard, "context_tool_id": tool });
+    let path = format!("/guardrails/{}/evaluate", world.create("/guardrails", guardrail).await);
+    let tried = async |actions: &[&str]| {
+        let document = json!({ "statement": [{ "effect": "Allow", "action": actions }] });
+        let policy =
+            world.create("/policies", json!({ "name": actions.join(" "), "document": document })).await;
+        let key = world.post("/api-keys", json!({ "name": "k", "policy_ids": [policy] })).await.ok();
+        world.bearing(id(&key, "key")).post(&path, json!({})).await
+    };
+    tried(&["guardrails:*", "usage:GetUsage"]).await.refused(403, "FORBIDDEN");
+    tried(&["guardrails:*", "tools:CallTool"]).await.refused(403, "FORBIDDEN");
+    assert!(world.provider.requests_to("/facts").is_empty());
+    tried(&["guardrails:*", "tools:CallTool", "usage:GetUsage"]).await.ok();
+    assert_eq!(world.provider.requests_to("/facts").len(), 1);
+}
+
+#[tokio::test]
+async fn a_stream_names_its_approvals_also_through_a_route_whose_counts_are_written_as_floats() {
+    let world = World::new().await;
+    let target = json!({ "ai_provider_id": world.ai_provider().await, "model": "small", "max_retries": 1.0 });
+    let route =
+        json!({ "name": "r", "targets": [target], "failure_threshold": 2.0, "cooldown_seconds": 5.0 });
+    let route = world.create("/model-routes", route).await;
+    let (agent, _) = refunds(&world, json!({ "model_route_id": route })).await;
+    world.provider.script([refund(500)]);
+    let body = json!({ "messages": hello(), "stream": true });
+    let frames = world.post(&format!("/agents/{agent}/generate"), body).await.frames();
+    let approval = &world.get("/approvals").await["data"][0]["id"];
+    assert_eq!(frames[frames.len() - 2]["generation"]["approval_ids"], json!([approval]));
+}
+
+#[tokio::test]
+async fn the_call_of_a_deleted_session_cannot_be_approved() {
+    let world = World::new().await;
+    let (agent, _) = refunds(&world, json!({})).await;
+    let session = format!("/sessions/{}", world.create("/sessions", json!({ "agent_id": agent })).await);
+    world.provider.script([refund(500)]);
+    world.post(&format!("{session}/messages"), json!({ "message": "Refund" })).await.ok();
+    let held = world.post(&format!("{session}/generate?wait=true"), json!({})).await.ok();
+    let approval = format!("/approvals/{}", held["approval_ids"][0].as_str().expect("an id"));
+    world.send("DELETE", &session, Json::Null).await.ok();
+    world.post(&format!("{approval}/approve"), json!({})).await.refused(409, "APPROVAL_OUTDATED");
+    world.post(&format!("{approval}/reject"), json!({ "reason": "Gone." })).await.ok();
+    assert_eq!(sent(&world), json!([]));
+}

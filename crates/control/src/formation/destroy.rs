@@ -58,6 +58,10 @@ impl Formations {
                 self.deployer.forecast_prepared(p, &prepared, run).await?;
             match self.preflight(p, &existing, &prepared.rows).await {
                 Err(blocked) if blocked.code == WireCode::FormationDeleteFailed => {
+                    // It names the objects that their history keeps too.
+                    refusals.retain(|it| {
+                        it.meta.as_ref().is_none_or(|meta| meta["physical_resource_id"].is_null())
+                    });
                     refusals.push(blocked.into());
                 }
                 other => other?,

@@ -99,6 +99,7 @@ pub(in crate::jobs) struct Facts {
     pub(super) started_at: Option<String>,
     pub(super) caller: Option<Starter>,
     passed: bool,
+    status: String,
 }
 
 #[derive(Deserialize)]
@@ -107,6 +108,11 @@ pub(super) struct Starter {
 }
 
 impl Facts {
+    /// Whether the run has come to a verdict. A canceled one has not.
+    pub(in crate::jobs) fn has_finished(&self) -> bool {
+        matches!(self.status.as_str(), "completed" | "failed")
+    }
+
     /// Earlier releases let a run pass with items in error.
     pub(in crate::jobs) fn has_passed(&self) -> bool {
         self.passed && self.errored_count == 0

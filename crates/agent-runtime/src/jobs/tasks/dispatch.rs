@@ -45,8 +45,7 @@ pub(super) fn data(task: &Record, standing: &Standing) -> Json {
 
 /// The value of each member of a mapping, which may be null.
 pub(super) fn mapped(mapping: &Json, data: &Json) -> Result<Map<String, Json>> {
-    let members = mapping.as_object().into_iter().flatten();
-    members.map(|(name, member)| Ok((name.clone(), logic::map(member, data)?))).collect()
+    mapping.as_object().map_or(Ok(Map::new()), |members| logic::members(members, data))
 }
 
 pub(super) async fn perform(runtime: &Runtime, job: &Job) -> Result<Step> {
@@ -74,7 +73,7 @@ pub(super) async fn perform(runtime: &Runtime, job: &Job) -> Result<Step> {
         Target::Tool { tool_id, operation_id } => {
             let mut hidden = Redactor::new();
             if let Some(secrets) = secrets {
-                hidden.add_json(secrets.values.expose());
+                crate::redaction::add_all(&mut hidden, secrets.values.expose());
             }
             let call = Invocation { action: operation_id.clone(), input, idempotency_key: Some(key.clone()) };
             let called = call_tool(runtime, &caller, (&task.project, tool_id), call).await;
@@ -144,11 +143,16 @@ fn answered(outcome: Outcome) -> Result<Step> {
 
 /// An agent whose call waits for an approval has not done its work, so the task waits too.
 async fn after_approvals(runtime: &Runtime, Job { task, standing, .. }: &Job) -> Result<Step> {
+    let waits = |pending: Vec<String>| {
+        let generation_id = standing.active_dispatch.as_ref().and_then(|dispatch| dispatch.id.clone());
+        let new = pending.into_iter().filter(|id| !standing.approvals.contains(id));
+        let approvals = standing.approvals.iter().cloned().chain(new).collect();
+        Ok(Step::Waits { generation_id, approvals, pause: APPROVALS })
+    };
     match generation::after_approvals(runtime, &task.project, &standing.approvals).await? {
-        Afterwards::Running | Afterwards::Undecided(_) => {
-            let generation_id = standing.active_dispatch.as_ref().and_then(|dispatch| dispatch.id.clone());
-            Ok(Step::Waits { generation_id, approvals: standing.approvals.clone(), pause: APPROVALS })
-        }
+        Afterwards::Running => waits(Vec::new()),
+        // The task keeps those that a follow-up asked for too, to withdraw them when it leaves the state.
+        Afterwards::Undecided(pending) => waits(pending),
         Afterwards::Refused { approval_id, approval } => {
             let message = format!(
                 "The agent's call did not run: approval '{approval_id}' is {}.",
@@ -156,6 +160,10 @@ async fn after_approvals(runtime: &Runtime, Job { task, standing, .. }: &Job) ->
             );
             Err(Error::new(Code::TaskActionFailed, message).with("approval_id", approval_id))
         }
+        Afterwards::Blocked(meta) => Err(Error {
+            meta,
+            ..Error::new(Code::GuardrailBlocked, "A guardrail stopped the agent's approved call.")
+        }),
         Afterwards::Done(outcome) => answered(*outcome),
     }
 }

@@ -230,7 +230,7 @@ async fn call(
     let opened = runtime.open(firing)?;
     let mut secrets = Redactor::new();
     for path in Vec::<Path>::deserialize(&firing.doc["sealed"]).unwrap_or_default() {
-        secrets.add_json(path.get(opened.expose()).unwrap_or(&Json::Null));
+        crate::redaction::add_all(&mut secrets, path.get(opened.expose()).unwrap_or(&Json::Null));
     }
     let invocation = Invocation {
         action: trigger.action.clone(),

@@ -199,3 +199,116 @@ async fn a_loop_waits_for_the_approvals_of_its_children() {
         (Some(2), [2, 2])
     );
 }
+
+#[tokio::test]
+async fn a_refusal_that_a_child_has_no_edge_for_decides_the_node_of_its_parent() {
+    let world = World::new().await;
+    let pay = json!({ "id": "pay", "type": "tool", "tool_id": world.guarded_pay("D").await });
+    let (bare, handling) = (world.pipeline(json!([pay])).await, world.order(pay).await);
+    for (kind, child, last) in
+        [("sub_orchestration", &bare, "blocked"), ("loop", &bare, "blocked"), ("loop", &handling, "ship")]
+    {
+        let order =
+            world.order(json!({ "type": kind, "orchestration_id": child, "collection": [1, 2] })).await;
+        let run = world.start_run(&order, Json::Null, true).await;
+        let ends: Vec<&String> = run["output"].as_object().expect("an output").keys().collect();
+        assert_eq!(ends, [last], "{run}");
+    }
+    assert_eq!(world.calls(), [0, 1]);
+}
+
+#[tokio::test]
+async fn a_refusal_that_a_run_has_no_edge_for_fails_the_action_of_its_task() {
+    let world = World::new().await;
+    let pay = json!({ "id": "pay", "type": "tool", "tool_id": world.guarded_pay("D").await });
+    let action = json!({
+        "dispatch": { "kind": "orchestration", "orchestration_id": world.pipeline(json!([pay])).await },
+        "on_complete": [{ "transition": "finish" }], "on_failure": "fail",
+    });
+    let workflow = world.create("/workflows", super::tasks::flow(&action)).await;
+    world.take_up_work();
+    world.reaches(&world.working(&workflow, json!({})).await, "failed").await;
+}
+
+#[tokio::test]
+async fn the_call_of_a_child_cannot_be_approved_once_its_parent_has_failed() {
+    let world = World::new().await;
+    let nodes = json!([
+        { "id": "child", "type": "sub_orchestration", "orchestration_id": world.orders().await[1].0 },
+        { "id": "fails", "type": "transform", "expression": { "throw": "no" } },
+    ]);
+    let parent = world.create("/orchestrations", json!({ "name": "p", "nodes": nodes, "edges": [] })).await;
+    assert_eq!(world.start_run(&parent, Json::Null, true).await["status"], "failed");
+    let approval = format!("/approvals/{}", id_of(&world.get("/approvals").await["data"][0]));
+    world.post(&format!("{approval}/approve"), json!({})).await.refused(409, "ORCHESTRATION_RUN_ENDED");
+    world.post(&format!("{approval}/reject"), json!({ "reason": "Too late." })).await.ok();
+    assert_eq!(world.calls(), [0, 0]);
+}
+
+#[tokio::test]
+async fn an_approved_call_that_fails_or_is_blocked_is_not_done() {
+    let world = World::new().await;
+    world.take_up_work();
+    world.provider.serve("/pay", |_| Reply::raw(500, "no"));
+    let orders = world.orders().await;
+    let guardrail = format!("/guardrails/{}", id_of(&world.get("/guardrails").await["data"][0]));
+    for (order, _) in &orders[1..] {
+        let (run, approval) = world.held(order).await;
+        world.post(&format!("{approval}/approve"), json!({})).await.ok();
+        assert_eq!(world.run_reaches(&run, "failed").await["error"]["code"], "TOOL_HTTP_ERROR");
+
+        let (run, approval) = world.held(order).await;
+        world.send("PATCH", &guardrail, json!({ "class": "D" })).await.ok();
+        world.post(&format!("{approval}/approve"), json!({})).await.ok();
+        let ended = world.run_reaches(&run, "succeeded").await;
+        assert_eq!(ended["output"]["blocked"]["result"]["status"], "blocked", "{ended}");
+        world.send("PATCH", &guardrail, json!({ "class": "C" })).await.ok();
+    }
+    assert_eq!(world.calls(), [2, 0]);
+}
+
+#[tokio::test]
+async fn unfit_arguments_and_a_tool_that_leads_elsewhere_leave_the_approval_pending() {
+    let world = World::new().await;
+    let orders = world.orders().await;
+    for (order, payments) in orders {
+        let (_, approval) = world.held(&order).await;
+        let tool = world.get(&approval).await["proposed_action"]["tool_id"].clone();
+        let tool = format!("/tools/{}", tool.as_str().expect("a tool"));
+        let parameters = json!({ "type": "object", "properties": { "sum": { "type": "number" } } });
+        let execute = json!({ "url": format!("{}/pay", world.provider.origin()) });
+        world.send("PATCH", &tool, json!({ "parameters": parameters })).await.ok();
+        let approve = format!("{approval}/approve");
+        world
+            .post(&approve, json!({ "arguments": { "sum": "lots" } }))
+            .await
+            .refused(400, "VALIDATION_FAILED");
+        if payments > 0 {
+            let elsewhere = json!({ "url": format!("{}/ship", world.provider.origin()) });
+            world.send("PATCH", &tool, json!({ "execute": elsewhere })).await.ok();
+            world.post(&approve, json!({})).await.refused(409, "APPROVAL_OUTDATED");
+            world.send("PATCH", &tool, json!({ "execute": execute })).await.ok();
+        }
+        assert_eq!(world.get(&approval).await["status"], "pending");
+    }
+    assert_eq!(world.calls(), [0, 0]);
+}
+
+#[tokio::test]
+async fn an_agents_approved_call_whose_process_died_is_not_to_be_sent_again() {
+    let world = World::new().await;
+    world.take_up_work();
+    world.provider.serve("/pay", |_| Reply::json(200, &json!({})).after(Duration::from_secs(600)));
+    let (run, approval) = world.held(&world.orders().await[2].0).await;
+    let approver = world.clone();
+    tokio::spawn(async move { approver.post(&format!("{approval}/approve"), json!({})).await });
+    world.called("/pay", 1).await;
+    let later = world.runtime.now().plus(600_000);
+    formwork_agent_runtime::generation::fail_abandoned(&world.runtime, later).await.expect("swept");
+    let error = &world.run_reaches(&run, "failed").await["error"];
+    assert_eq!(error["code"], "APPROVED_CALL_INTERRUPTED");
+    assert_eq!(
+        error["meta"]["idempotency_key"],
+        world.provider.requests_to("/pay")[0].header("idempotency-key")
+    );
+}

@@ -160,3 +160,22 @@ async fn ending_a_release_makes_one_version_current() {
         json!(["one", 3, null])
     );
 }
+
+#[tokio::test]
+async fn the_latest_finished_run_decides_a_promotion() {
+    let world = World::new().await;
+    let agent = world.agent(json!({ "instructions": "one" })).await;
+    world.send("PATCH", &format!("/agents/{agent}"), json!({ "instructions": "two" })).await.ok();
+    let eval = world.eval(&agent, &["a"], json!([{ "type": "exact_match" }])).await;
+    let path = format!("/agents/{agent}/release");
+    let release =
+        json!({ "stable_version": 1, "canary_version": 2, "canary_percent": 10, "promotion_gate": eval });
+    world.send("PUT", &path, release).await.ok();
+    let run = async || world.run_eval(&eval, json!({ "wait": true, "agent_version": 2 })).await;
+    assert_eq!(run().await["passed"], true);
+    world.provider.script([Reply::text("wrong")]);
+    assert_eq!(run().await["passed"], false);
+    world.post(&format!("{path}/promote"), Json::Null).await.refused(409, "PROMOTION_GATE_UNMET");
+    run().await;
+    world.post(&format!("{path}/promote"), Json::Null).await.ok();
+}

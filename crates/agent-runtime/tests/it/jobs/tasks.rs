@@ -69,6 +69,13 @@ impl World {
         page["data"].as_array().expect("a page").iter().map(|it| it["payload"]["data"].clone()).collect()
     }
 
+    /// An agent whose tool `pay` needs an approval.
+    pub(super) async fn asking_agent(&self) -> String {
+        let guardrail = self.create("/guardrails", json!({ "name": "g", "class": "C" })).await;
+        let tool = self.tool_at("/pay").await;
+        self.agent(json!({ "tool_bindings": [{ "tool_id": tool }], "guardrail_ids": [guardrail] })).await
+    }
+
     async fn pending_approval(&self) -> String {
         let page = self.until("/approvals?status=pending", |page| page["total"] == 1).await;
         format!("/approvals/{}", id_of(&page["data"][0]))
@@ -286,10 +293,7 @@ async fn a_gated_transition_waits_for_a_decision_and_then_runs_as_its_requester(
 #[tokio::test]
 async fn a_task_does_not_outrun_the_approval_of_its_agents_call() {
     let world = World::new().await;
-    let guardrail = world.create("/guardrails", json!({ "name": "g", "class": "C" })).await;
-    let tool = world.tool_at("/pay").await;
-    world.send("PATCH", &format!("/tools/{tool}"), json!({ "guardrail_ids": [guardrail] })).await.ok();
-    let agent = world.agent(json!({ "tool_bindings": [{ "tool_id": tool }] })).await;
+    let agent = world.asking_agent().await;
     world.provider.script([Reply::call("pay", json!({})), Reply::text("paid")]);
     world.take_up_work();
     let task = world.task_of(flow(&routed(json!({ "kind": "agent", "agent_id": agent })))).await;
@@ -309,7 +313,7 @@ async fn a_tool_that_creates_a_task_does_not_escape_its_triggers_policy() {
     let api =
         world.create("/tools", json!({ "name": "api", "type": "builtin", "actions": ["create-task"] })).await;
     let statements = json!([
-        { "effect": "Allow", "action": ["tasks:CreateTask"], "resource": ["*"] },
+        { "effect": "Allow", "action": ["tasks:CreateTask", "tasks:TransitionTask"], "resource": ["*"] },
         { "effect": "Allow", "action": ["tools:CallTool"], "resource": [format!("srn:*:tool:{api}")] },
     ]);
     let policy =
@@ -372,4 +376,78 @@ async fn a_restore_pauses_a_tasks_action_until_it_is_resumed_or_discarded() {
     let dropped = world.get(&dropped).await;
     assert_eq!((&dropped["state"], &dropped["automation_status"]), (&json!("work"), &json!("failed")));
     assert_eq!(world.provider.requests_to("/t").len(), 2);
+}
+
+#[tokio::test]
+async fn a_guard_cannot_be_skipped_by_starting_behind_it() {
+    let world = World::new().await;
+    let workflow = json!({
+        "name": "w", "states": [{ "name": "new", "initial": true }, { "name": "paid", "terminal": true }],
+        "transitions": [{ "name": "pay", "from": ["new"], "to": "paid", "guard": { "==": [1, 2] } }],
+    });
+    let task = json!({ "workflow_id": world.create("/workflows", workflow).await, "state": "paid" });
+    world.post("/tasks", task).await.refused(409, "TASK_TRANSITION_CONFLICT");
+}
+
+#[tokio::test]
+async fn an_approval_cannot_be_skipped_or_given_for_another_payload() {
+    let world = World::new().await;
+    let mut workflow = flow(&Json::Null);
+    workflow["transitions"][0]["from"] = json!(["work"]);
+    let workflow = world.create("/workflows", workflow).await;
+    let at = |state: &str| json!({ "workflow_id": workflow, "state": state });
+    for state in ["work", "done"] {
+        world.post("/tasks", at(state)).await.refused(409, "TASK_TRANSITION_CONFLICT");
+    }
+    world.keyed(&["tasks:CreateTask"]).await.0.post("/tasks", at("new")).await.refused(403, "FORBIDDEN");
+
+    let task = format!("/tasks/{}", world.create("/tasks", at("new")).await);
+    let payload = |amount: u32| json!({ "payload": { "ready": true, "amount": amount } });
+    world.send("PATCH", &task, payload(10)).await.ok();
+    world.take(&task, "sign").await.ok();
+    world.send("PATCH", &task, payload(9000)).await.refused(409, "TASK_TRANSITION_CONFLICT");
+    world.send("PATCH", &task, json!({ "assignee": "Ada" })).await.ok();
+    world.post(&format!("{}/approve", world.pending_approval().await), json!({})).await.ok();
+    assert_eq!(world.reaches(&task, "work").await["payload"]["amount"], 10);
+    world.send("PATCH", &task, payload(11)).await.ok();
+
+    let tool = json!({ "name": "api", "type": "builtin", "actions": ["get-task-history"] });
+    let call = format!("/tools/{}/call", world.create("/tools", tool).await);
+    let page = world.post(&call, json!({ "input": { "task_id": task["/tasks/".len()..] } })).await.ok();
+    assert_eq!(page["data"][0]["transition"], "sign");
+}
+
+#[tokio::test]
+async fn a_task_that_leaves_its_state_withdraws_the_approval_of_a_follow_up() {
+    let world = World::new().await;
+    let agent = world.asking_agent().await;
+    world.provider.script([Reply::call("pay", json!({})), Reply::call("pay", json!({}))]);
+    world.take_up_work();
+    let task = world.task_of(flow(&routed(json!({ "kind": "agent", "agent_id": agent })))).await;
+    world.post(&format!("{}/approve", world.pending_approval().await), json!({})).await.ok();
+    let second = world.pending_approval().await;
+    let id = &task["/tasks/".len()..];
+    loop {
+        let stored = world.runtime.reader.object(id).await.expect("read").expect("it exists");
+        if stored.doc["system"]["approvals"][1].is_string() {
+            break;
+        }
+        assert!(world.runtime.now().since(stored.created_at) < 60_000, "{}", stored.doc);
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    world.take(&task, "fail").await.ok();
+    world.post(&format!("{second}/approve"), json!({})).await.refused(409, "APPROVAL_EXPIRED");
+    assert_eq!(world.provider.requests_to("/pay").len(), 1);
+}
+
+#[tokio::test]
+async fn a_task_fails_with_its_agents_approved_call() {
+    let world = World::new().await;
+    let agent = world.asking_agent().await;
+    world.provider.script([Reply::call("pay", json!({})), Reply::text("paid")]);
+    world.provider.serve("/pay", |_| Reply::raw(500, "no"));
+    world.take_up_work();
+    let task = world.task_of(flow(&routed(json!({ "kind": "agent", "agent_id": agent })))).await;
+    world.post(&format!("{}/approve", world.pending_approval().await), json!({})).await.ok();
+    world.reaches(&task, "failed").await;
 }

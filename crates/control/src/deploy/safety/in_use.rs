@@ -1,11 +1,15 @@
-//! A plan may not delete or replace an object of the platform that unfinished work needs, such as a waiting run.
+//! A plan may not delete or replace an object of the platform that unfinished work needs, such as a waiting run, or
+//! that its history keeps, such as an agent with generations. A delete that takes history along gets a warning.
 //!
 //! Work starts and ends without a lock, so each delete is checked again when it runs. This check refuses the plan before
 //! any of its steps has changed something.
 
 use crate::ControlError;
-use crate::deploy::Deployer;
-use formwork_model::{Action, Condition, DeletionPolicy, NativeId, Plan, Row, RowId, RowRef, Step, WireCode};
+use crate::deploy::{Deployer, PreparedPlan};
+use formwork_model::{
+    Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, NativeId, Path, Plan, Row,
+    RowId, RowRef, Step, WireCode,
+};
 use serde_json::json;
 use std::collections::HashMap;
 
@@ -31,7 +35,9 @@ impl Deployer {
         }
         let (found, mut refusals) =
             (self.platform.in_use(&plan.project, &deleted, &updated).await?, Vec::new());
+        let mut kept = self.platform.kept_by_history(&plan.project, &deleted).await?;
         for used in found {
+            kept.remove(&used.id);
             let Some(step) = deleted.iter().position(|id| id.as_str() == used.id).map(|at| deletes[at])
             else {
                 continue;
@@ -40,7 +46,31 @@ impl Deployer {
             let message = format!("`{}`: {}", step.label, used.message);
             refusals.push(ControlError::new(WireCode::StillReferenced, message).with_meta(meta));
         }
+        for (step, id) in deletes.iter().zip(&deleted).filter(|(step, _)| !is_leftover(step)) {
+            refusals.extend(kept.get(id.as_str()).map(|why| kept_by_history(step, id, why)));
+        }
         Ok(refusals)
+    }
+
+    /// Warns of each delete that takes along what was written at run time, such as a memory's entries.
+    pub(super) async fn warn_of_deleted_history(
+        &self,
+        prepared: &mut PreparedPlan,
+    ) -> Result<(), ControlError> {
+        let Touched { deletes, deleted, .. } = self.touched_objects(&prepared.plan, &prepared.rows);
+        if deleted.is_empty() {
+            return Ok(());
+        }
+        let histories = self.platform.histories(&prepared.plan.project, &deleted).await?;
+        for (step, id) in deletes.iter().zip(&deleted) {
+            let Some(history) = histories.get(id.as_str()) else { continue };
+            let message =
+                format!("Deleting `{}` also deletes {history}, which no source declares.", step.label);
+            let path = Path::of(["resources"]).key(step.label.as_str());
+            let warning = Diagnostic::warning(DiagnosticCode::BlockedDeletion, path, message);
+            prepared.warnings.push(warning.refined(ErrorCode::UnmanagedContents).hint(how_to_keep(step)));
+        }
+        Ok(())
     }
 
     fn touched_objects<'p>(&self, plan: &'p Plan, rows: &[Row]) -> Touched<'p> {
@@ -74,4 +104,33 @@ fn is_delete(step: &Step) -> bool {
     matches!(step.action, Action::Delete { .. } | Action::Cleanup { .. })
         && step.deletion_policy != DeletionPolicy::Retain
         && !matches!(step.when, Condition::Collided(_))
+}
+
+/// The cleanup of what an earlier operation replaced. Its failure does not fail a deploy.
+fn is_leftover(step: &Step) -> bool {
+    matches!(step.action, Action::Cleanup { .. }) && step.when == Condition::Always
+}
+
+fn how_to_keep(step: &Step) -> String {
+    format!(
+        "If you renamed it, set `alias` to `{}` on the new resource. To keep the object, first apply it with \
+         `deletion_policy: retain` (in Pkl, `retain = true`).",
+        step.label
+    )
+}
+
+fn kept_by_history(step: &Step, id: &NativeId, why: &str) -> ControlError {
+    let (code, remedy) = match step.type_name.as_str() {
+        "agent" => (WireCode::AgentHasDependents, format!("run `formwork delete-agent {id} --force`")),
+        "actor" => (WireCode::ActorHasMessages, "first delete its conversations and sessions".to_owned()),
+        _ => (
+            WireCode::WorkflowHasOpenTasks,
+            "first close its tasks with `formwork transition-task`".to_owned(),
+        ),
+    };
+    let message =
+        format!("`{}`: {why} {} To delete it with its history, {remedy}.", step.label, how_to_keep(step));
+    let meta =
+        json!({ "logical_id": step.label, "resource_type": step.type_name, "physical_resource_id": id });
+    ControlError::new(code, message).with_meta(meta)
 }

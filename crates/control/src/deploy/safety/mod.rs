@@ -130,6 +130,7 @@ impl Deployer {
         self.check_one_owner(p, &mut prepared).await?;
         self.check_contents(p, &mut prepared).await?;
         self.check_replaced_history(&prepared).await?;
+        self.warn_of_deleted_history(&mut prepared).await?;
 
         Ok(prepared)
     }

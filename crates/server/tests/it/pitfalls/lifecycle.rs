@@ -172,7 +172,7 @@ async fn a_retained_agent_blocks_nothing_and_outlives_its_stack() {
 }
 
 #[tokio::test]
-async fn a_removal_that_is_refused_is_told_on_the_formation_and_tried_again() {
+async fn the_removal_of_an_agent_with_history_is_refused_before_anything_changes() {
     let world = World::new().await;
     let (formation, bot) = with_history(&world, "delete").await;
     let id = formation.rsplit('/').next().expect("an id").to_owned();
@@ -181,12 +181,9 @@ async fn a_removal_that_is_refused_is_told_on_the_formation_and_tried_again() {
         less["resources"].as_object_mut().expect("resources").shift_remove(label);
     }
     less.as_object_mut().expect("a template").shift_remove("outputs");
-    let left = world.redeploy(&id, &less).await;
-    let told = left["error"].to_string();
-    assert!(told.contains("Bot"), "it is not only in the events: {left:#}");
-    assert_eq!(world.get(&bot).await.status, 200);
-    let shown = world.get(&formation).await.body;
-    assert_eq!(shown["error"], left["error"], "and stays readable");
+    let refused = world.send("PUT", &formation, Some(&json!({ "template": less }))).await;
+    assert_eq!(refused.outcome(), (409, "AGENT_HAS_DEPENDENTS"));
+    assert_eq!(world.get("/evals").await.body["total"], 1);
     assert_eq!(world.send("DELETE", &format!("{bot}?force=true"), None).await.status, 204);
     let healed = world.redeploy(&id, &less).await;
     assert_eq!((&healed["status"], &healed["error"]), (&json!("active"), &Json::Null), "{healed:#}");

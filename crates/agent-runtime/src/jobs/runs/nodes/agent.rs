@@ -92,6 +92,11 @@ impl Execution<'_> {
                 self.await_approvals(&first, ids)
             }
             Afterwards::Refused { approval_id, approval } => Ok(decided(&approval_id, &approval)),
+            Afterwards::Blocked(told) => {
+                let decision =
+                    if told["status"] == "tripwire" { Decision::Tripwire } else { Decision::Blocked };
+                Ok(Outcome::Decided(decision, told))
+            }
             Afterwards::Done(outcome) => Ok(Outcome::Decided(Decision::Approved, self.artifact(*outcome))),
         }
     }

@@ -6,7 +6,7 @@ use crate::guardrails::{self, Approval, Judged, Status};
 use crate::jobs::runs::graph::Decision;
 use crate::jobs::runs::progress::Outcome;
 use crate::jobs::{call_tool, permitted_tool};
-use crate::tools::Invocation;
+use crate::tools::{Invocation, Tool};
 use crate::{Code, Error, Result, logic};
 use formwork_model::Json;
 use serde_json::json;
@@ -30,6 +30,9 @@ impl Execution<'_> {
             let error = Error::new(Code::ApprovedCallInterrupted, message).with("approval_id", &*filed.id);
             return Err(error.with("idempotency_key", self.key()));
         }
+        let destination = filed.system_part::<guardrails::approvals::Waiting>()?.destination;
+        let tool = Tool::load(self.runtime, &self.run.project, &self.node.tool_id).await?;
+        tool.demand_destination(self.runtime, &self.run.project, destination.as_deref()).await?;
         self.call(Some(approval.arguments()), effects).await
     }
 

@@ -1,0 +1,75 @@
+//! What must hold of a tool for a call that a person approves.
+
+use super::offer::{check_arguments, visible};
+use super::{Kind, Tool, builtin};
+use crate::{Code, Error, Result, Runtime};
+use formwork_model::{Json, ProjectId, Secret};
+use serde_json::json;
+use std::collections::BTreeSet;
+
+impl Tool {
+    /// A keyed digest of where a call goes and what is sent beside its arguments, through all steps of a pipeline.
+    /// Headers are left out, so that a credential can be rotated.
+    pub(crate) async fn destination(&self, runtime: &Runtime, project: &ProjectId) -> Result<String> {
+        let (mut digest, mut open, mut seen) = ([0; 32], Vec::<Self>::new(), BTreeSet::new());
+        let mut next: Option<Self> = None;
+        loop {
+            let tool = next.as_ref().unwrap_or(self).definition();
+            let steps = &tool.pipeline.steps;
+            let calls: Json =
+                steps.iter().map(|step| json!([step.tool_id, step.action, step.input])).collect();
+            let (execute, kind) = (&tool.execute, format!("{:?}", tool.kind));
+            let facts =
+                json!([kind, execute.url, execute.method, tool.mcp.url, tool.preset_parameters, calls]);
+            let facts = Secret::new(facts.to_string());
+            digest = runtime.key.token(&[b"tool-destination", &digest, facts.expose().as_bytes()]);
+            for step in steps {
+                match &step.tool_id {
+                    None => open.push(Self::inline(&step.tool)?),
+                    Some(id) if seen.insert(id.clone()) => {
+                        if let Some(record) = runtime.find(project, "tool", id).await? {
+                            open.push(Self::of(runtime, &record)?);
+                        }
+                    }
+                    Some(_) => {}
+                }
+            }
+            next = open.pop();
+            if next.is_none() {
+                return Ok(formwork_secret::hex(&digest));
+            }
+        }
+    }
+
+    /// Fails unless the destination is still the one that an approval was asked for. Earlier releases kept none.
+    pub(crate) async fn demand_destination(
+        &self,
+        runtime: &Runtime,
+        project: &ProjectId,
+        asked: Option<&str>,
+    ) -> Result<()> {
+        let Some(asked) = asked else { return Ok(()) };
+        if self.destination(runtime, project).await? == asked {
+            return Ok(());
+        }
+        let message = format!(
+            "The URL, method, presets or steps of the tool `{}` changed while the call waited, so it did not run. \
+             Reject the approval if it is pending, and ask again.",
+            self.name()
+        );
+        Err(Error::new(Code::ApprovalOutdated, message))
+    }
+
+    /// Checks an approver's arguments. Those of an `mcp` tool are checked by its server.
+    pub(crate) fn check(&self, runtime: &Runtime, action: Option<&str>, arguments: &Json) -> Result<()> {
+        let presets = &self.definition().preset_parameters;
+        let schema = match (self.kind(), action) {
+            (Kind::Builtin, Some(action)) => builtin::spec(runtime, action)?.parameters,
+            (Kind::Builtin | Kind::Mcp, _) => return Ok(()),
+            _ => self.definition().parameters.clone(),
+        };
+        let mut members = arguments.as_object().cloned().unwrap_or_default();
+        members.retain(|name, _| !presets.contains_key(name));
+        check_arguments(self.name(), &visible(schema, presets), &members.into())
+    }
+}
