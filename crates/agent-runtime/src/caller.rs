@@ -21,10 +21,18 @@ pub struct Lineage {
     pub boundaries: Vec<Json>,
     /// The trigger whose firing this is part of.
     pub trigger_id: Option<String>,
+    /// The event triggers whose firings led to this, the first cause first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub causes: Vec<String>,
     /// The orchestration run that this is part of.
     pub orchestration_run_id: Option<String>,
     /// The node of that run.
     pub node_id: Option<String>,
+    /// The attempt of that node, counted from 1. Guardrails read it as `runtime.run.node_attempt`.
+    pub node_attempt: Option<u64>,
+    /// Whether a task waits for the answers that follow the approvals of this work, as a run always does.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_awaited: bool,
     /// The generation whose tool call this is.
     pub generation_id: Option<String>,
     /// The trace of that generation.
@@ -85,7 +93,7 @@ impl Caller {
 
     /// Adds the `tool_context` of a request's body, which may be null.
     pub fn add_tool_context(&mut self, given: &Json) -> Result<()> {
-        self.tool_context.extend(crate::tools::context::parse(given)?);
+        self.tool_context.extend(crate::tool_context::parse(given)?);
         Ok(())
     }
 
@@ -179,6 +187,7 @@ impl Runtime {
         }
         principal.scope = Some(stored.project.clone());
         principal.default_project = Some(stored.project.clone());
+        principal.via.causes.clone_from(&stored.lineage.causes);
         for id in &stored.lineage.policy_ids {
             // A policy that is gone allows nothing.
             let document = self.reader.object(id).await?.as_ref().and_then(policy_document);

@@ -1,5 +1,6 @@
 //! How a call of the runtime fails.
 
+use crate::Code;
 use formwork_control::ControlError;
 use formwork_iam::Srn;
 use formwork_model::{Json, WireCode};
@@ -13,7 +14,7 @@ use serde_json::json;
 /// The result of a call of the runtime.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// A refusal or a failure, as the API shows it. The runtime's own codes are texts, since [`WireCode`] cannot grow.
+/// A refusal or a failure, as the API shows it. Its code is a [`Code`] or a [`WireCode`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, thiserror::Error)]
 #[error("{code}: {message}")]
 pub struct Error {
@@ -32,13 +33,22 @@ pub struct Error {
 
 impl Error {
     /// An error with one of the runtime's own codes.
-    pub fn new(status: u16, code: &str, message: impl Into<String>) -> Self {
+    pub fn new(code: Code, message: impl Into<String>) -> Self {
+        Self::of(code.status(), code.as_str(), message)
+    }
+
+    /// Whether the error has this code.
+    pub fn is(&self, code: Code) -> bool {
+        self.code == code.as_str()
+    }
+
+    fn of(status: u16, code: &str, message: impl Into<String>) -> Self {
         Self { status, code: code.to_owned(), message: message.into(), meta: Json::Null, transient: false }
     }
 
     /// An error with one of the server's codes.
     pub fn wire(code: WireCode, message: impl Into<String>) -> Self {
-        Self::new(status_of(code).as_u16(), code.as_str(), message)
+        Self::of(status_of(code).as_u16(), code.as_str(), message)
     }
 
     /// 400 `VALIDATION_FAILED`.
@@ -64,7 +74,7 @@ impl Error {
 
     /// 501 `NOT_SUPPORTED`: a setting that can be deployed and does not run.
     pub fn unsupported(message: impl Into<String>) -> Self {
-        Self::new(501, "NOT_SUPPORTED", message)
+        Self::new(Code::NotSupported, message)
     }
 
     /// A fault of ours. The server logs the message and does not show it.

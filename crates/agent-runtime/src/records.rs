@@ -4,6 +4,7 @@ use crate::{Error, Permit, Result, Runtime};
 use formwork_model::{ActorId, InstanceKey, Json, ProjectId, Sealed, Secret, Timestamp, WireCode};
 use formwork_platform::{ProjectSettings, records};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject, UniqueKey};
+use serde::de::DeserializeOwned;
 use serde_json::Map;
 use tokio::sync::oneshot;
 
@@ -37,6 +38,25 @@ impl Record {
         object.and_then(Self::of).filter(|found| found.type_name == type_name && found.project == *project)
     }
 
+    /// The properties as a type. A value that came from a secret is still encrypted: see [`Runtime::open`].
+    pub fn properties<T: DeserializeOwned>(&self) -> Result<T> {
+        self.parse(&self.doc["properties"])
+    }
+
+    /// The system part as a type.
+    pub fn system_part<T: DeserializeOwned>(&self) -> Result<T> {
+        self.parse(&self.doc["system"])
+    }
+
+    /// A part of this record as a type. A member that is null counts as absent. An error names the place and never
+    /// the value, so this also takes decrypted properties.
+    pub fn parse<T: DeserializeOwned>(&self, part: &Json) -> Result<T> {
+        serde_path_to_error::deserialize(present(part)).map_err(|error| {
+            let Self { object: StoredObject { type_name, id, .. }, .. } = self;
+            Error::internal(format!("the {type_name} '{id}' is unreadable at `{}`", error.path()))
+        })
+    }
+
     /// A property, or null. A value that came from a secret is still encrypted: see [`Runtime::open`].
     pub fn get(&self, name: &str) -> &Json {
         &self.doc["properties"][name]
@@ -55,6 +75,19 @@ impl Record {
     /// The object as the routes show it.
     pub fn shown(&self) -> Result<Json> {
         Ok(records::shown(self)?)
+    }
+}
+
+/// The members of an object that are not null.
+pub(crate) fn present(object: &Json) -> Json {
+    let members = object.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
+    Json::Object(members.map(|(name, value)| (name.clone(), value.clone())).collect())
+}
+
+/// Sets the members of a struct in an object. Those that are null are left as they are.
+pub(crate) fn merge(object: &mut Map<String, Json>, members: &impl serde::Serialize) {
+    if let Json::Object(members) = present(&serde_json::json!(members)) {
+        object.extend(members);
     }
 }
 
@@ -136,12 +169,13 @@ impl Runtime {
         job: impl FnOnce(&mut Tx<'_>) -> Result<T> + Send + 'static,
     ) -> Result<T> {
         let (key, (tell, mut told)) = (self.key.clone(), oneshot::channel());
+        let causes = crate::causes::current();
         let committed = self.store.domain(
             None,
             None,
             Box::new(move |raw| {
                 let mut tx = Tx { raw, key: &key, wakes: false };
-                let outcome = job(&mut tx);
+                let outcome = formwork_platform::work::caused_by(causes, || job(&mut tx));
                 let verdict = match &outcome {
                     Ok(_) => Ok(Json::Null),
                     Err(error) if error.code == WireCode::InternalError.as_str() => {

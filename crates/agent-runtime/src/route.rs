@@ -1,47 +1,22 @@
-//! The table of the runtime's routes. The server and its OpenAPI document are made from it.
+//! How a topic declares a route, and the request that its handler gets.
 
 use crate::{Caller, Error, Result, Runtime};
-use crate::{conversations, generation, guardrails, jobs, knowledge, tools, usage};
-use formwork_control::Principal;
 use formwork_http::Method;
-use formwork_model::{Json, WireCode};
-use formwork_server::{Admission, Extension, Parameter, Refusal};
+use formwork_model::Json;
+use formwork_server::{Admission, Parameter};
 use futures_util::future::BoxFuture;
 use serde::de::DeserializeOwned;
 use serde_json::json;
-use std::sync::{Arc, LazyLock, Weak};
+use std::sync::Arc;
 
 pub use formwork_server::{Reply, RouteSpec};
 
-type Handler = Box<dyn Fn(Arc<Runtime>, Call) -> BoxFuture<'static, Result<Reply>> + Send + Sync>;
-
-static TABLE: LazyLock<(Vec<RouteSpec>, Vec<Handler>)> = LazyLock::new(|| {
-    let topics = [
-        generation::routes(),
-        tools::routes(),
-        guardrails::routes(),
-        jobs::routes(),
-        conversations::routes(),
-        knowledge::routes(),
-        usage::routes(),
-    ];
-    topics.into_iter().flatten().map(|route| (route.spec, route.handler)).unzip()
-});
-
-/// All routes that the runtime adds to the server.
-pub fn specs() -> &'static [RouteSpec] {
-    &TABLE.0
-}
-
-/// The OpenAPI document of a server with the runtime.
-pub fn openapi_document() -> Json {
-    formwork_server::openapi_document_with(specs())
-}
+pub(crate) type Handler = Box<dyn Fn(Arc<Runtime>, Call) -> BoxFuture<'static, Result<Reply>> + Send + Sync>;
 
 /// A route and its handler. One with the method and path of a route of the server replaces that route.
 pub struct Route {
-    spec: RouteSpec,
-    handler: Handler,
+    pub(crate) spec: RouteSpec,
+    pub(crate) handler: Handler,
 }
 
 impl Route {
@@ -184,57 +159,9 @@ impl Call {
         }
     }
 
-    /// A field of the body, or null.
-    pub fn json(&self, name: &str) -> &Json {
-        &self.request.body[name]
-    }
-
-    /// A field of the body as a type; `None` if it is absent or null.
-    pub fn field<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>> {
-        serde_json::from_value(self.json(name).clone())
-            .map_err(|error| Error::invalid(format!("`{name}` is not valid: {error}")))
-    }
-}
-
-/// The runtime as the server sees it.
-#[derive(Debug)]
-pub(crate) struct Served(pub(crate) Weak<Runtime>);
-
-impl Served {
-    fn runtime(&self) -> Result<Arc<Runtime>> {
-        self.0.upgrade().ok_or_else(|| Error::wire(WireCode::ShuttingDown, "The server is shutting down."))
-    }
-}
-
-impl Extension for Served {
-    fn name(&self) -> &'static str {
-        "agents"
-    }
-
-    fn routes(&self) -> &'static [RouteSpec] {
-        specs()
-    }
-
-    fn admit<'a>(&'a self, principal: &'a Principal) -> BoxFuture<'a, Result<(), Refusal>> {
-        Box::pin(async move {
-            let Some(runtime) = self.0.upgrade() else { return Ok(()) };
-            usage::admit_request(&runtime, principal).await.map_err(Refusal::from)
-        })
-    }
-
-    fn complete<'a>(&'a self, type_name: &'a str, shown: &'a mut Json) -> BoxFuture<'a, Result<(), Refusal>> {
-        Box::pin(async move {
-            let Some(runtime) = self.0.upgrade().filter(|_| type_name == "quota") else { return Ok(()) };
-            usage::fill_quota(&runtime, shown).await.map_err(Refusal::from)
-        })
-    }
-
-    fn answer(
-        &self,
-        route: usize,
-        request: formwork_server::Call,
-    ) -> BoxFuture<'static, Result<Reply, Refusal>> {
-        let runtime = self.runtime();
-        Box::pin(async move { (TABLE.1[route])(runtime?, Call { request }).await.map_err(Refusal::from) })
+    /// The body as a type. A field that is null counts as absent.
+    pub fn body<T: DeserializeOwned>(&self) -> Result<T> {
+        serde_path_to_error::deserialize(crate::records::present(&self.request.body))
+            .map_err(|error| Error::invalid(format!("`{}` is not valid: {}", error.path(), error.inner())))
     }
 }

@@ -1,14 +1,14 @@
 //! The runtime of one process: what it is made of, how it starts and stops.
 
-use crate::route::Served;
-use crate::{conversations, egress, generation, jobs, knowledge, models, usage};
+use crate::egress;
 use formwork_control::{Control, PlatformDirectory};
 use formwork_identity::Authenticator;
-use formwork_model::{InstanceKey, OwnerId, Secret, Timestamp};
+use formwork_model::{InstanceKey, Json, OwnerId, Secret, Timestamp};
 use formwork_platform::Platform;
-use formwork_server::{Extensions, ServerOptions, Shutdown};
+use formwork_server::{ServerOptions, Shutdown};
 use formwork_store_core::{Clock as _, Reader, Store, SystemClock};
 use futures_util::future::BoxFuture;
+use std::any::{Any, TypeId};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
@@ -51,24 +51,20 @@ pub struct Runtime {
     pub wake: Notify,
     /// The egress rule and the HTTP client.
     pub egress: egress::Egress,
-    /// What [`models`] keeps in memory.
-    pub models: models::State,
-    /// What [`generation`] keeps in memory.
-    pub generations: generation::State,
-    /// What [`jobs`] keeps in memory.
-    pub jobs: jobs::State,
-    /// What [`knowledge`] keeps in memory.
-    pub knowledge: knowledge::State,
-    /// What [`usage`] keeps in memory.
-    pub usage: usage::State,
-    /// What [`conversations`] keeps in memory.
-    pub conversations: conversations::State,
     pub(crate) authenticator: Authenticator,
+    pub(crate) api: Api,
+    states: elsa::sync::FrozenMap<TypeId, Box<dyn Any + Send + Sync>>,
     variables: Variables,
     /// How many tasks of [`spawn`](Self::spawn) are running.
     tasks: Arc<watch::Sender<usize>>,
     router: OnceLock<axum::Router>,
     this: Weak<Self>,
+}
+
+/// The whole API, which built-in tools call. It is passed in, because its routes are above the tools.
+pub(crate) struct Api {
+    pub(crate) options: fn(&Runtime) -> ServerOptions,
+    pub(crate) document: fn() -> Json,
 }
 
 /// Counts a task for as long as it lives.
@@ -81,8 +77,8 @@ impl Drop for Counted {
 }
 
 impl Runtime {
-    /// A runtime that answers requests. It takes up queued work only in [`serve`](Self::serve).
-    pub fn new(RuntimeParts { control, store, key, owner, http, variables }: RuntimeParts) -> Arc<Self> {
+    pub(crate) fn assemble(parts: RuntimeParts, api: Api) -> Arc<Self> {
+        let RuntimeParts { control, store, key, owner, http, variables } = parts;
         let reader = store.reader();
         let directory = Arc::new(PlatformDirectory(Platform::new(store.clone(), key.clone())));
         let allowed = variables(egress::ALLOWED_HOSTS).map(Secret::into_exposed).unwrap_or_default();
@@ -97,12 +93,8 @@ impl Runtime {
             stopping: Shutdown::new(),
             wake: Notify::new(),
             egress,
-            models: models::State::default(),
-            generations: generation::State::default(),
-            jobs: jobs::State::default(),
-            knowledge: knowledge::State::default(),
-            usage: usage::State::default(),
-            conversations: conversations::State::default(),
+            api,
+            states: elsa::sync::FrozenMap::new(),
             variables,
             tasks: Arc::new(watch::Sender::new(0)),
             router: OnceLock::new(),
@@ -115,18 +107,16 @@ impl Runtime {
         self.this.upgrade().expect("a runtime exists only inside its Arc")
     }
 
-    /// The options of a server that serves the runtime's routes too, for as long as the runtime lives.
-    pub fn server_options(&self) -> ServerOptions {
-        let extensions = Extensions::default()
-            .with(Arc::new(Served(self.this.clone())))
-            .expect("the runtime's fixed routes fit the server's");
-        ServerOptions { extensions, ..ServerOptions::default() }
+    /// A topic's state in memory, created at its first use.
+    pub(crate) fn state<T: Any + Default + Send + Sync>(&self) -> &T {
+        let state = self.states.insert_with(TypeId::of::<T>(), || Box::new(T::default()));
+        state.downcast_ref().expect("a state is stored under its own type")
     }
 
     /// The whole API, for built-in tools. A request through it is not the data directory owner's.
     pub fn router(&self) -> axum::Router {
         self.router
-            .get_or_init(|| formwork_server::router(self.control.clone(), self.server_options()))
+            .get_or_init(|| formwork_server::router(self.control.clone(), (self.api.options)(self)))
             .clone()
     }
 
@@ -149,10 +139,10 @@ impl Runtime {
     pub fn spawn<T: Send + 'static>(&self, work: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
         self.tasks.send_modify(|count| *count += 1);
         let counted = Counted(self.tasks.clone());
-        tokio::spawn(async move {
+        tokio::spawn(crate::causes::scope(crate::causes::current(), async move {
             let _counted = counted;
             work.await
-        })
+        }))
     }
 
     /// Whether a task of [`spawn`](Self::spawn) is running.
@@ -165,14 +155,6 @@ impl Runtime {
         Box::pin(async move {
             // The sender lives in `self`, so the channel cannot close.
             let _ = self.tasks.subscribe().wait_for(|count| *count == 0).await;
-        })
-    }
-
-    /// The background work of an agent process. It never returns.
-    pub fn serve(&self) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            tokio::join!(jobs::serve(self), generation::serve(self));
-            std::future::pending::<()>().await;
         })
     }
 

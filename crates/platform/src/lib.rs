@@ -18,8 +18,11 @@ mod document;
 mod draft;
 mod failure;
 mod findings;
+mod history;
 mod ids;
+mod in_use;
 mod json_logic;
+pub mod models;
 mod node;
 mod not_running;
 #[cfg(test)]
@@ -43,6 +46,7 @@ pub mod work;
 
 pub use catalog::PlatformCatalog;
 pub use credentials::{policy_document, shown_properties};
+pub use in_use::InUse;
 pub use project::{ProjectChange, ProjectSettings, TraceContentMode};
 pub use rest::{
     ActionBody, ActionField, ActionMethod, Caller, CallerKind, Companion, DeleteStatus, FileBytes, Listed,
@@ -50,6 +54,7 @@ pub use rest::{
     UpdateMode, openapi_schemas, page_where, rest_routes, rest_schema,
 };
 pub use tags::tags_body;
+pub use types::ingested;
 pub use types::{
     ApiKeyRecord, append_message, builtin_actions, credential_lifetime, demand_open_session, glob_matches,
 };

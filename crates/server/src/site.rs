@@ -67,7 +67,7 @@ fn cannot_be_rebound(host: &str) -> bool {
 
 pub(crate) fn not_listening() -> ApiFailure {
     ApiFailure::validation(
-        "The agent listens only on its Unix socket, which a browser cannot open. Run `formwork agent stop` and then \
+        "The server listens only on its Unix socket, which a browser cannot open. Run `formwork server stop` and then \
          `formwork console`, or start the agent with `--listen`.",
     )
 }

@@ -35,7 +35,7 @@ impl<'a> Installation<'a> {
     }
 }
 
-/// A running `formwork agent start`.
+/// A running `formwork server start`.
 pub(crate) struct Server {
     child: Child,
     pub(crate) address: String,

@@ -29,6 +29,7 @@ workspace = true
 [build-dependencies]
 derive_more = { version = "2", features = ["debug", "display", "from"] }
 either = "1"
+fastrand = "2"
 memchr = { workspace = true }
 strum = { version = "0.28", features = ["derive"] }
 

@@ -5,7 +5,7 @@ mod rule;
 
 pub(crate) use events::Events;
 
-use crate::{Error, Result};
+use crate::{Code, Error, Result};
 use bytes::Bytes;
 use formwork_control::Control;
 use formwork_http::header::{self, HeaderMap};
@@ -20,12 +20,6 @@ use std::time::Duration;
 
 /// The variable that lists the exceptions.
 pub const ALLOWED_HOSTS: &str = "TOOL_EGRESS_ALLOWED_HOSTS";
-/// The code of a request that the rule forbids.
-pub const BLOCKED: &str = "TOOL_EGRESS_BLOCKED";
-/// The code of a request that took too long.
-pub const TIMEOUT: &str = "UPSTREAM_TIMEOUT";
-/// The code of a request that got no complete answer.
-pub const UNREACHABLE: &str = "UPSTREAM_UNREACHABLE";
 
 const MOST_REDIRECTS: usize = 5;
 const DEEPEST: usize = 64;
@@ -150,7 +144,7 @@ impl Arriving {
             self.read = self.read.saturating_add(data.len());
             if self.read > self.max_body {
                 let message = format!("The response is larger than {} bytes", self.max_body);
-                return Err(Error::new(502, "UPSTREAM_RESPONSE_TOO_LARGE", message));
+                return Err(Error::new(Code::UpstreamResponseTooLarge, message));
             }
             return Ok(Some(data));
         }
@@ -182,7 +176,8 @@ impl Egress {
     /// Sends a request once and reads the whole answer.
     ///
     /// # Errors
-    /// 403 [`BLOCKED`]; [`TIMEOUT`] and [`UNREACHABLE`], which are transient; an answer that is too large.
+    /// [`Code::ToolEgressBlocked`]; [`Code::UpstreamTimeout`] and [`Code::UpstreamUnreachable`], which are transient;
+    /// an answer that is too large.
     pub async fn send(&self, request: Outbound) -> Result<Answer> {
         self.open(request).await?.whole().await
     }
@@ -224,8 +219,7 @@ impl Egress {
             request.redirect(head.status, to);
         }
         Err(Error::new(
-            502,
-            UNREACHABLE,
+            Code::UpstreamUnreachable,
             format!("The request was redirected more than {MOST_REDIRECTS} times"),
         ))
     }
@@ -235,7 +229,7 @@ impl Egress {
         let (Some(host), Some(port), "http" | "https") =
             (url.host_str(), url.port_or_known_default(), url.scheme())
         else {
-            return Err(Error::new(403, BLOCKED, "Only http and https URLs can be called"));
+            return Err(Error::new(Code::ToolEgressBlocked, "Only http and https URLs can be called"));
         };
         if self.rule.names(host, port) {
             return Ok(self.client.clone());
@@ -253,17 +247,18 @@ impl Egress {
             "`{host}` is not a public address, so the request was not sent. To allow it, add \
              {host}:{port} to {ALLOWED_HOSTS} in the environment of the server."
         );
-        Err(Error::new(403, BLOCKED, message).with("host", host))
+        Err(Error::new(Code::ToolEgressBlocked, message).with("host", host))
     }
 }
 
 fn timed_out(timeout: Duration) -> Error {
-    Error::new(504, TIMEOUT, format!("There was no complete response within {timeout:?}")).transient(true)
+    Error::new(Code::UpstreamTimeout, format!("There was no complete response within {timeout:?}"))
+        .transient(true)
 }
 
 fn unreachable(error: &(dyn std::error::Error + 'static)) -> Error {
     let message = format!("The request failed: {}", formwork_http::with_causes(error));
-    Error::new(502, UNREACHABLE, message).transient(true)
+    Error::new(Code::UpstreamUnreachable, message).transient(true)
 }
 
 /// JSON from outside. Anything else, and JSON that is nested too deeply to be stored, is a text.

@@ -1,42 +1,16 @@
-//! The runtime's codes are texts in its source, so only a search can show that the reference has them all.
+//! The reference has a row for every code.
 
-use std::path::Path;
+use formwork_agent_runtime::Code;
 
 const REFERENCE: &str = include_str!("../../../../docs/reference/agent-errors.md");
-/// The texts in capitals that are environment variables, or codes that no client sees.
-const OTHERS: [&str; 11] = [
-    "EMBEDDING_API_KEY",
-    "EMBEDDING_BASE_URL",
-    "EMBEDDING_DIMENSIONS",
-    "EMBEDDING_MODEL",
-    "EMBEDDING_PROVIDER",
-    "FORMWORK_PUBLIC_URL",
-    "FORMWORK_TEST_WEBHOOK_PAUSE_MS",
-    "LEASE_LOST",
-    "OLLAMA_BASE_URL",
-    "SOAT_TOOL_CALL_TIMEOUT_MS",
-    "TOOL_EGRESS_ALLOWED_HOSTS",
-];
-
-fn source_below(directory: &Path) -> String {
-    let paths =
-        std::fs::read_dir(directory).expect("a directory").map(|entry| entry.expect("an entry").path());
-    let read = |path: &Path| {
-        if path.is_dir() { source_below(path) } else { std::fs::read_to_string(path).expect("a text") }
-    };
-    paths.map(|path| read(&path)).collect()
-}
 
 #[test]
-fn the_reference_lists_exactly_the_codes_of_the_source() {
-    let source = source_below(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"));
-    let is_code = |text: &&str| {
-        text.len() > 8 && text.contains('_') && text.bytes().all(|it| it.is_ascii_uppercase() || it == b'_')
+fn the_reference_lists_exactly_the_codes_with_their_statuses() {
+    let row = |line: &'static str| {
+        let (code, rest) = line.strip_prefix("| `")?.split_once("` | ")?;
+        Some((code, rest.split(' ').next()?.parse().ok()?))
     };
-    let mut used: Vec<_> = source.split('"').filter(is_code).filter(|text| !OTHERS.contains(text)).collect();
-    used.sort_unstable();
-    used.dedup();
-    let listed: Vec<_> =
-        REFERENCE.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next()).collect();
-    assert_eq!(listed, used);
+    let listed: Vec<(&str, u16)> = REFERENCE.lines().filter_map(row).collect();
+    let shown = Code::ALL.iter().filter(|code| **code != Code::LeaseLost);
+    assert_eq!(listed, shown.map(|code| (code.as_str(), code.status())).collect::<Vec<_>>());
 }

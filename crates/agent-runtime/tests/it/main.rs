@@ -1,13 +1,19 @@
 //! The runtime through its routes, against the scripted provider.
 
 mod actions;
+mod answers;
+mod chats;
 mod conversations;
+mod edits;
 mod error_codes;
 mod generations;
 mod guardrails;
 mod jobs;
 mod knowledge;
+mod layers;
+mod models;
 mod providers;
+mod soat;
 mod tools;
 mod usage;
 mod world;

@@ -97,7 +97,9 @@ pub(super) fn complete(command: Static) -> Result<Static, clap::Error> {
     };
     let file = match &mut command {
         Static::Apply(it) if it.plan.is_none() => &mut it.forma.file,
-        Static::Destroy(it) if it.query.is_none() && it.template.name.is_none() && it.stack.is_none() => &mut it.forma.file,
+        Static::Destroy(it) if it.query.is_none() && it.template.name.is_none() && it.stack.is_none() => {
+            &mut it.forma.file
+        }
         Static::Validate(it) => &mut it.forma.file,
         Static::Graph(it)
             if it.template.template.is_none()

@@ -1,11 +1,11 @@
 //! The agent: the process that serves a data directory until it is stopped.
 
-use crate::ui::server_name::SERVER;
 use crate::args::{Agent, AgentStart, FormaOutput, Global};
 use crate::context::context;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::interrupt::StopRequest;
+use crate::ui::server_name::SERVER;
 use crate::ui::{machine, say};
 use formwork_client::error::SessionError;
 use formwork_client::session::{Holder, Host, current, destination, restored};

@@ -1,6 +1,6 @@
 //! Projects, tokens, operations: one request each.
 
-use super::request::{Body, json_flag};
+use super::request::{Body, json_flag, list_flag};
 use crate::args::{CancelOperation, CreateProject, CreateToken, OperationId, Page, UpdateProject};
 use crate::error::{CommandError, SourceText};
 use crate::exit::Exit;
@@ -88,7 +88,10 @@ pub(crate) async fn update_project(
         |flag: &str, given: &Option<String>| given.as_ref().map(|text| json_flag(flag, text)).transpose();
     let body = Body::default()
         .with("name", arguments.name.as_deref())
-        .with("guardrail_ids", parsed("--guardrail-ids", &arguments.guardrail_ids)?)
+        .with(
+            "guardrail_ids",
+            arguments.guardrail_ids.as_ref().map(|ids| list_flag("--guardrail-ids", ids)).transpose()?,
+        )
         .with("max_concurrent_runs", parsed("--max-concurrent-runs", &arguments.max_concurrent_runs)?)
         .with("default_model_route_id", arguments.default_model_route_id.as_ref().map(text))
         .with("audit_reads_enabled", parsed("--audit-reads-enabled", &arguments.audit_reads_enabled)?)

@@ -1,6 +1,5 @@
 //! `console`: prints and opens a link that signs a browser in. If no agent runs, this process becomes one.
 
-use crate::ui::server_name::SERVER;
 use super::agent::{self, Started};
 use crate::args::{Console, Global};
 use crate::context::context;
@@ -8,6 +7,7 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::interrupt::StopRequest;
 use crate::session::Session;
+use crate::ui::server_name::SERVER;
 use crate::ui::{json, say};
 use formwork_api::HttpMethod;
 use formwork_client::session::Need;

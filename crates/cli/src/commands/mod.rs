@@ -73,8 +73,12 @@ pub(crate) fn run(invocation: Invocation) -> Result<Exit, CommandError> {
     machine::choose(&invocation.global, &invocation.command);
     environment::select(&invocation.global, &invocation.command).inspect_err(machine::print_error)?;
     local_only::note(&invocation.command);
-    if invocation.global.is_dry_run_hidden && matches!(invocation.global.command.as_str(), "apply" | "destroy") {
-        notice::warn("`--dry-run` sets the forma's property of that name. To only see the plan, pass `--simulate`");
+    if invocation.global.is_dry_run_hidden
+        && matches!(invocation.global.command.as_str(), "apply" | "destroy")
+    {
+        notice::warn(
+            "`--dry-run` sets the forma's property of that name. To only see the plan, pass `--simulate`",
+        );
     }
     execute(invocation).inspect_err(machine::print_error)
 }

@@ -53,7 +53,7 @@ impl OperatorError {
                  and outside a project that names a server"
             }
             Self::InUse { .. } => {
-                "stop the agent with `formwork agent stop`, or wait for the running command"
+                "stop the server with `formwork server stop`, or wait for the running command"
             }
             Self::Occupied { .. } => "choose another name, or delete the file",
             Self::Irreplaceable { .. } => {
@@ -82,7 +82,7 @@ impl OperatorError {
                 AdminError::NotLater => "back up the ledger that you are replacing, and name that file",
                 AdminError::Damaged(_) => "copy the file again, or use an earlier backup",
                 AdminError::Newer(_) => "use that version of `formwork`, or a later one",
-                AdminError::Outdated(_) => "start the agent of this version once, which migrates the ledger",
+                AdminError::Outdated(_) => "start the server of this version once, which migrates the ledger",
                 AdminError::Running(_) => {
                     "stop every server; the lease of one that has died expires by itself"
                 }

@@ -232,7 +232,7 @@ impl CommandError {
 fn connection_hint(reason: &io::Error) -> &'static str {
     match TlsFailure::of(reason) {
         Some(TlsFailure::NotTls) => {
-            "use an `http://` URL, or start the agent with `--tls-cert` and `--tls-key`"
+            "use an `http://` URL, or start the server with `--tls-cert` and `--tls-key`"
         }
         Some(TlsFailure::Untrusted(_)) => {
             "set `FORMWORK_CA_CERT` to the PEM file of the authority that signed the server's certificate, or save \
@@ -258,7 +258,7 @@ fn forma_hint(error: &ApiError) -> Option<String> {
             Some(format!("{WAIT_FOR_LOCK}; to follow it, run `{program} command status {operation} --watch`"))
         }
         ("OPERATION_IN_PROGRESS", None) => Some(WAIT_FOR_LOCK.to_owned()),
-        ("PLAN_OUTDATED", _) => Some("to see the current plan, pass `--simulate`".to_owned()),
+        ("PLAN_OUTDATED", _) => Some("to see the current plan, pass `--dry-run`".to_owned()),
         _ => None,
     }
 }

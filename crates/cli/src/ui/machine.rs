@@ -1,7 +1,9 @@
 //! Machine output. If the command fails, the one document on stdout is the error.
 
 use super::{json, yaml};
-use crate::args::{Agent, Command, Commands, Consumer, FormaOutput, Global, Inventory, Machine, Static, Status};
+use crate::args::{
+    Agent, Command, Commands, Consumer, FormaOutput, Global, Inventory, Machine, Static, Status,
+};
 use crate::error::{CommandError, PklError};
 use formwork_api::{Detail, ErrorBody, ErrorDetail};
 use formwork_client::error::{EvalError, FileError, SessionError};

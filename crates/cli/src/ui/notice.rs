@@ -1,7 +1,7 @@
 //! The text of the client library's notices.
 
-use crate::ui::server_name::SERVER;
 use super::{error, say, text};
+use crate::ui::server_name::SERVER;
 use formwork_client::context::Notice;
 use formwork_config::name;
 use formwork_diagnostics::clean;

@@ -82,7 +82,7 @@ impl SessionError {
                     .to_owned(),
             ),
             Self::Busy { .. } => {
-                Some("find the process with `formwork agent status`, then stop it or wait for it".to_owned())
+                Some("find the process with `formwork server status`, then stop it or wait for it".to_owned())
             }
             Self::Store(StoreError::Newer { .. }) => {
                 Some("use the newer `formwork` that wrote it, or another `FORMWORK_DATA_DIR`".to_owned())

@@ -22,7 +22,9 @@ impl Requests<'_> {
 
 pub(super) fn markup(is_markdown: bool, text: &str) -> MarkupContent {
     let kind = if is_markdown { MarkupKind::Markdown } else { MarkupKind::PlainText };
-    MarkupContent { kind, value: text.to_owned() }
+    // An editor would download an image in a doc comment. With a space of no width, it is a link.
+    let value = if is_markdown { text.replace("![", "!\u{200b}[") } else { text.to_owned() };
+    MarkupContent { kind, value }
 }
 
 pub(super) fn is_deprecated(description: &Description) -> bool {
@@ -33,7 +35,6 @@ pub(super) fn is_deprecated(description: &Description) -> bool {
 pub(super) fn explanation(description: &Description) -> String {
     let mut paragraphs: Vec<String> = description.documentation.iter().cloned().collect();
     paragraphs.extend(description.is_required.then(|| "Required.".to_owned()));
-    paragraphs.extend(description.default.iter().map(|it| format!("Default: `` {it} ``")));
     let is_secret = |it: &Annotation| {
         it.name == "Sensitive" || is_set(it, "opaque") || is_set(it, "writeOnly") && !is_set(it, "notSecret")
     };
@@ -43,6 +44,8 @@ pub(super) fn explanation(description: &Description) -> String {
         || is_property && description.signature.contains("SecretValue")
     {
         paragraphs.push("Secret: its value is never shown.".to_owned());
+    } else {
+        paragraphs.extend(description.default.iter().map(|it| format!("Default: `` {it} ``")));
     }
     paragraphs.extend(description.annotations.iter().flat_map(hints));
     paragraphs.join("\n\n")

@@ -50,12 +50,12 @@ use serde_json::json;
 
 pub use tool::actions::builtin_actions;
 
-pub(crate) use queued::is_unfinished_run;
 pub(crate) use agent::needs::stops_an_agent;
 pub(crate) use file::DOCUMENT as FILE_DOCUMENT;
 pub(crate) use guardrail::IN_DOCUMENT as GUARDRAIL_DOCUMENT;
-pub(crate) use session::end_reply;
+pub(crate) use queued::is_unfinished_run;
 pub(crate) use reported::{PURGED_AT_ONCE, REPORTED, purge_before};
+pub(crate) use session::end_reply;
 pub(crate) use tool::actions::is_absent as is_absent_action;
 
 /// All types, in the order in which messages list them.

@@ -69,6 +69,10 @@ macro_rules! shown {
 }
 pub(super) use shown;
 
+/// SOAT's name of the time of the purge.
+pub(super) const REDACTED: crate::Extra =
+    crate::Extra { name: "content_redacted_at", ..shown!(PURGED, "string") };
+
 /// Takes the content out of a record; what it was about stays. Purging twice is purging once.
 pub(super) fn purge(tx: &mut dyn DomainTx, act: &Act<'_>, content: &[&str]) -> Result<Json, DomainError> {
     if Document::of(&act.object)?.system.contains_key(PURGED) {

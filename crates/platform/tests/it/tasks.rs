@@ -159,11 +159,7 @@ fn what_would_take_long_or_grow_is_refused_of_a_workflow() {
         check_rules("workflow", &Expr::from(declared))
     };
     let reduce = json!({ "reduce": [{ "var": "payload.a" }, { "var": "current" }, 0] });
-    assert_eq!(with(reduce), ["p.transitions[0].guard: Transition 'send' guard cannot use 'reduce'."]);
-    let nested = json!({ "some": [{ "var": "payload.a" }, { "all": [{ "var": "b" }, true] }] });
-    let message = "p.transitions[0].guard: Transition 'send' guard cannot go through a list for each element of \
-                   another.";
-    assert_eq!(with(nested), [message]);
+    assert_eq!(with(reduce), [""; 0], "its cost is counted while it is evaluated");
     let long = json!({ "==": [{ "var": "payload.a" }, "x".repeat(5000)] });
     assert_eq!(with(long), ["p.transitions[0].guard: Transition 'send' guard can have 4096 bytes at most."]);
     let object = json!({ "in": [{ "var": "payload.a" }, [{ "k": 1, "l": 2 }]] });

@@ -76,7 +76,7 @@ async fn ready(State(app): State<App>) -> Answer {
 async fn metrics(State(app): State<App>, Caller(principal): Caller) -> Answer {
     let vitals = app.control.monitoring().vitals(&principal).await?;
     let Some(monitor) = &app.options.monitor else {
-        let message = "This process has no metrics: they need `formwork agent start`, built with the feature `telemetry`";
+        let message = "This process has no metrics: they need `formwork server start`, built with the feature `telemetry`";
         return Err(ApiFailure::new(WireCode::ResourceNotFound, message));
     };
     Ok(([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], monitor.metrics(&vitals))

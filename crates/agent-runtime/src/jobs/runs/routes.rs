@@ -84,6 +84,7 @@ async fn start_run(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         return Err(Error::wire(WireCode::OrchestrationNotFound, format!("Orchestration not found: {id}")));
     };
     let permit = runtime.authorise(&caller, START, &orchestration).await?;
+    crate::tool_context::refuse_reserved(&asked.tool_context)?;
     caller.add_tool_context(&asked.tool_context)?;
     check_input(&runtime, &orchestration, &asked.input)?;
     let new = NewRun { id: records::new_id("orch_run"), properties: json!(asked), parent: None, permit };
@@ -194,17 +195,22 @@ async fn resume(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 }
 
 /// Wakes the run that an approval is part of, in the transaction of the decision. Nothing can be approved for a run
-/// that was cancelled or has failed.
+/// that was cancelled or has failed, or for the runs below it.
 pub(crate) fn approval_decided(
     tx: &mut Tx<'_>,
     project: &ProjectId,
     run: &str,
     is_approved: bool,
 ) -> Result<()> {
-    let status = tx.find(project, RUN, run)?.map(|run| run.system_part::<Facts>()).transpose()?;
-    if is_approved && status.is_none_or(|it| matches!(it.status, Status::Cancelled | Status::Failed)) {
-        let message = format!("Run '{run}' has ended, so its call can no longer run. Reject the approval.");
-        return Err(Error::new(Code::OrchestrationRunEnded, message));
+    let mut next = is_approved.then(|| run.to_owned());
+    while let Some(id) = next {
+        let facts = tx.find(project, RUN, &id)?.map(|run| run.system_part::<Facts>()).transpose()?;
+        let Some(facts) = facts.filter(|it| !matches!(it.status, Status::Cancelled | Status::Failed)) else {
+            let message =
+                format!("Run '{id}' has ended, so its call can no longer run. Reject the approval.");
+            return Err(Error::new(Code::OrchestrationRunEnded, message));
+        };
+        next = facts.parent_run_id;
     }
     tx.wake();
     Ok(work::runs::wake(tx.raw, tx.key, run)?)

@@ -25,6 +25,8 @@ struct EndedRun {
     #[serde(default)]
     state: Json,
     error: Option<Failure>,
+    /// The decision that ended a branch, so that its work was not done.
+    refusal: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -83,6 +85,9 @@ impl Settling {
         let (status, why) = match run {
             Some(run) if !tasks::has_ended(&run) => return self.wait(tx, RUN_CHECK),
             Some(run) => match run.system_part()? {
+                EndedRun { status, refusal: Some(refusal), .. } if status == "succeeded" => {
+                    (refusal, Some("no edge handles that decision, so the work was not done".to_owned()))
+                }
                 EndedRun { status, state, .. } if status == "succeeded" => return self.complete(tx, state),
                 EndedRun { status, error, .. } => (status, error.and_then(|error| error.message)),
             },

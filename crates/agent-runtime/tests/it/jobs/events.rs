@@ -3,6 +3,7 @@
 use super::id_of;
 use super::tasks::{calling, flow};
 use crate::world::World;
+use formwork_agent_runtime::approvals::expire_approvals;
 use formwork_agent_runtime::events::{Event, emit};
 use formwork_model::{Json, ProjectId};
 use formwork_platform::records;
@@ -321,4 +322,43 @@ async fn what_was_inert_stays_paused_after_an_upgrade() {
     );
     world.post("/automation/resume", json!({ "ids": [&held["/tasks/".len()..]] })).await.ok();
     world.reaches(&held, "done").await;
+}
+
+#[tokio::test]
+async fn whoever_changes_a_triggers_pattern_must_be_allowed_to_read_its_events() {
+    let world = World::new().await;
+    let trigger = world.on_event("files.*", ("tool", &world.tool_at("/t").await), json!({})).await;
+    let (limited, _) = world.keyed(&["triggers:*"]).await;
+    limited.send("PATCH", &format!("/triggers/{trigger}"), json!({ "event_pattern": "*" })).await.ok();
+    world.create("/documents", json!({ "title": "canary-title", "content": "x" })).await;
+    world.take_up_work();
+    let firing = &limited.firings(&trigger, 1).await[0];
+    assert_eq!((&firing["error"]["code"], &firing["input"]["data"]), (&json!("FORBIDDEN"), &Json::Null));
+}
+
+#[tokio::test]
+async fn a_trigger_does_not_fire_for_the_expiry_of_an_approval_that_it_caused() {
+    let world = World::new().await;
+    let agent = world.asking_agent().await;
+    let trigger = world.on_event("approvals.expired", ("agent", &agent), json!({})).await;
+    world.provider.script([Reply::call("pay", json!({})), Reply::call("pay", json!({}))]);
+    world.ask(&agent, "Pay").await.ok();
+    let tomorrow = world.runtime.now().plus(25 * 3_600_000);
+    expire_approvals(&world.runtime, tomorrow).await.expect("swept");
+    world.take_up_work();
+    world.firings(&trigger, 1).await;
+    expire_approvals(&world.runtime, tomorrow).await.expect("swept");
+    assert_eq!(world.firings(&trigger, 2).await[1]["error"]["code"], "TRIGGER_CAUSATION_LIMIT");
+}
+
+#[tokio::test]
+async fn a_run_or_a_conversation_cannot_pose_as_a_session() {
+    let world = World::new().await;
+    let context = json!({ "actorId": "actor_other" });
+    let orchestration = world.pipeline(json!([{ "id": "h", "type": "human" }])).await;
+    let run = json!({ "orchestration_id": orchestration, "tool_context": context });
+    world.post("/orchestration-runs", run).await.refused(400, "INVALID_TOOL_CONTEXT_KEY");
+    let path = format!("/conversations/{}/generate", world.create("/conversations", json!({})).await);
+    let reply = json!({ "agent_id": world.agent(json!({})).await, "tool_context": context });
+    world.post(&path, reply).await.refused(400, "INVALID_TOOL_CONTEXT_KEY");
 }

@@ -3,9 +3,9 @@
 mod approvals;
 mod durability;
 mod evals;
+mod events;
 mod in_use;
 mod ingestions;
-mod events;
 mod notifications;
 mod orchestrations;
 mod restored;

@@ -18,16 +18,7 @@ use std::path::PathBuf;
 use std::{fs, io};
 
 pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -> Result<Exit, CommandError> {
-    let mut planned = source.plan(session, arguments, None).await?;
-    let warnings = decode::<Plan>(&planned)?.warnings;
-    error::print_details(&warnings, Severity::Warning, source.template());
-    crate::commands::unread::reject_blind_plan(&warnings)?;
-    let found = drifted(&planned, arguments, source)?;
-    let sharing = if found.is_empty() {
-        Sharing::Formations(Vec::new())
-    } else {
-        source.sharing(session, arguments).await?
-    };
+    let (mut planned, found, sharing) = find(session, arguments, source).await?;
     // `--yes` accepts the edits of this stack. Those that reach others need an answer or a flag of their own.
     let may_share = arguments.include_shared || (!arguments.yes && is_attended());
     let guard = |edited: &[SourceFile]| {
@@ -63,12 +54,52 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
         }
         (false, _) => {}
     }
-    super::print_if_piped(&shown::document(&absorbed, remains, &changed))?;
+    super::print_if_piped(arguments, &shown::document(&absorbed, remains, &changed))?;
     Ok(match (remains, is_edited && arguments.detailed_exitcode) {
         (true, _) => Exit::Drifted,
         (false, true) => Exit::Changes,
         (false, false) => Exit::Done,
     })
+}
+
+/// Plans the source as it is. Returns the plan, the drift that it would overwrite, and the source's other users.
+async fn find(
+    session: &Session,
+    arguments: &Drift,
+    source: &Source,
+) -> Result<(Value, Vec<Drifted>, Sharing), CommandError> {
+    let planned = source.plan(session, arguments, None).await?;
+    let warnings = decode::<Plan>(&planned)?.warnings;
+    error::print_details(&warnings, Severity::Warning, source.template());
+    crate::commands::unread::reject_blind_plan(&warnings)?;
+    let found = drifted(&planned, arguments, source)?;
+    let sharing = if found.is_empty() {
+        Sharing::Formations(Vec::new())
+    } else {
+        source.sharing(session, arguments).await?
+    };
+    Ok((planned, found, sharing))
+}
+
+/// The machine output of an absorb that writes nothing, with its `edits`. It has none that changes another stack.
+#[cfg(feature = "mcp")]
+pub(super) async fn proposed(
+    session: &Session,
+    arguments: &Drift,
+    source: &Source,
+) -> Result<Value, CommandError> {
+    let (mut planned, found, sharing) = find(session, arguments, source).await?;
+    let guard = |edited: &[SourceFile]| {
+        let changed = sharing.changed_by(edited);
+        if changed.is_empty() { Ok(()) } else { Err(Obstacle::OtherStacks(changed)) }
+    };
+    let absorbed = source.absorb(&found, &guard)?;
+    if !absorbed.files.is_empty() {
+        planned = source.plan(session, arguments, Some(&absorbed)).await?;
+    }
+    let mut document = shown::document(&absorbed, !drifted(&planned, arguments, source)?.is_empty(), &[]);
+    document["edits"] = absorbed.files.iter().flat_map(shown::edits).collect();
+    Ok(document)
 }
 
 /// The drift that a plan would overwrite in the selected stacks.

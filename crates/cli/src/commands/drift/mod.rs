@@ -6,6 +6,7 @@ mod sharing;
 mod source;
 
 use crate::args::Drift;
+use crate::commands::answer::print_output;
 use crate::commands::unread::Gaps;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -22,25 +23,53 @@ pub(crate) async fn run(session: &Session, arguments: &Drift) -> Result<Exit, Co
     if let Some(source) = source.as_ref().filter(|_| arguments.absorb) {
         return absorb::run(session, arguments, source).await;
     }
-    let mut found = match (arguments.stack(), arguments.formation(), source.as_ref().and_then(Source::forma))
-    {
-        (Some(stack), ..) => fetch(session, arguments, &stack_path(stack)).await?,
-        (_, Some(formation), _) => {
-            fetch(session, arguments, &format!("/formations/{}/drift", Client::segment(formation))).await?
-        }
-        (None, None, Some(forma)) => declared::report(session, arguments, forma).await?,
-        (None, None, None) => fetch(session, arguments, "/drift").await?,
-    };
-    if let Some(source) = &source {
-        locate(&decode(&found)?, &mut found, source);
-    }
-    print_if_piped(&found)?;
+    let found = report(session, arguments, source.as_ref()).await?;
+    print_if_piped(arguments, &found)?;
     let report: DriftReport = decode(&found)?;
     drift::print(&report, if arguments.diff { drift::Values::Diff } else { drift::Values::Short });
     let gaps = Gaps::of_drift(&report);
     gaps.report("drift check");
     let found = if arguments.detailed_exitcode && report.drifted { Exit::Changes } else { Exit::Done };
     Ok(gaps.exit().unwrap_or(found))
+}
+
+/// The report, with the edits that would absorb the drift as its member `absorb`. Nothing is written or printed.
+#[cfg(feature = "mcp")]
+pub(super) async fn survey(session: &Session, arguments: &Drift) -> Result<Value, CommandError> {
+    let source = Source::of(session, arguments)?;
+    let mut found = report(session, arguments, source.as_ref()).await?;
+    if let Some(source) = source.filter(|_| found["drifted"] == true) {
+        let proposed = Box::pin(absorb::proposed(session, arguments, &source)).await;
+        found["absorb"] =
+            proposed.unwrap_or_else(|error| serde_json::json!({ "failure": error.to_string() }));
+    }
+    Ok(found)
+}
+
+/// The report on the stacks that the arguments select, with the locations in the source.
+async fn report(
+    session: &Session,
+    arguments: &Drift,
+    source: Option<&Source>,
+) -> Result<Value, CommandError> {
+    let mut found = match (arguments.stack(), arguments.formation(), source.and_then(Source::forma)) {
+        (Some(stack), ..) => {
+            let found = fetch(session, arguments, &stack_path(stack)).await;
+            if matches!(&found, Err(ClientError::Api(error)) if error.status == 404) {
+                super::stacks::note_unknown(session, stack, arguments.project_id.as_deref()).await;
+            }
+            found?
+        }
+        (_, Some(formation), _) => {
+            fetch(session, arguments, &format!("/formations/{}/drift", Client::segment(formation))).await?
+        }
+        (None, None, Some(forma)) => declared::report(session, arguments, forma).await?,
+        (None, None, None) => fetch(session, arguments, "/drift").await?,
+    };
+    if let Some(source) = source {
+        locate(&decode(&found)?, &mut found, source);
+    }
+    Ok(found)
 }
 
 fn stack_path(stack: &str) -> String {
@@ -54,9 +83,12 @@ async fn fetch(session: &Session, arguments: &Drift, path: &str) -> Result<Value
     Ok(client.request(HttpMethod::Get, path, &query, None).await?.body.unwrap_or_default())
 }
 
-/// Prints the JSON document, unless stdout is a terminal, where it would bury the readable report.
-fn print_if_piped(document: &Value) -> std::io::Result<()> {
-    if std::io::stdout().is_terminal() { Ok(()) } else { json::print(document) }
+/// Prints the JSON document, unless stdout is a terminal, where it would bury the readable report, and
+/// `--json` was not passed.
+fn print_if_piped(arguments: &Drift, document: &Value) -> Result<(), CommandError> {
+    print_output(&arguments.output, document, || {
+        if std::io::stdout().is_terminal() { Ok(()) } else { json::print(document) }
+    })
 }
 
 fn items<'v>(value: &'v mut Value, key: &str) -> impl Iterator<Item = &'v mut Value> + use<'v> {

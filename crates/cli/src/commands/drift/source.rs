@@ -169,7 +169,7 @@ impl Source {
                 let [name, project] = ["name", "project_id"]
                     .map(|key| found[key].as_str().map_or_else(|| "…".to_owned(), shell_word));
                 format!(
-                    "{program} apply {file} --name {name}{forma_flags}{template_flags} --project-id {project}"
+                    "{program} apply {file} --stack {name}{forma_flags}{template_flags} --project-id {project}"
                 )
             }
         };

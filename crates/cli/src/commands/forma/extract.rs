@@ -186,10 +186,7 @@ impl<'a> Destination<'a> {
     fn next(&self, main: &Path, written: &ExtractedForma) -> Option<String> {
         let (program, project) = (crate::ui::hint::program(), super::in_project(self.project_id));
         let (command, flag) = match self.format {
-            ExtractAs::Pkl => (
-                format!("{program} apply {} --mode reconcile --simulate{project}", quoted_path(main)),
-                " -p ",
-            ),
+            ExtractAs::Pkl => (format!("{program} plan {}{project}", quoted_path(main)), " -p "),
             ExtractAs::Formation => (
                 format!("{program} plan-formation --template-file {}{project}", quoted_path(main)),
                 " --parameter ",

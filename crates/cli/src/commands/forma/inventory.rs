@@ -73,7 +73,8 @@ async fn formations(
     let only_stack = of.stack.as_deref().map(|name| stacks::query(name, None)).transpose()?;
     let has_query = of.query.is_some() && of.query != only_stack;
     if list.formations && has_query {
-        let message = "`--query` does not search formations. Pass `--stack NAME`, or leave out `--formations`";
+        let message =
+            "`--query` does not search formations. Pass `--stack NAME`, or leave out `--formations`";
         return Err(CommandError::Argument(message.to_owned()));
     }
     let is_wanted = list.formations || of.output.output_consumer == Consumer::Human;

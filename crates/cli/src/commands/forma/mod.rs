@@ -8,8 +8,11 @@ mod parked;
 mod plan_file;
 mod plan_scope;
 mod rollback;
+#[cfg(feature = "mcp")]
+mod saved;
 mod selection;
 mod state;
+mod supervised;
 mod template;
 mod template_plan;
 #[cfg(feature = "terraform")]
@@ -24,9 +27,13 @@ pub(crate) use extract::extract;
 pub(crate) use inventory::{discover, inventory, sync};
 pub(crate) use output::output;
 pub(crate) use rollback::rollback;
+#[cfg(feature = "mcp")]
+pub(super) use saved::send as send_saved;
 pub(crate) use state::state;
 #[cfg(feature = "terraform")]
 pub(crate) use terraform::import_terraform;
+#[cfg(feature = "mcp")]
+pub(super) use validate::check;
 pub(crate) use validate::validate;
 pub(super) use work::{answers_yes, is_attended};
 
@@ -89,6 +96,7 @@ pub(super) async fn planned(
     evaluated: &Evaluated,
     project_id: Option<&str>,
 ) -> Result<Value, CommandError> {
+    session.supervision().map_or(Ok(()), |it| it.demand_allowed(&wire::write(&evaluated.forma)))?;
     forma::plan(session.client(), evaluated, project_id)
         .await
         .map_err(|error| request_error(error, &evaluated.drawn))
@@ -112,7 +120,7 @@ pub(crate) fn eval(global: &Global, arguments: &FormaEval) -> Result<Exit, Comma
 
 pub(crate) async fn apply(session: &Session, arguments: &FormaApply) -> Result<Exit, CommandError> {
     if arguments.detailed_exitcode && !arguments.only_looks() {
-        let message = "`--detailed-exitcode` requires `--simulate` or `--plan-out`";
+        let message = "`--detailed-exitcode` requires `--dry-run` or `--plan-out`";
         return Err(CommandError::Argument(message.to_owned()));
     }
     selection::reject_label_as_file(arguments)?;
@@ -231,6 +239,9 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
 }
 
 pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Result<Exit, CommandError> {
+    if let Some(query) = &arguments.query {
+        super::stacks::note_unknown_in(session, query, arguments.project_id.as_deref()).await;
+    }
     let is_named = arguments.template.name.is_some();
     if arguments
         .forma
@@ -244,6 +255,7 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
     let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
     let base = FormaCommand {
         on_dependents: arguments.on_dependents(),
+        plan_out: arguments.plan_out.is_some(),
         ..request(FormaCommandKind::Destroy, arguments.project_id.as_deref())
     };
     let program = hint::program();
@@ -261,6 +273,9 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
             let load = |lookups: &Lookups| load_forma(file, given, "destroy", "none", lookups);
             let scope = (arguments.project_id.as_ref(), arguments.take_over);
             let Evaluated { forma, drawn } = lookups::as_applied(session, scope, load)?;
+            if let Some(name) = &arguments.stack_property {
+                super::stacks::check_property(session, name, &forma, arguments.project_id.as_deref()).await?;
+            }
             demand_nothing_left_behind(session, &forma, arguments.project_id.as_deref()).await?;
             let request = FormaCommand {
                 forma: Some(wire::write(&forma)),
@@ -277,9 +292,9 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         question: "Destroy these resources?",
         route: Route::Commands,
         shown: plan::Options::default(),
-        simulate: arguments.simulate || arguments.submit,
+        simulate: arguments.simulate || arguments.submit || arguments.plan_out.is_some(),
         submits: arguments.submit,
-        plan_out: None,
+        plan_out: arguments.plan_out.as_deref(),
         yes: arguments.yes,
         decisions: &arguments.decisions,
         output: &arguments.output,

@@ -94,7 +94,7 @@ pub(super) fn explain_old_agent(request: &FormaCommand, error: CommandError) -> 
     };
     match new_flags(request).find(|(member, _)| is_unknown(member)) {
         Some((_, flag)) => {
-            CommandError::Agent(format!("the agent is too old for `{flag}`; upgrade and restart it"))
+            CommandError::Agent(format!("the server is too old for `{flag}`; upgrade and restart it"))
         }
         None => error,
     }

@@ -46,13 +46,19 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
             let (formation, address) = match name {
                 None => (None, resource.clone()),
                 Some(name) => match formation_name::id_of(session, name, project).await? {
-                    None if stacks::exists(session, name, project).await? => (None, format!("{name}/{resource}")),
-                    None => (Some(formation_name::require(session, name, project).await?.id), resource.clone()),
+                    None if stacks::exists(session, name, project).await? => {
+                        (None, format!("{name}/{resource}"))
+                    }
+                    None => {
+                        (Some(formation_name::require(session, name, project).await?.id), resource.clone())
+                    }
                     id => (id, resource.clone()),
                 },
             };
-            let (entry, response) =
-                entries(session, project, formation.as_deref(), Some(&address)).await?.pop().unwrap_or_default();
+            let (entry, response) = entries(session, project, formation.as_deref(), Some(&address))
+                .await?
+                .pop()
+                .unwrap_or_default();
             print_output(&scope.output, &response, || json::print_text(&format_entry(&entry)))?;
         }
         State::Mv { source, destination, approval, .. } => {

@@ -116,7 +116,7 @@ pub(super) async fn apply_saved(
     saved: SavedPlan,
 ) -> Result<Exit, CommandError> {
     let again = format!(
-        "{} apply {} --name {}{}{}",
+        "{} apply {} --stack {}{}{}",
         hint::program(),
         shell_word(&saved.file),
         shell_word(&saved.name),
@@ -133,13 +133,7 @@ pub(super) async fn apply_saved(
             "the plan was not made with this `--project-id`. Leave the flag out; a plan has its own project";
         return Err(CommandError::Argument(message.to_owned()));
     }
-    let change = FormationChange {
-        name: saved.name.clone(),
-        force: saved.force,
-        forced: Vec::new(),
-        take_over: false,
-        action: Action::ApplySaved(saved),
-    };
+    let change = FormationChange::of_saved(saved);
     run_apply(session, arguments, change, Arc::default(), Some(again)).await
 }
 
@@ -177,7 +171,10 @@ async fn run_apply(
 
 /// Deletes a formation. Its template is not needed.
 pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Result<Exit, CommandError> {
-    reject_forma_flags(&[("--on-dependents cascade", arguments.on_dependents() == OnDependents::Cascade)])?;
+    reject_forma_flags(&[
+        ("--on-dependents cascade", arguments.on_dependents() == OnDependents::Cascade),
+        ("--plan-out", arguments.plan_out.is_some()),
+    ])?;
     let name = required_name(&arguments.template)?;
     let found = formation_name::require(session, name, arguments.project_id.as_deref()).await?;
     let work = Work {
@@ -210,6 +207,11 @@ pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
 }
 
 impl FormationChange {
+    pub(super) fn of_saved(saved: SavedPlan) -> Self {
+        let (name, force) = (saved.name.clone(), saved.force);
+        Self { name, force, forced: Vec::new(), take_over: false, action: Action::ApplySaved(saved) }
+    }
+
     /// Plans the change, or starts the plan with the request's hash. The response has the same format as a forma's.
     pub(super) async fn submit(
         &self,
@@ -388,7 +390,7 @@ impl FormationChange {
         };
         let message = format!(
             "Changed outside Formwork since the last apply: `{}`. Copy the changes into the template with `{} drift \
-             --name {} --file FILE --absorb{flags}`, or overwrite them with {}.",
+             --stack {} --file FILE --absorb{flags}`, or overwrite them with {}.",
             labels.join("`, `"),
             hint::program(),
             shell_word(&self.name),
@@ -430,7 +432,7 @@ pub(super) fn in_file(mut error: CommandError, file: &str) -> CommandError {
 }
 
 fn required_name(flags: &TemplateFlags) -> Result<&str, CommandError> {
-    let message = "a template needs the name of its formation. Add `--name NAME`";
+    let message = "a template needs the name of its formation. Add `--stack NAME`";
     flags
         .name
         .as_deref()
@@ -450,7 +452,7 @@ pub(super) fn reject_template_flags(
 ) -> Result<(), CommandError> {
     let values = "Set a forma's properties with `-p NAME=VALUE` or `--var-file FILE`";
     let (flag, advice) = if name.is_some() {
-        ("--name", "A forma names its own stacks, and this one has no property `name`")
+        ("--stack", "A forma names its own stacks, and this one has no property `stack` or `name`")
     } else if !flags.parameter.is_empty() || flags.parameters.is_some() {
         ("--parameter", values)
     } else if flags.env_file.is_some() {

@@ -113,9 +113,9 @@ pub(super) fn uninstall(arguments: &PluginUninstall) -> Result<Exit, CommandErro
     Ok(Exit::Done)
 }
 
-/// Notes that a running agent sees plugin changes only after a restart.
+/// Notes that a running server sees plugin changes only after a restart.
 pub(crate) fn mention_agent(data_dir: &DataDir) {
     if data_dir.agent_socket().exists() {
-        say(format_args!("a running agent sees the change only after it is restarted"));
+        say(format_args!("a running server sees the change only after it is restarted"));
     }
 }

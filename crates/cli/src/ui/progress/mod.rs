@@ -89,7 +89,7 @@ pub(crate) enum Next<'a> {
 pub(crate) enum Ending<'a> {
     /// The operation has ended. `next` is suggested if it failed.
     Over { end: &'a OperationEnd, next: Option<Next<'a>> },
-    /// The user stopped following the operation, which continues in the agent.
+    /// The user stopped following the operation, which continues in the server.
     Detached { operation: &'a str, program: &'a str },
     /// The user ended the process that was running the operation.
     Interrupted { operation: &'a str },
@@ -310,7 +310,7 @@ impl Progress {
                 "exiting: operation {operation} is interrupted; the next command that changes something recovers it"
             ))),
             Ending::Detached { operation, program } => {
-                self.say(&Line::plain(format!("detached: operation {operation} continues in the agent")));
+                self.say(&Line::plain(format!("detached: operation {operation} continues in the server")));
                 self.say(&Line::plain(format!("  follow it:  {program} watch-operation {operation}")));
                 self.say(&Line::plain(format!("  stop it:    {program} cancel-operation {operation}")));
             }

@@ -16,7 +16,7 @@ fn an_agent_is_started_asked_and_stopped() {
     assert_eq!((&status["running"], &status["resident"]), (&json!(true), &json!(true)));
     assert_eq!(status["pid"], agent.pid());
     let second = home.run(&["agent", "start"]).exits(1);
-    assert_eq!(second.stderr, format!("error: the agent is already running (pid {})\n", agent.pid()));
+    assert_eq!(second.stderr, format!("error: the server is already running (pid {})\n", agent.pid()));
 
     home.run(&["create-memory", "--name", "m"]).ok();
     assert_eq!(home.run(&["agent", "stop"]).ok().stderr, "agent: stopped\n");

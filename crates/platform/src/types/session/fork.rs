@@ -79,7 +79,8 @@ pub(super) fn fork(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainE
     let made = made(tx, act, properties, secrets)?;
     let conversation = made.doc["system"][CONVERSATION_ID].as_str().unwrap_or_default();
     for original in &said[..position] {
-        let stored = Document::of(original)?;
+        let mut stored = Document::of(original)?;
+        stored.system.entry(message::COPIED_FROM).or_insert_with(|| json!(original.id));
         let mut content = stored.open_whole(act.key, &original.id)?;
         let mut properties = content.properties.expose().as_object().cloned().unwrap_or_default();
         properties.insert("session_id".to_owned(), json!(made.id));

@@ -44,9 +44,9 @@ pub(crate) fn place(
     by: &Mover,
 ) -> Result<StoredObject, DomainError> {
     let (machine, mut standing) = (Machine::of(tx, key, task)?, Standing::of(task)?);
-    if let Some(state) = state.filter(|state| machine.is_behind_approval(state)) {
+    if let Some(state) = state.filter(|state| machine.is_guarded(state)) {
         let message = format!(
-            "A task reaches the state '{state}' only with an approval. Create it without `state`, and then run \
+            "A task reaches the state '{state}' only through a guard or an approval. Create it without `state`, and then run \
              `formwork transition-task`."
         );
         return Err(crate::Refusal::new(WireCode::TaskTransitionConflict, message).into());

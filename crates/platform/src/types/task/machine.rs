@@ -191,17 +191,18 @@ impl Machine {
         self.list("transitions").filter(leads).filter_map(|transition| transition["name"].as_str()).collect()
     }
 
-    /// Whether every way to a state needs an approval. A way begins in the initial state, or in one that nothing leads to.
-    pub(super) fn is_behind_approval(&self, state: &str) -> bool {
+    /// Whether every way to a state has a guard or needs an approval. A way begins in the initial state, or in one that nothing leads to.
+    pub(super) fn is_guarded(&self, state: &str) -> bool {
         let names = |list| self.list(list).filter_map(|it| it["name"].as_str());
         let ways: Vec<_> = names("transitions").filter_map(|name| self.transition(name)).collect();
         let initial = self.initial().ok();
         let is_entry = |name: &&str| initial == Some(*name) || ways.iter().all(|way| way.to != *name);
-        let is_reached = |with_approvals: bool| {
+        let is_reached = |with_checks: bool| {
             let mut open: Vec<&str> = names("states").filter(is_entry).collect();
             let mut reached: BTreeSet<&str> = open.iter().copied().collect();
             while let Some(from) = open.pop() {
-                let usable = ways.iter().filter(|way| with_approvals || !way.requires_approval);
+                let usable =
+                    ways.iter().filter(|way| with_checks || !way.requires_approval && way.guard.is_none());
                 let next = usable.filter(|way| way.from.contains(&from)).map(|way| way.to);
                 open.extend(next.filter(|to| reached.insert(*to)));
             }

@@ -54,7 +54,7 @@ pub(crate) async fn import_terraform(
     let input = Input::read(arguments)?;
     if !arguments.yes && !arguments.simulate && !is_attended() {
         return Err(CommandError::Argument(format!(
-            "cannot ask for confirmation: not a terminal. Pass `--yes` to run `{VERB}`, or `--simulate` to see the plan"
+            "cannot ask for confirmation: not a terminal. Pass `--yes` to run `{VERB}`, or `--dry-run` to see the plan"
         )));
     }
     // A session knows only the plugins that were installed before it began.

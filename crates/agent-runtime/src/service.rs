@@ -1,0 +1,105 @@
+//! Joins the topics: the table of routes, from which the server and its OpenAPI document are made, and the background work.
+
+use crate::route::{Call, Handler, Reply, RouteSpec};
+use crate::runtime::Api;
+use crate::{Error, Result, Runtime, RuntimeParts};
+use crate::{approvals, conversations, generation, guardrails, jobs, knowledge, tools, usage};
+use formwork_control::Principal;
+use formwork_model::{Json, WireCode};
+use formwork_server::{Extension, Extensions, Refusal, ServerOptions};
+use futures_util::future::BoxFuture;
+use std::sync::{Arc, LazyLock, Weak};
+
+static TABLE: LazyLock<(Vec<RouteSpec>, Vec<Handler>)> = LazyLock::new(|| {
+    let topics = [
+        generation::routes(),
+        tools::routes(),
+        guardrails::routes(),
+        approvals::routes(),
+        jobs::routes(),
+        conversations::routes(),
+        knowledge::routes(),
+        usage::routes(),
+        crate::exceptions::routes(),
+    ];
+    topics.into_iter().flatten().map(|route| (route.spec, route.handler)).unzip()
+});
+
+/// All routes that the runtime adds to the server.
+pub fn specs() -> &'static [RouteSpec] {
+    &TABLE.0
+}
+
+/// The OpenAPI document of a server with the runtime.
+pub fn openapi_document() -> Json {
+    formwork_server::openapi_document_with(specs())
+}
+
+impl Runtime {
+    /// A runtime that answers requests. It takes up queued work only in [`serve`](Self::serve).
+    pub fn new(parts: RuntimeParts) -> Arc<Self> {
+        Self::assemble(parts, Api { options: Self::server_options, document: openapi_document })
+    }
+
+    /// The options of a server that serves the runtime's routes too, for as long as the runtime lives.
+    pub fn server_options(&self) -> ServerOptions {
+        let extensions = Extensions::default()
+            .with(Arc::new(Served(Arc::downgrade(&self.handle()))))
+            .expect("the runtime's fixed routes fit the server's");
+        ServerOptions { extensions, ..ServerOptions::default() }
+    }
+
+    /// The background work of an agent process. It never returns.
+    pub fn serve(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            tokio::join!(jobs::serve(self), generation::serve(self), approvals::serve(self));
+            std::future::pending::<()>().await;
+        })
+    }
+}
+
+/// The runtime as the server sees it.
+#[derive(Debug)]
+struct Served(Weak<Runtime>);
+
+impl Served {
+    fn runtime(&self) -> Result<Arc<Runtime>> {
+        self.0.upgrade().ok_or_else(|| Error::wire(WireCode::ShuttingDown, "The server is shutting down."))
+    }
+}
+
+impl Extension for Served {
+    fn name(&self) -> &'static str {
+        "agents"
+    }
+
+    fn routes(&self) -> &'static [RouteSpec] {
+        specs()
+    }
+
+    fn admit<'a>(&'a self, principal: &'a Principal) -> BoxFuture<'a, Result<(), Refusal>> {
+        Box::pin(async move {
+            let Some(runtime) = self.0.upgrade() else { return Ok(()) };
+            usage::admit_request(&runtime, principal).await.map_err(Refusal::from)
+        })
+    }
+
+    fn complete<'a>(&'a self, type_name: &'a str, shown: &'a mut Json) -> BoxFuture<'a, Result<(), Refusal>> {
+        Box::pin(async move {
+            let Some(runtime) = self.0.upgrade().filter(|_| type_name == "quota") else { return Ok(()) };
+            usage::fill_quota(&runtime, shown).await.map_err(Refusal::from)
+        })
+    }
+
+    fn answer(
+        &self,
+        route: usize,
+        request: formwork_server::Call,
+    ) -> BoxFuture<'static, Result<Reply, Refusal>> {
+        let runtime = self.runtime();
+        let causes = request.principal.as_ref().map(|it| it.via.causes.clone()).unwrap_or_default();
+        let answering =
+            async move { (TABLE.1[route])(runtime?, Call { request }).await.map_err(Refusal::from) };
+        Box::pin(crate::causes::scope(causes, answering))
+    }
+}
