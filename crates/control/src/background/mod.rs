@@ -3,7 +3,6 @@
 mod discovery;
 mod health;
 mod job_leases;
-mod known_drift;
 mod local_files;
 mod new_drift;
 mod policy_schedule;
@@ -20,7 +19,6 @@ pub use discovery::{Discovery, DiscoveryReport, DiscoveryTimers, FoundResource};
 pub(crate) use health::HealthMonitor;
 pub use health::{HealthState, TargetHealth};
 pub use job_leases::JobLeases;
-pub(crate) use known_drift::KnownDrift;
 pub use policy_schedule::PolicyTimers;
 pub use reap::{ReapReport, Reaper};
 pub use restored::{PausedWork, RestoredWork, Verdict, pause_restored};

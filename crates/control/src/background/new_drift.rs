@@ -1,9 +1,9 @@
 //! Records the drift that a sync has found in a stack, and announces what is new in the same transaction.
 
-use super::known_drift::{KnownDrift, Seen};
 use super::watched_stacks::StackRef;
 use crate::access::notifier::{Notifier, some_names};
 use crate::access::stacks::{PLAN, stack_request};
+use crate::deploy::known_drift::{KnownDrift, Seen};
 use crate::formation::Formations;
 use crate::writes::write_all;
 use crate::{ControlError, access};

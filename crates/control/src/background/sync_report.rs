@@ -1,7 +1,7 @@
 //! The result of a sync: which objects were read, which have drifted, and why the others were not read.
 
-use super::known_drift::Seen;
 use super::watched_stacks::StackRef;
+use crate::deploy::known_drift::Seen;
 use crate::{DriftFound, ResourceDrift};
 use formwork_engine::Reachability;
 use formwork_model::{Generation, Row, RowId, TargetName};

@@ -36,6 +36,7 @@ pub(crate) mod history;
 pub(crate) mod host;
 pub(crate) mod import;
 pub(crate) mod import_calls;
+pub(crate) mod known_drift;
 mod locks;
 mod lookups;
 mod module_imports;

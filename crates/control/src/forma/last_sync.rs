@@ -2,8 +2,8 @@
 
 use super::Formae;
 use super::plan::FormaPlanInput;
-use crate::background::KnownDrift;
 use crate::deploy::Purpose;
+use crate::deploy::known_drift::KnownDrift;
 use crate::{ControlError, PlanChange, Principal, access};
 use formwork_forma_model::{DesireRequest, Forma, desired};
 use formwork_model::{

@@ -8,9 +8,9 @@ pub use resources::ResourceFilter;
 
 use crate::access::operations::follows;
 use crate::access::stacks::{PLAN, stack_request};
-use crate::background::KnownDrift;
 use crate::deploy::Deployer;
 use crate::deploy::approval::Requirements;
+use crate::deploy::known_drift::KnownDrift;
 use crate::forma::stacks::StackRecord;
 use crate::forma::{FormaStacks, expiry, policies};
 use crate::formation::{FORMATION, FormationRecord, live_link};

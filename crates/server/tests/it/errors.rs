@@ -109,7 +109,8 @@ async fn every_list_shortens_a_page_that_is_too_large() {
     let world = World::new().await;
     let lists = endpoints();
     let lists = lists.iter().filter(|endpoint| endpoint.query.contains(&"offset") && !has_id(endpoint));
-    for endpoint in lists {
+    // The released answer of `/resources` is a plain list, which has no place for a limit.
+    for endpoint in lists.filter(|endpoint| endpoint.operation_id != "listStackResources") {
         let reply = world.get(&format!("{}?limit=101", endpoint.path)).await;
         assert_eq!((reply.status, &reply.body["limit"]), (200, &json!(100)), "{endpoint:?}");
         let reply = world.get(&format!("{}?limit=0", endpoint.path)).await;

@@ -24,7 +24,7 @@ impl Finding {
 
 /// The result of a sync for one object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Seen {
+pub(crate) enum Seen {
     AsApplied,
     Changed,
     Gone,
@@ -63,13 +63,13 @@ impl KnownDrift {
     }
 
     /// Whether there is no finding.
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.findings.is_empty()
     }
 
     /// Returns the write that records a sync, and the rows whose drift is new; `None` if nothing differs. `rows` are all of
     /// the stack's, and `seen` has the generation at which each object was read. The write fails if the record has changed.
-    pub(super) fn updated<'r>(
+    pub(crate) fn updated<'r>(
         self,
         (project, rows): (&ProjectId, &'r [Row]),
         seen: &BTreeMap<RowId, (Generation, Seen)>,
