@@ -115,7 +115,7 @@ fn absorb_names_the_other_formations_of_a_template() {
     assert!(left.contains("may also change `prod`") && edits(&home, "site.yaml") == 0, "{left}");
     run(&home, "destroy --name prod --yes").ok();
     let written = run(&home, absorb).ok().stderr;
-    assert!(written.contains("`formwork apply site.yaml --name dev -p env=… --project-id "), "{written}");
+    assert!(written.contains("`formwork apply site.yaml --stack dev -p env=… --project-id "), "{written}");
 }
 
 #[test]

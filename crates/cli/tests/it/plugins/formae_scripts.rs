@@ -101,7 +101,7 @@ fn an_evaluated_forma_is_applied_and_destroyed_from_json() {
         assert!(refused.contains(expected) && !refused.contains("canary"), "{text}: {refused}");
     }
     home.write("template.json", "{\"resources\": {}}");
-    assert!(run(&home, "apply --yes template.json").exits(2).stderr.contains("`--name NAME`"));
+    assert!(run(&home, "apply --yes template.json").exits(2).stderr.contains("`--stack NAME`"));
     assert!(run(&home, "eval forma.json -p size=2").exits(2).stderr.contains("already evaluated"));
     run(&home, "destroy --yes forma.json").ok();
     assert!(names(&cloud).is_empty());
