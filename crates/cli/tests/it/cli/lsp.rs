@@ -66,7 +66,7 @@ fn a_fix_warns_until_the_stacks_of_the_other_environments_are_visible() {
     let site = SITE.replace("ROOT", &home.path().display().to_string());
     let (main, text) = (home.path().join("main.pkl"), site.replace("  new fs.File", other));
     home.write("main.pkl", &text);
-    home.write("prod.pkl", &site.replace("site", "prod").replace("here", "there").replace("page", "own"));
+    home.write("prod.pkl", site.replace("site", "prod").replace("here", "there").replace("page", "own"));
     home.run(&["init", "--include", "local"]).ok();
     home.write("formwork.json", r#"{"project": "site", "environments": {"dev": {}, "prod": {}}}"#);
     home.run(&["apply", "--environment", "dev", "--yes"]).ok();
