@@ -116,7 +116,8 @@ const INSTALLED: &str = "getFormationSchema listPlugins getPlugin getPluginSchem
 const OTHER_TAGS: &str = "actors agents ai-providers api-keys approvals audit automation chat chats conversations documents \
     embeddings evals evaluations files generations guardrails hooks ingestion-rules knowledge memories model-routes \
     orchestration-runs orchestrations policies projects quotas secrets sessions system tasks tokens tools traces triggers usage \
-    users webhooks workflows auth identity-providers logins sign-on-rules service-accounts";
+    users webhooks workflows auth identity-providers logins sign-on-rules service-accounts datasets exceptions \
+    ingestions";
 
 pub(crate) fn claimed_routes() -> impl Iterator<Item = &'static str> {
     KINDS.iter().flat_map(|kind| kind.routes.split_whitespace())
