@@ -63,8 +63,8 @@ fn try_out(binary: &Path, home: &Path) -> Result<(), TaskError> {
     let lines =
         console.stdout.take().into_iter().flat_map(|it| BufReader::new(it).lines().map_while(Result::ok));
     let link = lines.into_iter().find(|line| line.starts_with("http://127.0.0.1:"));
-    let page =
-        link.map(|link| output("curl", &["--fail", "--silent", "--location", "--noproxy", "*", link.trim()]));
+    let options = ["--fail", "--silent", "--show-error", "--location", "--max-time", "60", "--noproxy", "*"];
+    let page = link.map(|link| output("curl", &[&options[..], &[link.trim()]].concat()));
     let _ = console.kill();
     let _ = console.wait();
     match page.transpose()? {

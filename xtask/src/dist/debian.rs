@@ -32,10 +32,9 @@ pub(super) fn pack(
     for (path, mode, content) in placed.chain([("DEBIAN/control".to_owned(), 0o644, control.as_bytes())]) {
         write(tree.path(), &path, mode, modified, content).map_err(failed(Path::new(&path)))?;
     }
-    output(
-        "gzip",
-        &["-9", "--no-name", &tree.path().join("usr/share/man/man1/formwork.1").to_string_lossy()],
-    )?;
+    for path in ["usr/share/man/man1/formwork.1", "usr/share/doc/formwork/changelog"] {
+        output("gzip", &["-9", "--no-name", &tree.path().join(path).to_string_lossy()])?;
+    }
     let package = directory.join(format!("formwork_{version}_{architecture}.deb"));
     let [from, to] = [tree.path(), &package].map(Path::to_string_lossy);
     output("dpkg-deb", &["--root-owner-group", "-Zgzip", "--build", &from, &to])?;
@@ -44,7 +43,10 @@ pub(super) fn pack(
 
 /// Debian's place for a file of the archive.
 fn place(path: &str) -> String {
-    format!("usr/{path}").replace("site-functions", "vendor-completions").replace("/LICENSE", "/copyright")
+    format!("usr/{path}")
+        .replace("site-functions", "vendor-completions")
+        .replace("/NOTICES", "/copyright")
+        .replace("/CHANGELOG.md", "/changelog")
 }
 
 /// Writes a file with modes that do not depend on the umask.

@@ -2,6 +2,7 @@
 
 pub(crate) mod check;
 mod debian;
+mod notices;
 
 use crate::{TaskError, output, root};
 use sha2::{Digest as _, Sha256};
@@ -36,13 +37,21 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         .unwrap_or_else(|| if binary.is_some() { host } else { host.replace("-linux-gnu", "-linux-musl") });
     let builds = root().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()));
     if binary.is_none() {
+        prepare(&target)?;
+    }
+    // Before the long build, since this can fail.
+    let notices = notices::of_target(&target)?;
+    if binary.is_none() {
         build(&target)?;
     }
     let binary = binary.unwrap_or_else(|| builds.join(&target).join("dist/formwork"));
+    if target.ends_with("-musl") {
+        require_static(&binary)?;
+    }
     let directory = directory.unwrap_or_else(|| builds.join("dist"));
     fs::create_dir_all(&directory).map_err(failed(&directory))?;
     let version = output(&binary.to_string_lossy(), &["--version"])?.trim().to_owned();
-    let files = contents(&binary, &version)?;
+    let files = contents(&binary, &version, notices)?;
     let modified = fs::metadata(&binary).and_then(|found| found.modified()).map_err(failed(&binary))?;
     let seconds = modified.duration_since(std::time::UNIX_EPOCH).unwrap_or_default().as_secs();
     let name = format!("{}-{target}", version.replace(' ', "-"));
@@ -59,7 +68,8 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     Ok(())
 }
 
-fn build(target: &str) -> Result<(), TaskError> {
+/// Checks for the target's C compiler, and installs its standard library.
+fn prepare(target: &str) -> Result<(), TaskError> {
     if target.ends_with("-musl") && output("musl-gcc", &["--version"]).is_err() {
         let stderr = "a static binary needs musl's C compiler: run `apt-get install musl-tools`".to_owned();
         return Err(TaskError::Failed { command: "musl-gcc".to_owned(), stderr });
@@ -67,6 +77,10 @@ fn build(target: &str) -> Result<(), TaskError> {
     if !Path::new(output("rustc", &["--print", "target-libdir", "--target", target])?.trim()).is_dir() {
         output("rustup", &["target", "add", target])?;
     }
+    Ok(())
+}
+
+fn build(target: &str) -> Result<(), TaskError> {
     eprintln!(
         "building formwork for {target} with the profile `dist`; this takes about 40 minutes on two cores"
     );
@@ -74,8 +88,17 @@ fn build(target: &str) -> Result<(), TaskError> {
         .map(drop)
 }
 
+/// Rejects a binary that needs a dynamic loader. `--bin` or `RUSTFLAGS` can give one for any target.
+fn require_static(binary: &Path) -> Result<(), TaskError> {
+    if output("readelf", &["--program-headers", &binary.to_string_lossy()])?.contains("INTERP") {
+        let stderr = format!("`{}` is not static: build it without `RUSTFLAGS`, for musl", binary.display());
+        return Err(TaskError::Failed { command: "cargo xtask dist".to_owned(), stderr });
+    }
+    Ok(())
+}
+
 /// The files that every package has.
-fn contents(binary: &Path, version: &str) -> Result<Vec<File>, TaskError> {
+fn contents(binary: &Path, version: &str, notices: String) -> Result<Vec<File>, TaskError> {
     let formwork = |arguments: &[&str]| output(&binary.to_string_lossy(), arguments);
     let help = formwork(&["--help"])?;
     let mut commands = Vec::new();
@@ -85,16 +108,8 @@ fn contents(binary: &Path, version: &str) -> Result<Vec<File>, TaskError> {
     let mut files = vec![
         ("bin/formwork", 0o755, read(binary)?),
         ("share/doc/formwork/LICENSE", 0o644, read(&root().join("LICENSE"))?),
-        (
-            "share/doc/formwork/dagre.LICENSE.txt",
-            0o644,
-            read(&root().join("crates/console/assets/vendor/dagre.LICENSE.txt"))?,
-        ),
-        (
-            "share/doc/formwork/lit-html.LICENSE.txt",
-            0o644,
-            read(&root().join("crates/console/assets/vendor/lit-html.LICENSE.txt"))?,
-        ),
+        ("share/doc/formwork/NOTICES", 0o644, notices.into_bytes()),
+        ("share/doc/formwork/CHANGELOG.md", 0o644, read(&root().join("CHANGELOG.md"))?),
         ("share/man/man1/formwork.1", 0o644, man_page(version, &help, &commands).into_bytes()),
     ];
     for (shell, path) in COMPLETIONS {

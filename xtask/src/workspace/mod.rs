@@ -49,7 +49,8 @@ pub(crate) fn members() -> Result<Vec<Member>, TaskError> {
     packages(&["--no-deps"])
 }
 
-fn packages<P: DeserializeOwned>(options: &[&str]) -> Result<Vec<P>, TaskError> {
+/// Reads the packages from `cargo metadata`.
+pub(crate) fn packages<P: DeserializeOwned>(options: &[&str]) -> Result<Vec<P>, TaskError> {
     #[derive(Deserialize)]
     struct Metadata<P> {
         packages: Vec<P>,
