@@ -1,5 +1,5 @@
 name: Formwork plan
-description: Plans a pull request and keeps the plan in one comment. The runner needs formwork, gh and jq.
+description: Plans a pull request and keeps the plan in one comment. The runner needs formwork, curl and jq.
 
 inputs:
   file:
@@ -23,7 +23,7 @@ outputs:
 runs:
   using: composite
   steps:
-    # Two steps, so that the planned code cannot read the GitHub token.
+    # Two steps, so that the GitHub token is not in the planned code's environment.
     - id: plan
       shell: bash
       run: bash "$GITHUB_ACTION_PATH/plan.sh"
@@ -31,10 +31,12 @@ runs:
         PLAN_FILE: ${{ inputs.file }}
         PLAN_STACK: ${{ inputs.stack }}
         PLAN_ENVIRONMENT: ${{ inputs.environment }}
+        PLAN_COMMIT: ${{ github.event.pull_request.head.sha || github.sha }}
     - if: ${{ !cancelled() && steps.plan.outputs.comment && github.event.pull_request.number }}
       shell: bash
       run: bash "$GITHUB_ACTION_PATH/comment.sh"
       env:
         COMMENT_FILE: ${{ steps.plan.outputs.comment }}
         PULL_REQUEST: ${{ github.event.pull_request.number }}
+        FROM_FORK: ${{ github.event.pull_request.head.repo.full_name != github.repository }}
         GH_TOKEN: ${{ inputs.github-token }}
