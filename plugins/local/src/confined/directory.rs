@@ -4,7 +4,7 @@ use super::path::{FilePath, is_temporary};
 use super::private::{PrivateFiles, refusal};
 use crate::fault::Fault;
 use rustix::fd::OwnedFd;
-use rustix::fs::{AtFlags, Dir, FileType, Gid, Mode, OFlags, Stat, Uid};
+use rustix::fs::{AtFlags, Dir, FileType, Gid, Mode, OFlags, RawMode, Stat, Uid};
 use rustix::io::Errno;
 use std::fs::File;
 use std::sync::Arc;
@@ -82,6 +82,7 @@ impl Found {
 }
 
 impl Status {
+    #[allow(clippy::useless_conversion, reason = "a mode has 16 bits on macOS")]
     fn of(stat: &Stat) -> Self {
         let kind = match FileType::from_raw_mode(stat.st_mode) {
             FileType::RegularFile => Kind::File,
@@ -91,7 +92,7 @@ impl Status {
         };
         Self {
             kind,
-            mode: stat.st_mode & 0o7777,
+            mode: u32::from(stat.st_mode) & 0o7777,
             owner: stat.st_uid,
             group: stat.st_gid,
             size: u64::try_from(stat.st_size).unwrap_or(0),
@@ -101,11 +102,16 @@ impl Status {
 
 impl Attributes {
     /// Gives a file these attributes. The owner comes first, since changing it takes bits of the mode.
+    #[allow(
+        clippy::unnecessary_cast,
+        clippy::cast_possible_truncation,
+        reason = "a mode has 16 bits on macOS"
+    )]
     pub(super) fn apply(self, descriptor: &OwnedFd) -> Result<(), Errno> {
         if self.owner.is_some() || self.group.is_some() {
             rustix::fs::fchown(descriptor, self.owner.map(Uid::from_raw), self.group.map(Gid::from_raw))?;
         }
-        self.mode.map_or(Ok(()), |mode| rustix::fs::fchmod(descriptor, Mode::from_raw_mode(mode)))
+        self.mode.map_or(Ok(()), |mode| rustix::fs::fchmod(descriptor, Mode::from_raw_mode(mode as RawMode)))
     }
 }
 
