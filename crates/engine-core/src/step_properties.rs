@@ -253,8 +253,10 @@ impl Resolver<'_, '_> {
             }
             _ => None,
         };
-        // A reference to a declared secret, such as a write-only string, need not be marked opaque.
-        if *visibility != Visibility::Opaque && sealed.is_none() {
+        // A reference to a declared secret, such as a write-only string, need not be marked opaque. Nor need one to
+        // the checksum of secret content.
+        let is_checksum = formwork_planner::secret_checksum(object).is_some_and(|it| it == path);
+        if *visibility != Visibility::Opaque && sealed.is_none() && !is_checksum {
             return None;
         }
         let whole = digest_part(&object.echo, &path).or_else(|| row.secret_mark(self.key, &path))?;

@@ -8,7 +8,7 @@ use crate::reads::{PARALLEL, QueryClient, TimeLimit};
 use crate::secrets::fetch::Providers;
 use crate::secrets::inject::without_secrets;
 use crate::secrets::redact::OperationRedactor;
-use crate::secrets::to_digests::{Secrecy, SecretPlaces, secret_inputs, secret_places};
+use crate::secrets::to_digests::{Secrecy, SecretPlaces, secret_inputs, secret_places, with_checksum};
 use crate::slots::open_row_slots;
 use crate::targets::{Config, ConfigCache, TargetLocation, target_row};
 use crate::{Clock, ObserveRequest, Registry};
@@ -247,7 +247,7 @@ impl Observer {
             Ok(shown) => shown,
             Err(error) => return Err(self.failure(row, config.secrets, &error).await),
         };
-        let places = step.inputs.as_ref().map(secret_inputs).unwrap_or_default();
+        let places = with_checksum(row, step.inputs.as_ref().map(secret_inputs).unwrap_or_default());
         Ok(shown.map(|shown| shown.concealed(self.secrecy(&places, &config.redactor))))
     }
 

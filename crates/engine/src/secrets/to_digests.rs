@@ -2,9 +2,10 @@
 
 use crate::secrets::redact::OperationRedactor;
 use formwork_model::{
-    Digest, InputLeaf, InputPart, Inputs, InstanceKey, Json, Path, Row, Segment, Stored, StoredLeaf,
-    digest_of,
+    Certainty, Digest, InputLeaf, InputPart, Inputs, InstanceKey, Json, Path, Row, Segment, Stored,
+    StoredLeaf, digest_of,
 };
+use formwork_planner::checksum_of;
 use indexmap::IndexMap;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +18,30 @@ pub(crate) type SecretPlaces = BTreeSet<Path>;
 pub(crate) fn secret_places(row: &Row) -> SecretPlaces {
     let objects = row.current.iter().chain(&row.deposed);
     let kept = objects.flat_map(|object| [&object.sent, &object.echo]);
-    kept.chain(row.intent.iter().map(|intent| &intent.sent)).flat_map(digest_places).collect()
+    with_checksum(
+        row,
+        kept.chain(row.intent.iter().map(|intent| &intent.sent)).flat_map(digest_places).collect(),
+    )
+}
+
+/// Adds the path of the row's checksum, if its content is at one of the places.
+///
+/// A checksum that an earlier release stored in the clear stays so until the content changes. As a secret it would look
+/// changed to the resources that refer to it, which may replace them.
+pub(crate) fn with_checksum(row: &Row, mut places: SecretPlaces) -> SecretPlaces {
+    let found =
+        checksum_of(&row.type_name).filter(|(_, contents)| contents.iter().any(|it| places.contains(it)));
+    let Some((checksum, contents)) = found else { return places };
+    let content = |sent: &Stored| contents.each_ref().map(|path| sent.at(path).map(|it| it.comparable()));
+    let stays_clear = row.current.as_ref().is_some_and(|object| {
+        object.certainty == Certainty::Certain
+            && matches!(object.echo.at(&checksum), Some(Stored::Plain(_)))
+            && row.intent.as_ref().is_none_or(|intent| content(&intent.sent) == content(&object.sent))
+    });
+    if !stays_clear {
+        places.insert(checksum);
+    }
+    places
 }
 
 /// The paths of the secrets in a stored value.
@@ -160,7 +184,10 @@ fn place_leaves(value: Option<Json>, path: &mut Path, leaves: &BTreeMap<Path, Di
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::Secret;
+    use formwork_model::{
+        ClientToken, DeletionPolicy, IntentKind, Lookup, Object, OpenIntent, Secret, StepId, TargetRev,
+        Timestamp,
+    };
     use serde_json::json;
 
     fn key() -> InstanceKey {
@@ -209,6 +236,46 @@ mod tests {
         let stored = concealed(json!({"url": "db://u:hunter2hunter2@h", "n": 1}), &[], &[], "hunter2hunter2");
         assert_eq!(stored.masked(), json!({"url": {"no_echo": true}, "n": 1}));
         assert!(!serde_json::to_string(&stored).unwrap().contains("hunter2"));
+    }
+
+    #[test]
+    fn a_checksum_that_is_stored_in_the_clear_stays_so_until_its_secret_content_changes() {
+        let sent = |text: &str| {
+            concealed(json!({ "content": text }), &[], &[Path::of(["content"])], "unrelated-text")
+        };
+        let mut row = Row::new("row".into(), "stack".into(), "Label".into(), "LOCAL::FS::File".into(), 0);
+        row.current = Some(Object {
+            native_id: "n".into(),
+            type_name: row.type_name.clone(),
+            target: TargetRev::default(),
+            deletion_policy: DeletionPolicy::Delete,
+            sent: sent("old"),
+            echo: Stored::Plain(json!({ "sha256": "abc" })),
+            observed: None,
+            drifted_since: None,
+            certainty: Certainty::Certain,
+        });
+        let checksum = Path::of(["sha256"]);
+        assert!(!secret_places(&row).contains(&checksum));
+        for (content, is_secret) in [("old", false), ("new", true)] {
+            row.intent = Some(OpenIntent {
+                operation: "op".into(),
+                step: StepId(0),
+                kind: IntentKind::Update,
+                attempt: 1,
+                generation: row.generation,
+                token: ClientToken([0; 32]),
+                not_after: Timestamp(0),
+                lookup: Lookup::None,
+                type_name: row.type_name.clone(),
+                target: TargetRev::default(),
+                deletion_policy: DeletionPolicy::Delete,
+                sent: sent(content),
+                native_id: None,
+                request_id: None,
+            });
+            assert_eq!(secret_places(&row).contains(&checksum), is_secret, "{content}");
+        }
     }
 
     #[test]

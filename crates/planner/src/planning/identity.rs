@@ -5,6 +5,7 @@ use super::case::Case;
 use super::draft::Draft;
 use super::request_index::{Referent, RequestIndex};
 use crate::change::{Bag, Member};
+use crate::checksum::checksum_of;
 use crate::secrecy::Secrecy;
 use formwork_model::{
     Diagnostic, DiagnosticCode, ExprLeaf, Part, Path, Planned, PlannedLeaf, Ref, RefPath, Segment, Stored,
@@ -125,9 +126,14 @@ impl RequestIndex<'_> {
                 Secrecy::of_type(&*rules).hides_strings(&path)
                     || rules.capabilities().credential_outputs.contains(name)
             });
+            let type_name = node.map(|it| &it.resource.type_name).or(object.map(|(it, _)| &it.type_name));
+            let sources = match type_name.and_then(checksum_of) {
+                Some((checksum, contents)) if checksum == path => contents.to_vec(),
+                _ => vec![path.clone()],
+            };
             let mut is_kept = node.is_none();
             if let Some(node) = node {
-                let mut leaves = leaves_at(&node.resource.properties, path.segments());
+                let mut leaves = leaves_in(&node.resource.properties, &sources);
                 while let Some(leaf) = leaves.pop() {
                     match leaf {
                         ExprLeaf::Secret(_) => is_secret = true,
@@ -149,13 +155,18 @@ impl RequestIndex<'_> {
                     }
                 }
             }
-            let kept = object.filter(|_| is_kept).map(|(it, _)| leaves_at(&it.sent, path.segments()));
+            let kept = object.filter(|_| is_kept).map(|(it, _)| leaves_in(&it.sent, &sources));
             if is_secret || kept.into_iter().flatten().any(|leaf| leaf.digest().is_some()) {
                 return true;
             }
         }
         false
     }
+}
+
+/// [`leaves_at`] for several paths.
+fn leaves_in<'t, L>(tree: &'t Tree<L>, paths: &[Path]) -> Vec<&'t L> {
+    paths.iter().flat_map(|path| leaves_at(tree, path.segments())).collect()
 }
 
 /// The leaves below a path, or the one that encloses it.

@@ -172,6 +172,39 @@ new fs.File {{ label = "url"; path = "url"; content = formae.embed("u:{LITERAL}@
 }
 
 #[test]
+fn the_checksum_of_secret_content_is_secret_also_through_a_reference() {
+    const CHECKSUMS: [&str; 2] = [
+        "62b86f62187fd8fb495903dd40917fa3896bf1530563a78544bda6d2ef7e8028",
+        "7091891852eba8b3c5d7552018b7bba220af4e56922674ce7d4d0b77cc134ad3",
+    ];
+    let home = project();
+    let declare = |pin: &str, path: &str| {
+        let resources = format!(
+            r#"
+local pin = new fs.File {{ label = "pin"; path = "pin"; content = formae.embed("{pin}\(a.res.path)").opaque }}
+pin
+new fs.File {{ label = "whole"; path = "whole"; content = pin.res.sha256 }}
+new fs.File {{ label = "part"; path = {path}; content = formae.embed("sum \(pin.res.sha256)") }}"#
+        );
+        write(&home, "a,b", &resources);
+    };
+    declare("4711", "pin.res.sha256");
+    let mut shown = run(&home, "plan").exits(1).shown();
+    assert!(shown.contains("is a secret, but it identifies"), "{shown}");
+    for (pin, checksum) in ["4711", "0815"].into_iter().zip(CHECKSUMS) {
+        declare(pin, r#""part""#);
+        shown += &run(&home, "apply --yes").ok().shown();
+        assert_eq!(
+            [read(&home, "whole"), read(&home, "part")],
+            [checksum.to_owned(), format!("sum {checksum}")]
+        );
+        shown += &run(&home, "plan --detailed-exitcode").ok().shown();
+    }
+    assert_eq!(canary::found(&CHECKSUMS, shown.as_bytes()), Vec::<&str>::new());
+    assert_eq!(canary::in_files(&CHECKSUMS, &home.data()), Vec::<String>::new());
+}
+
+#[test]
 fn an_output_that_fails_is_reported() {
     let home = project();
     let write = |content: &str| {

@@ -235,7 +235,7 @@ impl<'r> SealedPaths<'r> {
         let mut all = Self { by_label: BTreeMap::new(), paths: BTreeMap::new() };
         for row in rows {
             let Some(object) = &row.current else { continue };
-            let mut paths = Vec::new();
+            let mut paths: Vec<Path> = formwork_planner::secret_checksum(object).into_iter().collect();
             object.sent.for_each_leaf(&mut |path, leaf| {
                 paths.extend(matches!(leaf, StoredLeaf::Sealed { .. }).then(|| path.clone()));
             });

@@ -1,0 +1,16 @@
+//! The checksum of a LOCAL file is secret if its content is, since it lets anyone test a guess. The plugin gets
+//! `content` as plain text, and cannot know.
+
+use formwork_model::{Object, Path, Stored, TypeName};
+
+/// The path of a type's checksum, and the paths of the properties that it is computed from.
+pub fn checksum_of(type_name: &TypeName) -> Option<(Path, [Path; 2])> {
+    (type_name.as_str() == "LOCAL::FS::File")
+        .then(|| (Path::of(["sha256"]), [Path::of(["content"]), Path::of(["contentBase64"])]))
+}
+
+/// The path of an object's checksum, if the state has only its digest.
+pub fn secret_checksum(object: &Object) -> Option<Path> {
+    let (checksum, _) = checksum_of(&object.type_name)?;
+    matches!(object.echo.at(&checksum), Some(Stored::Leaf(_))).then_some(checksum)
+}
