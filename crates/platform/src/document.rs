@@ -1,7 +1,7 @@
 //! The stored form of an object: its properties with sealed leaves, where those are, and what the
 //! type keeps for itself.
 
-use crate::Refusal;
+use crate::{Node, Refusal, TypeEntry};
 use formwork_model::{
     Digest, InstanceKey, Json, Path, Sealed, Segment, WireCode, canonical_bytes, digest_of,
 };
@@ -142,6 +142,13 @@ impl Document {
             cut(&mut properties, path);
         }
         properties
+    }
+
+    /// The credentials that an earlier release stored in the clear. The object's next write seals them.
+    pub(crate) fn unsealed(&self, entry: &TypeEntry) -> Vec<Path> {
+        let mut places = entry.kind().sensitive(Node::Plain(&self.properties));
+        places.retain(|place| !self.sealed.iter().any(|sealed| sealed.contains(place)));
+        places
     }
 
     /// The properties with each sealed leaf masked.

@@ -131,7 +131,7 @@ pub(crate) fn update_without(
         return Err(DomainError::NotFound { id: object.id });
     }
     let stored = Document::of(&object)?;
-    refuse_masks(&stored, given)?;
+    refuse_masks(entry, &stored, given)?;
     // What is missing shows once the stored properties are merged in.
     check_given(entry, given, Completeness::Partial)?;
     let before = stored.open(key, &object.id);
@@ -174,9 +174,10 @@ fn check_given(entry: &TypeEntry, given: &Given, completeness: Completeness) -> 
 }
 
 /// Rejects a mask that is sent back as a value. Storing it would overwrite the secret.
-fn refuse_masks(stored: &Document, given: &Given) -> Result<(), Refusal> {
+fn refuse_masks(entry: &TypeEntry, stored: &Document, given: &Given) -> Result<(), Refusal> {
     let masked = |path: &&Path| path.get(given.properties.expose()) == Some(&mask());
-    let Some(path) = stored.sealed.iter().find(masked) else { return Ok(()) };
+    let unsealed = stored.unsealed(entry);
+    let Some(path) = stored.sealed.iter().chain(&unsealed).find(masked) else { return Ok(()) };
     let message = format!("`{path}` holds the mask of a secret: send its value, or leave the property out");
     let mut findings = Findings::default();
     findings.error(DiagnosticCode::InvalidValue, path.clone(), message);

@@ -18,6 +18,8 @@ pub const PURGED: &str = "content_purged_at";
 pub const RUNNING: &str = "running";
 /// In the system part of a generation or approval that waits: the encrypted state to go on from.
 pub const PAUSED: &str = "paused";
+/// In the system part of a running generation: the encrypted tool calls that its session gets if the process dies.
+pub const UNFINISHED: &str = "unfinished_reply";
 
 /// The link by which objects with this member in their system part are listed.
 pub(crate) fn marks(system: &Map<String, Json>, member: &str) -> Option<Link> {

@@ -47,7 +47,12 @@ impl View {
 /// An object as REST shows it: id, project, declared properties, what its type adds, and times.
 pub(crate) fn representation(entry: &TypeEntry, object: &StoredObject) -> Result<Json, DomainError> {
     let document = Document::of(object)?;
-    let shown = document.masked();
+    let mut shown = document.masked();
+    for place in document.unsealed(entry) {
+        if let Some(value) = place.get_mut(&mut shown) {
+            *value = formwork_model::mask();
+        }
+    }
     let mut members = Map::new();
     members.insert("id".to_owned(), json!(object.id));
     if !entry.is_global() {

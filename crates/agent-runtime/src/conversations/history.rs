@@ -119,8 +119,13 @@ async fn turns(
     for message in page.items.into_iter().filter_map(Record::of) {
         messages.push((message.system_part::<Said>()?, message));
     }
-    let replied: HashSet<String> =
-        messages.iter().filter_map(|(said, _)| said.generation_id.clone()).collect();
+    let mut replied = HashSet::new();
+    for (said, _) in messages.iter_mut().rev() {
+        // A reply that went on after its calls were added has added them again, with what came of them.
+        if said.generation_id.clone().is_some_and(|id| !replied.insert(id)) {
+            said.steps.clear();
+        }
+    }
     for (mut said, message) in messages {
         let content = text(runtime, caller, &message).await?;
         let is_own =

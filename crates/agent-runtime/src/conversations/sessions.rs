@@ -93,11 +93,15 @@ async fn reply(
     let opened = Session::of(runtime, session)?;
     let agent = runtime.get(&session.project, "agent", &opened.expose().agent_id).await?;
     let (caller, actor) = in_session(runtime, caller, session, opened.expose()).await?;
-    let conversation = session.system_part::<SessionState>()?.conversation_id.unwrap_or_default();
+    let SessionState { conversation_id, generation_id, .. } = session.system_part()?;
+    let conversation = conversation_id.unwrap_or_default();
     let (signal, earlier) = supersede(runtime, &session.id);
     let deadline = tokio::time::Instant::now() + HANDOVER;
     while earlier.strong_count() > 0 && tokio::time::Instant::now() < deadline {
         tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+    if let Some(id) = generation_id {
+        generation::add_calls_of_replaced(runtime, &session.project, &id).await?;
     }
     let messages = history::read(runtime, &caller, &agent, &conversation, Speakers::Two).await?;
     let request = Request {

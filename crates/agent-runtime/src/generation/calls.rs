@@ -173,10 +173,8 @@ impl Run {
         for (index, result) in self.finished.get_mut().unwrap_or_else(PoisonError::into_inner).drain(..) {
             step.calls[index].1 = Some(result);
         }
-        let unknown =
-            json!({ "code": error.code, "message": "The call was interrupted. It may have had its effect." });
         for (_, result) in &mut step.calls {
-            result.get_or_insert_with(|| Returned::Error(unknown.clone()));
+            result.get_or_insert_with(|| Returned::interrupted(&error.code));
         }
         let approved = self.state.follows.as_ref().filter(|_| self.state.steps[0].approved);
         let Some(error) = approved.map(|held| interrupted(&held.approval_id)) else { return error };
@@ -209,6 +207,10 @@ impl Run {
                 if let Ok(Handled::Done(result)) = &handled {
                     let mut finished = self.finished.lock().unwrap_or_else(PoisonError::into_inner);
                     finished.push((index, returned(Ok(result.clone()))));
+                }
+                // The others may take long.
+                if step.calls.len() > 1 && matches!(handled, Ok(Handled::Done(_))) {
+                    self.keep_results().await;
                 }
                 handled
             }));

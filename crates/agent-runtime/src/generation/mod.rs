@@ -12,6 +12,7 @@ mod store;
 mod thread;
 mod tree;
 mod types;
+mod unfinished;
 
 pub use afterwards::{Afterwards, after_approvals};
 pub(crate) use agent::context_size;
@@ -24,6 +25,7 @@ pub use store::fail_abandoned;
 pub use thread::Added;
 pub(crate) use thread::{Said, SessionState};
 pub use types::{Outcome, Progress, Request};
+pub(crate) use unfinished::add_calls_of_replaced;
 
 use crate::depth::{DEPTH, too_deep};
 use crate::models::{Message, Models, ToolCall};
@@ -309,8 +311,12 @@ pub async fn resume(
     let models = models_of(runtime, &agent, &state.settings).await?;
     usage::admit(runtime, &state.settings.attribution).await?;
     let run = Run { submitted, ..run_of(runtime, caller, agent, models, state)? };
-    let generation = generation.clone();
-    runtime.write(move |tx| store::reopen(tx, &generation)).await?;
+    let (generation, unfinished) = (generation.clone(), run.unfinished());
+    let reopened = runtime.write(move |tx| {
+        store::reopen(tx, &generation)?;
+        unfinished.map_or(Ok(()), |it| it.write(tx))
+    });
+    reopened.await?;
     Ok(Started::of(run))
 }
 

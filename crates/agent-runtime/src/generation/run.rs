@@ -108,6 +108,10 @@ impl Run {
                 if !self.pending.is_empty() {
                     return Ok((None, None));
                 }
+                // A result that names an approval is stored only together with that approval.
+                if self.state.held.is_empty() {
+                    self.keep_results().await;
+                }
                 if let Some(reason) = self.stop_reason(&offers) {
                     return self.stopped(reason).await;
                 }
@@ -123,7 +127,12 @@ impl Run {
                 return Err(Error::new(Code::GenerationTooLarge, message));
             }
             let steps = Steps::new(&self.state, std::mem::take(&mut self.unsaved));
-            self.runtime.write(move |tx| steps.write(tx)).await?;
+            let unfinished = self.unfinished();
+            let stored = self.runtime.write(move |tx| {
+                steps.write(tx)?;
+                unfinished.map_or(Ok(()), |it| it.write(tx))
+            });
+            stored.await?;
         }
     }
 

@@ -32,6 +32,13 @@ pub(super) enum Returned {
 }
 
 impl Returned {
+    /// The result of a call that was running when its generation ended with this code.
+    pub(super) fn interrupted(code: &str) -> Self {
+        Self::Error(
+            json!({ "code": code, "message": "The call was interrupted. It may have had its effect." }),
+        )
+    }
+
     /// What the model is told.
     pub(super) fn told(&self) -> Json {
         match self {

@@ -2,13 +2,13 @@
 
 use super::afterwards::{Left, Unfulfilled, interrupted};
 use super::state::State;
-use super::{messages, thread};
+use super::{messages, thread, unfinished};
 use crate::events::{self, Event};
 use crate::models::as_text;
 use crate::usage::{self, Attribution, ModelUse};
 use crate::{Caller, Code, Error, Record, Result, Runtime, Tx};
 use formwork_model::{Json, ProjectId};
-use formwork_platform::records::{self, PAUSED, PURGED, RUNNING, iso, marked};
+use formwork_platform::records::{self, PAUSED, PURGED, RUNNING, UNFINISHED, iso, marked};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::time::Duration;
@@ -223,6 +223,7 @@ impl Closing {
                 &Left { awaited: self.left.awaited.filter(|_| !keeps_content), ..self.left },
             );
             system.shift_remove(RUNNING);
+            system.shift_remove(UNFINISHED);
             match self.paused {
                 Some(state) => system.insert(PAUSED.to_owned(), json!(state)),
                 None => system.insert("completed_at".to_owned(), json!(now)),
@@ -283,10 +284,12 @@ pub async fn fail_abandoned(runtime: &Runtime, now: formwork_model::Timestamp) -
     let running = runtime.reader.objects(&marked(GENERATION, RUNNING, 200)).await?.items;
     let silent = running.into_iter().filter(|object| now.since(object.updated_at) > ABANDONED);
     for seen in silent.filter_map(Record::of).collect::<Vec<_>>() {
+        let handle = runtime.handle();
         let failing = runtime.write(move |tx| {
             if tx.find(&seen.project, GENERATION, &seen.id)?.is_none_or(|it| it.version != seen.version) {
                 return Ok(());
             }
+            unfinished::add_calls(tx, &handle, &seen)?;
             if let Some(approval) = seen.system_part::<Left>()?.approved_by {
                 let error = interrupted(&approval);
                 let unfulfilled = Some(Unfulfilled::Failed(error.code.clone()));

@@ -55,6 +55,7 @@ pub(super) fn expect(
 }
 
 /// What a generation that ends or pauses adds.
+#[derive(Serialize, Deserialize)]
 pub(super) struct Reply {
     project: ProjectId,
     session_id: Option<String>,

@@ -1,7 +1,9 @@
 //! Sessions, conversations and chats.
 
 use crate::world::{Answer, World};
+use formwork_agent_runtime::generation::fail_abandoned;
 use formwork_model::Json;
+use formwork_platform::records::UNFINISHED;
 use formwork_scripted_provider::Reply;
 use serde_json::json;
 use std::time::Duration;
@@ -179,5 +181,68 @@ async fn a_session_remembers_the_calls_of_a_reply_that_failed_or_was_canceled() 
         world.until(&path, |_| world.provider.model_calls().len() == before + 2).await;
         reply(&world, &session, json!({})).await.ok();
         assert_eq!(world.provider.model_calls()[before + 2].tool_results(), [json!({ "seen": 1 })]);
+    }
+}
+
+/// Waits until a running generation has stored a result of the tool `look`.
+async fn until_result_is_stored(world: &World, generation: &str) {
+    let waiting = async {
+        loop {
+            let stored = world.runtime.reader.object(generation).await.expect("read").expect("it exists");
+            assert!(!stored.doc["system"].to_string().contains("the sight"), "{}", stored.doc);
+            let opened =
+                stored.doc["system"][UNFINISHED].as_str().map(|it| world.runtime.unseal(generation, it));
+            if opened.is_some_and(|it| it.expect("it opens").to_string().contains("the sight")) {
+                return;
+            }
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), waiting).await.expect("it is stored");
+}
+
+#[tokio::test]
+async fn a_session_remembers_the_calls_of_a_reply_whose_process_died() {
+    let (never, seen) = (Duration::from_secs(600), json!({ "seen": "the sight" }));
+    for (is_in_call, is_swept) in [(false, false), (false, true), (true, false), (true, true)] {
+        // It never gets further, which is all that another process sees of a dead one.
+        let stuck = World::new().await;
+        let mut bindings = Vec::new();
+        for name in ["look", "slow"] {
+            let tool =
+                json!({ "name": name, "execute": { "url": format!("{}/{name}", stuck.provider.origin()) } });
+            bindings.push(json!({ "tool_id": stuck.create("/tools", tool).await }));
+        }
+        let agent = stuck.agent(json!({ "tool_bindings": bindings })).await;
+        let session = stuck.create("/sessions", json!({ "agent_id": agent })).await;
+        let found = seen.clone();
+        stuck.provider.serve("/look", move |_| Reply::json(200, &found));
+        stuck.provider.serve("/slow", move |_| Reply::raw(200, "").after(never));
+        let look = Reply::call("look", json!({}));
+        let script = if is_in_call {
+            vec![look.and_call("slow", json!({}))]
+        } else {
+            vec![look, Reply::text("late").after(never)]
+        };
+        let asked = script.len();
+        stuck.provider.script(script);
+        say(&stuck, &session, "one").await;
+        let path = format!("/sessions/{session}");
+        let accepted = stuck.post(&format!("{path}/generate"), json!({})).await.ok();
+        until_result_is_stored(&stuck, accepted["generation_id"].as_str().expect("an id")).await;
+        stuck.until(&path, |_| stuck.provider.model_calls().len() == asked).await;
+
+        let next = World::over(stuck.runtime.store.clone(), stuck.provider.clone(), &[]).await;
+        if is_swept {
+            fail_abandoned(&next.runtime, next.runtime.now().plus(600_000)).await.expect("swept");
+            assert_eq!(next.get(&format!("{path}/messages")).await["total"], 2);
+        }
+        // The second reply cancels the first process's generation, which then adds its calls too.
+        for world in [&next, &stuck] {
+            reply(world, &session, json!({})).await.ok();
+            let results = world.provider.model_calls().pop().expect("a call").tool_results();
+            assert_eq!((results.len(), &results[0]), (1 + usize::from(is_in_call), &seen), "{results:?}");
+            assert!(results[1..].iter().all(|it| it.to_string().contains("may have had its effect")));
+        }
     }
 }

@@ -232,7 +232,7 @@ async fn bedrock_is_signed_with_its_secret_which_no_error_shows() {
 #[tokio::test]
 async fn a_plan_warns_of_settings_that_do_not_reach_the_model() {
     let world = World::new().await;
-    let config = json!({ "stream": true, "region": "eu", "apiKey": "k", "top_k": 5 });
+    let config = json!({ "stream": true, "region": "eu", "apiKey": "unused-key", "top_k": 5 });
     let resource = |kind: &str, properties: Json| json!({ "type": kind, "properties": properties });
     let (provider, route) = (json!({ "ref": "P" }), json!({ "ref": "R" }));
     let resources = json!({
@@ -247,7 +247,6 @@ async fn a_plan_warns_of_settings_that_do_not_reach_the_model() {
         "The model `claude-haiku-4-5` takes a `temperature` of 1 at most, so 1 is sent",
         "The model `claude-opus-4-7` takes no `temperature`, so it is left out of requests. Remove it",
         "The model `claude-sonnet-5` takes no `temperature`, so it is left out of requests. Remove it",
-        "`config.apiKey` is stored and shown in the clear. Put the key in a `secret`, and set `secret_id`",
         "`config.region` has no effect on a provider of the kind `anthropic`",
         "`config.stream` is set by Formwork, so the provider's calls will fail. Remove it",
     ];

@@ -25,9 +25,6 @@ pub(crate) fn check_config(provider: Node<'_>, findings: &mut Findings) {
             _ if RESERVED_CONFIG.contains(&name) => {
                 "is set by Formwork, so the provider's calls will fail. Remove it".to_owned()
             }
-            _ if name == "apiKey" && !value.is_expression() => {
-                "is stored and shown in the clear. Put the key in a `secret`, and set `secret_id`".to_owned()
-            }
             Some(kind) if readers.is_some_and(|kinds| !kinds.contains(&kind)) => {
                 format!("has no effect on a provider of the kind `{kind}`")
             }

@@ -1,7 +1,7 @@
 //! `ai_provider`: a model vendor with the key to reach it.
 
 use crate::{Definition, DependentRule, Dependents, Findings, Node, PlatformType, RestRoute, UpdateMode};
-use formwork_model::{ImmutableRule, Kind, PropertySchema, WireCode};
+use formwork_model::{ImmutableRule, Kind, Path, PropertySchema, WireCode};
 
 pub(super) struct AiProvider;
 
@@ -108,5 +108,12 @@ impl PlatformType for AiProvider {
 
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         crate::models::check_config(properties, findings);
+    }
+
+    fn sensitive(&self, properties: Node<'_>) -> Vec<Path> {
+        let key = properties.member("config").and_then(|config| config.member("apiKey"));
+        // A whole reference or parameter says for itself whether it is secret.
+        let is_credential = key.is_some_and(|key| !key.is_expression() || key.is_formula());
+        if is_credential { vec![Path::of(["config", "apiKey"])] } else { Vec::new() }
     }
 }

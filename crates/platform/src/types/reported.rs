@@ -5,7 +5,7 @@ use crate::{
     Act, Listed, ProjectSettings, RestAction, RestRoute, TraceContentMode, UpdateMode,
     document::Document,
     draft::CHANGED_BY,
-    records::{PAUSED, PURGED},
+    records::{PAUSED, PURGED, UNFINISHED},
     rewrite::{clear, rewrite},
     scene::Scene,
     view::{iso, representation},
@@ -92,6 +92,7 @@ fn take_out(document: &mut Document, content: &[&str], now: &str) {
     }
     // What a paused generation would go on from is content too.
     document.system.shift_remove(PAUSED);
+    document.system.shift_remove(UNFINISHED);
     document.system.insert(PURGED.to_owned(), json!(now));
 }
 

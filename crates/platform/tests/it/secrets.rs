@@ -40,6 +40,9 @@ async fn plant(world: &World) -> Vec<(&'static str, String)> {
         "pipeline": { "steps": [{ "id": "a", "tool": header_tool(CANARY) }] },
     });
     planted.push(("tool", world.create("tool", inline).await));
+    let mut with_key = provider();
+    with_key["config"] = json!({ "apiKey": CANARY });
+    planted.push(("ai_provider", world.create("ai_provider", with_key).await));
     let mut with_config = provider();
     with_config["config"] = json!({ "list": ["a", CANARY] });
     let at = [Path::of(["config", "list"]).index(1)];
@@ -195,6 +198,30 @@ async fn a_mask_sent_back_is_refused_at_any_depth() {
     let body = json!({ "name": "k", "value": { "no_echo": true } });
     let refused = world.rest_create("secret", body).await.expect_err("a mask");
     assert_eq!(wire(&refused).1, "`value` must be a string");
+}
+
+#[tokio::test]
+async fn an_api_key_that_an_earlier_release_stored_is_masked_and_the_next_write_seals_it() {
+    let world = World::new();
+    let id = world.create("ai_provider", provider()).await;
+    let (key, object) = (world.key.clone(), world.stored("ai_provider").await.remove(0));
+    let job = Box::new(move |tx: &mut dyn formwork_store::DomainTx| {
+        formwork_platform::records::rewrite(tx, &key, &object, |properties, _| {
+            properties["config"] = json!({ "apiKey": CANARY });
+        })?;
+        Ok(json!(null))
+    });
+    formwork_store::Store::domain(&world.store, None, None, job).await.expect("an update");
+
+    let shown = world.rest_get("ai_provider", &id).await.expect("a provider");
+    assert_eq!(shown["config"], json!({ "apiKey": { "no_echo": true } }));
+    let body = json!({ "config": shown["config"] });
+    let answer = world.platform.rest_update(&caller(), &"ai_provider".into(), None, &id, body, None).await;
+    assert!(wire(&answer.expect_err("a mask")).1.contains("holds the mask of a secret"));
+
+    let digests = world.update("ai_provider", &id, json!({ "name": "renamed" })).await.secret_digests;
+    assert_eq!(digests, [(Path::of(["config", "apiKey"]), digest_of(&world.key, &json!(CANARY)))]);
+    assert!(!world.everything_stored().await.contains(CANARY));
 }
 
 #[tokio::test]

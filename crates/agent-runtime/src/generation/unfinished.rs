@@ -1,0 +1,91 @@
+//! The tool calls of a running reply. Its generation stores them, encrypted, before and after they run, so that its
+//! session or conversation gets them even if the process dies.
+
+use super::run::Run;
+use super::state::Returned;
+use super::store::GENERATION;
+use super::thread::Reply;
+use crate::{Code, Record, Result, Runtime, Tx};
+use formwork_model::ProjectId;
+use formwork_platform::records::{RUNNING, UNFINISHED};
+use serde_json::json;
+use std::sync::PoisonError;
+
+/// The reply that a generation would add if it were cut off now.
+pub(super) struct Unfinished {
+    project: ProjectId,
+    generation_id: String,
+    sealed: String,
+}
+
+impl Unfinished {
+    pub(super) fn write(self, tx: &mut Tx<'_>) -> Result<()> {
+        let generation = tx.find(&self.project, GENERATION, &self.generation_id)?;
+        // The write of a canceled generation may arrive after its end.
+        if let Some(generation) = generation.filter(|it| it.doc["system"].get(RUNNING).is_some()) {
+            tx.rewrite(&generation, |_, system| {
+                system.insert(UNFINISHED.to_owned(), json!(self.sealed));
+            })?;
+        }
+        Ok(())
+    }
+}
+
+impl Run {
+    /// `None` without a session or conversation.
+    pub(super) fn unfinished(&self) -> Option<Unfinished> {
+        let settings = &self.state.settings;
+        settings.attribution.session_id.as_ref().or(settings.conversation_id.as_ref())?;
+        let mut state = self.state.clone();
+        let step = state.steps.last_mut()?;
+        let finished = self.finished.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        for (index, result) in finished {
+            step.calls[index].1 = Some(result);
+        }
+        for (_, result) in &mut step.calls {
+            result.get_or_insert_with(|| Returned::interrupted(Code::GenerationInterrupted.as_str()));
+        }
+        let reply = Reply::new(&state, None, true)?;
+        let sealed = self.runtime.seal(&state.generation_id, &json!(reply));
+        Some(Unfinished { project: self.project().clone(), generation_id: state.generation_id, sealed })
+    }
+
+    /// Stores the results so far. The generation goes on if that fails, since its end stores them too.
+    pub(super) async fn keep_results(&self) {
+        let Some(unfinished) = self.unfinished() else { return };
+        if let Err(error) = self.runtime.write(move |tx| unfinished.write(tx)).await {
+            tracing::warn!(%error, "cannot store the results of a generation's tool calls");
+        }
+    }
+}
+
+/// Adds the calls that a generation has stored to its session or conversation. The caller removes them from its record.
+pub(super) fn add_calls(tx: &mut Tx<'_>, runtime: &Runtime, generation: &Record) -> Result<()> {
+    let Some(sealed) = generation.doc["system"][UNFINISHED].as_str() else { return Ok(()) };
+    let opened = runtime.unseal(&generation.id, sealed).ok();
+    let Some(reply) = opened.and_then(|it| serde_json::from_value::<Reply>(it).ok()) else {
+        // An error would block the session, and the search for other interrupted generations, for ever.
+        tracing::error!(
+            generation = generation.id.as_str(),
+            "cannot read the tool calls of an interrupted reply"
+        );
+        return Ok(());
+    };
+    reply.write(tx).map(drop)
+}
+
+/// Adds the calls of the generation that a new reply replaces, unless it has ended and added them itself. Its process
+/// may have died a moment ago, or may still run it.
+pub(crate) async fn add_calls_of_replaced(runtime: &Runtime, project: &ProjectId, id: &str) -> Result<()> {
+    let seen = runtime.find(project, GENERATION, id).await?;
+    if seen.is_none_or(|it| it.doc["system"].get(UNFINISHED).is_none()) {
+        return Ok(());
+    }
+    let (handle, project, id) = (runtime.handle(), project.clone(), id.to_owned());
+    let adding = runtime.write(move |tx| {
+        let Some(generation) = tx.find(&project, GENERATION, &id)? else { return Ok(()) };
+        add_calls(tx, &handle, &generation)?;
+        tx.rewrite(&generation, |_, system| drop(system.shift_remove(UNFINISHED))).map(drop)
+    });
+    adding.await
+}
