@@ -1,11 +1,18 @@
 //! The environment as a value, so that everything made from it can be tested.
 
-use crate::ConfigError;
+use crate::{ConfigError, name};
 use formwork_secret::Secret;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fmt;
 use std::path::PathBuf;
+
+/// The aliases of a server's variables, each with the name that overrides it.
+const ALIASES: [(&str, &str); 3] = [
+    (name::SOAT_ADMIN_USERNAME, name::ADMIN_USERNAME),
+    (name::SOAT_ADMIN_PASSWORD, name::ADMIN_PASSWORD),
+    (name::SOAT_TOOL_CALL_TIMEOUT, name::TOOL_CALL_TIMEOUT),
+];
 
 /// A set of environment variables. An empty variable counts as unset.
 #[derive(Clone, Default)]
@@ -15,6 +22,14 @@ impl Environment {
     /// The variables of this process.
     pub fn from_process() -> Self {
         Self(std::env::vars_os().collect())
+    }
+
+    /// The variable to read in place of this one: its `FORMWORK_` name, if it is a server's alias and that name is set.
+    pub fn preferred<'n>(&self, variable: &'n str) -> &'n str {
+        match ALIASES.into_iter().find(|(alias, _)| *alias == variable) {
+            Some((_, own)) if self.is_set(own) => own,
+            _ => variable,
+        }
     }
 
     /// The text of a variable.
@@ -90,6 +105,15 @@ mod tests {
         let environment = Environment::from_iter([("FORMWORK_URL", "")]);
         assert!(!environment.is_set("FORMWORK_URL"));
         assert!(matches!(environment.text("FORMWORK_URL"), Ok(None)));
+    }
+
+    #[test]
+    fn a_formwork_name_overrides_its_alias() {
+        for (alias, own) in ALIASES {
+            assert_eq!(alias.replace("SOAT_", "FORMWORK_"), own);
+            assert_eq!(Environment::from_iter([(alias, "1"), (own, "2")]).preferred(alias), own);
+            assert_eq!(Environment::from_iter([(alias, "1"), (own, "")]).preferred(alias), alias);
+        }
     }
 
     #[test]

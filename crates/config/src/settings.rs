@@ -130,7 +130,7 @@ impl Settings {
         })
     }
 
-    /// The default address of `agent start --listen`.
+    /// The default address of `server start --listen`.
     pub const DEFAULT_LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 5047);
 
     /// Reads an address to listen on: `127.0.0.1:5047`, `[::1]:5047`, `localhost:5047`, or a port
@@ -153,17 +153,13 @@ impl Settings {
 }
 
 fn first_admin(environment: &Environment) -> Result<Option<(String, Secret<String>)>, ConfigError> {
-    let (username, password) =
-        (environment.text(name::ADMIN_USERNAME)?, environment.text(name::ADMIN_PASSWORD)?);
-    match (username, password) {
+    let of_username = environment.preferred(name::SOAT_ADMIN_USERNAME);
+    let of_password = environment.preferred(name::SOAT_ADMIN_PASSWORD);
+    match (environment.text(of_username)?, environment.text(of_password)?) {
         (Some(username), Some(password)) => Ok(Some((username.to_owned(), Secret::new(password.to_owned())))),
         (None, None) => Ok(None),
-        (Some(_), None) => {
-            Err(ConfigError::Incomplete { set: name::ADMIN_USERNAME, unset: name::ADMIN_PASSWORD })
-        }
-        (None, Some(_)) => {
-            Err(ConfigError::Incomplete { set: name::ADMIN_PASSWORD, unset: name::ADMIN_USERNAME })
-        }
+        (Some(_), None) => Err(ConfigError::Incomplete { set: of_username, unset: name::ADMIN_PASSWORD }),
+        (None, Some(_)) => Err(ConfigError::Incomplete { set: of_password, unset: name::ADMIN_USERNAME }),
     }
 }
 
@@ -253,7 +249,8 @@ mod tests {
             ("FORMWORK_TRUSTED_PROXIES", "10.0.0.5, fd00::/8,::ffff:10.0.0.6"),
             ("FORMWORK_LOG", "Debug"),
             ("SOAT_ADMIN_USERNAME", "ada"),
-            ("SOAT_ADMIN_PASSWORD", "correct horse"),
+            ("SOAT_ADMIN_PASSWORD", "overridden"),
+            ("FORMWORK_ADMIN_PASSWORD", "correct horse"),
             ("JWT_SECRET", "0123456789abcdef0123456789abcdef"),
             ("FORMATION_RESOURCE_TYPES_CONFIG", "/types.json"),
             ("NO_COLOR", "1"),
@@ -296,14 +293,14 @@ mod tests {
         let errors = [
             settings(&[("FORMWORK_LISTEN", "here")]).expect_err("no address"),
             settings(&[("FORMWORK_LOG", "loud")]).expect_err("no level"),
-            settings(&[("SOAT_ADMIN_USERNAME", "ada")]).expect_err("no password"),
+            settings(&[("FORMWORK_ADMIN_USERNAME", "ada")]).expect_err("no password"),
             settings(&[("JWT_SECRET", "canary")]).expect_err("too short"),
         ];
         let shown: Vec<_> = errors.iter().map(ToString::to_string).collect();
         insta::assert_snapshot!(shown.join("\n"), @r"
         `FORMWORK_LISTEN` is `here`, but must be an address and port such as `127.0.0.1:5047`
         `FORMWORK_LOG` is `loud`, but must be `off`, `error`, `warn`, `info`, `debug` or `trace`
-        `SOAT_ADMIN_USERNAME` is set, but `SOAT_ADMIN_PASSWORD` is not: set both or neither
+        `FORMWORK_ADMIN_USERNAME` is set, but `FORMWORK_ADMIN_PASSWORD` is not: set both or neither
         `JWT_SECRET` must have at least 32 bytes
         ");
     }

@@ -69,9 +69,9 @@ variables! {
     TRUSTED_PROXIES = "FORMWORK_TRUSTED_PROXIES", default "none", Public,
         "Trusted reverse proxies, as comma-separated addresses or networks (`10.0.0.5, fd00::/8`). Only their `Forwarded` and `X-Forwarded-For` headers are used to identify the client when counting failed logins.";
     URL = "FORMWORK_URL", default "the server of the data directory", Public,
-        "The server's URL: `http://…`, `https://…` or `unix:/path`. Overrides `SOAT_BASE_URL`.";
+        "The server's URL: `http://…`, `https://…` or `unix:/path`.";
     TOKEN = "FORMWORK_TOKEN", default "the admin token of the data directory", Secret,
-        "The bearer token to send. Overrides `SOAT_TOKEN`.";
+        "The bearer token to send.";
     ID_TOKEN = "FORMWORK_ID_TOKEN", default "none", Secret,
         "A CI job's OIDC token, whose audience is the server's URL. Without a bearer token, the CLI [exchanges it for a login](../how-to/set-up-sign-on.md#ci-jobs).";
     ACTIONS_TOKEN_URL = "ACTIONS_ID_TOKEN_REQUEST_URL", default "none", Public,
@@ -81,20 +81,26 @@ variables! {
     CA_CERT = "FORMWORK_CA_CERT", default "the profile's `caCert`, else the system's authorities", Public,
         "A PEM file of the certificate authorities to trust for the server. It affects no other connection.";
     PROFILE = "FORMWORK_PROFILE", default "`default`", Public,
-        "The profile to use. Overrides `SOAT_PROFILE`.";
+        "The profile to use.";
     ENVIRONMENT = "FORMWORK_ENVIRONMENT", default "none", Public,
         "The [environment](../how-to/environments.md) of the project to use. `--environment` overrides it.";
     VARIABLE = "FORMWORK_VAR_NAME", default "none", Secret,
         "The value of the [input variable](../how-to/input-variables.md) `NAME`. Variable files and `-p` override it.";
     SOAT_BASE_URL = "SOAT_BASE_URL", default "", Public,
-        "An alias of `FORMWORK_URL`, for compatibility with the `soat` CLI.";
+        "An alias of `FORMWORK_URL`, for compatibility with [SOAT](soat.md). Each `FORMWORK_` name overrides its alias.";
     SOAT_TOKEN = "SOAT_TOKEN", default "", Secret,
-        "An alias of `FORMWORK_TOKEN`, for compatibility with the `soat` CLI.";
+        "An alias of `FORMWORK_TOKEN`.";
     SOAT_PROFILE = "SOAT_PROFILE", default "", Public,
-        "An alias of `FORMWORK_PROFILE`, for compatibility with the `soat` CLI.";
-    ADMIN_USERNAME = "SOAT_ADMIN_USERNAME", default "no user is created", Public,
-        "The name of an admin user that the server creates at startup if there are no users. Requires `SOAT_ADMIN_PASSWORD`.";
-    ADMIN_PASSWORD = "SOAT_ADMIN_PASSWORD", default "no user is created", Secret,
+        "An alias of `FORMWORK_PROFILE`.";
+    SOAT_ADMIN_USERNAME = "SOAT_ADMIN_USERNAME", default "", Public,
+        "An alias of `FORMWORK_ADMIN_USERNAME`.";
+    SOAT_ADMIN_PASSWORD = "SOAT_ADMIN_PASSWORD", default "", Secret,
+        "An alias of `FORMWORK_ADMIN_PASSWORD`.";
+    SOAT_TOOL_CALL_TIMEOUT = "SOAT_TOOL_CALL_TIMEOUT_MS", default "", Public,
+        "An alias of `FORMWORK_TOOL_CALL_TIMEOUT_MS`.";
+    ADMIN_USERNAME = "FORMWORK_ADMIN_USERNAME", default "no user is created", Public,
+        "The name of an admin user that the server creates at startup if there are no users. Requires `FORMWORK_ADMIN_PASSWORD`.";
+    ADMIN_PASSWORD = "FORMWORK_ADMIN_PASSWORD", default "no user is created", Secret,
         "The password of that admin: at least 8 characters.";
     JWT_SECRET = "JWT_SECRET", default "a key derived from the instance key", Secret,
         "The key that login tokens are checked with, at least 32 bytes. It must be the same for all processes that share users. Changing it ends all logins.";
@@ -130,7 +136,7 @@ variables! {
         "The memory limit for evaluating a forma, from `64MiB` to `4GiB`. `--eval-memory` overrides it.";
     EGRESS_ALLOWED_HOSTS = "TOOL_EGRESS_ALLOWED_HOSTS", default "public addresses only", Public,
         "The private hosts that tools, webhooks and AI providers [may reach](tools.md#egress), separated by commas: `host`, `host:port`, `*.suffix` or a network such as `10.0.0.0/8`.";
-    TOOL_CALL_TIMEOUT = "SOAT_TOOL_CALL_TIMEOUT_MS", default "`300000`", Public,
+    TOOL_CALL_TIMEOUT = "FORMWORK_TOOL_CALL_TIMEOUT_MS", default "`300000`", Public,
         "The time limit for one tool call, in milliseconds.";
     OLLAMA_BASE_URL = "OLLAMA_BASE_URL", default "`http://localhost:11434`", Public,
         "The address of `ollama` providers that have no `base_url`. It may be private.";

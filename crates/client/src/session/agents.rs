@@ -31,7 +31,7 @@ mod present {
             let environment = Environment::from_process();
             let http =
                 Client::new(crate::settings::proxies(&environment).except_loopback(), Roots::default());
-            let variables = Box::new(move |name: &str| environment.secret(name));
+            let variables = Box::new(move |name: &str| environment.secret(environment.preferred(name)));
             Self(Runtime::new(RuntimeParts { control: control.clone(), store, key, owner, http, variables }))
         }
 
