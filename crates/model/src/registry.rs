@@ -7,7 +7,7 @@ use std::fmt;
 /// Passes the registry's entries to a macro. The CLI embeds their pages with it.
 ///
 /// An entry is `Variant(name, HTTP status, exit code, page)`, followed by the released code that it refines, if any.
-/// The page is a file in `docs/reference/errors`. Add new entries at the end.
+/// The page is a file in `crates/cli/explain`. Add new entries at the end.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! with_error_codes {

@@ -178,7 +178,7 @@ pub(crate) struct RuleGrant {
     /// A policy to grant (repeatable). The list replaces the rule's policies
     #[arg(long = "policy-id", value_name = "ID")]
     pub(crate) policy_ids: Vec<String>,
-    /// Grant them only in this project; in an update, `*` means all projects
+    /// Grant them only in this tenant; in an update, `*` means all tenants
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
 }

@@ -10,7 +10,7 @@ pub(crate) struct Chat {
     /// Send this one message and exit; without it, each line of standard input is a message
     #[arg(value_name = "MESSAGE")]
     pub(crate) message: Option<String>,
-    /// Look for the name in this project only
+    /// Look for the name in this tenant only
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
 }

@@ -73,7 +73,7 @@ pub(crate) struct CommandStatus {
     /// How much of the command to show
     #[arg(long, value_enum, default_value_t = Layout::Detailed, value_name = "LAYOUT")]
     pub(crate) output_layout: Layout,
-    /// The project in which to find your last command
+    /// The tenant in which to find your last command
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     #[command(flatten)]
@@ -91,7 +91,7 @@ pub(crate) struct CommandList {
     /// How much of each command to show
     #[arg(long, value_enum, default_value_t, value_name = "LAYOUT")]
     pub(crate) output_layout: Layout,
-    /// The project's id
+    /// The tenant's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     #[command(flatten)]
@@ -121,7 +121,7 @@ pub(crate) struct Cancel {
     /// With `--watch`: how much of each stopped command to show
     #[arg(long, value_enum, default_value_t, value_name = "LAYOUT")]
     pub(crate) status_output_layout: Layout,
-    /// The project's id
+    /// The tenant's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     #[command(flatten)]

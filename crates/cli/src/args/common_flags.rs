@@ -2,8 +2,7 @@
 //! released spelling, which keeps working and is hidden from help.
 
 use super::subjects::Page;
-use clap::{Arg, ArgAction, ArgMatches, Command};
-use std::ffi::OsString;
+use clap::{Arg, ArgAction, ArgMatches, Args, Command};
 
 const JSON: &str = "json";
 const STACK: &str = "stack";
@@ -12,11 +11,31 @@ const CONSUMER: &str = "output_consumer";
 /// The commands whose `--name` is a formation's, each by its path.
 const NAME_IS_STACK: [&str; 6] = ["apply", "plan", "history", "state show", "create-formation", "apply-plan"];
 
-/// The commands whose first argument is a stack.
-const STACK_BY_PLACE: [&[&str]; 3] = [&["rollback"], &["review", "require"], &["review", "lift"]];
-
 /// The commands among those of formations and the platform whose result is not JSON.
 const PRINT_TEXT: [&str; 3] = ["chat", "diff-formation-revisions", "download-file"];
+
+/// The one stack that a command is about, which may also be its first argument.
+#[derive(Debug, Args)]
+pub(crate) struct StackArg {
+    /// The same as `--stack`
+    #[arg(value_name = "NAME", hide = true)]
+    placed: Option<String>,
+    /// The stack or formation
+    #[arg(long, value_name = "NAME", required = true, conflicts_with = "placed")]
+    stack: Option<String>,
+}
+
+impl StackArg {
+    /// The name, for a command that does not require one.
+    pub(crate) fn given(&self) -> Option<&str> {
+        self.stack.as_deref().or(self.placed.as_deref())
+    }
+
+    /// The name, for a command that requires one.
+    pub(crate) fn get(&self) -> &str {
+        self.given().unwrap_or_default()
+    }
+}
 
 /// Gives every command of the tree the common spellings.
 pub(super) fn unify(tree: Command) -> Command {
@@ -53,7 +72,8 @@ fn below(command: Command, path: &str, prints_json: bool) -> Command {
         Some("name") if NAME_IS_STACK.contains(&path) => arg.long(STACK).alias("name"),
         Some("name" | "formation-id") if has_stack => arg.hide(true),
         Some("formation-id") => arg.alias(STACK),
-        Some("parameter" | "parameters") if has_property => arg.hide(true),
+        // Only `--parameter` reads that file; `--var-file` takes one too.
+        Some("parameter" | "parameters" | "env-file") if has_property => arg.hide(true),
         Some("output-consumer") => arg.hide(true).default_value_if(JSON, "true", "machine"),
         Some("output-schema") if path != "extract" => arg.hide(true).conflicts_with(JSON),
         Some("format") if path == "graph" => arg.default_value_if(JSON, "true", JSON).conflicts_with(JSON),
@@ -70,31 +90,6 @@ fn below(command: Command, path: &str, prints_json: bool) -> Command {
     }
 }
 
-/// Turns `--stack NAME` into the first argument of the commands that take a stack by place.
-pub(super) fn place_stack(line: &mut Vec<OsString>) {
-    // Before the command there are only global flags, each with one value.
-    let mut first = 1;
-    while let Some(flag) = line.get(first).and_then(|it| it.to_str()).filter(|it| it.starts_with("--")) {
-        first += if flag.contains('=') { 1 } else { 2 };
-    }
-    let is_command = |path: &&[&str]| line.get(first..first + path.len()).is_some_and(|words| words == *path);
-    let Some(start) = STACK_BY_PLACE.into_iter().find(is_command).map(|path| first + path.len()) else {
-        return;
-    };
-    for at in start..line.len() {
-        let word = line[at].to_string_lossy();
-        let (name, length) = match word.strip_prefix("--stack=") {
-            Some(name) => (Some(name.into()), 1),
-            None => (line.get(at + 1).filter(|_| word == "--stack").cloned(), 2),
-        };
-        if let Some(name) = name.filter(|name: &OsString| !name.as_encoded_bytes().starts_with(b"-")) {
-            line.drain(at..at + length);
-            line.insert(start, name);
-            return;
-        }
-    }
-}
-
 /// Whether a parsed line has `--json`, on a command that got the flag here.
 pub(super) fn asks_for_json(matches: &ArgMatches, command: &str) -> bool {
     let levels = std::iter::successors(Some(matches), |matches| Some(matches.subcommand()?.1));
@@ -104,7 +99,7 @@ pub(super) fn asks_for_json(matches: &ArgMatches, command: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::args::{Command, Consumer, Parameter, Static, command_tree, parse};
+    use crate::args::{Command, Consumer, Parameter, Review, Static, command_tree, parse};
 
     /// The commands whose result is a file's text, a conversation, a process or a line of confirmation.
     const WITHOUT_JSON: [&str; 15] = [
@@ -206,10 +201,39 @@ mod tests {
         for line in
             ["rollback --to x --stack s", "--profile p rollback --stack=s --to x", "rollback s --to x"]
         {
-            assert!(matches!(parsed(line, "other"), Static::Rollback(it) if it.stack == "s"), "{line}");
+            assert!(matches!(parsed(line, "other"), Static::Rollback(it) if it.stack.get() == "s"), "{line}");
+        }
+        for line in ["review require s --allow-self", "review --profile p require --stack s --allow-self"] {
+            let Static::Review(Review::Require { stack, .. }) = parsed(line, "other") else {
+                panic!("{line}")
+            };
+            assert_eq!(stack.given(), Some("s"), "{line}");
         }
         let history = parsed("history --resource rollback --stack s", "other");
         assert!(matches!(history, Static::History(it) if it.stack() == Some("s") && it.resource.is_some()));
+    }
+
+    #[test]
+    fn a_command_about_one_stack_shows_the_flag_and_takes_one_name() {
+        let outcome = |line: &str| parse(format!("f {line}").split(' ').map(Into::into), |_| Vec::new());
+        for command in ["rollback --to x", "review require", "review lift"] {
+            let help = outcome(&format!("{command} --help")).expect_err(command).to_string();
+            assert!(help.contains("--stack <NAME>"), "{help}");
+            assert!(outcome(&format!("{command} a --stack b")).is_err(), "{command}");
+            assert_eq!(outcome(command).is_ok(), command == "review require", "{command}");
+        }
+        assert!(outcome("review require --allow-self").is_err());
+    }
+
+    #[test]
+    fn no_explanation_of_an_error_names_an_older_spelling() {
+        let older =
+            ["formwork agent ", "--simulate", "--output-consumer", "--template-path", "destroy --name"];
+        for page in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/explain")).expect("the pages") {
+            let path = page.expect("a page").path();
+            let text = std::fs::read_to_string(&path).expect("text");
+            assert_eq!(older.into_iter().find(|it| text.contains(*it)), None, "{}", path.display());
+        }
     }
 
     #[test]

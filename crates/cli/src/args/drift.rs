@@ -11,7 +11,7 @@ const FORMATION_ID_PREFIX: &str = "form_";
 #[derive(Debug, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "flags of a command line")]
 pub(crate) struct Drift {
-    /// A stack's name, a formation's name or id, or a forma's file [default: the whole project]
+    /// A stack's name, a formation's name or id, or a forma's file [default: the whole tenant]
     #[arg(value_name = "STACK")]
     name: Option<String>,
     /// The formation's name or id (`form_…`)
@@ -23,7 +23,7 @@ pub(crate) struct Drift {
     /// The stack or formation
     #[arg(long, value_name = "NAME", conflicts_with_all = ["name", "formation_id"])]
     pub(crate) stack: Option<String>,
-    /// The project's id
+    /// The tenant's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     /// Show changed values in full, line by line

@@ -7,6 +7,11 @@ pub(crate) fn called_as_soat() -> bool {
     std::env::args_os().next().is_some_and(|name| family(&name) == Family::Soat)
 }
 
+/// The name that the binary was called by, for use in suggested commands.
+pub(crate) fn program() -> &'static str {
+    if called_as_soat() { "soat" } else { "formwork" }
+}
+
 /// The set of commands that is available, which depends on the name that the binary was called by.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Family {

@@ -24,7 +24,7 @@ pub(crate) struct UploadFileBase64 {
 
 #[derive(Debug, Args)]
 pub(crate) struct NewFile {
-    /// The project's id [default: the credential's project]
+    /// The tenant's id [default: the credential's tenant]
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     /// The directory to store the file in
@@ -91,7 +91,7 @@ pub(crate) struct UpdateProjectPrices {
 
 #[derive(Debug, Args)]
 pub(crate) struct ValidateOrchestration {
-    /// The project's id [default: the credential's project]
+    /// The tenant's id [default: the credential's tenant]
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     /// The nodes, as an array

@@ -139,7 +139,7 @@ pub(crate) struct FormaApply {
     /// Change stacks that another project owns, and accept a target that now leads elsewhere
     #[arg(long, conflicts_with = "plan")]
     pub(crate) take_over: bool,
-    /// The project's id
+    /// The tenant's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     /// With `--dry-run` or `--plan-out`: exit with 10 if there are changes
@@ -245,7 +245,7 @@ pub(crate) struct FormaDestroy {
     /// Destroy in stacks that another project owns, and on a target that now leads elsewhere
     #[arg(long)]
     pub(crate) take_over: bool,
-    /// The project's id
+    /// The tenant's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     #[command(flatten)]
@@ -283,7 +283,7 @@ pub(crate) struct FormaDiscover {
     /// Scan only this target
     #[arg(long, value_name = "LABEL")]
     pub(crate) target: Option<String>,
-    /// The project's id
+    /// The tenant's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     #[command(flatten)]
@@ -316,7 +316,7 @@ pub(crate) struct FormaExtract {
     /// Overwrite existing files
     #[arg(long, short, alias = "force", requires = "target")]
     pub(crate) yes: bool,
-    /// The project's id
+    /// The tenant's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     /// The format to write
@@ -438,7 +438,7 @@ pub(crate) struct InventoryOf {
     /// List only the entries that match this query: `stack:site -type:LOCAL::* label:"my file"`
     #[arg(long, value_name = "QUERY", allow_hyphen_values = true)]
     pub(crate) query: Option<String>,
-    /// The project's id
+    /// The tenant's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     #[command(flatten)]

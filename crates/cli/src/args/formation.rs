@@ -84,7 +84,7 @@ pub(crate) struct FormationId {
     /// The formation's name or id (`form_…`)
     #[arg(long, visible_alias = "id", value_name = "ID", conflicts_with = "id")]
     formation_id: Option<String>,
-    /// The project in which to look up the name
+    /// The tenant in which to look up the name
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
 }
@@ -114,7 +114,7 @@ pub(crate) struct PlanFormation {
     pub(crate) template: TemplateArgs,
     #[command(flatten)]
     pub(crate) parameters: ParameterArgs,
-    /// The project's id, for a new formation
+    /// The tenant's id, for a new formation
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     /// Plan an update of this formation
@@ -148,10 +148,10 @@ pub(crate) struct CreateFormation {
     pub(crate) template: TemplateArgs,
     #[command(flatten)]
     pub(crate) parameters: ParameterArgs,
-    /// The project's id [default: the credential's project]
+    /// The tenant's id [default: the credential's tenant]
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
-    /// The formation's name, unique in its project
+    /// The formation's name, unique in its tenant
     #[arg(long)]
     pub(crate) name: String,
     /// Static annotations, as JSON
@@ -244,7 +244,7 @@ pub(crate) struct DiffFormationRevisions {
 
 #[derive(Debug, Args)]
 pub(crate) struct ListFormations {
-    /// List only the formations of this project
+    /// List only the formations of this tenant
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     #[command(flatten)]

@@ -15,7 +15,7 @@ pub(crate) struct Graph {
     pub(crate) property: Vec<Assignment>,
     #[command(flatten)]
     pub(crate) var_files: VarFiles,
-    /// The project whose resources the forma refers to
+    /// The tenant whose resources the forma refers to
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     #[command(flatten)]

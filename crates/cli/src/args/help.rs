@@ -14,7 +14,7 @@ const WIDTH: usize = 100;
 pub(super) const TOPICS: [(&str, Page, &str); 3] = [
     ("teams", Page::Teams, "Commands for signing in, the web console, reviews and rules"),
     ("formations", Page::Formations, "Commands for formations, saved plans and operations; they print JSON"),
-    ("platform", Page::Platform, "Commands for projects, users and the AI agent platform; they print JSON"),
+    ("platform", Page::Platform, "Commands for tenants, users and the AI agent platform; they print JSON"),
 ];
 
 /// A heading, and below it names with their descriptions.

@@ -1,5 +1,6 @@
 //! Arguments of `history`, `blame` and `rollback`.
 
+use super::common_flags::StackArg;
 use super::forma::Dependents;
 use super::{CommandList, FormaDecisions, StateApproval, StateScope};
 use clap::Args;
@@ -68,9 +69,10 @@ pub(crate) struct Blame {
 }
 
 #[derive(Debug, Args)]
+#[command(mut_arg("stack", |arg| arg.help("The stack's label")))]
 pub(crate) struct Rollback {
-    /// The stack's label
-    pub(crate) stack: String,
+    #[command(flatten)]
+    pub(crate) stack: StackArg,
     /// The operation after which the stack was as it should be again
     #[arg(long, value_name = "ID")]
     pub(crate) to: String,

@@ -39,7 +39,7 @@ pub(crate) struct ImportTerraform {
     /// Also change a stack that another project owns
     #[arg(long)]
     pub(crate) take_over: bool,
-    /// The project's id
+    /// The tenant's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     #[command(flatten)]

@@ -23,7 +23,7 @@ pub(crate) struct Mcp {
     pub(crate) trusted: Vec<String>,
     #[command(flatten)]
     pub(crate) var_files: VarFiles,
-    /// The project's id
+    /// The tenant's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     /// Run one job of a server, in the working directory

@@ -50,18 +50,18 @@ pub(crate) struct CancelOperation {
 
 #[derive(Debug, Args)]
 pub(crate) struct CreateProject {
-    /// The project's name, which must be unique
+    /// The tenant's name, which must be unique
     #[arg(long)]
     pub(crate) name: String,
 }
 
-/// Names a project.
+/// Names a tenant.
 #[derive(Debug, Args)]
 pub(crate) struct ProjectId {
-    /// The project's id (`proj_…`)
+    /// The tenant's id (`proj_…`)
     #[arg(value_name = "PROJECT_ID", required_unless_present = "project_id")]
     id: Option<String>,
-    /// The project's id (`proj_…`)
+    /// The tenant's id (`proj_…`)
     #[arg(long, visible_alias = "id", value_name = "ID", conflicts_with = "id")]
     project_id: Option<String>,
 }
@@ -77,7 +77,7 @@ pub(crate) struct CreateToken {
     /// What the token is for
     #[arg(long)]
     pub(crate) name: String,
-    /// Restrict the token to this project
+    /// Restrict the token to this tenant
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     /// How long the token lasts, such as `12h` or `90d`; by default it never expires
@@ -88,7 +88,7 @@ pub(crate) struct CreateToken {
     pub(crate) service_account_id: Option<String>,
 }
 
-/// The changes to a project; `null` restores the default.
+/// The changes to a tenant; `null` restores the default.
 #[derive(Debug, Args)]
 pub(crate) struct UpdateProject {
     #[command(flatten)]
@@ -96,7 +96,7 @@ pub(crate) struct UpdateProject {
     /// The new name, which must be unique
     #[arg(long)]
     pub(crate) name: Option<String>,
-    /// The guardrails for all calls of the project's agents, as an array of ids
+    /// The guardrails for all calls of the tenant's agents, as an array of ids
     #[arg(long, value_name = "JSON")]
     pub(crate) guardrail_ids: Option<String>,
     /// The maximum number of concurrent runs

@@ -101,7 +101,7 @@ fn commands(route: &'static RestRoute, schema: &Schema) -> Vec<Command> {
     if let Some(create) = route.create {
         all.push(
             command(create)
-                .arg(text("project-id", "The project's id [default: the credential's project]"))
+                .arg(text("project-id", "The tenant's id [default: the credential's tenant]"))
                 .args(property_flags(schema))
                 .args(document_flag(route)),
         );

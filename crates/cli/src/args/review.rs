@@ -1,5 +1,6 @@
 //! Arguments of `review`.
 
+use super::common_flags::StackArg;
 use super::{FormaDecisions, FormaOutput, StateScope};
 use clap::{Args, Subcommand};
 
@@ -34,11 +35,11 @@ pub(crate) enum Review {
         #[command(flatten)]
         decisions: FormaDecisions,
     },
-    /// Make a stack or formation require approval; without a name, list those that do
+    /// Make a stack or formation require approval; without `--stack`, list those that do
+    #[command(mut_arg("stack", |arg| arg.required(false)))]
     Require {
-        /// The stack or formation
-        #[arg(value_name = "NAME")]
-        stack: Option<String>,
+        #[command(flatten)]
+        stack: StackArg,
         /// Let the person who submitted a review approve it
         #[arg(long, requires = "stack")]
         allow_self: bool,
@@ -47,9 +48,8 @@ pub(crate) enum Review {
     },
     /// Submit a review that lifts a requirement
     Lift {
-        /// The stack or formation
-        #[arg(value_name = "NAME")]
-        stack: String,
+        #[command(flatten)]
+        stack: StackArg,
         /// Keep the requirement, and only allow self-approval
         #[arg(long)]
         allow_self: bool,
@@ -94,6 +94,9 @@ impl Review {
 
     /// Whether the command changes nothing.
     pub(crate) fn only_reads(&self) -> bool {
-        matches!(self, Self::List { .. } | Self::Show { .. } | Self::Require { stack: None, .. })
+        match self {
+            Self::Require { stack, .. } => stack.given().is_none(),
+            _ => matches!(self, Self::List { .. } | Self::Show { .. }),
+        }
     }
 }

@@ -3,10 +3,10 @@
 use super::FormaOutput;
 use clap::{Args, Subcommand};
 
-/// The project, and the format of the answer.
+/// The tenant, and the format of the answer.
 #[derive(Debug, Args)]
 pub(crate) struct StateScope {
-    /// The project's id
+    /// The tenant's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     #[command(flatten)]

@@ -130,7 +130,7 @@ const SUBJECTS: &[Subject] = &[
     },
     Subject {
         page: Page::Platform,
-        heading: "Projects",
+        heading: "Tenants",
         commands: &[
             "list-projects",
             "create-project",

@@ -38,18 +38,20 @@ pub(super) fn with_tip(mut error: clap::Error, tree: &Command, line: &[OsString]
 
 fn tip(flag: &str, tree: &Command, command: &Command) -> Option<String> {
     let name = flag.trim_start_matches('-');
-    let has = |long: &str| {
-        tree.get_arguments().chain(command.get_arguments()).any(|it| it.get_long() == Some(long))
+    let find = |long: &str| {
+        tree.get_arguments().chain(command.get_arguments()).find(|it| it.get_long() == Some(long))
     };
     if name == "raw" && command.get_name() == "output" {
         return Some("`output NAME` already prints a string without quotes".to_owned());
     }
-    if has(name) {
+    if find(name).is_some() {
         return Some(format!("use `--{name}`"));
     }
     let (_, ours) = EQUIVALENTS.iter().find(|(theirs, _)| *theirs == name)?;
     let command = if name == "destroy" { "destroy " } else { "" };
-    has(ours.trim_start_matches('-').split(' ').next()?).then(|| format!("use `{command}{ours}`"))
+    let found = find(ours.trim_start_matches('-').split(' ').next()?)?;
+    // `plan` takes every flag of `apply`, and hides those that do nothing there.
+    (name == "destroy" || !found.is_hide_set()).then(|| format!("use `{command}{ours}`"))
 }
 
 #[cfg(test)]
@@ -73,5 +75,12 @@ mod tests {
             let error = parse(words.split(' ').map(Into::into), |_| Vec::new()).expect_err(line).to_string();
             assert!(error.contains(&format!("'{flag}'")) && error.contains(expected), "{line}: {error}");
         }
+    }
+
+    #[test]
+    fn a_flag_that_help_hides_is_not_suggested() {
+        let words = ["formwork", "plan", "-auto-approve"].map(Into::into);
+        let error = parse(words, |_| Vec::new()).expect_err("an unknown flag").to_string();
+        assert!(!error.contains("use `--yes`"), "{error}");
     }
 }

@@ -75,7 +75,7 @@ pub(crate) struct AttachUserPolicies {
 
 #[derive(Debug, Args)]
 pub(crate) struct ListAuditEntries {
-    /// List only the entries of this project
+    /// List only the entries of this tenant
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     /// List only the entries of this action, among the newest 10,000

@@ -65,7 +65,7 @@ pub(crate) struct Validate {
     /// Also run the Terraform providers' own validation, which needs no credentials
     #[arg(long)]
     pub(crate) providers: bool,
-    /// The project whose stacks a forma refers to
+    /// The tenant whose stacks a forma refers to
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     #[command(flatten)]

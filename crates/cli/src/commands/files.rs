@@ -104,7 +104,7 @@ fn write_download(path: &Path, bytes: &[u8], overwrite: bool) -> Result<(), Comm
     }
     let written = options.open(path).and_then(|mut file| file.write_all(bytes));
     written.map_err(|source| match source.kind() {
-        io::ErrorKind::AlreadyExists => CommandError::Exists { path: path.to_owned() },
+        io::ErrorKind::AlreadyExists => CommandError::Exists { path: path.to_owned(), flag: "--force" },
         _ => CommandError::Write { path: path.to_owned(), source },
     })
 }

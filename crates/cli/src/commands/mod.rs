@@ -77,7 +77,7 @@ pub(crate) fn run(invocation: Invocation) -> Result<Exit, CommandError> {
         && matches!(invocation.global.command.as_str(), "apply" | "destroy")
     {
         notice::warn(
-            "`--dry-run` sets the forma's property of that name. To only see the plan, pass `--simulate`",
+            "`--dry-run` sets the forma's property of that name. To only see the plan, pass `--formwork-dry-run`",
         );
     }
     execute(invocation).inspect_err(machine::print_error)

@@ -32,7 +32,7 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
         args::Review::Approve(verdict) => decide(session, verdict, "/approve").await?,
         args::Review::Reject(verdict) => decide(session, verdict, "/reject").await?,
         args::Review::Apply { review, decisions } => return apply(session, review, decisions).await,
-        args::Review::Require { stack: None, scope, .. } => {
+        args::Review::Require { stack, scope, .. } if stack.given().is_none() => {
             let found = get(session, REQUIREMENTS, &in_project(scope)).await?;
             let row = |it: ApprovalRequirement| [it.stack, approver(it.allow_self).to_owned()];
             print_decoded(&scope.output, &found, |all: Vec<ApprovalRequirement>| {
@@ -43,7 +43,8 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
                 ))
             })?;
         }
-        args::Review::Require { stack: Some(stack), allow_self, scope } => {
+        args::Review::Require { stack, allow_self, scope } => {
+            let stack = stack.get();
             let body = json!({ "project_id": scope.project_id, "stack": stack, "allow_self": allow_self });
             send_request(session, HttpMethod::Post, REQUIREMENTS, &[], Some(&body), &Arc::default()).await?;
             print_output(&scope.output, &body, || {
@@ -55,6 +56,7 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
             })?;
         }
         args::Review::Lift { stack, allow_self, scope, .. } => {
+            let stack = stack.get();
             let lift = json!({ "project_id": scope.project_id, "stack": stack, "allow_self": allow_self });
             submit(session, &json!({ "lift": lift }), &[], (&scope.output, &Arc::default())).await?;
         }

@@ -107,7 +107,7 @@ pub(super) async fn resolve(session: &Session, command: &mut Static) -> Result<(
                 let (program, name) = (hint::program(), crate::ui::text::shell_word(&name));
                 return Err(CommandError::Argument(format!(
                     "a stack and a formation are both named {name}. Run `{program} destroy --query stack:{name}` for \
-                     the stack, or `{program} destroy --name {name}` for the formation"
+                     the stack, or `{program} destroy TEMPLATE_FILE --stack {name}` for the formation"
                 )));
             }
             if is_formation {

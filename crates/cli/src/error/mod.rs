@@ -62,9 +62,9 @@ pub(crate) enum CommandError {
     /// A path that must be read in full is not a regular file.
     #[error("`{}` is not a regular file", path.display())]
     NoFile { path: PathBuf },
-    /// A file would be overwritten.
+    /// A file would be overwritten. `flag` is the command's flag that allows it.
     #[error("`{}` already exists", path.display())]
-    Exists { path: PathBuf },
+    Exists { path: PathBuf, flag: &'static str },
     /// A template is not UTF-8, so it cannot be sent in a request.
     #[error("the template is not UTF-8")]
     Encoding { diagnostics: Diagnostics, map: Box<SourceMap> },
@@ -217,7 +217,7 @@ impl CommandError {
             Self::NoFile { .. } => Some("to read from a pipe, pass `--path -`".to_owned()),
             #[cfg(feature = "kubernetes")]
             Self::Edited(_) => Some("move them away, or pass `--yes` to overwrite them".to_owned()),
-            Self::Exists { .. } => Some("to overwrite it, pass `--force`".to_owned()),
+            Self::Exists { flag, .. } => Some(format!("to overwrite it, pass `{flag}`")),
             Self::Transport(TransportError::Unsendable { .. }) => {
                 Some("an id or name cannot be `.` or `..`, and a token must be one line".to_owned())
             }

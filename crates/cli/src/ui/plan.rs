@@ -367,6 +367,9 @@ impl Page<'_> {
         let mut title = format!("{kind} {}", change.name).trim_end().to_owned();
         let _ = match (effect, stack) {
             (Some(effect), _) => write!(title, "   {effect}"),
+            (None, Some(stack)) if kind == "project" => write!(title, " that owns stack {stack}"),
+            // A stack has one label, description and environment, so they have no name.
+            (None, Some(stack)) if change.name.is_empty() => write!(title, " of stack {stack}"),
             (None, Some(stack)) => write!(title, "   of stack {stack}"),
             (None, None) => Ok(()),
         };

@@ -21,6 +21,7 @@ mod import_secrets;
 pub(crate) mod last_sync;
 mod left_behind;
 pub(crate) mod lookups;
+mod misspelt_stacks;
 mod moves;
 mod notes;
 mod origin;

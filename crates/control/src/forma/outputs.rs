@@ -3,6 +3,8 @@
 //! with secrets are kept encrypted: see `secret_outputs.rs`.
 
 use super::address::Address;
+use super::misspelt_stacks::StackLabels;
+use super::plan::stack_labels;
 use super::secret_outputs::{is_sealed, is_storable};
 use super::{FormaStacks, State};
 use crate::access::stacks::{LIST, stack_request};
@@ -18,7 +20,7 @@ use formwork_model::{
 use formwork_planner::referred_operand;
 use futures_util::future::BoxFuture;
 use indexmap::IndexMap;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::sync::Arc;
 
@@ -257,6 +259,7 @@ impl FormaStacks {
         };
         let mut found = Diagnostics::default();
         let mut rows = StackRows::new();
+        let mut referred = BTreeSet::new();
         for Output { name, value, path, .. } in forma.all_outputs() {
             let place = forma.source_map.place(&path);
             if is_secret(value) && !is_storable(value) {
@@ -282,13 +285,25 @@ impl FormaStacks {
                         Diagnostic::error
                     };
                 found.push(report(DiagnosticCode::UnknownReference, path, message).at(place));
+                if let RefTarget::Resource { stack: Some(stack), .. } = &missing.to {
+                    referred.insert(stack.name.to_string());
+                }
             }
         }
-        if found.has_errors() {
+        let mut outcome: Result<Vec<Diagnostic>, ControlError> = if found.has_errors() {
             Err(ControlError::invalid_template(&found))
         } else {
             Ok(found.iter().cloned().collect())
+        };
+        if !referred.is_empty() {
+            let reported = match &mut outcome {
+                Ok(warnings) => warnings,
+                Err(error) => &mut error.diagnostics,
+            };
+            let labels = StackLabels { declared: stack_labels(forma), referred };
+            self.suggest_stacks(p, project, labels, reported).await?;
         }
+        outcome
     }
 
     /// The stored outputs that a forma of the caller could declare again, and the names of the others.

@@ -4,6 +4,7 @@ use super::cascade::{Cascade, CascadedChange, RequestScope};
 use super::effects::PolicyEdits;
 use super::exclusion::Exclusion;
 use super::forced::{Forced, Unforced};
+use super::misspelt_stacks::StackLabels;
 use super::reaped::ReapedTargets;
 use super::settings::{self, SettingChange};
 use super::stacks::{NamedStack, RecordChanges};
@@ -265,7 +266,7 @@ impl FormaPlanner {
         self.stacks.cover_policies(p, project, PolicyEdits::of(&request.forma, request.mode)).await?;
         kept.extend(self.stacks.check_outputs(p, project, &request.forma).await?);
         let mut stacks = self.stacks.known_stacks(&desired, &request.forma).await?;
-        Self::demand_stacks(request, &stacks)?;
+        self.demand_stacks(p, project, request, &stacks).await?;
         kept.extend(request.origin.check(request.mode, &NamedStack::docs(&stacks)?, Some(&request.forma))?);
         ReapedTargets::among(&targets).demand_declared(&request.forma)?;
         self.demand_versions(&request.forma, &targets).await?;
@@ -381,7 +382,11 @@ impl FormaPlanner {
         let mut consultation = std::mem::take(&mut input.consultation);
         let planned = self.deployer.consult(p, &input.request(self), &mut consultation).await;
         input.consultation = consultation;
-        planned?.map_err(|found| safeguards::unplannable(&found))
+        let error = match planned? {
+            Ok(planning) => return Ok(planning),
+            Err(found) => safeguards::unplannable(&found),
+        };
+        Err(self.with_stack_hints(p, input, error).await)
     }
 
     /// The rows of the desired stacks and of the stacks that they refer to, and the names of the latter.
@@ -445,7 +450,13 @@ impl FormaPlanner {
     }
 
     /// Rejects a forma that refers to, or patches, a stack that does not exist.
-    fn demand_stacks(request: &ApplyForma, stacks: &[NamedStack]) -> Result<(), ControlError> {
+    async fn demand_stacks(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        request: &ApplyForma,
+        stacks: &[NamedStack],
+    ) -> Result<(), ControlError> {
         let mut found = Diagnostics::default();
         let source = &request.forma.source_map;
         for named in &request.forma.known_stacks {
@@ -469,7 +480,14 @@ impl FormaPlanner {
                 found.push(diagnostic.at(place).hint("apply it with `--mode reconcile` first"));
             }
         }
-        if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
+        if !found.has_errors() {
+            return Ok(());
+        }
+        let mut error = ControlError::invalid_template(&found);
+        let referred = request.forma.known_stacks.iter().map(|it| it.label.to_string()).collect();
+        let labels = StackLabels { declared: BTreeSet::new(), referred };
+        self.stacks.suggest_stacks(p, project, labels, &mut error.diagnostics).await?;
+        Err(error)
     }
 }
 

@@ -136,7 +136,11 @@ impl FormaGraphs {
             let rows = self.referenced_rows(&desired).await?;
             let known = referred(&desired);
             let input = FormaPlanInput { rows, known, ..FormaPlanInput::new(desired) };
-            Ok(graph(&self.planner.forma_plan(&input)?.plan))
+            let error = match self.planner.forma_plan(&input) {
+                Ok(planning) => return Ok(graph(&planning.plan)),
+                Err(error) => error,
+            };
+            Err(self.planner.with_stack_hints(&p, &input, error).await)
         })
     }
 

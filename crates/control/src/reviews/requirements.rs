@@ -46,7 +46,7 @@ impl Reviews {
             match required.stacks.insert(stack.to_owned(), requirement) {
                 Some(old) if requirement.allow_self && !old.allow_self => {
                     let message = format!(
-                        "Allowing self-approval needs approval. Run `formwork review lift {} --allow-self`.",
+                        "Allowing self-approval needs approval. Run `formwork review lift --stack {} --allow-self`.",
                         formwork_rules::shell_word(stack)
                     );
                     return Err(ControlError::of(ErrorCode::ApprovalRequired, message));

@@ -8,6 +8,7 @@ mod contents;
 mod effects;
 mod lifecycle;
 mod locks;
+mod misspelt_stacks;
 mod modules;
 mod neighbours;
 mod one_owner;

@@ -142,7 +142,7 @@ impl<'a> Destination<'a> {
         }
         // Check for existing files before writing anything.
         if let Some(path) = paths.iter().find(|path| !overwrite && path.symlink_metadata().is_ok()) {
-            return Err(CommandError::Exists { path: path.clone() });
+            return Err(CommandError::Exists { path: path.clone(), flag: "--yes" });
         }
         let failed = |source| CommandError::Write { path: self.directory.to_owned(), source };
         fs::create_dir_all(self.directory).map_err(failed)?;

@@ -14,7 +14,8 @@ use std::sync::Arc;
 pub(crate) async fn rollback(session: &Session, arguments: &Rollback) -> Result<Exit, CommandError> {
     let Rollback { approval, scope, .. } = arguments;
     let mut body = formwork_api::Rollback::default();
-    (body.stack, body.to, body.force) = (arguments.stack.clone(), arguments.to.clone(), arguments.force);
+    (body.stack, body.to, body.force) =
+        (arguments.stack.get().to_owned(), arguments.to.clone(), arguments.force);
     (body.project_id, body.exclude) = (scope.project_id.clone(), arguments.exclude.clone());
     body.on_dependents = Some(arguments.on_dependents.into());
     let work = Work {

@@ -114,7 +114,7 @@ fn check_secrets_file(arguments: &ImportManifests) -> Result<(), CommandError> {
         return Err(CommandError::Argument("the file of `--secrets-file` must end in `.json`".to_owned()));
     }
     let is_taken = !arguments.yes && path.symlink_metadata().is_ok();
-    if is_taken { Err(CommandError::Exists { path: path.clone() }) } else { Ok(()) }
+    if is_taken { Err(CommandError::Exists { path: path.clone(), flag: "--yes" }) } else { Ok(()) }
 }
 
 /// Writes a file that only its owner can read, regardless of the permissions of the file that it replaces.

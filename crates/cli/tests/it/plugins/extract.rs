@@ -47,6 +47,7 @@ fn what_was_applied_comes_out_as_it_was_declared() {
 
     let refused = world.home.run(&["extract", "out", "--query", "stack:net"]).exits(1);
     assert!(refused.stderr.contains("out/main.pkl"), "{}", refused.stderr);
+    assert!(refused.stderr.contains("to overwrite it, pass `--yes`"), "{}", refused.stderr);
     world.home.run(&["extract", "out", "--query", "stack:net", "--yes"]).ok();
     let nothing = world.home.run(&["extract", "--query", "stack:nowhere"]).exits(1);
     assert!(nothing.stderr.contains("stack:nowhere"), "{}", nothing.stderr);

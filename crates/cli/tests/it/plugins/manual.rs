@@ -23,17 +23,21 @@ const HANDLER: &str = "127.0.0.1:50480";
 /// The server's address in the pages. It is replaced by a free port too.
 const SERVER: &str = "127.0.0.1:5047";
 
+/// The AWS emulator's port in its tutorial, which is replaced too.
+const EMULATOR_PORT: &str = "5000";
+
 /// Stops what a page has left running, which a failure would otherwise leak.
 const CLEAN_UP: &str = "trap 'kill $(jobs -p) 2> /dev/null || true' EXIT";
 
 /// The page that needs the AWS emulator.
 const AWS_TUTORIAL: &str = "docs/tutorial/first-provider.md";
 
-/// A page as a script, and the lines that it must print.
+/// A page as a script, the lines that it must print, and the commands that it skips.
 #[derive(Debug, Default, PartialEq)]
 struct Page {
     script: String,
     output: Vec<String>,
+    skipped: Vec<String>,
 }
 
 fn parse(markdown: &str) -> Page {
@@ -50,7 +54,9 @@ fn parse(markdown: &str) -> Page {
             ("sh", Some(("exit", code))) => {
                 let _ = writeln!(page.script, "set +e\n{text}\nstatus=$?\nset -e\ntest $status = {code}");
             }
-            ("sh", Some(("not run", reason))) if !reason.is_empty() => {}
+            ("sh", Some(("not run", reason))) if !reason.is_empty() => {
+                page.skipped.extend(block.iter().map(|&line| line.to_owned()));
+            }
             ("sh" | "bash" | "shell" | "console", _) => panic!("use `sh` and a known marker for:\n{text}"),
             (_, Some(("output", _))) => page.output.extend(block.iter().map(|line| line.trim().to_owned())),
             _ => {}
@@ -110,6 +116,11 @@ fn run_page(
     let path = format!("{}:{}", home.path().display(), std::env::var("PATH").unwrap_or_default());
     let mut bash = Command::new("bash");
     let script = page.script.replace(HANDLER, handler).replace(SERVER, &format!("127.0.0.1:{}", free_port()));
+    let script = if file.ends_with(AWS_TUTORIAL) {
+        script.replace(EMULATOR_PORT, &free_port().to_string())
+    } else {
+        script
+    };
     bash.args(["-eux", "-o", "pipefail", "-c", &format!("{CLEAN_UP}\n{script}")]);
     bash.current_dir(directory).env_clear().env("PATH", &path).envs(variables.iter().copied());
     bash.env("HOME", home.path()).env("TMPDIR", home.path());
@@ -159,20 +170,40 @@ fn every_command_of_the_readme_the_tutorials_and_the_examples_works() {
 #[test]
 #[cfg(feature = "terraform")]
 fn the_aws_tutorial_works_against_the_emulator() {
-    use formwork_rig::{Moto, Part, Terraform, close_environment, or_skip};
-    let Some((terraform, moto)) = or_skip(Terraform::locate()).zip(or_skip(Moto::start())) else { return };
+    use formwork_rig::{Part, Terraform, close_environment, or_skip};
+    let Some((terraform, moto)) = or_skip(Terraform::locate()).zip(or_skip(Part::Moto.locate())) else {
+        return;
+    };
     let home = Home::called("formwork");
-    let python = Part::Moto.locate().expect("it is installed").join("bin");
+    let python = moto.join("bin");
     // No registry can be reached, so the page must find its provider installed.
     let mut add = home.command(&["provider", "add", "hashicorp/aws", "--mirror"]);
     close_environment(&mut add, home.path()).arg(terraform.mirror());
     finish_within(add.spawn().expect("it starts"), PATIENCE).ok();
     let mut closed = Command::new("bash");
-    close_environment(&mut closed, home.path()).envs(moto.variables());
+    close_environment(&mut closed, home.path());
     closed.env("PATH", format!("{}:{}:/usr/bin:/bin", home.path().display(), python.display()));
     let variables: Vec<_> = closed.get_envs().filter_map(|(name, value)| name.to_str().zip(value)).collect();
     let failure = run_page(&repository(AWS_TUTORIAL), &home, home.path(), HANDLER, &variables);
     assert!(failure.is_none(), "{}", failure.unwrap_or_default());
+}
+
+/// They would wait for Cargo's lock, or need a network. The tests of the two packages and `cargo xtask rig` do their work.
+#[test]
+fn the_tutorials_skip_only_the_commands_that_compile_or_download() {
+    let tutorials = pages().into_iter().filter(|file| file.starts_with(repository("docs/tutorial")));
+    let skipped: Vec<String> =
+        tutorials.flat_map(|file| parse(&fs::read_to_string(file).expect("it is text")).skipped).collect();
+    let expected = [
+        "cargo run --quiet -p formwork-example-handler -- --control &",
+        "kill %cargo",
+        "cargo test -p formwork-plugin-notes",
+        "cargo build -p formwork-plugin-notes",
+        "python3 -m venv moto",
+        ". moto/bin/activate",
+        "pip install 'moto[server]==5.2.7'",
+    ];
+    assert_eq!(skipped, expected);
 }
 
 #[test]
@@ -182,5 +213,5 @@ fn markers_skip_a_block_or_state_its_exit_code_or_output() {
          ```yaml\nfour\n```\n<!-- output -->\n```text\n  five\n```\n",
     );
     let script = "one\nset +e\nthree\nstatus=$?\nset -e\ntest $status = 3\n".to_owned();
-    assert_eq!(page, Page { script, output: vec!["five".to_owned()] });
+    assert_eq!(page, Page { script, output: vec!["five".to_owned()], skipped: vec!["two".to_owned()] });
 }

@@ -1,0 +1,183 @@
+//! Builds the command tree, and parses a command line with it.
+
+use super::family::{Family, NOT_SOAT, family};
+use super::{
+    Agent, Command, Global, Parameter, Static, Status, common_flags, eval_limits, formae_habits, help,
+    lock_timeout, only_pkl, other_tools, properties, resource, routed, soat_names, spelling, subjects,
+    suggestions, terraform_flags, verbs,
+};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand as _};
+use std::ffi::OsString;
+use std::path::Path;
+
+/// A parsed command line.
+#[derive(Debug)]
+pub(crate) struct Invocation {
+    pub(crate) global: Global,
+    pub(crate) command: Command,
+}
+
+/// Infrastructure as code: plan and apply changes, detect drift, import existing resources.
+#[derive(Debug, Parser)]
+#[command(name = "formwork", version, max_term_width = 100, disable_help_subcommand = true)]
+struct Cli {
+    #[command(flatten)]
+    global: Global,
+    #[command(subcommand)]
+    command: Static,
+}
+
+/// The whole command tree.
+pub(crate) fn command_tree() -> clap::Command {
+    common_flags::unify(resource::add_commands(lock_timeout::add_flag(
+        eval_limits::add_flags(Cli::command()),
+    )))
+}
+
+/// The command tree for a family, with a page as its help.
+fn tree_for(family: Family, page: subjects::Page) -> clap::Command {
+    let mut tree = command_tree();
+    if family == Family::Soat {
+        tree = tree.name("soat").mut_subcommands(|command| {
+            let hidden = command.is_hide_set() || NOT_SOAT.contains(&command.get_name());
+            command.hide(hidden)
+        });
+    }
+    help::with_page(tree, family, page)
+}
+
+/// Parses a command line.
+///
+/// # Errors
+/// A usage error, or a request for help or the version, which clap also returns as an error.
+pub(crate) fn parse(
+    arguments: impl IntoIterator<Item = OsString>,
+    parameters_of: impl FnOnce(&Path) -> Vec<Parameter>,
+) -> Result<Invocation, clap::Error> {
+    let arguments = spelling::asking_for_help(arguments.into_iter().collect());
+    let mut arguments = arguments.into_iter();
+    let program = arguments.next().unwrap_or_else(|| "formwork".into());
+    let family = family(&program);
+    let mut line: Vec<OsString> = std::iter::once(program).chain(spelling::normalised(arguments)).collect();
+    if let Some(invocation) = only_pkl::parse(&line) {
+        return Ok(invocation);
+    }
+    formae_habits::ask_for_version(&mut line);
+    soat_names::plain_force(&mut line);
+    soat_names::ask_to_configure(family, &mut line);
+    let page = help::take_topic(&mut line);
+    let (mut tree, parameters) = properties::prepare(tree_for(family, page), &mut line, parameters_of);
+    let matches = tree.try_get_matches_from_mut(&line);
+    let matches = matches.map_err(|error| other_tools::with_tip(suggestions::fewer(error), &tree, &line));
+    let matches = matches.map_err(|error| terraform_flags::with_tip(error, &tree, &line));
+    let matches = matches.map_err(|error| formae_habits::with_tip(error, &line))?;
+    // Generated commands have no derived type, so they are read from the matches directly.
+    if let Some((name, sub)) = matches.subcommand()
+        && !Static::has_subcommand(name)
+        && let Some(command) = routed::call(name, sub)
+            .map(Command::Routed)
+            .or_else(|| resource::call(name, sub).map(Command::Resource))
+    {
+        let json = common_flags::asks_for_json(sub, name);
+        let global = Global { command: name.to_owned(), json, ..Global::from_arg_matches(sub)? };
+        return Ok(Invocation { global, command });
+    }
+    let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut tree))?;
+    cli.global.eval_limits = eval_limits::parsed(&matches);
+    cli.global.lock_timeout = lock_timeout::parsed(&matches);
+    cli.global.message = lock_timeout::message(&matches);
+    matches.subcommand_name().unwrap_or_default().clone_into(&mut cli.global.command);
+    cli.global.json = common_flags::asks_for_json(&matches, &cli.global.command);
+    cli.global.is_environment_hidden = properties::taken("environment", &matches, &parameters).is_some();
+    cli.global.is_dry_run_hidden = properties::taken("dry-run", &matches, &parameters).is_some();
+    properties::take(&mut cli.command, &matches, &parameters);
+    if let Static::Status(Status::Agent(output)) = cli.command {
+        cli.command = Static::Agent(Agent::Status(output));
+    }
+    Ok(Invocation { global: cli.global, command: Command::Static(verbs::complete(cli.command)?) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::args::calls_pkl;
+    use clap::error::ErrorKind;
+
+    fn parsed(line: &str) -> Result<Invocation, clap::Error> {
+        parse(line.split(' ').map(OsString::from), |_| Vec::new())
+    }
+
+    #[test]
+    fn the_tree_is_sound() {
+        command_tree().debug_assert();
+    }
+
+    /// Clap gives a global flag the value of any argument with its id.
+    #[test]
+    fn no_argument_has_the_id_of_a_global_flag() {
+        let tree = command_tree();
+        let global: Vec<_> = tree.get_arguments().filter(|it| it.is_global_set()).collect();
+        let mut commands: Vec<_> = tree.get_subcommands().collect();
+        while let Some(command) = commands.pop() {
+            for own in command.get_arguments() {
+                let taken = global.iter().any(|it| it.get_id() == own.get_id());
+                assert!(!taken, "`{}` of `{}`", own.get_id(), command.get_name());
+            }
+            commands.extend(command.get_subcommands());
+        }
+    }
+
+    #[test]
+    fn an_id_is_given_by_place_or_by_either_flag() {
+        for line in
+            ["f get-formation form_1", "f get-formation --id form_1", "f get-formation --formationId form_1"]
+        {
+            match parsed(line).expect(line).command {
+                Command::Static(Static::GetFormation(formation)) => assert_eq!(formation.get(), "form_1"),
+                other => panic!("{line}: {other:?}"),
+            }
+        }
+        assert!(parsed("f get-formation").is_err());
+    }
+
+    #[test]
+    fn the_pkl_commands_are_told_from_others() {
+        for (line, expected) in [
+            ("f pkl", true),
+            ("f pkl eval --nonsense", true),
+            ("f --color never pkl eval", true),
+            ("f --color=never pkl eval", true),
+            ("f --profile pkl graph", false),
+            ("f graph pkl", false),
+            ("f", false),
+        ] {
+            assert_eq!(calls_pkl(line.split(' ').map(OsString::from)), expected, "{line}");
+        }
+    }
+
+    #[test]
+    fn help_is_a_command_too() {
+        for line in
+            ["f help", "f help get-formation", "f help agent start", "f help pkl eval", "f plugin help test"]
+        {
+            let error = parsed(line).expect_err(line);
+            assert_eq!(error.kind(), ErrorKind::DisplayHelp, "{line}");
+        }
+        let of = |line: &str| parsed(line).expect_err("help").to_string();
+        assert_eq!(of("f help get-formation"), of("f get-formation --help"));
+        let tree = Cli::command();
+        let families: Vec<&str> =
+            (tree.get_subcommands().filter(|it| it.has_subcommands())).map(clap::Command::get_name).collect();
+        let mut known = spelling::FAMILIES.to_vec();
+        known.retain(|name| *name != "agent");
+        known.sort_by_key(|name| families.iter().position(|family| family == name));
+        assert_eq!(known, families);
+    }
+
+    #[test]
+    fn two_templates_are_refused() {
+        let line = "f validate-formation --template {} --template-file a.yaml";
+        let error = parsed(line).expect_err("two templates").to_string();
+        assert!(error.contains("cannot be used with"), "{error}");
+    }
+}
