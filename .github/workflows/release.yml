@@ -1,9 +1,11 @@
 # Builds the packages for a tag such as v0.2.0, tries them, and attaches them to a draft release.
+# Started by hand on a branch, it only builds and tries them.
 name: release
 
 on:
   push:
     tags: ["v*"]
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -19,8 +21,11 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - name: Check the tag
-        run: grep -qxF "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+      - name: Check that the tag is the version, and that the changelog dates it
+        if: github.ref_type == 'tag'
+        run: |
+          grep -xF "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+          grep -F "## ${GITHUB_REF_NAME#v} (20" CHANGELOG.md
       - name: Install musl's C compiler
         if: runner.os == 'Linux'
         run: sudo apt-get update && sudo apt-get install -y musl-tools
@@ -37,6 +42,7 @@ jobs:
           if-no-files-found: error
 
   publish:
+    if: github.ref_type == 'tag'
     needs: build
     runs-on: ubuntu-24.04
     permissions:
