@@ -368,6 +368,8 @@ impl Run {
         let reply = thread::Reply::new(&self.state, answer, outcome.is_err());
         let steps = Steps::new(&self.state, std::mem::take(&mut self.unsaved));
         let (project, actor) = (self.project().clone(), self.caller.actor().clone());
+        let (runtime, waiting) =
+            (self.runtime.clone(), closing.paused.as_ref().and_then(|_| self.unfinished()));
         let closed = self.runtime.write(move |tx| {
             steps.write(tx)?;
             // Its agent may have been deleted by force meanwhile.
@@ -376,7 +378,8 @@ impl Run {
                 filing.write(tx, &project, &actor)?;
             }
             let added = reply.map(|reply| reply.write(tx)).transpose()?.unwrap_or_default();
-            Closing { left, ..closing }.write(tx, &generation).map(|()| added)
+            Closing { left, ..closing }.write(tx, &generation)?;
+            waiting.map_or(Ok(()), |it| it.write_paused(tx, &runtime, &added)).map(|()| added)
         });
         closed.await.inspect_err(|error| tracing::error!(%error, "cannot store the end of a generation"))
     }

@@ -2,7 +2,7 @@
 //! a session waiting for a generation that has ended, or lose a reply.
 
 use super::messages::Role;
-use super::state::State;
+use super::state::{Held, State};
 use crate::models::{Message, Reasoning};
 use crate::records::merge;
 use crate::{Result, Tx};
@@ -10,6 +10,7 @@ use formwork_model::{Json, ProjectId};
 use formwork_platform::append_message;
 use formwork_platform::records::{self, iso};
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 use std::collections::BTreeSet;
 
 /// The system part of a session.
@@ -84,8 +85,11 @@ impl Reply {
     pub(super) fn new(state: &State, content: Option<String>, failed: bool) -> Option<Self> {
         let attribution = &state.settings.attribution;
         attribution.session_id.as_ref().or(state.settings.conversation_id.as_ref())?;
-        let steps: Vec<Message> =
+        let mut steps: Vec<Message> =
             state.told.iter().map(Message::user).chain(answered(state.response_messages())).collect();
+        if failed {
+            withdraw(&mut steps, &state.held);
+        }
         let is_follow_up = state.follows.is_some();
         let last = state.steps.last().filter(|step| step.calls.is_empty() && !failed);
         Some(Self {
@@ -135,6 +139,18 @@ impl Reply {
     }
 }
 
+/// Replaces the results that name these approvals. Only a reply that completes files them.
+fn withdraw(steps: &mut [Message], held: &[Held]) {
+    for step in steps {
+        if let Message::Tool { content, .. } = step
+            && held.iter().any(|it| content["approval_id"] == it.approval_id)
+        {
+            let message = "The call did not run. Its reply ended before an approval was requested.";
+            *content = json!({ "error": { "message": message } });
+        }
+    }
+}
+
 /// The tool calls that have results, and those results. Providers reject a history with a call that has none.
 fn answered(messages: Vec<Message>) -> impl Iterator<Item = Message> {
     let ids = messages.iter().filter_map(|message| match message {
@@ -149,4 +165,36 @@ fn answered(messages: Vec<Message>) -> impl Iterator<Item = Message> {
         }
         Some(message)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::models::ToolCall;
+
+    #[test]
+    fn a_result_does_not_name_an_approval_that_was_never_filed() {
+        let held = Held {
+            approval_id: "apr_1".to_owned(),
+            guardrail_id: "guard".to_owned(),
+            expires_at: 0,
+            call: ToolCall { id: "c".to_owned(), tool_name: "pay".to_owned(), args: json!({}) },
+            tool_id: None,
+            action: None,
+            destination: None,
+            parameters: Json::Null,
+            reasoning: String::new(),
+        };
+        let result = |content: Json| Message::Tool {
+            tool_call_id: "c".to_owned(),
+            tool_name: "pay".to_owned(),
+            content,
+        };
+        let mut steps =
+            [json!("paid"), json!({ "status": "pending_approval", "approval_id": "apr_1" })].map(result);
+        withdraw(&mut steps, &[held]);
+        assert_eq!(steps[0], result(json!("paid")));
+        let told = json!(steps[1]).to_string();
+        assert!(told.contains("did not run") && !told.contains("apr_1"), "{told}");
+    }
 }

@@ -1,13 +1,13 @@
 //! The tool calls of a running reply. Its generation stores them, encrypted, before and after they run, so that its
-//! session or conversation gets them even if the process dies.
+//! session or conversation gets them even if the process dies, or a new reply replaces it while it waits for a client.
 
 use super::run::Run;
 use super::state::Returned;
 use super::store::GENERATION;
-use super::thread::Reply;
+use super::thread::{Added, Reply};
 use crate::{Code, Record, Result, Runtime, Tx};
 use formwork_model::ProjectId;
-use formwork_platform::records::{RUNNING, UNFINISHED};
+use formwork_platform::records::{PAUSED, RUNNING, UNFINISHED};
 use serde_json::json;
 use std::sync::PoisonError;
 
@@ -22,12 +22,21 @@ impl Unfinished {
     pub(super) fn write(self, tx: &mut Tx<'_>) -> Result<()> {
         let generation = tx.find(&self.project, GENERATION, &self.generation_id)?;
         // The write of a canceled generation may arrive after its end.
-        if let Some(generation) = generation.filter(|it| it.doc["system"].get(RUNNING).is_some()) {
+        let is_open =
+            |it: &Record| [RUNNING, PAUSED].iter().any(|mark| it.doc["system"].get(*mark).is_some());
+        if let Some(generation) = generation.filter(is_open) {
             tx.rewrite(&generation, |_, system| {
                 system.insert(UNFINISHED.to_owned(), json!(self.sealed));
             })?;
         }
         Ok(())
+    }
+
+    /// For a generation that has just paused. One that is replaced already cannot go on, so it adds its calls now.
+    pub(super) fn write_paused(self, tx: &mut Tx<'_>, runtime: &Runtime, added: &Added) -> Result<()> {
+        let (project, id) = (self.project.clone(), self.generation_id.clone());
+        self.write(tx)?;
+        if *added == Added::Superseded { hand_over(tx, runtime, &project, &id) } else { Ok(()) }
     }
 }
 
@@ -75,17 +84,19 @@ pub(super) fn add_calls(tx: &mut Tx<'_>, runtime: &Runtime, generation: &Record)
 }
 
 /// Adds the calls of the generation that a new reply replaces, unless it has ended and added them itself. Its process
-/// may have died a moment ago, or may still run it.
+/// may have died a moment ago, or may still run it, or it may wait for a client.
 pub(crate) async fn add_calls_of_replaced(runtime: &Runtime, project: &ProjectId, id: &str) -> Result<()> {
     let seen = runtime.find(project, GENERATION, id).await?;
     if seen.is_none_or(|it| it.doc["system"].get(UNFINISHED).is_none()) {
         return Ok(());
     }
     let (handle, project, id) = (runtime.handle(), project.clone(), id.to_owned());
-    let adding = runtime.write(move |tx| {
-        let Some(generation) = tx.find(&project, GENERATION, &id)? else { return Ok(()) };
-        add_calls(tx, &handle, &generation)?;
-        tx.rewrite(&generation, |_, system| drop(system.shift_remove(UNFINISHED))).map(drop)
-    });
-    adding.await
+    runtime.write(move |tx| hand_over(tx, &handle, &project, &id)).await
+}
+
+/// Moves the calls that a generation has stored to its session.
+fn hand_over(tx: &mut Tx<'_>, runtime: &Runtime, project: &ProjectId, id: &str) -> Result<()> {
+    let Some(generation) = tx.find(project, GENERATION, id)? else { return Ok(()) };
+    add_calls(tx, runtime, &generation)?;
+    tx.rewrite(&generation, |_, system| drop(system.shift_remove(UNFINISHED))).map(drop)
 }

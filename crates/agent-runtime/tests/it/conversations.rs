@@ -117,6 +117,31 @@ async fn a_session_pauses_for_a_client_tool() {
 }
 
 #[tokio::test]
+async fn a_session_remembers_the_calls_of_a_paused_reply_that_is_replaced() {
+    let world = World::new().await;
+    let look = json!({ "name": "look", "execute": { "url": format!("{}/look", world.provider.origin()) } });
+    let mut bindings = Vec::new();
+    for tool in [look, json!({ "name": "ask", "type": "client" })] {
+        bindings.push(json!({ "tool_id": world.create("/tools", tool).await }));
+    }
+    let agent = world.agent(json!({ "tool_bindings": bindings })).await;
+    let session = world.create("/sessions", json!({ "agent_id": agent })).await;
+    world.provider.serve("/look", |_| Reply::json(200, &json!({ "seen": 1 })));
+    world.provider.script([Reply::call("look", json!({})), Reply::call("ask", json!({}))]);
+    say(&world, &session, "one").await;
+    assert!(reply(&world, &session, json!({})).await.ok()["required_action"].is_object());
+    // The second round shows that the calls are added once.
+    for text in ["two", "three"] {
+        say(&world, &session, text).await;
+        reply(&world, &session, json!({})).await.ok();
+        let results = world.provider.model_calls().pop().expect("a call").tool_results();
+        assert_eq!((results.len(), &results[0]), (2, &json!({ "seen": 1 })), "{results:?}");
+        assert!(results[1].to_string().contains("may have had its effect"), "{results:?}");
+    }
+    assert_eq!(world.get(&format!("/sessions/{session}/messages")).await["total"], 6);
+}
+
+#[tokio::test]
 async fn in_a_conversation_others_speak_under_their_names() {
     let world = World::new().await;
     let (poet, critic) = (world.agent(json!({ "name": "Poet" })).await, world.agent(json!({})).await);
