@@ -41,7 +41,7 @@ pub(crate) struct Drift {
     /// Also write the edits that change other stacks or formations with the same source
     #[arg(long, requires = "absorb")]
     pub(crate) include_shared: bool,
-    /// Set a property of the forma (repeatable)
+    /// Set a variable of the forma (repeatable)
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
     pub(crate) property: Vec<Assignment>,
     #[command(flatten)]

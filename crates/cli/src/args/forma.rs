@@ -13,7 +13,7 @@ pub(crate) struct FormaFile {
     /// The forma: a Pkl module, or an evaluated forma in a `.json` file
     #[arg(value_name = "FILE", default_value = super::DEFAULT_FORMA)]
     pub(crate) file: PathBuf,
-    /// Set a property of the forma (repeatable)
+    /// Set a variable of the forma (repeatable)
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
     #[arg(alias = "properties")]
     pub(crate) property: Vec<Assignment>,
@@ -27,7 +27,7 @@ pub(crate) struct MaybeForma {
     /// A forma (Pkl, or evaluated JSON) or a template (YAML or JSON) [default: main.pkl]
     #[arg(value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
-    /// Set a forma's property or a template's parameter (repeatable)
+    /// Set a forma's variable or a template's parameter (repeatable)
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
     #[arg(alias = "properties")]
     pub(crate) property: Vec<Assignment>,

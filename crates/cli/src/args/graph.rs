@@ -10,7 +10,7 @@ pub(crate) struct Graph {
     /// The forma (`.pkl`) or the template
     #[arg(value_name = "FILE", conflicts_with_all = ["template", "template_file", "template_path"])]
     pub(crate) file: Option<PathBuf>,
-    /// Set a property of the forma (repeatable)
+    /// Set a variable of the forma (repeatable)
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
     pub(crate) property: Vec<Assignment>,
     #[command(flatten)]

@@ -8,14 +8,14 @@ use std::path::PathBuf;
 /// Commands of an operator.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Admin {
-    /// Write a consistent backup of the ledger, also while servers run; the instance key is not in it
+    /// Write a consistent backup of the state, also while servers run; the instance key is not in it
     Backup {
-        /// The file to write, or `-` for standard output; an earlier backup of the same ledger is replaced
+        /// The file to write, or `-` for standard output; an earlier backup of the same state is replaced
         file: PathBuf,
-        /// Back up a SQLite ledger even though it is reported as an incomplete or outdated copy
+        /// Back up a SQLite database even though it is reported as an incomplete or outdated copy
         #[arg(long)]
         as_is: bool,
-        /// Replace a backup even if it is of another ledger, or has changes that this ledger lacks
+        /// Replace a backup even if it is of another state, or has changes that this state lacks
         #[arg(long)]
         force: bool,
     },
@@ -24,14 +24,14 @@ pub(crate) enum Admin {
         /// The backup, or `-` for standard input
         file: PathBuf,
     },
-    /// Restore a backup into an empty ledger, in SQLite or PostgreSQL
+    /// Restore a backup into an empty state database, in SQLite or PostgreSQL
     Restore {
         /// The backup, or `-` for standard input
         file: PathBuf,
         /// A file with the backup's instance key, which is copied into the data directory
         #[arg(long, value_name = "FILE")]
         key_file: Option<PathBuf>,
-        /// A later backup of the same ledger; the credentials that were revoked by then stay revoked
+        /// A later backup of the same state; the credentials that were revoked by then stay revoked
         #[arg(long, value_name = "FILE")]
         revocations_from: Option<PathBuf>,
     },

@@ -258,7 +258,7 @@ fn forma_hint(error: &ApiError) -> Option<String> {
             Some(format!("{WAIT_FOR_LOCK}; to follow it, run `{program} command status {operation} --watch`"))
         }
         ("OPERATION_IN_PROGRESS", None) => Some(WAIT_FOR_LOCK.to_owned()),
-        ("PLAN_OUTDATED", _) => Some("to see the current plan, pass `--dry-run`".to_owned()),
+        ("PLAN_OUTDATED", _) => Some("to see the current plan, run `formwork plan`".to_owned()),
         _ => None,
     }
 }
