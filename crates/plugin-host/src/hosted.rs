@@ -4,6 +4,7 @@
 //! *unavailable* if nothing was sent; *lost* if the process died; *deadline* if it did not respond in time;
 //! *nonsense* if its response is invalid. The engine decides how to handle each.
 
+mod checks;
 mod contents;
 mod optional;
 
@@ -63,6 +64,7 @@ pub(crate) struct Hosted {
     /// The operator's override of its rate limit.
     rate_limit: Option<u32>,
     identifiers: Identifiers,
+    omitted: checks::Omitted,
 }
 
 impl Hosted {
@@ -80,6 +82,7 @@ impl Hosted {
             receipts: ReceiptsDirectory::default(),
             rate_limit,
             identifiers,
+            omitted: checks::Omitted::default(),
         }
     }
 
@@ -392,19 +395,7 @@ impl ResourcePlugin for Hosted {
         context: &CallContext,
         request: ReviewRequest,
     ) -> Result<Review, PluginError> {
-        if let Some(desired) = &request.desired_properties {
-            self.supervisor.log_redactor().learn_at(&request.secret_paths, desired.expose());
-        }
-        let message = pb::ReviewRequest::from((context, request));
-        let send = async |mut client: Client, it| match client.review_change(it).await {
-            // The call is optional.
-            Err(status) if status.code() == Code::Unimplemented => {
-                Ok(Response::new(Ok(Review::default()).into()))
-            }
-            answered => answered,
-        };
-        let (answer, millis) = self.call(context, message, send).await.map_err(CallError::into_error)?;
-        answer.into_outcome(&self.plugin_name(), millis)
+        self.ask_for_review(context, request).await
     }
 
     async fn list_contents(
@@ -457,15 +448,14 @@ impl ResourcePlugin for Hosted {
     }
 
     async fn validate(&self, request: ValidateRequest) -> Result<Vec<PropertyProblem>, PluginError> {
-        self.supervisor.log_redactor().learn_at(&request.secret_paths, request.properties.expose());
-        let message = pb::ValidateRequest::from(request);
-        // A plugin that runs a provider may have to start it first.
-        let turns = if self.report.description.provider_version.is_some() { 10 } else { 1 };
-        let within = self.supervisor.limits().validate * turns;
-        let send = async |mut client: Client, it| client.validate(it).await;
-        let (answer, millis) =
-            self.call_within(within, None, message, send).await.map_err(CallError::into_error)?;
-        answer.into_outcome(&self.plugin_name(), millis)
+        self.validate_one(self.validation(request)).await
+    }
+
+    async fn validate_batch(
+        &self,
+        requests: Vec<ValidateRequest>,
+    ) -> Vec<Result<Vec<PropertyProblem>, PluginError>> {
+        self.validate_all(requests).await
     }
 
     async fn create_with_private(

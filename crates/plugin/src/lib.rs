@@ -170,6 +170,11 @@ pub trait ResourcePlugin: Send + Sync + 'static {
         Ok(Review::default())
     }
 
+    /// Whether [`review_change`](Self::review_change) can ever warn or reject. `false` saves a call for each change.
+    fn reviews_changes(&self) -> bool {
+        true
+    }
+
     /// Finds the objects that go with the deletes of a plan at one target, and must change nothing. The plan is rejected
     /// if it would lose an object that remains. For a delete without an entry in the result, which is the default,
     /// Formwork uses the parents that the schema declares.
@@ -247,6 +252,20 @@ pub trait ResourcePlugin: Send + Sync + 'static {
     async fn validate(&self, request: ValidateRequest) -> Result<Vec<PropertyProblem>, PluginError> {
         let _ = request;
         Ok(Vec::new())
+    }
+
+    /// [`validate`](Self::validate) for several resources, with one answer for each, in order. The host overrides it to
+    /// send them to a plugin's process in one call. That process calls `validate` for each.
+    #[doc(hidden)]
+    async fn validate_batch(
+        &self,
+        requests: Vec<ValidateRequest>,
+    ) -> Vec<Result<Vec<PropertyProblem>, PluginError>> {
+        let mut answers = Vec::with_capacity(requests.len());
+        for request in requests {
+            answers.push(self.validate(request).await);
+        }
+        answers
     }
 
     /// [`create`](Self::create), for a plugin that has [`Private`] bytes. Formwork calls only this method.

@@ -346,6 +346,21 @@ impl ResourcePlugin for Monitored {
         call.end(self.inner.validate(request).await, |_| None)
     }
 
+    async fn validate_batch(
+        &self,
+        requests: Vec<ValidateRequest>,
+    ) -> Vec<Result<Vec<PropertyProblem>, PluginError>> {
+        let began = Instant::now();
+        let call = || Call { plugin: self, name: "validate", outcome: TIMEOUT, began, span: None };
+        let calls: Vec<_> = std::iter::repeat_with(call).take(requests.len()).collect();
+        let answers = self.inner.validate_batch(requests).await;
+        calls.into_iter().zip(answers).map(|(call, answer)| call.end(answer, |_| None)).collect()
+    }
+
+    fn reviews_changes(&self) -> bool {
+        self.inner.reviews_changes()
+    }
+
     async fn attach_receipts(&self, receipts: Receipts) -> Result<(), PluginError> {
         self.inner.attach_receipts(receipts).await
     }

@@ -1,6 +1,7 @@
 //! Asks the handlers and plugins that support `validate` to check declarations before anything is changed.
 
 use super::Deployer;
+use super::handler_limits::RequestSlot;
 use crate::{ControlError, Principal};
 use formwork_handler::Known;
 use formwork_model::{
@@ -13,8 +14,9 @@ use futures_util::stream::{self, StreamExt as _};
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
+use tokio::sync::Semaphore;
 
-/// The maximum number of concurrent `validate` calls.
+/// The maximum number of resources that are validated at once.
 pub(super) const PARALLEL: usize = 8;
 /// The maximum displayed length of a handler's message, in characters.
 const MAX_MESSAGE_CHARS: usize = 2048;
@@ -50,13 +52,14 @@ impl Deployer {
             return Ok(all);
         }
         let slot = self.handler_limits.enter(&p.owner)?;
-        let mut answers: Vec<PendingDiagnostics<'_>> = Vec::with_capacity(asked.len());
-        for (resource, (plugin, schema)) in asked {
-            let slot = &slot;
-            // A request copies the properties, so it is built only when its future runs.
+        let turns = Semaphore::new(PARALLEL);
+        let mut answers: Vec<PendingDiagnostics<'_>> = Vec::new();
+        for batch in batches(&asked) {
+            let (slot, turns) = (&slot, &turns);
+            // A request copies the properties, so it is built only when its turn comes.
             answers.push(Box::pin(async move {
-                let (validation, request) = Validation::of(resource, schema);
-                validation.diagnostics(slot.call(plugin.validate(request)).await, &desired.source_map)
+                let _turns = turns.acquire_many(u32::try_from(batch.len()).unwrap_or(1)).await;
+                validate(batch, slot, &desired.source_map).await
             }));
         }
         // Report in declaration order, whichever handler responds first.
@@ -75,7 +78,37 @@ impl Deployer {
     }
 }
 
-/// The pending diagnostics of one `validate` call.
+/// A resource, with the plugin that validates it and its type's schema.
+type Asked<'r> = (&'r ResourceDesired, (Arc<dyn ResourcePlugin>, Arc<Schema>));
+
+/// Groups neighbours that can share a call to a plugin's process. A handler, which has no target, gets one at a time.
+fn batches<'a, 'r>(asked: &'a [Asked<'r>]) -> Vec<&'a [Asked<'r>]> {
+    let runs = asked
+        .chunk_by(|(resource, (one, _)), (_, (next, _))| resource.target.is_some() && Arc::ptr_eq(one, next));
+    runs.flat_map(|run| run.chunks(PARALLEL)).collect()
+}
+
+/// Validates resources that have one plugin.
+async fn validate(
+    batch: &[Asked<'_>],
+    slot: &RequestSlot,
+    source: &SourceMap,
+) -> Result<Vec<Diagnostic>, ControlError> {
+    let Some((_, (plugin, _))) = batch.first() else { return Ok(Vec::new()) };
+    let (mut validations, mut requests) = (Vec::new(), Vec::new());
+    for (resource, (_, schema)) in batch {
+        let (validation, request) = Validation::of(resource, Arc::clone(schema));
+        validations.push(validation);
+        requests.push(request);
+    }
+    let mut found = Vec::new();
+    for (validation, answer) in validations.iter().zip(slot.call(plugin.validate_batch(requests)).await) {
+        found.extend(validation.diagnostics(answer, source)?);
+    }
+    Ok(found)
+}
+
+/// The pending diagnostics of one batch.
 type PendingDiagnostics<'a> =
     Pin<Box<dyn Future<Output = Result<Vec<Diagnostic>, ControlError>> + Send + 'a>>;
 

@@ -5,8 +5,10 @@ use crate::wire::{Announcement, Description, PROTOCOL, TRACEPARENT, WireError, p
 use crate::{CallContext, PluginError, Private, ResourcePlugin};
 use formwork_model::Secret;
 use futures_util::FutureExt as _;
+use futures_util::future::join_all;
 use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, PoisonError};
+use tonic::metadata::MetadataValue;
 use tonic::{Request, Response, Status};
 
 /// A plugin as a service.
@@ -95,7 +97,12 @@ impl pb::plugin_server::Plugin for Service {
         request: Request<pb::ReviewRequest>,
     ) -> Result<Response<pb::ReviewResponse>, Status> {
         let (context, request) = read(request)?;
-        Ok(Response::new(self.outcome(self.plugin.review_change(&context, request)).await.into()))
+        let mut response =
+            Response::new(self.outcome(self.plugin.review_change(&context, request)).await.into());
+        if !self.plugin.reviews_changes() {
+            response.metadata_mut().insert(crate::wire::NO_REVIEWS, MetadataValue::from_static("true"));
+        }
+        Ok(response)
     }
 
     async fn list_contents(
@@ -141,6 +148,18 @@ impl pb::plugin_server::Plugin for Service {
     ) -> Result<Response<pb::ValidateResponse>, Status> {
         let request = request.into_inner().try_into().map_err(unreadable)?;
         Ok(Response::new(self.outcome(self.plugin.validate(request)).await.into()))
+    }
+
+    async fn validate_batch(
+        &self,
+        request: Request<pb::ValidateBatchRequest>,
+    ) -> Result<Response<pb::ValidateBatchResponse>, Status> {
+        let mut calls = Vec::new();
+        for request in request.into_inner().requests {
+            calls.push(self.outcome(self.plugin.validate(request.try_into().map_err(unreadable)?)));
+        }
+        let responses = join_all(calls).await.into_iter().map(Into::into).collect();
+        Ok(Response::new(pb::ValidateBatchResponse { responses }))
     }
 
     async fn describe(&self, _: Request<pb::DescribeRequest>) -> Result<Response<pb::Description>, Status> {

@@ -44,6 +44,8 @@ pub const FAREWELL: &[u8] = b"stop\n";
 
 /// The name of the metadata that carries the W3C trace context.
 pub const TRACEPARENT: &str = "traceparent";
+/// The name of the metadata with which a response to `ReviewChange` says that the plugin never has an objection.
+pub const NO_REVIEWS: &str = "formwork-no-reviews";
 
 /// The names of the variables by which a host tells a plugin's process what it needs.
 pub mod variable {

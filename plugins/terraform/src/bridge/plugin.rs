@@ -49,6 +49,10 @@ impl ResourcePlugin for Bridge {
 
     /// No type has the capability `validate`: that call starts the provider, which a plain `formwork validate` must not,
     /// and `plan_change` validates anyway.
+    fn reviews_changes(&self) -> bool {
+        false
+    }
+
     fn types(&self) -> Vec<PluginType> {
         let common = TypeCapabilities {
             // Providers retry by themselves, and their errors have no codes.

@@ -87,6 +87,10 @@ impl ResourcePlugin for Runner {
         NAMESPACE
     }
 
+    fn reviews_changes(&self) -> bool {
+        false
+    }
+
     fn types(&self) -> Vec<PluginType> {
         let capabilities = TypeCapabilities {
             list: false,

@@ -198,13 +198,21 @@ impl ResourcePlugin for Unruly {
         Ok(ProgressResult::deleted(request.native_id))
     }
 
+    fn reviews_changes(&self) -> bool {
+        std::env::var(BEHAVIOUR).as_deref() != Ok("uncritical")
+    }
+
     async fn review_change(&self, _: &CallContext, request: ReviewRequest) -> Result<Review, PluginError> {
         Ok(Review::default().warn(format!("{:?} of {}", request.kind, request.native_id)))
     }
 
     async fn validate(&self, request: ValidateRequest) -> Result<Vec<PropertyProblem>, PluginError> {
         Self::obey(request.properties.expose()).await;
-        Ok(Vec::new())
+        let problem = request.properties.expose()["problem"].as_str().map(str::to_owned);
+        Ok(problem
+            .map(|message| PropertyProblem { path: formwork_model::Path::root(), message })
+            .into_iter()
+            .collect())
     }
 }
 
@@ -330,7 +338,10 @@ impl pb::plugin_server::Plugin for Liar {
         Err(Status::unimplemented("delete blockers"))
     }
 
-    async fn validate(&self, _: Request<pb::ValidateRequest>) -> Answered<pb::ValidateResponse> {
+    async fn validate(&self, request: Request<pb::ValidateRequest>) -> Answered<pb::ValidateResponse> {
+        if request.get_ref().properties == br#"{"Do":"accept"}"# {
+            return Ok(Response::new(Ok(Vec::<PropertyProblem>::new()).into()));
+        }
         Err(Status::unimplemented("validate"))
     }
 }

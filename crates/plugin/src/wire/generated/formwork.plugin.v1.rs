@@ -519,6 +519,20 @@ pub struct ValidateRequest {
     #[prost(message, repeated, tag = "4")]
     pub secret_paths: ::prost::alloc::vec::Vec<Path>,
 }
+/// Several requests to validate.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ValidateBatchRequest {
+    /// The requests.
+    #[prost(message, repeated, tag = "1")]
+    pub requests: ::prost::alloc::vec::Vec<ValidateRequest>,
+}
+/// The response to `ValidateBatch`.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ValidateBatchResponse {
+    /// One for each request, in the same order.
+    #[prost(message, repeated, tag = "1")]
+    pub responses: ::prost::alloc::vec::Vec<ValidateResponse>,
+}
 /// Requests the scope of a target.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
@@ -1952,7 +1966,8 @@ pub mod plugin_client {
             self.inner.unary(req, path, codec).await
         }
         /// Asks, while planning, for warnings about an update, replacement or delete, and whether it would be rejected. It must
-        /// change nothing. Optional: the status `UNIMPLEMENTED` means that there is no objection.
+        /// change nothing. Optional: the status `UNIMPLEMENTED` means that there is no objection. A response with the metadata
+        /// `formwork-no-reviews` says that the plugin never has one, so Formwork stops asking.
         pub async fn review_change(
             &mut self,
             request: impl tonic::IntoRequest<super::ReviewRequest>,
@@ -2367,6 +2382,31 @@ pub mod plugin_client {
                 .insert(GrpcMethod::new("formwork.plugin.v1.Plugin", "DeleteReplaced"));
             self.inner.unary(req, path, codec).await
         }
+        /// Makes several `Validate` calls at once. Optional: after the status `UNIMPLEMENTED`, Formwork makes each by itself.
+        pub async fn validate_batch(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ValidateBatchRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ValidateBatchResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/formwork.plugin.v1.Plugin/ValidateBatch",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("formwork.plugin.v1.Plugin", "ValidateBatch"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -2434,7 +2474,8 @@ pub mod plugin_server {
             Err(tonic::Status::unimplemented("Not yet implemented"))
         }
         /// Asks, while planning, for warnings about an update, replacement or delete, and whether it would be rejected. It must
-        /// change nothing. Optional: the status `UNIMPLEMENTED` means that there is no objection.
+        /// change nothing. Optional: the status `UNIMPLEMENTED` means that there is no objection. A response with the metadata
+        /// `formwork-no-reviews` says that the plugin never has one, so Formwork stops asking.
         async fn review_change(
             &self,
             request: tonic::Request<super::ReviewRequest>,
@@ -2588,6 +2629,16 @@ pub mod plugin_server {
             request: tonic::Request<super::DeleteReplacedRequest>,
         ) -> std::result::Result<
             tonic::Response<super::ProgressResponse>,
+            tonic::Status,
+        > {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
+        /// Makes several `Validate` calls at once. Optional: after the status `UNIMPLEMENTED`, Formwork makes each by itself.
+        async fn validate_batch(
+            &self,
+            request: tonic::Request<super::ValidateBatchRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ValidateBatchResponse>,
             tonic::Status,
         > {
             Err(tonic::Status::unimplemented("Not yet implemented"))
@@ -3660,6 +3711,51 @@ pub mod plugin_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = DeleteReplacedSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/formwork.plugin.v1.Plugin/ValidateBatch" => {
+                    #[allow(non_camel_case_types)]
+                    struct ValidateBatchSvc<T: Plugin>(pub Arc<T>);
+                    impl<
+                        T: Plugin,
+                    > tonic::server::UnaryService<super::ValidateBatchRequest>
+                    for ValidateBatchSvc<T> {
+                        type Response = super::ValidateBatchResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ValidateBatchRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Plugin>::validate_batch(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ValidateBatchSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -1,0 +1,103 @@
+//! The calls that check a plan's resources: `Validate` and `ReviewChange`. A call for each resource would take longer
+//! than the rest of the plan, so they are batched or left out where the plugin allows it.
+
+use super::{CallError, Hosted};
+use crate::launch::Client;
+use formwork_plugin::wire::{NO_REVIEWS, pb};
+use formwork_plugin::{CallContext, PluginError, PropertyProblem, Review, ReviewRequest, ValidateRequest};
+use futures_util::future::join_all;
+use prost::Message as _;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
+use tonic::{Code, Response};
+
+/// The largest batch, in bytes. Larger requests gain nothing from sharing a call.
+const LARGEST_BATCH: usize = 1 << 20;
+
+type Validated = Result<Vec<PropertyProblem>, PluginError>;
+
+/// The calls that a plugin has said it does not answer.
+#[derive(Default)]
+pub(super) struct Omitted {
+    reviews: AtomicBool,
+    batches: AtomicBool,
+}
+
+impl Hosted {
+    pub(super) async fn ask_for_review(
+        &self,
+        context: &CallContext,
+        request: ReviewRequest,
+    ) -> Result<Review, PluginError> {
+        if self.omitted.reviews.load(Relaxed) {
+            return Ok(Review::default());
+        }
+        if let Some(desired) = &request.desired_properties {
+            self.supervisor.log_redactor().learn_at(&request.secret_paths, desired.expose());
+        }
+        let message = pb::ReviewRequest::from((context, request));
+        let send = async |mut client: Client, it| match client.review_change(it).await {
+            // The call is optional.
+            Err(status) if status.code() == Code::Unimplemented => {
+                Ok(Response::new(Ok(Review::default()).into()))
+            }
+            answered => answered.inspect(|response| {
+                self.omitted.reviews.fetch_or(response.metadata().contains_key(NO_REVIEWS), Relaxed);
+            }),
+        };
+        let (answer, millis) = self.call(context, message, send).await.map_err(CallError::into_error)?;
+        answer.into_outcome(&self.plugin_name(), millis)
+    }
+
+    /// The message for a request, whose secrets the plugin's log hides from now on.
+    pub(super) fn validation(&self, request: ValidateRequest) -> pb::ValidateRequest {
+        self.supervisor.log_redactor().learn_at(&request.secret_paths, request.properties.expose());
+        request.into()
+    }
+
+    pub(super) async fn validate_one(&self, message: pb::ValidateRequest) -> Validated {
+        let send = async |mut client: Client, it| client.validate(it).await;
+        let (answer, millis) = self
+            .call_within(self.time_to_validate(), None, message, send)
+            .await
+            .map_err(CallError::into_error)?;
+        answer.into_outcome(&self.plugin_name(), millis)
+    }
+
+    /// Answers each request, in order.
+    pub(super) async fn validate_all(&self, requests: Vec<ValidateRequest>) -> Vec<Validated> {
+        let count = requests.len();
+        let batch = pb::ValidateBatchRequest {
+            requests: requests.into_iter().map(|it| self.validation(it)).collect(),
+        };
+        if count > 1 && batch.encoded_len() <= LARGEST_BATCH && !self.omitted.batches.load(Relaxed) {
+            let send = async |mut client: Client, it| match client.validate_batch(it).await {
+                Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
+                answered => answered.map(|response| response.map(|it| Some(it.responses))),
+            };
+            match self.call_within(self.time_to_validate(), None, batch.clone(), send).await {
+                Ok((Some(answers), millis)) if answers.len() == count => {
+                    return answers
+                        .into_iter()
+                        .map(|it| it.into_outcome(&self.plugin_name(), millis))
+                        .collect();
+                }
+                Ok((Some(answers), _)) => {
+                    let error =
+                        self.nonsense(format!("it gave {} answers to {count} requests", answers.len()));
+                    return vec![Err(error); count];
+                }
+                Ok((None, _)) => self.omitted.batches.store(true, Relaxed),
+                Err(error) => return vec![Err(error.into_error()); count],
+            }
+        }
+        let calls: Vec<_> = batch.requests.into_iter().map(|it| self.validate_one(it)).collect();
+        join_all(calls).await
+    }
+
+    fn time_to_validate(&self) -> Duration {
+        // A plugin that runs a provider may have to start it first.
+        let turns = if self.report.description.provider_version.is_some() { 10 } else { 1 };
+        self.supervisor.limits().validate * turns
+    }
+}
