@@ -99,11 +99,11 @@ impl LocalPlugin {
         let (now, host) = ((self.clock)(), Arc::clone(&self.host));
         let found = type_of(type_name);
         let acting = tokio::task::spawn_blocking(move || {
-            let _turn = turn;
-            let site = Site { root: root_of(target_config.expose(), &host)?, now };
-            act(found?, &site)
+            let root = root_of(target_config.expose(), &host);
+            // If the turn ended here, the next call would find this thread busy and start another.
+            (root.and_then(|root| act(found?, &Site { root, now })), turn)
         });
-        acting.await.map_err(|error| PluginError::Lost {
+        acting.await.map(|(outcome, _turn)| outcome).map_err(|error| PluginError::Lost {
             namespace: NAMESPACE.to_owned(),
             reason: if error.is_panic() { "a call panicked" } else { "the plugin is shutting down" }
                 .to_owned(),
@@ -142,6 +142,10 @@ fn progress(operation: Operation, outcome: Result<Object, Fault>) -> ProgressRes
 impl ResourcePlugin for LocalPlugin {
     fn namespace(&self) -> &str {
         NAMESPACE
+    }
+
+    fn reviews_changes(&self) -> bool {
+        false
     }
 
     fn types(&self) -> Vec<PluginType> {

@@ -121,7 +121,7 @@ impl<'a> Shelf<'a> {
 
     /// The directory of the records; `None` if there is none yet.
     fn opened(&self) -> Result<Option<Directory>, Fault> {
-        let mut directory = self.root.for_records()?;
+        let mut directory = self.root.for_records();
         for name in [STATE, self.name] {
             if directory.status(name)?.is_none() {
                 return Ok(None);
@@ -133,7 +133,7 @@ impl<'a> Shelf<'a> {
     }
 
     fn made(&self) -> Result<Directory, Fault> {
-        let mut directory = self.root.for_records()?;
+        let mut directory = self.root.for_records();
         for name in [STATE, self.name] {
             match directory.make_directory(name, private(0o700)) {
                 Err(fault) if fault.code != Code::AlreadyExists => return Err(fault),

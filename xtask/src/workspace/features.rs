@@ -41,6 +41,8 @@ pub(crate) fn hack_manifest(members: &[Member]) -> String {
     let mut crates: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     let declared =
         members.iter().filter(|member| member.name != HACK).flat_map(|member| &member.dependencies);
+    // A feature for one platform must not spread to the others.
+    let declared = declared.filter(|it| it.target.is_none());
     for dependency in declared.filter(|it| it.path.is_none() && it.kind.as_deref() != Some("build")) {
         crates.entry(&dependency.name).or_default().extend(dependency.features.iter().map(String::as_str));
     }
@@ -111,6 +113,7 @@ mod tests {
                 { "name": "tokio", "features": ["rt"] },
                 { "name": "b", "features": [], "path": "b" },
                 { "name": "cc", "features": [], "kind": "build" },
+                { "name": "tokio", "features": ["fs"], "target": "cfg(windows)" },
             ] },
             { "name": "b", "manifest_path": "", "dependencies": [
                 { "name": "tokio", "features": ["net"], "kind": "dev" },

@@ -39,6 +39,8 @@ struct Dependency {
     name: String,
     /// `dev`, `build`, or none for a normal dependency.
     kind: Option<String>,
+    /// The platforms that it is limited to.
+    target: Option<String>,
     features: Vec<String>,
     /// Set for members of the workspace.
     path: Option<String>,

@@ -44,7 +44,10 @@ pub(crate) fn say(line: fmt::Arguments<'_>) {
 /// Writes text to stderr in one piece.
 pub(crate) fn write(text: fmt::Arguments<'_>) {
     let text = text.to_string();
-    let mut stderr = anstream::stderr().lock();
+    // `anstream::stderr()` would make a write of each part between two styles.
+    let text =
+        if style::stderr_is_coloured() { text } else { anstream::adapter::strip_str(&text).to_string() };
+    let mut stderr = std::io::stderr().lock();
     // If this write fails, there is nowhere to report it.
     let _ = stderr.write_all(text.as_bytes()).and_then(|()| stderr.flush());
 }

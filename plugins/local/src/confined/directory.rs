@@ -13,8 +13,9 @@ use std::sync::Arc;
 const MOST_ENTRIES: usize = 1_000_000;
 
 /// A directory.
+#[derive(Clone)]
 pub(crate) struct Directory {
-    pub(super) descriptor: OwnedFd,
+    pub(super) descriptor: Arc<OwnedFd>,
     pub(super) path: FilePath,
     pub(super) private: Arc<PrivateFiles>,
 }
@@ -117,7 +118,7 @@ impl Attributes {
 
 impl Directory {
     fn with(&self, descriptor: OwnedFd, path: FilePath) -> Self {
-        Self { descriptor, path, private: Arc::clone(&self.private) }
+        Self { descriptor: Arc::new(descriptor), path, private: Arc::clone(&self.private) }
     }
 
     /// The status of something in it, unless that is one of Formwork's own files.
@@ -150,15 +151,6 @@ impl Directory {
     /// Its path from the root.
     pub(crate) fn path(&self) -> &FilePath {
         &self.path
-    }
-
-    /// The same directory, opened once more.
-    pub(super) fn again(&self) -> Result<Self, Fault> {
-        let descriptor = self
-            .descriptor
-            .try_clone()
-            .map_err(|error| Fault::io(&error, format_args!("open `{}`", self.path)))?;
-        Ok(self.with(descriptor, self.path.clone()))
     }
 
     /// A directory in this one.

@@ -2,13 +2,38 @@
 
 use rustix::io::Errno;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
 
 /// A directory's device and inode.
 pub(super) type Identity = (i128, i128);
 
 /// The directories that a call is flushing. It holds the directory open meanwhile, so no other has its identity.
 static ACTIVE: Mutex<BTreeMap<Identity, Weak<Flushes>>> = Mutex::new(BTreeMap::new());
+
+/// The number of calls in progress.
+static CALLS: AtomicUsize = AtomicUsize::new(0);
+/// With this many, a flush first waits for others to join it. A chain of calls never waits.
+const BUSY: usize = 4;
+/// How long it waits.
+const GATHERING: Duration = Duration::from_millis(1);
+
+/// Counts a call as in progress until it is dropped.
+pub(super) struct Call(());
+
+impl Call {
+    pub(super) fn begin() -> Self {
+        CALLS.fetch_add(1, Relaxed);
+        Self(())
+    }
+}
+
+impl Drop for Call {
+    fn drop(&mut self) {
+        CALLS.fetch_sub(1, Relaxed);
+    }
+}
 
 /// The flushes of one directory, numbered from 1 in the order in which they start. One runs at a time.
 #[derive(Default)]
@@ -21,6 +46,8 @@ struct Flushes {
 struct Progress {
     started: u64,
     ended: u64,
+    /// Whether a caller is about to start the next flush.
+    is_gathering: bool,
     /// The last flush that failed.
     failed: Option<(u64, Errno)>,
 }
@@ -41,10 +68,17 @@ pub(super) fn shared(directory: Identity, flush: impl FnOnce() -> Result<(), Err
     let mut progress = lock(&flushes.progress);
     // A flush that is running may have missed this caller's change.
     let (running, needed) = (progress.ended + 1, progress.started + 1);
-    while progress.ended < needed && progress.started > progress.ended {
+    while progress.ended < needed && (progress.is_gathering || progress.started > progress.ended) {
         progress = flushes.ended.wait(progress).unwrap_or_else(PoisonError::into_inner);
     }
     if progress.ended < needed {
+        if CALLS.load(Relaxed) >= BUSY {
+            progress.is_gathering = true;
+            drop(progress);
+            std::thread::sleep(GATHERING);
+            progress = lock(&flushes.progress);
+            progress.is_gathering = false;
+        }
         progress.started = needed;
         drop(progress);
         let outcome = flush();
@@ -67,7 +101,7 @@ mod tests {
         let [changes, durable, flushes] = [0; 3].map(AtomicU64::new);
         let flush = || {
             let covered = changes.load(SeqCst);
-            std::thread::sleep(std::time::Duration::from_millis(2));
+            std::thread::sleep(Duration::from_millis(2));
             durable.fetch_max(covered, SeqCst);
             flushes.fetch_add(1, SeqCst);
             Ok(())
@@ -75,7 +109,8 @@ mod tests {
         std::thread::scope(|scope| {
             for _ in 0..16 {
                 scope.spawn(|| {
-                    for _ in 0..20 {
+                    for turn in 0..20 {
+                        let _call = (turn < 10).then(Call::begin);
                         let own = changes.fetch_add(1, SeqCst) + 1;
                         assert_eq!(shared((0, 1), flush), Ok(()));
                         assert!(durable.load(SeqCst) >= own);

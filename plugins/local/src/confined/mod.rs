@@ -27,6 +27,7 @@ use std::sync::Arc;
 /// A target's root.
 pub(crate) struct Root {
     directory: Directory,
+    _call: flushes::Call,
 }
 
 impl Root {
@@ -41,7 +42,9 @@ impl Root {
             Ok(descriptor) => {
                 let private = Arc::new(PrivateFiles::new(host));
                 private.check_root(&descriptor, path)?;
-                Ok(Self { directory: Directory { descriptor, path: FilePath::root(), private } })
+                let directory =
+                    Directory { descriptor: Arc::new(descriptor), path: FilePath::root(), private };
+                Ok(Self { directory, _call: flushes::Call::begin() })
             }
             Err(Errno::NOENT | Errno::NOTDIR) => {
                 Err(Fault::invalid(format!("the target's root `{path}` is not a directory: create it first")))
@@ -55,13 +58,13 @@ impl Root {
     /// # Errors
     /// `NOT_FOUND` if it is not there, `ACCESS_DENIED` if a link is on the way.
     pub(crate) fn directory(&self, path: &FilePath) -> Result<Directory, Fault> {
-        path.names().try_fold(self.directory.again()?, |directory, name| directory.enter(name))
+        path.names().try_fold(self.directory.clone(), |directory, name| directory.enter(name))
     }
 
     /// The root, for reaching the plugin's own records. They have fixed names below [`STATE`], which may also be the
     /// data directory.
-    pub(crate) fn for_records(&self) -> Result<Directory, Fault> {
-        Ok(Directory { private: Arc::default(), ..self.directory.again()? })
+    pub(crate) fn for_records(&self) -> Directory {
+        Directory { private: Arc::default(), ..self.directory.clone() }
     }
 
     /// The directory that something is in.

@@ -39,7 +39,7 @@ pub(super) struct Screen {
 impl Screen {
     /// Erases the live area and prints a permanent line.
     pub(super) fn say(&mut self, line: &Line) {
-        let mut out = self.erasure(width());
+        let mut out = if self.drawn.is_empty() { String::new() } else { self.erasure(width()) };
         line.push_to(&mut out, &line.text);
         crate::ui::write(format_args!("{out}"));
     }
