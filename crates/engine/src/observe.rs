@@ -247,7 +247,10 @@ impl Observer {
             Ok(shown) => shown,
             Err(error) => return Err(self.failure(row, config.secrets, &error).await),
         };
-        let places = with_checksum(row, step.inputs.as_ref().map(secret_inputs).unwrap_or_default());
+        // The intent also has the references that turned out to be secret.
+        let mut places = secret_places(row);
+        places.extend(step.inputs.iter().flat_map(secret_inputs));
+        let places = with_checksum(row, places);
         Ok(shown.map(|shown| shown.concealed(self.secrecy(&places, &config.redactor))))
     }
 

@@ -11,7 +11,7 @@ use crate::owners::OwnerSearch;
 use crate::owning_row::OwningRow;
 use crate::read_back::ReadBack;
 use crate::secrets::provider_held::SecretSources;
-use crate::secrets::to_digests::{SecretPlaces, digest_places};
+use crate::secrets::to_digests::{SecretPlaces, digest_places, places_after_write};
 use crate::targets::TargetLocation;
 use formwork_engine_core::{
     Answer, AskAnswer, AskCall, Call, CallId, Found, Input, LookupCall, OwnerQuery, PermitRequest,
@@ -170,7 +170,7 @@ impl Work {
         sources: SecretSources,
     ) {
         let calls = Arc::clone(&self.calls);
-        let places = places_of(row);
+        let places = row.map(places_after_write).unwrap_or_default();
         let id = call.id;
         let read_back = row.and_then(|row| ReadBack::of(row, &self.plan));
         let replaced = self.plan.step(id.step).and_then(|step| Transition::of_replaced(&self.plan, step));

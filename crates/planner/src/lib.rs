@@ -38,7 +38,9 @@ pub use opinion::{
     data_id, is_null_output,
 };
 pub use partial_text::{PartialText, TextPart};
-pub use planning::{RowMove, adopted_certainty, can_rename, plan_move, renames_object, request_replacement};
+pub use planning::{
+    RowMove, adopted_certainty, can_rename, conceal_like, plan_move, renames_object, request_replacement,
+};
 #[doc(hidden)]
 pub use request::PlanOutput as Planning;
 pub use request::{Import, ImportKey, Imports, KnownStacks, PlanOutput, PlanRequest, Round, plan, plan_with};

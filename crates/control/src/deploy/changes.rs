@@ -2,8 +2,9 @@
 
 use super::{ChangeDetails, Deployer, PreparedPlan, PropertyChange};
 use formwork_model::{
-    Action, Catalog as _, Cause, Condition, DeletionPolicy, Json, NativeId, Observation, Place, Plan, Row,
-    RowId, RowRef, StackId, Step, StepId, Stored, TARGET_TYPE, TypeName, Unabsorbed, WriteOnlyRule,
+    Action, Catalog as _, Cause, Condition, DeletionPolicy, InstanceKey, Json, NativeId, Observation, Place,
+    Plan, Row, RowId, RowRef, StackId, Step, StepId, Stored, TARGET_TYPE, TypeName, Unabsorbed,
+    WriteOnlyRule,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -101,6 +102,25 @@ fn labels<'a>(plan: &'a Plan, rows: &'a HashMap<&RowId, &Row>) -> impl Fn(&RowRe
     }
 }
 
+/// A row and its observation without the old values that a step makes secret; `None` if the step has no old secret.
+fn concealed(
+    step: &Step,
+    row: &Row,
+    observed: Option<&Observation>,
+    key: &InstanceKey,
+) -> Option<(Row, Option<Observation>)> {
+    step.before.as_ref().filter(|before| before.as_plain().is_none())?;
+    let (mut row, mut observed) = (row.clone(), observed.cloned());
+    let seen = match &mut observed {
+        Some(Observation::Present { properties, .. }) => Some(properties),
+        _ => None,
+    };
+    for value in row.current.iter_mut().flat_map(|it| [&mut it.sent, &mut it.echo]).chain(seen) {
+        formwork_planner::conceal_like(step, value, Some(key));
+    }
+    Some((row, observed))
+}
+
 impl Deployer {
     /// One change per resource, in the order of the plan.
     pub(crate) fn changes(&self, prepared: &PreparedPlan) -> Vec<PlanChange> {
@@ -145,6 +165,9 @@ impl Deployer {
                 adoption.details.add_partial_texts(step, basis.partial_texts);
             } else if let Some(action) = wire_action(basis.plan, step) {
                 let observed = row.and_then(|row| basis.observed.get(&row.id));
+                let concealed = row.and_then(|row| concealed(step, row, observed, &self.key));
+                let (row, observed) =
+                    concealed.as_ref().map_or((row, observed), |(row, seen)| (Some(row), seen.as_ref()));
                 let mut details =
                     ChangeDetails::of(self.conventions, basis.plan, step, (row, observed), &label_of)
                         .with_outputs(step, &*self.catalog);

@@ -5,14 +5,16 @@ use super::address::{Address, find};
 use super::origin::Origin;
 use super::stacks::NamedStack;
 use super::start::{StartForma, preview_forma, start_forma};
+use super::unmanaged::is_owner_only;
 use crate::access::stacks::{DESTROY, PLAN, stack_request};
 use crate::deploy::{Clearance, Effects, HIDDEN_RESOURCE, Purpose};
 use crate::query::Query;
 use crate::state_edit::StateEdit;
 use crate::{AppliedForma, ControlError, Decisions, Principal, access};
 use formwork_model::{
-    Cause, Certainty, DeletionPolicy, Json, Mode, NativeId, Object, OperationKind, PlanHash, ProjectId, Row,
-    RowId, RowStatus, TARGET_STACK, TypeName, WireCode,
+    Cause, Certainty, DeletionPolicy, Diagnostic, DiagnosticCode, Json, Mode, NativeId, Object,
+    OperationKind, Path, PlanHash, ProjectId, Row, RowId, RowStatus, Stored, TARGET_STACK, TypeName,
+    WireCode,
 };
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
@@ -118,6 +120,25 @@ fn retained(mut row: Row) -> Row {
         object.deletion_policy = DeletionPolicy::Retain;
     }
     row
+}
+
+/// The warning for a file whose content only the state knows to be secret, and which discovery would therefore read.
+fn exposed_content(row: &Row) -> Option<Diagnostic> {
+    let object = row.current.as_ref()?;
+    let (_, [text, base64, _]) = formwork_planner::checksum_of(&object.type_name)?;
+    let is_secret =
+        |path: &Path| matches!(object.sent.at(path), Some(Stored::Leaf(it)) if it.digest().is_some());
+    let is_private = Path::of(["mode"]).get(&object.echo.masked()).is_some_and(is_owner_only);
+    ([text, base64].iter().any(is_secret) && !is_private).then(|| {
+        let message = format!(
+            "`{}` has secret content, which discovery can show and store once the file is unmanaged",
+            row.label
+        );
+        Diagnostic::warning(DiagnosticCode::ExposedCredential, Path::root(), message).hint(format!(
+            "run `chmod 600` on `{}`, or apply it with `secretContent` first",
+            object.native_id
+        ))
+    })
 }
 
 impl State {
@@ -229,6 +250,7 @@ impl State {
                 .plan_destroy(p, &project, &planned_from, &going, &request.origin.consent_to_edit())
                 .await?;
             prepared.warnings.extend(warnings);
+            prepared.warnings.extend(chosen.iter().filter_map(|(_, row)| exposed_content(row)));
             for step in &mut Arc::make_mut(&mut prepared.plan).steps {
                 step.cause =
                     Cause::of(format!("`{}` is removed from the state; its object stays", step.label), None);

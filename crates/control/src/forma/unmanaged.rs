@@ -195,13 +195,16 @@ pub(crate) fn withhold_content(doc: &mut UnmanagedDoc) -> bool {
     else {
         return false;
     };
-    let mode =
-        properties.get("mode").and_then(Json::as_str).and_then(|mode| u32::from_str_radix(mode, 8).ok());
     let count = properties.len();
-    if mode.is_some_and(|mode| mode & 0o044 == 0) {
+    if properties.get("mode").is_some_and(is_owner_only) {
         properties.retain(|name, _| !CONTENT.contains(&name.as_str()));
     }
     properties.len() < count
+}
+
+/// Whether a file's `mode` lets only its owner read it.
+pub(super) fn is_owner_only(mode: &Json) -> bool {
+    mode.as_str().and_then(|mode| u32::from_str_radix(mode, 8).ok()).is_some_and(|mode| mode & 0o044 == 0)
 }
 
 /// The id of the record of a found object.

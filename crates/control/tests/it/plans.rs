@@ -74,7 +74,8 @@ async fn a_plugin_sees_a_secret_but_cannot_repeat_it() {
     let secret = json!({ "$value": "canary-value", "$visibility": "Opaque", "$strategy": "Update" });
     let planned = plan(&reviewed().await, with_value(secret)).await;
     let [warning] = warnings(&planned)[..] else { panic!("one warning") };
-    assert!(!warning.contains("canary") && !warning.contains("null"), "{warning}");
+    // The old value of a property that becomes secret is a secret too, and those are never sent back.
+    assert_eq!(warning, r#"Update app1: null to "(secret)""#);
 }
 
 #[tokio::test(start_paused = true)]

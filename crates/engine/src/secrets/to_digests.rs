@@ -24,7 +24,25 @@ pub(crate) fn secret_places(row: &Row) -> SecretPlaces {
     )
 }
 
-/// Adds the path of the row's checksum, if its content is at one of the places.
+/// The paths of the secrets in the response to a row's open intent. Once it has written plain content, neither that nor
+/// its checksum is secret any longer.
+pub(crate) fn places_after_write(row: &Row) -> SecretPlaces {
+    let mut places = secret_places(row);
+    if let Some(((checksum, contents), intent)) = checksum_of(&row.type_name).zip(row.intent.as_ref()) {
+        let sent: Vec<Stored> = contents.iter().filter_map(|path| intent.sent.at(path)).collect();
+        let is_unchanged =
+            |path: &Path| row.current.as_ref().is_some_and(|it| it.sent.at(path) == intent.sent.at(path));
+        if !sent.is_empty()
+            && sent.iter().all(|it| digest_places(it).is_empty())
+            && !contents.iter().all(is_unchanged)
+        {
+            places.retain(|path| *path != checksum && !contents.contains(path));
+        }
+    }
+    places
+}
+
+/// Adds the paths of the row's checksum and of every spelling of its content, if that is at one of the places.
 ///
 /// A checksum that an earlier release stored in the clear stays so until the content changes. As a secret it would look
 /// changed to the resources that refer to it, which may replace them.
@@ -41,6 +59,7 @@ pub(crate) fn with_checksum(row: &Row, mut places: SecretPlaces) -> SecretPlaces
     if !stays_clear {
         places.insert(checksum);
     }
+    places.extend(contents);
     places
 }
 

@@ -98,7 +98,7 @@ impl<'a> Draft<'_, 'a> {
 impl RequestIndex<'_> {
     /// Whether one of a stack's references yields a secret, directly or through further references. A value is secret
     /// by its type, by its declaration or by its stored form.
-    fn leads_to_secret(&self, stack: usize, references: &[Ref]) -> bool {
+    pub(super) fn leads_to_secret(&self, stack: usize, references: &[Ref]) -> bool {
         let mut pending: Vec<(usize, &Ref)> = references.iter().map(|it| (stack, it)).collect();
         let mut followed = BTreeSet::new();
         while let Some((stack, reference)) = pending.pop() {

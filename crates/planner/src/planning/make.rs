@@ -5,13 +5,17 @@ use super::early_deletes::referrers_first;
 use super::ignoring::quiet_observations;
 use super::inputs::Binder;
 use super::links::{Links, for_each_ref, several, target_text};
+use super::live_secrets::{conceal_old_values, concealed_imports};
 use super::move_step::source_stacks;
 use super::request_index::{Referent, RequestIndex};
 use super::resolve::SecretSource;
 use super::tiers::by_tiers;
 use crate::graph::unknown_reference;
 use crate::{Opinions, PlanOutput, PlanRequest, Question};
-use formwork_model::{Diagnostics, Expr, Inputs, PLAN_FORMAT, Path, Plan, PlannedStack};
+use formwork_model::{
+    Diagnostic, DiagnosticCode, Diagnostics, Expr, Inputs, PLAN_FORMAT, Path, Plan, PlannedStack, Ref,
+    Visibility,
+};
 use indexmap::IndexMap;
 
 /// Builds the plan, and appends the questions that `opinions` does not answer.
@@ -20,6 +24,8 @@ pub(crate) fn make(
     opinions: &Opinions,
     questions: &mut Vec<Question>,
 ) -> Result<PlanOutput, Diagnostics> {
+    let imports = concealed_imports(request);
+    let request = &PlanRequest { imports: imports.as_ref().unwrap_or(request.imports), ..*request };
     let mut found = Diagnostics::default();
     let mut world = RequestIndex::new(request, &mut found);
     let quiet = quiet_observations(&world);
@@ -47,7 +53,8 @@ pub(crate) fn make(
     if found.has_errors() {
         return Err(found);
     }
-    let steps = by_tiers(&world, steps, &mut bases);
+    let mut steps = by_tiers(&world, steps, &mut bases);
+    conceal_old_values(&world, &mut steps);
     let plan = Plan {
         format: PLAN_FORMAT,
         kind: request.kind,
@@ -91,7 +98,14 @@ fn planned_stacks(world: &RequestIndex<'_>, slots: &mut Slots) -> Vec<PlannedSta
     stacks
 }
 
-/// Reports unknown or ambiguous references in outputs and metadata.
+/// Whether a reference in an output or in metadata will have no value because it is secret. An opaque one is masked instead.
+fn is_withheld(world: &RequestIndex<'_>, stack: usize, reference: &Ref) -> bool {
+    reference.visibility == Visibility::Clear
+        && (world.is_never_reported(stack, reference)
+            || world.leads_to_secret(stack, std::slice::from_ref(reference)))
+}
+
+/// Reports unknown, ambiguous and secret references in outputs and metadata.
 fn report_outputs(world: &RequestIndex<'_>, found: &mut Diagnostics) {
     let source = &world.request.desired.source_map;
     for (at, stack) in world.request.desired.stacks.iter().enumerate() {
@@ -101,6 +115,18 @@ fn report_outputs(world: &RequestIndex<'_>, found: &mut Diagnostics) {
             for_each_ref(expr, &mut |reference| {
                 let to = target_text(&reference.to);
                 match world.find(at, &reference.to) {
+                    Referent::Node(_) | Referent::Row(_) if is_withheld(world, at, reference) => {
+                        let message = format!(
+                            "`{path}` refers to `{reference}`, which is secret, so it will be left out"
+                        );
+                        let warning =
+                            Diagnostic::warning(DiagnosticCode::ExposedCredential, path.clone(), message);
+                        found.push(
+                            warning
+                                .at(source.place(&path))
+                                .hint("remove it, or refer to a value that is not secret"),
+                        );
+                    }
                     Referent::Node(_) | Referent::Row(_) => {}
                     Referent::Several => found.push(several(&to, &path).at(source.place(&path))),
                     Referent::Nothing => {

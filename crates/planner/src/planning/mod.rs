@@ -20,6 +20,7 @@ mod ignoring;
 mod in_place;
 mod inputs;
 mod links;
+mod live_secrets;
 mod make;
 mod matching;
 mod move_step;
@@ -35,6 +36,7 @@ mod tiers;
 
 pub use adopt::adopted_certainty;
 pub use in_place::{can_rename, renames_object};
+pub use live_secrets::conceal_like;
 pub(crate) use make::make;
 pub(crate) use matching::possible_moves;
 pub use requested::request_replacement;

@@ -141,8 +141,13 @@ pub(super) fn add_entries(
     // A later step of the row can be a fallback, which the first one makes unnecessary.
     let acting = row.steps.iter().find(|step| step.after.is_some() && step.action.has_effect());
     let Some(step) = acting.or(declaring) else { return };
+    let [sent, echo] = [sent, echo].map(|it| {
+        let mut value = it?.clone();
+        formwork_planner::conceal_like(step, &mut value, None);
+        Some(value)
+    });
     for path in step.after.iter().flat_map(leaves) {
-        if let Some(mut entry) = PropertyEntry::of(step, [sent, echo], &path) {
+        if let Some(mut entry) = PropertyEntry::of(step, [sent.as_ref(), echo.as_ref()], &path) {
             entry.line = lines_of(step).and_then(|it| it.get(&path.pointer()).cloned()).or(entry.line);
             entries.push(Subject::Property(row.id, &path).entry(&entry));
         }

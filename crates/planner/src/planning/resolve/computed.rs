@@ -98,6 +98,9 @@ impl Resolver<'_, '_> {
 
     /// Whether a reference without a known value will have none when the plan runs either.
     fn is_missing(&self, reference: &Ref) -> bool {
+        if self.world.is_never_reported(self.stack, reference) {
+            return true;
+        }
         let Some(path) = property(reference) else { return false };
         let (there, read) = match self.world.find(self.stack, &reference.to) {
             Referent::Node(node) => {

@@ -5,8 +5,9 @@
 use super::foreseen::{Foreseen, property};
 use super::{RefValue, Resolver, descend, subtree};
 use crate::change::View;
+use crate::checksum::{SECRET_CONTENT, checksum_of};
 use crate::opinion::is_within;
-use crate::planning::request_index::Referent;
+use crate::planning::request_index::{Referent, RequestIndex};
 use formwork_model::module_call::{SECRET_MARKS, is_module};
 use formwork_model::{Diagnostic, DiagnosticCode, Json, Object, Path, Ref, Segment, Stored, Visibility};
 
@@ -18,24 +19,56 @@ enum Gap {
     Member,
     /// It names a secret output of a module, and is not opaque.
     Secret,
+    /// It asks about the content of a file that has `secretContent`.
+    SecretFile,
+}
+
+impl RequestIndex<'_> {
+    /// Whether a reference asks for the content, size or checksum of a file that has `secretContent`.
+    pub(crate) fn is_never_reported(&self, stack: usize, reference: &Ref) -> bool {
+        let is_asked = |path: Path| {
+            ["content", "contentBase64", "size", "sha256"].iter().any(|it| path == Path::of([*it]))
+        };
+        if !property(reference).is_some_and(is_asked) {
+            return false;
+        }
+        let secret = Path::of([SECRET_CONTENT]);
+        match self.find(stack, &reference.to) {
+            Referent::Node(node) => {
+                let resource = self.node(node).resource;
+                checksum_of(&resource.type_name).is_some()
+                    && resource.properties.at(&secret).is_some_and(|it| it.as_plain() != Some(&Json::Null))
+            }
+            Referent::Row(row) => self.row_object(row).is_some_and(|(object, _)| {
+                checksum_of(&object.type_name).is_some()
+                    && matches!(object.sent.at(&secret), Some(Stored::Leaf(_)))
+            }),
+            Referent::Nothing | Referent::Several => false,
+        }
+    }
 }
 
 impl Resolver<'_, '_> {
     /// Resolves a reference that has no fallback, and reports it if it is known to have no value.
     pub(super) fn required(&mut self, reference: &Ref, path: &Path) -> RefValue {
         let known = self.known(reference);
-        if matches!(known, RefValue::Value(_)) {
+        let unreported = self.world.is_never_reported(self.stack, reference).then_some(Gap::SecretFile);
+        if matches!(known, RefValue::Value(_)) && unreported.is_none() {
             return known;
         }
         // A response leaves out secret members.
         let counts = |gap: &Gap| reference.visibility == Visibility::Clear || matches!(gap, Gap::Element(_));
-        let Some(gap) = self.gap_of(reference).filter(counts) else { return known };
+        let Some(gap) = unreported.or_else(|| self.gap_of(reference).filter(counts)) else { return known };
         let remedy = "correct the reference, or give it a fallback with `.orElse(…)`";
         let (why, hint) = match gap {
             Gap::Element(1) => ("does not exist: the list has 1 element".to_owned(), remedy),
             Gap::Element(count) => (format!("does not exist: the list has {count} elements"), remedy),
             Gap::Member => ("does not exist".to_owned(), remedy),
             Gap::Secret => ("is a secret".to_owned(), "add `.opaque` to the reference"),
+            Gap::SecretFile => (
+                "a file with `secretContent` never reports".to_owned(),
+                "remove the reference, or give that file its secret as `content`, with `mode` 0600",
+            ),
         };
         let message = format!("`{}.{path}` refers to `{reference}`, which {why}", self.resource.label);
         let full = self.resource.properties_path.join(path);

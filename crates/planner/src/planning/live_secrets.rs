@@ -1,0 +1,203 @@
+//! Conceals the existing values of properties that a declaration makes secret.
+//!
+//! A read conceals only what its row has as a secret. An object that is being imported has no row, and the row of one
+//! whose property is becoming secret has that in the clear.
+
+use super::request_index::RequestIndex;
+use crate::checksum::checksum_of;
+use crate::{Import, ImportKey, Imports, PlanRequest, secret_paths};
+use formwork_model::{
+    Action, Diagnostics, Digest, Expr, ExprLeaf, InstanceKey, Json, Part, Patch, Path, Planned, PlannedLeaf,
+    Ref, RowRef, Segment, Step, Stored, StoredLeaf, TypeName, digest_of,
+};
+use std::collections::BTreeMap;
+
+/// The secrets of one declaration.
+#[derive(Default)]
+struct Declared {
+    /// The paths at which any value is secret.
+    places: Vec<Path>,
+    /// The secrets inside lists, which the object may have in another order.
+    listed: Vec<(Path, Digest)>,
+}
+
+impl Declared {
+    /// Adds every spelling of secret content, and its checksum.
+    fn with_content(mut self, type_name: &TypeName) -> Self {
+        if let Some((checksum, contents)) = checksum_of(type_name)
+            && contents.iter().any(|it| self.places.contains(it))
+        {
+            self.places.extend(contents.into_iter().chain([checksum]));
+        }
+        self
+    }
+
+    /// Replaces the secrets in the value at `at` with their digests.
+    fn conceal(&self, value: &mut Stored, at: &Path, key: &InstanceKey) {
+        let mut places = self.places.clone();
+        if !self.listed.is_empty() {
+            self.find_listed(&value.comparable(), at, key, &mut places);
+        }
+        for place in &places {
+            if at.contains(place) || place.contains(at) {
+                let below: Path = place.segments().iter().skip(at.segments().len()).cloned().collect();
+                conceal_at(value, &below, &|plain| digest_of(key, plain));
+            }
+        }
+    }
+
+    fn find_listed(&self, value: &Json, at: &Path, key: &InstanceKey, found: &mut Vec<Path>) {
+        let mut candidates = self.listed.iter().filter(|(path, _)| keys(path).eq(keys(at))).peekable();
+        if candidates.peek().is_some() {
+            let digest = digest_of(key, value);
+            if candidates.any(|(_, secret)| *secret == digest) {
+                return found.push(at.clone());
+            }
+        }
+        for (index, item) in value.as_array().into_iter().flatten().enumerate() {
+            self.find_listed(item, &at.index(index), key, found);
+        }
+        for (name, member) in value.as_object().into_iter().flatten() {
+            self.find_listed(member, &at.key(name.as_str()), key, found);
+        }
+    }
+}
+
+fn keys(path: &Path) -> impl Iterator<Item = &Segment> {
+    path.segments().iter().filter(|it| matches!(it, Segment::Key(_)))
+}
+
+fn is_in_list(path: &Path) -> bool {
+    keys(path).count() < path.segments().len()
+}
+
+fn conceal_at(value: &mut Stored, path: &Path, digest: &dyn Fn(&Json) -> Digest) {
+    match value.at(path) {
+        Some(Stored::Plain(plain)) if !plain.is_null() => {
+            value.replace_plain(path, |plain| StoredLeaf::Digest(digest(&plain)));
+        }
+        Some(Stored::Leaf(StoredLeaf::Resolved { sent, .. })) => {
+            let Ok(mapped) = value.try_map::<_, std::convert::Infallible>(&mut |at, leaf| {
+                Ok(Some(Stored::Leaf(if at == path {
+                    StoredLeaf::Digest(digest(&sent))
+                } else {
+                    leaf.clone()
+                })))
+            });
+            *value = mapped.unwrap_or_default();
+        }
+        _ => {}
+    }
+}
+
+/// The request's imports without the values that their declarations make secret; `None` if it has no imports.
+///
+/// The engine conceals the same paths when it reads such an object again, because it takes them from the plan.
+pub(super) fn concealed_imports(request: &PlanRequest<'_>) -> Option<Imports> {
+    if request.imports.is_empty() {
+        return None;
+    }
+    let world = RequestIndex::new(request, &mut Diagnostics::default());
+    let mut imports = request.imports.clone();
+    for node in &world.nodes {
+        let import = ImportKey::of(node.resource).and_then(|key| imports.get_mut(&key));
+        let Some(Import::Free(row) | Import::AsItIs(row)) = import else { continue };
+        let Some(object) = &mut row.current else { continue };
+        let properties = &node.resource.properties;
+        let mut declared = Declared::default();
+        properties.for_each_leaf(&mut |path, leaf| {
+            if is_secret(&world, node.stack, leaf) {
+                declared.places.push(path.clone());
+            }
+            if let (ExprLeaf::Secret(secret), true) = (leaf, is_in_list(path)) {
+                declared.listed.push((path.clone(), digest_of(request.key, secret.expose())));
+            }
+        });
+        if let Some(rules) = &world.kind(node.kind).rules {
+            let has_value = |path: &Path| {
+                !matches!(
+                    properties.at(path),
+                    None | Some(Expr::Plain(Json::Null) | Expr::Leaf(ExprLeaf::KeepPrevious))
+                )
+            };
+            let implied = secret_paths(&**rules, &Path::root(), &object.echo.comparable());
+            let contents = checksum_of(&object.type_name).map(|(_, [_, _, secret])| secret);
+            declared.places.extend(implied.into_iter().chain(contents).filter(has_value));
+        }
+        let declared = declared.with_content(&object.type_name);
+        let observed = object.observed.iter_mut().map(|(seen, _)| seen);
+        for value in observed.chain([&mut object.sent, &mut object.echo]) {
+            declared.conceal(value, &Path::root(), request.key);
+        }
+    }
+    Some(imports)
+}
+
+fn is_secret(world: &RequestIndex<'_>, stack: usize, leaf: &ExprLeaf) -> bool {
+    let leads = |reference: &Ref| world.leads_to_secret(stack, std::slice::from_ref(reference));
+    match leaf {
+        ExprLeaf::Secret(_) => true,
+        ExprLeaf::KeepPrevious => false,
+        ExprLeaf::Ref(reference) => leads(reference),
+        ExprLeaf::Template(parts) => parts.iter().any(|part| match part {
+            Part::Text(_) => false,
+            Part::Secret(_) => true,
+            Part::Ref(reference) => leads(reference),
+        }),
+        ExprLeaf::Once(inner) => {
+            let mut found = false;
+            inner.for_each_leaf(&mut |_, leaf| found |= is_secret(world, stack, leaf));
+            found
+        }
+    }
+}
+
+/// Conceals the old values of the properties that the steps make secret.
+pub(super) fn conceal_old_values(world: &RequestIndex<'_>, steps: &mut [Step]) {
+    let writes = |step: &Step| matches!(step.action, Action::Create | Action::Update | Action::Replace);
+    let mut by_row: BTreeMap<RowRef, Declared> = BTreeMap::new();
+    for step in steps.iter().filter(|step| writes(step) && step.before.is_some()) {
+        let Some(after) = &step.after else { continue };
+        let leads = |from: &[Ref]| {
+            let stack = world.request.desired.stacks.iter().position(|it| it.id == step.stack);
+            stack.is_some_and(|stack| world.leads_to_secret(stack, from))
+        };
+        let mut declared = Declared::default();
+        after.for_each_leaf(&mut |path, leaf| match leaf {
+            PlannedLeaf::Secret(digest) if is_in_list(path) => declared.listed.push((path.clone(), *digest)),
+            PlannedLeaf::Secret(_) => declared.places.push(path.clone()),
+            PlannedLeaf::Unknown { from, secret } if !is_in_list(path) && (*secret || leads(from)) => {
+                declared.places.push(path.clone());
+            }
+            PlannedLeaf::Unknown { .. } | PlannedLeaf::Kept(_) => {}
+        });
+        if !declared.places.is_empty() || !declared.listed.is_empty() {
+            by_row.insert(step.row.clone(), declared.with_content(&step.type_name));
+        }
+    }
+    for step in steps {
+        let removes = matches!(step.action, Action::Cleanup { .. } | Action::Delete { .. });
+        let Some(declared) = by_row.get(&step.row).filter(|_| removes || writes(step)) else { continue };
+        if let Some(before) = &mut step.before {
+            declared.conceal(before, &Path::root(), world.request.key);
+        }
+        let Patch::Final(patch) = &mut step.patch else { continue };
+        for operation in patch {
+            if let Some(before) = &mut operation.before {
+                declared.conceal(before, &operation.path, world.request.key);
+            }
+        }
+    }
+}
+
+/// Conceals, in a stored or observed state of a step's object, the old values that the step conceals. Without a key they
+/// get the digests that the step has.
+pub fn conceal_like(step: &Step, value: &mut Stored, key: Option<&InstanceKey>) {
+    let Some(before) = &step.before else { return };
+    before.for_each_leaf(&mut |path, leaf| {
+        let is_plain = || matches!(step.after.as_ref().and_then(|it| it.at(path)), Some(Planned::Plain(_)));
+        if let Some(digest) = leaf.digest().filter(|_| !is_plain()) {
+            conceal_at(value, path, &|plain| key.map_or(digest, |key| digest_of(key, plain)));
+        }
+    });
+}
