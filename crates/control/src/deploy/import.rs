@@ -63,7 +63,8 @@ impl Deployer {
         let mut answers = self.call_imports(p, desired, (rows, &targets), (instances, &known), fresh).await?;
         let (desired, mut imports) = (&*desired, known);
         let mut free: BTreeMap<RowId, ImportRequest<'_>> = BTreeMap::new();
-        let mut scopes = Scopes::of_request(self, p);
+        let new_targets = targets.iter().filter(|row| is_stand_in(row)).map(|row| row.clone().into());
+        let mut scopes = Scopes::of_request(self, p).with_new_targets(new_targets);
         let mut earlier: BTreeMap<_, Vec<ImportRequest<'_>>> = BTreeMap::new();
         for wanted in wanted(desired, rows).collect::<Vec<_>>() {
             if imports.contains_key(&key(&wanted)) {
@@ -155,11 +156,20 @@ impl Deployer {
         let is_seen =
             |owner: &Row| owner.target() == Some(&wanted.target) && rows.iter().any(|row| row.id == owner.id);
         let Some(owner) = owners.iter().find(|owner| !is_seen(owner)) else { return Ok(None) };
-        Ok(Some(if p.sees_row(owner).await? {
-            format!("is owned by formation `{}`, as `{}`", owner.stack, owner.label)
+        if !p.sees_row(owner).await? {
+            return Ok(Some(format!("is owned by {HIDDEN_RESOURCE}")));
+        }
+        let record = self.reader.object(owner.stack.as_str()).await?;
+        let (kind, label) = if self.conventions.shares_targets(&owner.stack) {
+            ("stack", record.as_ref().and_then(|it| it.doc["label"].as_str()))
         } else {
-            format!("is owned by {HIDDEN_RESOURCE}")
-        }))
+            ("formation", None)
+        };
+        Ok(Some(format!(
+            "is owned by {kind} `{}`, as `{}`",
+            label.unwrap_or(owner.stack.as_str()),
+            owner.label
+        )))
     }
 
     /// The shared targets of the project that a stack also declares, with the same name and configuration.

@@ -3,12 +3,14 @@
 //! A row names its target, and the target has the scope. It is recorded beside the target's row, so it is still known
 //! when the address no longer answers. Objects count as different only if both scopes are known and apart.
 
+use super::import::{is_stand_in, target_stand_in};
 use super::{Clearance, Deployer};
 use crate::ControlError;
 use formwork_engine::{Endpoint, Engine, ScopeRecord};
 use formwork_model::{
-    Action, Failure, Json, NativeId, Path, Plan, ProjectId, Row, RowId, RowRef, StackId, Step, StepId,
-    TARGET_TYPE, TargetName, TypeName, target_stack,
+    Action, Failure, InputLeaf, Json, NativeId, Path, Plan, ProjectId, Row, RowId, RowRef, SecretSlots,
+    StackId, Step, StepId, Stored, StoredLeaf, TARGET_TYPE, TargetName, TypeName, is_target_stack,
+    target_stack,
 };
 use formwork_plugin::Scope;
 use formwork_store_core::{DomainTx, Reader, StoreError};
@@ -45,6 +47,8 @@ pub(crate) struct Scopes<'a> {
     by_target: BTreeMap<RowId, BTreeSet<Scope>>,
     /// The scopes that plugins reported for targets without a record.
     unrecorded: Vec<(ProjectId, Row, Scope)>,
+    /// Stand-ins for the shared targets that the request creates.
+    new_targets: Vec<Endpoint>,
 }
 
 impl<'a> Scopes<'a> {
@@ -58,12 +62,18 @@ impl<'a> Scopes<'a> {
             targets,
             by_target: scopes,
             unrecorded: Vec::new(),
+            new_targets: Vec::new(),
         }
     }
 
     /// Asks plugins about the request's own targets, and uses the records of the others.
     pub(crate) fn of_request(deployer: &'a Deployer, p: &'a Clearance) -> Self {
         Self { clearance: Some(p), ..Self::new(deployer, ScopeSource::Plugins) }
+    }
+
+    /// Also resolves the names of targets that do not exist yet. The caller must have been cleared to connect to them.
+    pub(crate) fn with_new_targets(self, stand_ins: impl Iterator<Item = Endpoint>) -> Self {
+        Self { new_targets: stand_ins.collect(), ..self }
     }
 
     /// The rows, of any stack or project, that have the object with this type and id at a location.
@@ -142,11 +152,14 @@ impl<'a> Scopes<'a> {
             return Ok(known.clone());
         }
         let mut scopes = BTreeSet::from_iter(recorded(&*self.deployer.reader, &target.id).await?);
+        let new = self.new_targets.iter().find(|it| it.row.id == target.id).cloned();
+        let is_stored = new.is_none();
         if self.source == ScopeSource::Plugins
             && self.clearance.is_none_or(|p| p.may_probe(target))
-            && let Some(scope) = reported(&self.deployer.engine, project, target).await
+            && let Some(scope) =
+                reported(&self.deployer.engine, project, &new.unwrap_or_else(|| target.clone().into())).await
         {
-            if scopes.is_empty() {
+            if is_stored && scopes.is_empty() {
                 self.unrecorded.push((project.clone(), target.clone(), scope.clone()));
             }
             scopes.insert(scope);
@@ -199,7 +212,10 @@ impl<'a> Scopes<'a> {
         let targets: Vec<_> =
             objects.map(|it| &it.target.name).chain(intent.map(|it| &it.target.name)).collect();
         for target in targets {
-            if !self.differ(location, Location { project: &project, stack: &row.stack, target }).await? {
+            let theirs = Location { project: &project, stack: &row.stack, target };
+            // A new target says nothing about where an existing object is, even if it has the name of that one's target.
+            let is_lost = self.target(theirs).await?.is_some_and(|it| is_stand_in(&it));
+            if is_lost || !self.differ(location, theirs).await? {
                 return Ok(false);
             }
         }
@@ -215,7 +231,10 @@ impl<'a> Scopes<'a> {
             let reader = &self.deployer.reader;
             let shares_targets = self.deployer.conventions.shares_targets(stack);
             let mut rows = if shares_targets { Vec::new() } else { reader.rows(stack).await? };
-            rows.extend(reader.rows(&target_stack(project)).await?);
+            let shared = target_stack(project);
+            rows.extend(reader.rows(&shared).await?);
+            let new = self.new_targets.iter().filter(|it| shares_targets && it.row.stack == shared);
+            rows.extend(new.map(|it| it.row.clone()));
             let row = rows.into_iter().find(|row| is_target_named(row, target.as_str()));
             self.targets.insert(key.clone(), row);
         }
@@ -247,7 +266,7 @@ impl Deployer {
     pub(crate) async fn owners_elsewhere(
         &self,
         p: &Clearance,
-        plan: &Plan,
+        (plan, secrets): (&Plan, &SecretSlots),
         minted: &[RowId],
         decided: &BTreeMap<StepId, Option<NativeId>>,
     ) -> Result<BTreeMap<StepId, Vec<RowId>>, ControlError> {
@@ -261,7 +280,8 @@ impl Deployer {
                 adoptions.entry((&step.type_name, native_id)).or_default().push(step);
             }
         }
-        let mut scopes = Scopes::of_request(self, p);
+        let new_targets = plan.steps.iter().filter_map(|step| created_target(step, secrets));
+        let mut scopes = Scopes::of_request(self, p).with_new_targets(new_targets);
         let mut elsewhere: BTreeMap<StepId, Vec<RowId>> = BTreeMap::new();
         for ((type_name, native_id), steps) in &adoptions {
             let owners = self.owners(type_name, native_id).await?;
@@ -286,6 +306,20 @@ impl Deployer {
     }
 }
 
+/// A stand-in for the shared target that a step creates. A target that refers to a resource has none.
+fn created_target(step: &Step, slots: &SecretSlots) -> Option<Endpoint> {
+    if step.action != Action::Create || !is_target_stack(&step.stack) {
+        return None;
+    }
+    let mut secrets = SecretSlots::new();
+    let sent = step.inputs.as_ref()?.try_map(&mut |_, leaf| {
+        let InputLeaf::Secret { slot, digest } = leaf else { return Err(()) };
+        secrets.insert(slot.clone(), slots.get(slot).ok_or(())?.clone());
+        Ok(Some(Stored::Leaf(StoredLeaf::Sealed { slot: slot.clone(), digest: *digest })))
+    });
+    Some(Endpoint { row: target_stand_in(&step.stack, &step.label, sent.ok()??), secrets })
+}
+
 fn location<'a>(plan: &'a Plan, step: &'a Step) -> Location<'a> {
     Location { project: &plan.project, stack: &step.stack, target: &step.target.name }
 }
@@ -301,9 +335,12 @@ pub(crate) async fn recorded(reader: &dyn Reader, target: &RowId) -> Result<Opti
 }
 
 /// The scope that a plugin reports now, unless it is empty or the target cannot be reached.
-async fn reported(engine: &Engine, project: &ProjectId, target: &Row) -> Option<Scope> {
-    let scope = engine.scope(project, &ACTOR.into(), &target.clone().into()).await;
-    let log =
-        |failure: &Failure| tracing::debug!(target = %target.label, reason = failure.message, "no scope");
+async fn reported(engine: &Engine, project: &ProjectId, target: &Endpoint) -> Option<Scope> {
+    let scope = engine.scope(project, &ACTOR.into(), target).await;
+    let log = |failure: &Failure| {
+        // A stand-in may hold its secrets in the clear, and then its messages are not redacted.
+        let reason = if is_stand_in(&target.row) { &failure.code } else { &failure.message };
+        tracing::debug!(target = %target.row.label, reason, "no scope");
+    };
     scope.inspect_err(log).ok().filter(|scope| !scope.is_empty())
 }

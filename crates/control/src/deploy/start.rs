@@ -83,7 +83,7 @@ impl Deployer {
         if !warnings.is_empty() {
             detail["rule_warnings"] = warnings.iter().map(|it| it.message.as_str()).collect();
         }
-        let elsewhere = self.owners_elsewhere(principal, &plan, &minted, &decided).await?;
+        let elsewhere = self.owners_elsewhere(principal, (&plan, &secrets), &minted, &decided).await?;
         records.extend(self.place_writes((&plan, &prepared.rows), &prepared.places, &minted).await?);
         let request = BeginRequest {
             id: operation,

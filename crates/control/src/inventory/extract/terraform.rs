@@ -151,16 +151,12 @@ impl Extractor {
         }
         p.cover(used).await?;
         let stored = targets.len();
-        for FoundTarget { label, namespace, config, .. } in &request.targets {
+        for target in &request.targets {
+            let label = &target.label;
             if targets.iter().any(|row| row.label.as_str() == label.as_str()) {
                 return Err(ControlError::validation(format!("The target `{label}` exists already")));
             }
-            let sent = serde_json::json!({ "namespace": &**namespace, "config": config.as_plain() });
-            targets.push(target_stand_in(
-                &target_stack(project),
-                &label.as_str().into(),
-                Stored::Plain(sent),
-            ));
+            targets.push(new_target(project, target));
         }
         p.cover(self.deployer.new_target_effects(&targets[stored..])).await?;
         let uses: Vec<_> = request.objects.iter().map(|it| (&it.target, &it.type_name)).collect();
@@ -208,7 +204,8 @@ impl Extractor {
         imported: &[Option<ImportedObject>],
     ) -> Result<(), ControlError> {
         let stack = stack_id(project, &request.stack);
-        let mut scopes = Scopes::of_request(&self.deployer, p);
+        let new_targets = request.targets.iter().map(|target| new_target(project, target).into());
+        let mut scopes = Scopes::of_request(&self.deployer, p).with_new_targets(new_targets);
         let mut problems = Vec::new();
         for (object, found) in request.objects.iter().zip(imported) {
             let Some(found) = found else { continue };
@@ -220,6 +217,12 @@ impl Extractor {
         }
         demand_none(&problems)
     }
+}
+
+/// A stand-in for a target that the forma will declare.
+fn new_target(project: &ProjectId, FoundTarget { label, namespace, config, .. }: &FoundTarget) -> Row {
+    let sent = serde_json::json!({ "namespace": &**namespace, "config": config.as_plain() });
+    target_stand_in(&target_stack(project), &label.as_str().into(), Stored::Plain(sent))
 }
 
 fn demand_none(problems: &[String]) -> Result<(), ControlError> {
