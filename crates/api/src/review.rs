@@ -61,6 +61,9 @@ pub struct Review {
     /// The stacks and formations that it affects, by name.
     #[serde(default)]
     pub stacks: Vec<String>,
+    /// The environment that it was submitted for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub environment: Option<String>,
     /// The number of changes of resources, by action.
     #[serde(default)]
     pub changes: BTreeMap<String, u64>,

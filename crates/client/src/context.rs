@@ -133,6 +133,8 @@ pub enum Notice<'a> {
     Waiting(&'a str),
     /// The recovered operation with this id has ended.
     Recovered(&'a str),
+    /// This process has taken over the interrupted operation with this id, only to end it as canceled.
+    Settling(&'a str),
     /// The session cannot end yet, because this process is still running an operation.
     StillRunning,
     /// The runtime of deployed agents has paused work. The sentence says which.

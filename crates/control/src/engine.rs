@@ -29,11 +29,12 @@ impl RunningOperations {
         self.0.cancel(id, force).await
     }
 
-    pub(crate) async fn recover(
+    pub(crate) async fn recover_among(
         &self,
+        only: Option<&[OperationId]>,
         is_dead: &(dyn Fn(&OwnerId) -> bool + Send + Sync),
     ) -> Result<Vec<OperationHandle>, StoreError> {
-        self.0.recover(is_dead).await
+        self.0.recover_among(only, is_dead).await
     }
 
     pub(crate) async fn shutdown(&self, grace: Duration) {

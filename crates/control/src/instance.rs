@@ -48,10 +48,22 @@ impl Instance {
         &'a self,
         is_dead: &'a (dyn Fn(&OwnerId) -> bool + Send + Sync),
     ) -> BoxFuture<'a, Result<Vec<OperationId>, ControlError>> {
+        self.recover_among(None, is_dead)
+    }
+
+    /// [`recover`](Self::recover), limited to the operations in `only` if that is given.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn recover_among<'a>(
+        &'a self,
+        only: Option<&'a [OperationId]>,
+        is_dead: &'a (dyn Fn(&OwnerId) -> bool + Send + Sync),
+    ) -> BoxFuture<'a, Result<Vec<OperationId>, ControlError>> {
         Box::pin(async move {
             // A server that outlived a rotation of the key could not decrypt what it takes over.
             claim(&*self.store, &self.key).await?;
-            let handles = self.runs.recover(is_dead).await?;
+            let handles = self.runs.recover_among(only, is_dead).await?;
             Ok(handles.iter().map(|handle| handle.id().clone()).collect())
         })
     }

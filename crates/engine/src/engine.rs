@@ -84,10 +84,23 @@ impl Engine {
         self: &'a Arc<Self>,
         is_dead: &'a (dyn Fn(&OwnerId) -> bool + Send + Sync),
     ) -> BoxFuture<'a, Result<Vec<OperationHandle>, StoreError>> {
+        self.recover_among(None, is_dead)
+    }
+
+    /// [`recover`](Self::recover), limited to the operations in `only` if that is given.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn recover_among<'a>(
+        self: &'a Arc<Self>,
+        only: Option<&'a [OperationId]>,
+        is_dead: &'a (dyn Fn(&OwnerId) -> bool + Send + Sync),
+    ) -> BoxFuture<'a, Result<Vec<OperationHandle>, StoreError>> {
         Box::pin(async move {
             let mut recovered = Vec::new();
             for OpenOperation { id, holder, .. } in self.shared.store.reader().open_operations().await? {
-                if self.shared.has_permit(&id) || self.shared.is_stopping() {
+                let is_wanted = only.is_none_or(|only| only.contains(&id));
+                if !is_wanted || self.shared.has_permit(&id) || self.shared.is_stopping() {
                     continue;
                 }
                 let dead = match &holder {
@@ -156,6 +169,15 @@ impl Engine {
     pub fn is_alive(&self, holder: &LeaseHolder) -> bool {
         let runs_elsewhere = self.shared.options.shares_store && holder.expires_at > self.shared.clock.now();
         runs_elsewhere || self.shared.has_permit(&holder.operation)
+    }
+
+    /// Whether another process held a lease and is known to be gone: the lease has expired, or this process has
+    /// succeeded it in its data directory.
+    pub fn is_gone(&self, holder: &LeaseHolder) -> bool {
+        let own = &self.shared.options.owner;
+        let directory = |owner: &OwnerId| owner.as_str().split_once('/').map(|(it, _)| it.to_owned());
+        let is_succeeded = directory(own).is_some_and(|own| Some(own) == directory(&holder.owner));
+        holder.owner != *own && (is_succeeded || holder.expires_at <= self.shared.clock.now())
     }
 
     /// Checks decisions about unknown outcomes as [`begin`](Self::begin) does. Nothing is changed or stored.

@@ -14,6 +14,24 @@ const NAME_IS_STACK: [&str; 6] = ["apply", "plan", "history", "state show", "cre
 /// The commands among those of formations and the platform whose result is not JSON.
 const PRINT_TEXT: [&str; 3] = ["chat", "diff-formation-revisions", "download-file"];
 
+/// For a command and a common flag that it cannot honour, what to type instead. `{}` is the program's name.
+pub(super) const INSTEAD: [(&str, &str, &str); 6] = [
+    ("graph", "--stack", "a graph shows a whole file: name the forma or the template, as in `{} graph FILE`"),
+    ("sync", "--dry-run", "to see the changes without recording them, run `{} drift`"),
+    ("approve", "--dry-run", "to see the review, run `{} review show REVIEW_ID`"),
+    ("reject", "--dry-run", "to see the review, run `{} review show REVIEW_ID`"),
+    (
+        "terraform",
+        "--json",
+        "an import prints only text. After it, run `{} state list --json` or `{} plan --json`",
+    ),
+    (
+        "discover",
+        "--dry-run",
+        "`discover` changes no object; it only records the unmanaged ones that it finds",
+    ),
+];
+
 /// The one stack that a command is about, which may also be its first argument.
 #[derive(Debug, Args)]
 pub(crate) struct StackArg {
@@ -176,6 +194,13 @@ mod tests {
             assert!(takes("environment"), "{path}");
             assert!(takes("json") || is_exempt, "{path} lacks --json");
             assert_eq!(takes("dry-run"), takes("simulate"), "{path}");
+            let find = |long: &str| command.get_arguments().find(|it| it.get_long() == Some(long));
+            if let Some((submit, dry_run)) = find("submit").zip(find("dry-run")) {
+                assert!(
+                    command.get_arg_conflicts_with(submit).contains(&dry_run),
+                    "{path} submits a dry run"
+                );
+            }
             assert!(takes("stack") || !takes("formation-id"), "{path} lacks --stack");
             assert!(
                 takes("stack")
@@ -223,6 +248,21 @@ mod tests {
             assert_eq!(outcome(command).is_ok(), command == "review require", "{command}");
         }
         assert!(outcome("review require --allow-self").is_err());
+    }
+
+    #[test]
+    fn a_flag_that_a_command_cannot_honour_is_answered_with_what_to_type() {
+        for (line, expected) in [
+            ("graph --stack s", "graph FILE`"),
+            ("sync --dry-run", " drift`"),
+            ("review approve r --dry-run", "review show REVIEW_ID`"),
+            ("import terraform s --stack s --out o --json", "state list --json`"),
+            ("apply a.pkl --dry-run --submit", "cannot be used with"),
+        ] {
+            let outcome = parse(format!("f {line}").split(' ').map(Into::into), |_| Vec::new());
+            let error = outcome.expect_err(line).to_string();
+            assert!(error.contains(expected), "{line}: {error}");
+        }
     }
 
     #[test]

@@ -35,6 +35,9 @@ pub(crate) struct Drift {
     /// Write the changes into the source file: `--file`, or `main.pkl` by default
     #[arg(long)]
     pub(crate) absorb: bool,
+    /// Show the edits without writing them
+    #[arg(long, requires = "absorb")]
+    pub(crate) simulate: bool,
     /// Do not ask for confirmation
     #[arg(long, short, requires = "absorb")]
     pub(crate) yes: bool,

@@ -110,7 +110,7 @@ pub(crate) struct FormaApply {
     #[arg(long, value_name = "FILE", conflicts_with_all = ["yes", "adopt", "discard"])]
     pub(crate) plan_out: Option<PathBuf>,
     /// Show the plan and keep it on the server for approval
-    #[arg(long, conflicts_with_all = ["yes", "adopt", "discard", "plan", "plan_out"])]
+    #[arg(long, conflicts_with_all = ["yes", "simulate", "adopt", "discard", "plan", "plan_out"])]
     pub(crate) submit: bool,
     /// Apply exactly the plan in this file
     #[arg(
@@ -310,9 +310,9 @@ pub(crate) struct FormaExtract {
     /// Write one file per stack or per resource type
     #[arg(long, value_enum, value_name = "BY", requires = "target")]
     pub(crate) split: Option<SplitBy>,
-    /// The stack to put unmanaged resources in
-    #[arg(long, value_name = "LABEL", default_value = "main")]
-    pub(crate) stack: String,
+    /// The stack to put unmanaged resources in; to extract a stack, use `--query` [default: main]
+    #[arg(long, value_name = "LABEL")]
+    pub(crate) stack: Option<String>,
     /// Overwrite existing files
     #[arg(long, short, alias = "force", requires = "target")]
     pub(crate) yes: bool,
@@ -331,12 +331,17 @@ pub(crate) struct FormaExtract {
     /// Print text for a person, or one document with files and reports for a program
     #[arg(long, value_enum, default_value_t, value_name = "WHO")]
     pub(crate) output_consumer: Consumer,
+    /// Print the result, or the error, as one JSON document
+    #[arg(long, conflicts_with = "output_consumer")]
+    json: bool,
 }
 
 impl FormaExtract {
     /// The format of the machine output, if that was requested.
     pub(crate) fn machine(&self) -> Option<Machine> {
-        let format = if self.output_schema == ExtractAs::Yaml { Machine::Yaml } else { Machine::Json };
+        // With `--json`, the schema is only that of the files in the document.
+        let is_yaml = self.output_schema == ExtractAs::Yaml && !self.json;
+        let format = if is_yaml { Machine::Yaml } else { Machine::Json };
         (self.output_consumer == Consumer::Machine).then_some(format)
     }
 }

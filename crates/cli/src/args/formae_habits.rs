@@ -36,11 +36,11 @@ pub(super) fn ask_for_version(line: &mut [OsString]) {
     }
 }
 
-/// Adds the equivalent to an error about a flag or command of formae.
+/// Adds the equivalent to an error about a flag or command of formae, or about a common flag.
 pub(super) fn with_tip(mut error: clap::Error, line: &[OsString]) -> clap::Error {
     let unknown = error.get(ContextKind::InvalidArg).or_else(|| error.get(ContextKind::InvalidSubcommand));
     let Some(ContextValue::String(unknown)) = unknown else { return error };
-    let found = TIPS.iter().find(|(command, word, _)| {
+    let found = TIPS.iter().chain(&super::common_flags::INSTEAD).find(|(command, word, _)| {
         word == unknown && (command.is_empty() || line.iter().any(|typed| typed == command))
     });
     let Some((_, _, tip)) = found else { return error };

@@ -61,6 +61,9 @@ fn moment(text: &str) -> Result<Time, &'static str> {
 pub(crate) struct Blame {
     /// LABEL, STACK/LABEL or STACK/TYPE/LABEL; a formation's name stands for a stack's
     pub(crate) resource: String,
+    /// The stack or formation that has the resource
+    #[arg(long, value_name = "NAME")]
+    pub(crate) stack: Option<String>,
     /// Show the drift that the last sync found, instead of reading the object
     #[arg(long)]
     pub(crate) no_refresh: bool,

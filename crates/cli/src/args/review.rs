@@ -11,6 +11,9 @@ pub(crate) enum Review {
         /// Only those with this status
         #[arg(long, value_parser = ["pending", "approved", "rejected", "applied", "outdated"])]
         status: Option<String>,
+        /// Only those that affect this stack or formation
+        #[arg(long, value_name = "NAME")]
+        stack: Option<String>,
         #[command(flatten)]
         page: super::Page,
         #[command(flatten)]
@@ -32,6 +35,9 @@ pub(crate) enum Review {
     Apply {
         #[command(flatten)]
         review: ReviewId,
+        /// Show the plan and whether the review can be applied, and change nothing
+        #[arg(long)]
+        simulate: bool,
         #[command(flatten)]
         decisions: FormaDecisions,
     },
@@ -96,6 +102,7 @@ impl Review {
     pub(crate) fn only_reads(&self) -> bool {
         match self {
             Self::Require { stack, .. } => stack.given().is_none(),
+            Self::Apply { simulate, .. } => *simulate,
             _ => matches!(self, Self::List { .. } | Self::Show { .. }),
         }
     }

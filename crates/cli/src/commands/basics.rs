@@ -124,5 +124,8 @@ pub(crate) async fn cancel_operation(
     arguments: &CancelOperation,
 ) -> Result<Exit, CommandError> {
     let path = format!("/operations/{}/cancel", Client::segment(arguments.operation.get()));
-    show(session, HttpMethod::Post, &path, &[], Some(&json!({ "force": arguments.force }))).await
+    let exit =
+        show(session, HttpMethod::Post, &path, &[], Some(&json!({ "force": arguments.force }))).await?;
+    session.settle(&[arguments.operation.get().to_owned()], true).await?;
+    Ok(exit)
 }

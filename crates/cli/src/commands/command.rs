@@ -91,6 +91,9 @@ async fn list(session: &Session, arguments: &CommandList) -> Result<Exit, Comman
         fetch_details(session, &mut found).await?;
     }
     let commands = as_typed(&found)?;
+    if let Some(query) = arguments.query.as_ref().filter(|_| commands.commands.is_empty()) {
+        super::stacks::note_unknown_in(session, query, arguments.project_id.as_deref()).await;
+    }
     print_output(&arguments.output, &found, || shown::print_all(&commands, arguments.output_layout))?;
     Ok(Exit::Done)
 }
@@ -150,8 +153,13 @@ pub(crate) async fn cancel(session: &Session, arguments: &Cancel) -> Result<Exit
     };
     let body = serde_json::to_value(body).unwrap_or_default();
     let canceled =
-        send_request(session, HttpMethod::Post, "/commands/cancel", &[], Some(&body), &source).await?;
+        send_request(session, HttpMethod::Post, "/commands/cancel", &[], Some(&body), &source).await;
+    if let Some(query) = arguments.query.as_ref().filter(|_| canceled.is_err()) {
+        super::stacks::note_unknown_in(session, query, arguments.project_id.as_deref()).await;
+    }
+    let canceled = canceled?;
     let CanceledCommands { command_ids, .. } = decode(&canceled)?;
+    let settled = session.settle(&command_ids, !arguments.watch).await?;
     let ids = || command_ids.iter();
     for id in ids().filter(|_| arguments.watch) {
         if let Some(exit) = follow(session, id, None).await? {
@@ -164,9 +172,13 @@ pub(crate) async fn cancel(session: &Session, arguments: &Cancel) -> Result<Exit
     print_output(&arguments.output, &canceled, || {
         for id in ids().filter(|_| !arguments.watch) {
             let program = hint::program();
-            say(format_args!(
-                "{id} was asked to stop; to follow it, run `{program} command status {id} --watch`"
-            ));
+            if settled.iter().any(|it| it.as_str() == id) {
+                say(format_args!("{id} has stopped; to see its steps, run `{program} command status {id}`"));
+            } else {
+                say(format_args!(
+                    "{id} was asked to stop; to follow it, run `{program} command status {id} --watch`"
+                ));
+            }
         }
         Ok(())
     })?;

@@ -106,10 +106,15 @@ async fn show(session: &Session, arguments: &History, id: &str) -> Result<Exit, 
 }
 
 pub(super) async fn blame(session: &Session, arguments: &Blame) -> Result<Exit, CommandError> {
-    let mut query = vec![("address", arguments.resource.as_str())];
+    let Blame { resource, stack, scope, .. } = arguments;
+    let address = stack.as_ref().map_or_else(|| resource.clone(), |stack| format!("{stack}/{resource}"));
+    let mut query = vec![("address", address.as_str())];
     query.extend((!arguments.no_refresh).then_some(("live", "true")));
-    query.extend(arguments.scope.project_id.as_deref().map(|id| ("project_id", id)));
-    let found = send_request(session, HttpMethod::Get, "/blame", &query, None, &Arc::default()).await?;
-    print_decoded(&arguments.scope.output, &found, |blame| json::print_text(&ui::blame(&blame)))?;
+    query.extend(scope.project_id.as_deref().map(|id| ("project_id", id)));
+    let found = send_request(session, HttpMethod::Get, "/blame", &query, None, &Arc::default()).await;
+    if let Some(stack) = stack.as_ref().filter(|_| found.is_err()) {
+        super::stacks::note_unknown(session, stack, scope.project_id.as_deref()).await;
+    }
+    print_decoded(&scope.output, &found?, |blame| json::print_text(&ui::blame(&blame)))?;
     Ok(Exit::Done)
 }

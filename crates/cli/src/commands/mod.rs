@@ -154,7 +154,9 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
 fn runtime(command: &Command) -> Result<tokio::runtime::Runtime, CommandError> {
     let mut builder = match need(command) {
         Need::Nothing => tokio::runtime::Builder::new_current_thread(),
-        Need::Check | Need::Read | Need::Follow | Need::Write => tokio::runtime::Builder::new_multi_thread(),
+        Need::Check | Need::Read | Need::Follow | Need::Cancel | Need::Write => {
+            tokio::runtime::Builder::new_multi_thread()
+        }
     };
     builder.enable_all().build().map_err(CommandError::Runtime)
 }
@@ -222,6 +224,7 @@ fn need(command: &Command) -> Need {
         Command::Static(Static::Rules(command)) if command.only_reads() => Need::Read,
         Command::Static(Static::Access(command)) if command.only_reads() => Need::Read,
         Command::Static(Static::WatchOperation(_)) => Need::Follow,
+        Command::Static(Static::Cancel(_) | Static::CancelOperation(_)) => Need::Cancel,
         Command::Resource(call)
             if matches!(
                 call.action,

@@ -3,6 +3,7 @@
 use super::answer::{exit_code, print_decoded, print_output, send_request};
 use super::deploy::{follow, unknown_outcomes};
 use crate::args::{self, FormaDecisions, FormaOutput, PlanFormat, ReviewId, StateScope, Verdict};
+use crate::context::context;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::{Session, lock_wait};
@@ -19,19 +20,24 @@ const REQUIREMENTS: &str = "/approval-requirements";
 
 pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exit, CommandError> {
     match command {
-        args::Review::List { status, page, scope } => {
+        args::Review::List { status, stack, page, scope } => {
             let paging = super::basics::page_query(page);
             let mut query = [super::basics::borrowed(&paging), in_project(scope)].concat();
             query.extend(status.as_deref().map(|status| ("status", status)));
+            query.extend(stack.as_deref().map(|stack| ("stack", stack)));
             let found = get(session, "/reviews", &query).await?;
+            if let Some(stack) = stack.as_ref().filter(|_| found["total"] == 0) {
+                super::stacks::note_unknown(session, stack, scope.project_id.as_deref()).await;
+            }
             print_decoded(&scope.output, &found, |page| json::print_text(&shown::list(page)))?;
         }
         args::Review::Show { review, all_properties } => {
             show(&review.output, &get(session, &path(review, ""), &[]).await?, *all_properties)?;
         }
-        args::Review::Approve(verdict) => decide(session, verdict, "/approve").await?,
-        args::Review::Reject(verdict) => decide(session, verdict, "/reject").await?,
-        args::Review::Apply { review, decisions } => return apply(session, review, decisions).await,
+        args::Review::Approve(verdict) => decide(session, verdict, "approve").await?,
+        args::Review::Reject(verdict) => decide(session, verdict, "reject").await?,
+        args::Review::Apply { review, simulate: true, .. } => return preview(session, review).await,
+        args::Review::Apply { review, decisions, .. } => return apply(session, review, decisions).await,
         args::Review::Require { stack, scope, .. } if stack.given().is_none() => {
             let found = get(session, REQUIREMENTS, &in_project(scope)).await?;
             let row = |it: ApprovalRequirement| [it.stack, approver(it.allow_self).to_owned()];
@@ -58,7 +64,8 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
         args::Review::Lift { stack, allow_self, scope, .. } => {
             let stack = stack.get();
             let lift = json!({ "project_id": scope.project_id, "stack": stack, "allow_self": allow_self });
-            submit(session, &json!({ "lift": lift }), &[], (&scope.output, &Arc::default())).await?;
+            let query = session.in_environment(&[]);
+            submit(session, &json!({ "lift": lift }), &query, (&scope.output, &Arc::default())).await?;
         }
     }
     Ok(Exit::Done)
@@ -114,16 +121,77 @@ pub(super) async fn submit(
                 format!("\n[Review and approve this plan](<{url}>): `{id}`\n")
             }
             (Some(PlanFormat::Markdown), None) => {
-                format!("\nTo approve this plan: `formwork review approve {id}`\n")
+                format!("\nTo approve this plan: `{} review approve {id}`\n", hint::program_for_another())
             }
             (_, url) => format!("Submitted {id}{}\n", url.map(|url| format!(": {url}")).unwrap_or_default()),
         })
     })?;
     say(format_args!(
-        "to approve it, run `{0} review approve {id}`; to apply it then, `{0} review apply {id}`",
+        "{}; to apply it then, run `{} review apply {id}`",
+        how_to_approve(&review),
         hint::program()
     ));
     Ok(())
+}
+
+/// The advice for a pending review, which the caller may not be allowed to approve.
+fn how_to_approve(review: &Review) -> String {
+    let id = lines(&review.id);
+    if review.cannot_approve.is_some() {
+        format!("ask an approver to run `{} review approve {id}`", hint::program_for_another())
+    } else {
+        format!("to approve it, run `{} review approve {id}`", hint::program())
+    }
+}
+
+/// Fails if the command selects another environment than the review's. If it selects none, the review's own holds, as
+/// for a plan file.
+fn check_environment(review: &Review, verb: &str) -> Result<(), CommandError> {
+    let context = context();
+    let Some(selected) = context.environment() else { return Ok(()) };
+    let (made, advice) = match review.environment.as_deref() {
+        Some(made) if made == selected => return Ok(()),
+        // A requirement belongs to a name, in any environment.
+        None if review.command == "review lift" => return Ok(()),
+        Some(made) => (format!("the environment `{made}`"), format!("pass `--environment {made}`")),
+        None => {
+            ("no environment".to_owned(), "leave out `--environment` and `FORMWORK_ENVIRONMENT`".to_owned())
+        }
+    };
+    Err(CommandError::Argument(format!(
+        "the review was submitted for {made}, and this command uses the environment `{selected}`. To {verb} it, {advice}"
+    )))
+}
+
+/// The same for a review that is not fetched yet.
+async fn demand_environment(session: &Session, id: &ReviewId, verb: &str) -> Result<(), CommandError> {
+    if context().environment().is_none() {
+        return Ok(());
+    }
+    check_environment(&decode(&get(session, &path(id, ""), &[]).await?)?, verb)
+}
+
+/// `review apply --dry-run`. It exits as the apply would for the review's status.
+async fn preview(session: &Session, id: &ReviewId) -> Result<Exit, CommandError> {
+    let response = get(session, &path(id, ""), &[]).await?;
+    let review: Review = decode(&response)?;
+    check_environment(&review, "apply")?;
+    show(&id.output, &response, false)?;
+    let (exit, cause) = match review.status.as_str() {
+        "approved" => {
+            say(format_args!(
+                "review apply: the review is approved, and no operation has changed its stacks since. Your \
+                 permissions, the rules and the live objects are checked only without `--dry-run`"
+            ));
+            return Ok(Exit::Done);
+        }
+        "pending" => (Exit::Unauthorised, format!("is not approved yet; {}", how_to_approve(&review))),
+        "applied" => (Exit::Drifted, "was already applied".to_owned()),
+        "outdated" => (Exit::Drifted, "is outdated; submit the plan again".to_owned()),
+        other => (Exit::Failed, format!("was {}; submit a new plan", lines(other))),
+    };
+    say(format_args!("review apply: would fail, because the review {cause}"));
+    Ok(exit)
 }
 
 fn show(output: &FormaOutput, response: &Value, all_properties: bool) -> Result<(), CommandError> {
@@ -141,12 +209,14 @@ fn show(output: &FormaOutput, response: &Value, all_properties: bool) -> Result<
 }
 
 async fn decide(session: &Session, verdict: &Verdict, verb: &str) -> Result<(), CommandError> {
-    let (path, body) = (path(&verdict.review, verb), json!({ "comment": verdict.comment }));
+    demand_environment(session, &verdict.review, verb).await?;
+    let (path, body) = (path(&verdict.review, &format!("/{verb}")), json!({ "comment": verdict.comment }));
     let response = send_request(session, HttpMethod::Post, &path, &[], Some(&body), &Arc::default()).await?;
     print_decoded(&verdict.review.output, &response, |review| json::print_text(&shown::heading(&review)))
 }
 
 async fn apply(session: &Session, id: &ReviewId, decisions: &FormaDecisions) -> Result<Exit, CommandError> {
+    demand_environment(session, id, "apply").await?;
     let outcomes =
         unknown_outcomes(&decisions.adopt, &decisions.discard, "LABEL=ID")?.map(|it| it.to_string());
     let query = Vec::from_iter(outcomes.as_deref().map(|outcomes| ("unknown_outcomes", outcomes)));

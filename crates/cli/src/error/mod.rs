@@ -197,6 +197,11 @@ impl CommandError {
     /// The next step for the user.
     pub(crate) fn hint(&self) -> Option<String> {
         match self {
+            // The message says why the review is closed, and the current plan has no bearing on that.
+            Self::Api { error, .. } | Self::Refused { error, .. } if is_about_closed_review(error) => {
+                let operation = error.body.known_meta().operation_id?;
+                Some(format!("to see what it did, run `formwork history {operation}`"))
+            }
             Self::Api { error, .. } => response_hint(error),
             Self::Refused { error, .. } => forma_hint(error).or_else(|| response_hint(error)),
             Self::Config(error) => error.hint(),
@@ -246,6 +251,10 @@ fn connection_hint(reason: &io::Error) -> &'static str {
             "check that the server is running and that the URL is right. Without a URL, Formwork needs no server"
         }
     }
+}
+
+fn is_about_closed_review(error: &ApiError) -> bool {
+    error.body.meta.as_ref().is_some_and(|meta| meta["review_status"].is_string())
 }
 
 const WAIT_FOR_LOCK: &str = "to wait for it, pass `--lock-timeout DURATION`";

@@ -10,6 +10,7 @@ use crate::interrupt::Interrupts;
 use formwork_api::Client;
 use formwork_client::error::SessionError;
 use formwork_client::session::{self, Need, Planned};
+use formwork_model::OperationId;
 use lock_wait::LockWait;
 use std::cell::Cell;
 use supervision::Supervision;
@@ -108,6 +109,15 @@ impl Session {
     /// Resumes the operations whose process has died, if no other process would.
     pub(crate) async fn recover(&self) -> Result<(), SessionError> {
         self.inner.recover().await
+    }
+
+    /// Ends those of the canceled operations whose process has died, if no other process would. Returns their ids.
+    pub(crate) async fn settle(
+        &self,
+        canceled: &[String],
+        wait: bool,
+    ) -> Result<Vec<OperationId>, SessionError> {
+        self.inner.settle(canceled.iter().map(|id| id.as_str().into()).collect(), wait).await
     }
 
     /// Whether there is no store, so that a plan of this session cannot be applied by another.

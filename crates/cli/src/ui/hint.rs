@@ -41,6 +41,11 @@ pub(crate) fn program() -> String {
     format!("{}{}{}", args::program(), profile_flag(), environment_flag())
 }
 
+/// The start of a command for another person, who has a profile of their own.
+pub(crate) fn program_for_another() -> String {
+    format!("{}{}", args::program(), environment_flag())
+}
+
 fn environment_flag() -> &'static str {
     ENVIRONMENT_FLAG.get().map_or("", String::as_str)
 }

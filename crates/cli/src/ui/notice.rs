@@ -13,6 +13,9 @@ pub(crate) fn print(notice: Notice<'_>) {
         Notice::Recovering(operation) => format!("recovering operation {operation}, which was interrupted"),
         Notice::Waiting(line) => line.to_owned(),
         Notice::Recovered(operation) => format!("recovered operation {operation}"),
+        Notice::Settling(operation) => {
+            format!("canceling operation {operation}, which was interrupted: no new step starts")
+        }
         Notice::StillRunning => {
             "this process is still running an operation, and will exit when it ends".to_owned()
         }

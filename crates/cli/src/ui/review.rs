@@ -36,6 +36,7 @@ pub(crate) fn heading(it: &Review) -> String {
         ("reason", it.reason.clone()),
         ("message", it.message.clone()),
         ("stacks", (!it.stacks.is_empty()).then(|| it.stacks.join(", "))),
+        ("for", it.environment.as_ref().map(|name| format!("the environment {name}"))),
         ("submitted", Some(format!("{} by {}", it.submitted_at, it.submitted_by))),
         ("commit", full_commit(it.commit.as_deref(), it.dirty)),
         (if it.status == "rejected" { "rejected" } else { "approved" }, decision),

@@ -190,19 +190,43 @@ impl Host {
     /// # Errors
     /// The store can't be read or written.
     pub(super) async fn recover(&self, wait: bool) -> Result<(), SessionError> {
-        let recovered = recover(&self.control, self.holder()).await?;
-        for operation in recovered {
+        for operation in recover(&self.control, self.holder(), None).await? {
             self.context.notify(Notice::Recovering(operation.as_str()));
             if wait {
-                tokio::select! {
-                    waited = self.control.operations().wait(&operation) => waited?,
-                    () = self.control.operations().given_up(&operation) => {
-                        return Err(SessionError::GivenUp { operation: operation.to_string() });
-                    }
-                    () = self.report_waits(&operation) => {}
-                }
+                self.await_end(&operation).await?;
                 self.context.notify(Notice::Recovered(operation.as_str()));
             }
+        }
+        Ok(())
+    }
+
+    /// Takes over those of the `canceled` operations that a dead process left unfinished, and returns them. Each finds
+    /// its stored request before it makes a call. With `wait`, it waits until they end.
+    ///
+    /// # Errors
+    /// The store can't be read or written.
+    pub(super) async fn settle(
+        &self,
+        canceled: &[OperationId],
+        wait: bool,
+    ) -> Result<Vec<OperationId>, SessionError> {
+        let resumed = recover(&self.control, self.holder(), Some(canceled)).await?;
+        for operation in &resumed {
+            self.context.notify(Notice::Settling(operation.as_str()));
+            if wait {
+                self.await_end(operation).await?;
+            }
+        }
+        Ok(resumed)
+    }
+
+    async fn await_end(&self, operation: &OperationId) -> Result<(), SessionError> {
+        tokio::select! {
+            waited = self.control.operations().wait(operation) => waited?,
+            () = self.control.operations().given_up(operation) => {
+                return Err(SessionError::GivenUp { operation: operation.to_string() });
+            }
+            () = self.report_waits(operation) => {}
         }
         Ok(())
     }
@@ -397,10 +421,14 @@ async fn prepare_users(control: &Control, settings: &Settings, resident: bool) -
     }
 }
 
-/// Takes over the operations whose owners are gone.
-async fn recover(control: &Control, holder: Option<&Holder>) -> Result<Vec<OperationId>, SessionError> {
+/// Takes over the operations whose owners are gone: all, or those in `only`.
+async fn recover(
+    control: &Control,
+    holder: Option<&Holder>,
+    only: Option<&[OperationId]>,
+) -> Result<Vec<OperationId>, SessionError> {
     let is_dead = |owner: &OwnerId| holder.is_some_and(|holder| holder.succeeds(owner));
-    Ok(control.instance().recover(&is_dead).await?)
+    Ok(control.instance().recover_among(only, &is_dead).await?)
 }
 
 /// Loads the types that other processes implement: those that the operator registered, and those of plugins.

@@ -8,9 +8,9 @@ use crate::context::Context;
 use crate::error::SessionError;
 use formwork_api::{Client, Endpoint, Locate, Located, TransportError};
 use formwork_config::Settings;
-use formwork_model::Secret;
-use std::sync::Arc;
+use formwork_model::{OperationId, Secret};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::net::UnixStream;
 use tokio::sync::SetOnce;
@@ -34,11 +34,14 @@ pub(super) struct LocalServer {
     host: SetOnce<Host>,
     /// Whether a server has been found once. Any later one replaces a process that has gone.
     entered: AtomicBool,
+    /// The operations that this command has canceled.
+    canceled: OnceLock<Vec<OperationId>>,
 }
 
 impl LocalServer {
     pub(super) fn new(context: Context, settings: Settings, need: Need) -> Self {
-        Self { context, settings, need, host: SetOnce::new(), entered: AtomicBool::new(false) }
+        let (entered, canceled) = (AtomicBool::new(false), OnceLock::new());
+        Self { context, settings, need, host: SetOnce::new(), entered, canceled }
     }
 
     /// A server that is this process, whichever other one serves the data directory.
@@ -89,12 +92,25 @@ impl LocalServer {
         }
     }
 
+    /// Resumes those of the canceled operations that were interrupted, if this process is the server or becomes it.
+    pub(super) async fn settle(
+        &self,
+        canceled: Vec<OperationId>,
+        wait: bool,
+    ) -> Result<Vec<OperationId>, SessionError> {
+        let canceled = self.canceled.get_or_init(|| canceled);
+        match self.host() {
+            Some(host) => host.settle(canceled, wait).await,
+            None => Ok(Vec::new()),
+        }
+    }
+
     async fn client(&self) -> Result<Client, SessionError> {
         for tries in 0..MAX_TRIES {
             if let Some(host) = self.host() {
                 return Ok(host.client().clone());
             }
-            let must_recover = self.need.recovers() && tries < TRIES_TO_RECOVER;
+            let must_recover = self.need.awaits_recovery() && tries < TRIES_TO_RECOVER;
             if let Some(client) = self.other_process(must_recover).await? {
                 return Ok(client);
             }
@@ -112,7 +128,11 @@ impl LocalServer {
     async fn become_server(&self, host: Host) -> Result<(), SessionError> {
         let replaces = self.entered.load(Ordering::Relaxed);
         let resumes = self.need == Need::Follow || self.need.recovers() && replaces;
-        let recovered = if resumes { host.recover(false).await } else { Ok(()) };
+        let recovered = match self.canceled.get() {
+            Some(canceled) => host.settle(canceled, false).await.map(drop),
+            None if resumes => host.recover(false).await,
+            None => Ok(()),
+        };
         if let Err(error) = recovered {
             host.stop().await;
             return Err(error);

@@ -34,7 +34,7 @@ use crate::error::SessionError;
 use destination::Destination;
 use formwork_api::{Client, ClientError, HttpMethod};
 use formwork_config::{Environment, Settings};
-use formwork_model::Secret;
+use formwork_model::{OperationId, Secret};
 use locator::{LocalServer, Requests};
 use std::fmt::Display;
 use std::sync::Arc;
@@ -209,6 +209,24 @@ impl Session {
             match &self.location {
                 Server::Remote => Ok(()),
                 Server::Local(server) => server.recover().await,
+            }
+        })
+    }
+
+    /// Call this once, after canceling operations under [`Need::Cancel`]. If this process is the server, it takes over
+    /// those whose process has died, so that they end, and returns their ids. With `wait`, it waits until they have ended.
+    ///
+    /// # Errors
+    /// The store can't be read or written.
+    pub fn settle(
+        &self,
+        canceled: Vec<OperationId>,
+        wait: bool,
+    ) -> BoxFuture<'_, Result<Vec<OperationId>, SessionError>> {
+        Box::pin(async move {
+            match &self.location {
+                Server::Remote => Ok(Vec::new()),
+                Server::Local(server) => server.settle(canceled, wait).await,
             }
         })
     }

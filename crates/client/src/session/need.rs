@@ -11,6 +11,8 @@ pub enum Need {
     Read,
     /// Read access, and the recovery of operations whose process has died.
     Follow,
+    /// Write access that resumes only the operations which the command has canceled, and only after it has.
+    Cancel,
     /// Write access.
     Write,
 }
@@ -21,8 +23,13 @@ impl Need {
         matches!(self, Self::Nothing | Self::Check)
     }
 
-    /// Whether a process that becomes the server for this need recovers interrupted operations.
+    /// Whether a process that becomes the server for this need recovers all interrupted operations.
     pub(super) fn recovers(self) -> bool {
         matches!(self, Self::Follow | Self::Write)
+    }
+
+    /// Whether the command's work may depend on an interrupted operation being resumed.
+    pub(super) fn awaits_recovery(self) -> bool {
+        self.recovers() || self == Self::Cancel
     }
 }

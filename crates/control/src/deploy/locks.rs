@@ -12,6 +12,9 @@ use formwork_store_core::{LeaseHolder, Lock, Locks, TargetAccess};
 use serde_json::json;
 
 const BEING_CREATED: &str = "being created";
+/// The advice for an operation whose process is gone.
+const RESUMED_BY: &str =
+    "A server or the next `apply` or `watch-operation` resumes it, and `cancel` stops it.";
 
 /// Whether an error is for a target that another operation is creating.
 pub(super) fn is_for_creation(error: &ControlError) -> bool {
@@ -61,8 +64,10 @@ impl Deployer {
         let record = self.reader.operation(&holder.operation).await.ok().flatten();
         let Subject { sentence, stack, lock } = Subject::of(holder, record.as_ref());
         let mut meta = json!({ "formation_id": stack, "lock": lock });
+        let is_gone = self.engine.is_gone(holder);
         if !record.as_ref().map_or_else(|| p.is_admin() && p.is_unlimited(), |record| may_know(p, record)) {
-            let message = format!("{sentence} another operation. Try again when it has ended.");
+            let state = if is_gone { ", whose process is gone" } else { "" };
+            let message = format!("{sentence} another operation{state}. Try again when it has ended.");
             return ControlError::new(WireCode::OperationInProgress, message).with_meta(meta);
         }
         let server = server_of(&holder.owner);
@@ -78,8 +83,9 @@ impl Deployer {
         meta["server"] = server.into();
         meta["since_ms"] = json!(holder.since);
         meta["lease_expires_ms"] = json!(holder.expires_at);
-        let message =
-            format!("{sentence} operation '{}'{details}. Wait for it or cancel it.", holder.operation);
+        let (state, advice) =
+            if is_gone { (". That process is gone", RESUMED_BY) } else { ("", "Wait for it or cancel it.") };
+        let message = format!("{sentence} operation '{}'{details}{state}. {advice}", holder.operation);
         ControlError::new(WireCode::OperationInProgress, message).with_meta(meta)
     }
 

@@ -47,6 +47,8 @@ pub struct Review {
     pub plan_hash: PlanHash,
     /// The stacks and formations that it affects, by name.
     pub stacks: Vec<String>,
+    /// The environment that it was submitted for.
+    pub environment: Option<String>,
     /// The number of changes, by action.
     pub changes: BTreeMap<String, usize>,
     /// Who submitted it.
@@ -103,7 +105,7 @@ impl Reviews {
         }
     }
 
-    /// A page of the reviews that the principal may see, newest first.
+    /// A page of the reviews that the principal may see, newest first. With `stack`, those that affect it.
     ///
     /// # Errors
     /// `API_KEY_PROJECT_SCOPE`.
@@ -111,7 +113,7 @@ impl Reviews {
         &'a self,
         p: &'a Principal,
         project: Option<&'a ProjectId>,
-        status: Option<ReviewStatus>,
+        (status, stack): (Option<ReviewStatus>, Option<&'a str>),
         (limit, offset): (usize, usize),
     ) -> BoxFuture<'a, Result<Page<Review>, ControlError>> {
         Box::pin(async move {
@@ -119,9 +121,10 @@ impl Reviews {
             let required = Requirements::load(&*self.reader, &project).await?;
             let mut found = self.all(&project).await?;
             found.retain(|it| sees(p, it) && status.is_none_or(|status| it.doc.status == status));
+            let mut found: Vec<_> = found.into_iter().map(|record| view(p, record, &required)).collect();
+            found.retain(|it| stack.is_none_or(|stack| it.stacks.iter().any(|name| name == stack)));
             let total = found.len();
-            let page = found.into_iter().rev().skip(offset).take(limit);
-            Ok(Page { items: page.map(|record| view(p, record, &required)).collect(), total })
+            Ok(Page { items: found.into_iter().rev().skip(offset).take(limit).collect(), total })
         })
     }
 
@@ -232,6 +235,7 @@ fn view(p: &Principal, record: ReviewRecord, required: &Requirements) -> Review 
         reason: doc.reason,
         command: doc.command,
         plan_hash: doc.plan_hash,
+        environment: doc.environment,
         changes: doc.changes,
         submitter: doc.submitter,
         submitted_at: created_at,

@@ -5,7 +5,7 @@ use super::{Proposal, Review, Reviews, sees, view};
 use crate::access::notifier::described;
 use crate::access::stacks::{PLAN, stack_request};
 use crate::deploy::approval::{REVIEW, Requirements, ReviewDoc, ReviewRecord, ReviewStatus};
-use crate::{ControlError, PlannedForma, Principal, Provenance, ids};
+use crate::{ControlError, EnvironmentName, PlannedForma, Principal, Provenance, ids};
 use formwork_model::{ErrorCode, Json, PlanHash, ProjectId, TARGET_STACK, WireCode};
 use formwork_platform::work::Event;
 use formwork_store_core::{NewObject, ObjectWrite};
@@ -26,6 +26,8 @@ pub struct Submission {
     pub proposal: Proposal,
     /// The hash of the plan that the submitter saw. Any other plan is rejected.
     pub plan_hash: Option<PlanHash>,
+    /// The environment that it is for.
+    pub environment: Option<EnvironmentName>,
 }
 
 impl Reviews {
@@ -56,7 +58,9 @@ impl Reviews {
             }
             let project = planned.plan.project.clone();
             let required = Requirements::load(&*self.reader, &project).await?;
-            let doc = ReviewDoc { formation, ..self.new_doc(p, &planned, &request, &required).await? };
+            let environment = submission.environment.map(|name| name.as_str().to_owned());
+            let doc =
+                ReviewDoc { environment, formation, ..self.new_doc(p, &planned, &request, &required).await? };
             // These describe the submitter's preview, and not the review.
             planned.warnings.retain(|it| it.precise_code() != Some(ErrorCode::NeedsApproval));
             planned.unauthorized.clear();
@@ -149,6 +153,7 @@ impl Reviews {
             command: request.command().to_owned(),
             plan_hash: planned.hash,
             stacks,
+            environment: None,
             formation: None,
             after,
             affected,

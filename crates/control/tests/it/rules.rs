@@ -36,7 +36,7 @@ async fn a_stored_rule_stops_an_apply_an_earlier_plan_file_and_a_review() {
     assert_eq!(code(formae.apply(admin, request.clone()).await), violated);
     let file = ApplyPlanFile { project_id: None, text, simulate: false };
     assert_eq!(code(formae.apply_plan_file(admin, file, none).await), violated);
-    let submission = Submission { proposal: Proposal::Apply(request), plan_hash: None };
+    let submission = Submission { proposal: Proposal::Apply(request), plan_hash: None, environment: None };
     assert_eq!(code(world.control.reviews().submit(admin, submission, |_| Json::Null).await), violated);
     assert_eq!(world.cloud().objects.values().next().unwrap()["value"], "declared");
 

@@ -25,6 +25,9 @@ const STATUS: Parameter = Parameter {
     doc: "Only those that are `pending`, `approved`, `rejected`, `applied` or `outdated`.",
 };
 
+const STACK: Parameter =
+    Parameter { name: "stack", kind: "string", doc: "Only those that affect this stack or formation." };
+
 const APPROVE: &str = "stacks:ApprovePlan";
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
@@ -60,7 +63,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .refuses(&[400, 401, 403, 404, 409, 413, 429])
         .patient(),
         route(Method::GET, "/reviews", "listReviews", "List reviews, newest first", get(list))
-            .query([PROJECT, STATUS])
+            .query([PROJECT, STATUS, STACK])
             .query(PAGING)
             .answers(200, page_of("Review"))
             .refuses(&[400, 401, 403]),
@@ -103,7 +106,8 @@ async fn submit(State(app): State<App>, Caller(principal): Caller, query: Query,
     let mut body: wire::SubmitReview =
         Reading::open(app.options.forma_body).read(&app, &principal, request).await?;
     let plan_hash = views::plan_hash(body.plan_hash.take())?;
-    let submission = control::Submission { proposal: proposal(&app, &principal, body, &query)?, plan_hash };
+    let proposal = proposal(&app, &principal, body, &query)?;
+    let submission = control::Submission { proposal, plan_hash, environment: environment(&query)? };
     let control = app.control.clone();
     let review =
         detached(async move { control.reviews().submit(&principal, submission, formae::shown).await })
@@ -169,8 +173,9 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
             )
         })?;
     let (project, slice) = (query.text(PROJECT.name).map(ProjectId::from), query.slice()?);
+    let filter = (status, query.text(STACK.name));
     let found =
-        app.control.reviews().list(&principal, project.as_ref(), status, (slice.limit, slice.offset)).await?;
+        app.control.reviews().list(&principal, project.as_ref(), filter, (slice.limit, slice.offset)).await?;
     page(found.items, found.total, slice, |review| view(&app, review))
 }
 
@@ -233,6 +238,7 @@ fn view(app: &App, review: control::Review) -> wire::Review {
     (view.status, view.reason) = (review.status.as_str().to_owned(), review.reason);
     (view.command, view.plan_hash) = (review.command, review.plan_hash.to_string());
     (view.stacks, view.changes) = (review.stacks, history::counts(review.changes));
+    view.environment = review.environment;
     (view.submitted_by, view.submitted_at) = (review.submitter.name, review.submitted_at.into());
     (view.commit, view.dirty, view.message) =
         (review.report.commit, review.report.dirty, review.report.message);

@@ -35,16 +35,21 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
     if is_edited {
         // Plan the edited source first, so that edits which break it are never written.
         planned = source.plan(session, arguments, Some(&absorbed)).await?;
-        if !confirm_edits(arguments)? {
-            say(format_args!("drift: nothing was written"));
-            return Ok(Exit::Failed);
+        if !arguments.simulate {
+            if !confirm_edits(arguments)? {
+                say(format_args!("drift: nothing was written"));
+                return Ok(Exit::Failed);
+            }
+            write(&absorbed.files.iter().map(|file| (source.path(&file.name), file)).collect::<Vec<_>>())?;
         }
-        write(&absorbed.files.iter().map(|file| (source.path(&file.name), file)).collect::<Vec<_>>())?;
         say(format_args!(""));
         plan::print(&decode(&planned)?, plan::Options { source: source.template(), all_properties: false });
     }
     let remains = !drifted(&planned, arguments, source)?.is_empty();
     match (is_edited, remains) {
+        (true, _) if arguments.simulate => {
+            say(format_args!("\ndrift: nothing was written; to write the edits, leave out `--dry-run`"));
+        }
         (true, false) => {
             let advice = source.apply_advice(session, arguments).await;
             say(format_args!("\ndrift: written; to record the changes, {advice}"));

@@ -28,7 +28,7 @@ pub(crate) async fn extract(session: &Session, arguments: &FormaExtract) -> Resu
         ("project_id", arguments.project_id.clone()),
         ("query", arguments.query.clone()),
         ("split", arguments.split.as_ref().and_then(name_of)),
-        ("new_stack", Some(arguments.stack.clone())),
+        ("new_stack", Some(arguments.stack.as_deref().unwrap_or("main").to_owned())),
         ("output_schema", name_of(&arguments.output_schema)),
         ("schema_location", name_of(&arguments.schema_location)),
         ("secrets", name_of(&arguments.secrets)),
@@ -37,6 +37,7 @@ pub(crate) async fn extract(session: &Session, arguments: &FormaExtract) -> Resu
         parameters.iter().filter_map(|(name, value)| Some((*name, value.as_deref()?))).collect();
     let source = query_source(arguments.query.as_deref().unwrap_or_default());
     let answer = send_request(session, HttpMethod::Get, "/extract", &parameters, None, &source).await?;
+    note_stack_selects_nothing(arguments);
     let written: ExtractedForma = serde_json::from_value(answer.clone())
         .map_err(|error| CommandError::Argument(format!("cannot read the server's response: {error}")))?;
     let message = match target {
@@ -60,6 +61,21 @@ pub(crate) async fn extract(session: &Session, arguments: &FormaExtract) -> Resu
         say(format_args!("error: the extracted code is not safe to apply: fix the problems above first"));
     }
     Ok(exit)
+}
+
+/// Prints a note if `--stack` may have been meant to select a stack, as it does on other commands.
+fn note_stack_selects_nothing(arguments: &FormaExtract) {
+    let selects = |term: &str| term == "managed:false" || term.starts_with("stack:");
+    let mut terms = arguments.query.as_deref().unwrap_or_default().split_whitespace();
+    let is_selected = terms.any(|term| selects(term.trim_start_matches('+')));
+    let Some(stack) = arguments.stack.as_ref().filter(|_| !is_selected) else { return };
+    let is_plain = stack.chars().all(|it| it.is_alphanumeric() || "-_.".contains(it));
+    let term = if is_plain { format!("stack:{stack}") } else { format!("stack:{stack:?}") };
+    say(format_args!(
+        "note: here `--stack` only names the stack for unmanaged resources, so other stacks are extracted too. To \
+         extract only that stack, pass `--query {}`",
+        text::lines(&text::shell_word(&term))
+    ));
 }
 
 /// Whether a report says that the extract does not evaluate, or that applying it would replace or delete something.

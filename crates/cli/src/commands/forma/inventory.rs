@@ -31,6 +31,11 @@ pub(crate) async fn inventory(session: &Session, command: &Inventory) -> Result<
         if let Some(query) = arguments.query.as_ref().filter(|_| items.is_empty()) {
             stacks::note_unknown_in(session, query, arguments.project_id.as_deref()).await;
         }
+        // For resources, `--stack` is a part of the query.
+        let is_narrowed = !matches!(command, Inventory::Resources(_));
+        if let Some(stack) = arguments.stack.as_ref().filter(|_| is_narrowed && items.is_empty()) {
+            stacks::note_unknown(session, stack, arguments.project_id.as_deref()).await;
+        }
     }
     let most = list.max_results;
     if let Some(items) = found.as_array_mut().filter(|items| most > 0 && items.len() > most) {
@@ -125,6 +130,9 @@ pub(crate) async fn sync(session: &Session, arguments: &FormaSync) -> Result<Exi
     let found =
         send_request(session, HttpMethod::Post, "/admin/synchronize", &[], Some(&body), &source).await?;
     let report: SyncReport = decode(&found)?;
+    if let Some(query) = &of.query {
+        stacks::note_unknown_in(session, query, of.project_id.as_deref()).await;
+    }
     print_output(&of.output, &found, || {
         seen::print(&report);
         Ok(())

@@ -31,6 +31,8 @@ pub(crate) async fn output(session: &Session, arguments: &ShowOutput) -> Result<
     };
     let mut chosen = match (chosen, &arguments.stack) {
         (None, Some(stack)) => {
+            crate::commands::stacks::note_unknown(session, stack, arguments.scope.project_id.as_deref())
+                .await;
             return Err(CommandError::Nothing(format!("there is no stack or formation `{}`", clean(stack))));
         }
         (chosen, _) => chosen.unwrap_or_default(),

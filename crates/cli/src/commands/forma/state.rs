@@ -55,10 +55,16 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
                     id => (id, resource.clone()),
                 },
             };
-            let (entry, response) = entries(session, project, formation.as_deref(), Some(&address))
-                .await?
-                .pop()
-                .unwrap_or_default();
+            let mut found = entries(session, project, formation.as_deref(), Some(&address)).await;
+            let is_unmatched =
+                matches!(&found, Err(CommandError::Refused { error, .. }) if error.status == 400);
+            if name.is_none()
+                && is_unmatched
+                && let Some((id, label)) = in_formation(session, project, resource).await?
+            {
+                found = entries(session, project, Some(&id), Some(&label)).await;
+            }
+            let (entry, response) = found?.pop().unwrap_or_default();
             print_output(&scope.output, &response, || json::print_text(&format_entry(&entry)))?;
         }
         State::Mv { source, destination, approval, .. } => {
@@ -77,6 +83,37 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
         }
     }
     Ok(Exit::Done)
+}
+
+/// The formation's id and the label of the resource that an address names. The resources of stacks win.
+///
+/// # Errors
+/// A request fails, or several formations have such a resource.
+async fn in_formation(
+    session: &Session,
+    project: Option<&str>,
+    address: &str,
+) -> Result<Option<(String, String)>, CommandError> {
+    let is_named = |it: &StateEntry| {
+        it.label == address || it.address == address || format!("{}/{}", it.stack, it.label) == address
+    };
+    if entries(session, project, None, None).await?.iter().any(|(it, _)| is_named(it)) {
+        return Ok(None);
+    }
+    let mut found = Vec::new();
+    for (formation, entries) in of_formations(session, project, None).await? {
+        found.extend(
+            entries.into_iter().filter(|(it, _)| is_named(it)).map(|(it, _)| (formation.id.clone(), it)),
+        );
+    }
+    if found.len() > 1 {
+        let names: Vec<_> = found.iter().map(|(_, it)| it.stack.as_str()).collect();
+        return Err(CommandError::Argument(format!(
+            "several formations have a resource `{address}`. Pass `--stack` with one of `{}`",
+            names.join("`, `")
+        )));
+    }
+    Ok(found.pop().map(|(id, entry)| (id, entry.label)))
 }
 
 /// The formations that the caller may read, or the one with this name, each with its entries.

@@ -102,6 +102,48 @@ fn stack_never_selects_another_stack_than_the_one_it_names() {
 }
 
 #[test]
+fn a_formation_s_resource_is_found_by_any_form_of_its_address() {
+    let home = both();
+    for address in ["B", "pages/B", "pages/LOCAL::FS::File/B"] {
+        let entry = run(&home, &format!("state show {address} --json")).ok().json();
+        assert_eq!([&entry["stack"], &entry["properties"]["content"]], ["pages", "B"], "{address}");
+    }
+    assert!(run(&home, "state show site/B").exits(1).stderr.contains("no resource `site/B`"));
+    for line in ["blame B --stack pages --no-refresh", "blame a --stack site --no-refresh"] {
+        assert!(run(&home, line).ok().stdout.contains("content"), "{line}");
+    }
+    run(&home, "blame a --stack pages").exits(1);
+    home.write("m.yaml", "resources:\n  B: { type: memory, properties: { name: m } }\n");
+    run(&home, "apply m.yaml --stack other --yes").ok();
+    assert!(run(&home, "state show B").exits(2).stderr.contains("Pass `--stack` with one of"));
+}
+
+#[test]
+fn no_flag_is_silently_given_another_meaning() {
+    let home = both();
+    for command in ["sync", "inventory stacks", "review list", "command list", "cancel", "output", "blame a"]
+    {
+        let stderr = run(&home, &format!("{command} --stack sitee")).stderr;
+        assert_eq!(stderr.matches("Did you mean `site`?").count(), 1, "{command}: {stderr}");
+    }
+    let extracted = run(&home, "extract --stack site --output-schema yaml --json").ok();
+    assert!(extracted.stderr.contains("only that stack, pass `--query "), "{}", extracted.stderr);
+    assert_eq!(
+        std::path::Path::new(text(&extracted.json()["files"][0], "path")).extension(),
+        Some("yaml".as_ref())
+    );
+    let released =
+        run(&home, "extract --query stack:site --output-schema yaml --output-consumer machine").ok();
+    assert!(!released.stdout.starts_with('{') && !released.stderr.contains("note:"), "{}", released.shown());
+    assert_eq!(run(&home, "state list --json --nonsense").exits(2).stdout, "");
+
+    home.write("a.txt", "by hand");
+    let preview = run(&home, "drift --absorb --dry-run --yes --detailed-exitcode").exits(10);
+    assert!(preview.stderr.contains("by hand") && preview.stderr.contains("nothing was written"));
+    assert_eq!(std::fs::read_to_string(home.path().join("main.pkl")).expect("read"), FORMA);
+}
+
+#[test]
 fn a_rejection_is_json_only_where_a_script_may_read_it() {
     let home = Home::new();
     assert!(run(&home, "get-project proj_none").exits(1).stderr.contains(r#""status": 404"#));

@@ -76,7 +76,10 @@ fn a_plan_is_approved_by_another_person_and_applied_once() {
     declare(home, "", &file("a", "three"));
 
     let [approve, apply] = ["approve", "apply"].map(|verb| format!("review {verb} {id}"));
+    let preview = format!("{apply} --dry-run");
     team.refuses(bob, &apply, 5, "not approved yet");
+    team.refuses(ada, &preview, 5, "ask an approver to run");
+    team.refuses(bob, &preview, 5, "to approve it, run");
     team.refuses(plan_key, &approve, 5, "stacks:ApprovePlan");
     team.refuses(ada, &approve, 5, "another person must approve");
     assert!(run(home, &approve).exits(5).stderr.contains("not a key or a token"));
@@ -84,12 +87,15 @@ fn a_plan_is_approved_by_another_person_and_applied_once() {
     team.by(bob, &format!("review approve {rival}")).ok();
     golden("review", &team.by(bob, &format!("review show {id}")).ok());
     team.refuses(plan_key, &apply, 5, "stacks:ApplyStack");
+    assert!(team.by(ada, &preview).ok().stdout.contains("two"));
+    assert_eq!(content(home, "a").as_deref(), Some("one"));
     team.by(ada, &apply).ok();
     assert_eq!([content(home, "a"), content(home, "k")], [Some("two".to_owned()), Some(PASSWORD.to_owned())]);
     let about = &machine(home, "history")["Commands"][0]["Provenance"];
     assert_eq!([&about["person"], &about["approved_by"], &about["message"]], ["ada", "bob", "Reword"]);
 
-    team.refuses(bob, &apply, 3, "already applied");
+    team.refuses(bob, &apply, 3, "hint: to see what it did, run `formwork history op_");
+    team.refuses(bob, &preview, 3, "already applied");
     team.refuses(bob, &format!("review apply {rival}"), 3, "`site` has changed since");
     let rejected = team.submit(plan_key, "plan --submit");
     team.by(bob, &format!("review reject {rejected}")).ok();

@@ -104,6 +104,23 @@ fn each_environment_has_its_own_variables_stack_and_plans() {
 }
 
 #[test]
+fn a_review_belongs_to_its_environment() {
+    let home = project(ENVIRONMENTS);
+    let submitted = run(&home, "plan --submit --environment prod --json").ok();
+    assert!(submitted.stderr.contains("ask an approver to run `formwork --environment prod review approve"));
+    let review = submitted.json();
+    let id = crate::common::text(&review, "id");
+    for verb in ["approve", "reject", "apply", "apply --dry-run"] {
+        says(&home, &format!("review {verb} {id} --environment dev"), 2, "pass `--environment prod`");
+    }
+    says(&home, &format!("review apply {id} --environment prod"), 5, "not approved yet");
+    says(&home, &format!("review apply {id}"), 5, "not approved yet");
+    let count =
+        |stack: &str| run(&home, &format!("review list --stack {stack} --json")).ok().json()["total"].clone();
+    assert_eq!([count("site-prod"), count("site-dev")], [1, 0]);
+}
+
+#[test]
 fn a_stack_from_before_the_environments_is_claimed_even_if_nothing_else_changes() {
     let home = project(r#"{"id": "site-1"}"#);
     run(&home, "apply --var-file vars/dev.yaml --yes").ok();

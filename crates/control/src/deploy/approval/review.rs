@@ -73,6 +73,8 @@ pub(crate) struct ReviewDoc {
     pub(crate) plan_hash: PlanHash,
     /// The stacks that the plan shows, by name.
     pub(crate) stacks: BTreeSet<String>,
+    /// The environment that it was submitted for.
+    pub(crate) environment: Option<String>,
     /// For a template: its formation, or `*` for a new one.
     pub(crate) formation: Option<StackId>,
     /// The stacks that it changes, each with its last operation at the time of submission.
@@ -183,13 +185,22 @@ impl ReviewRecord {
             }
             ReviewStatus::Applied => {
                 let operation = doc.operation.as_ref().map(|it| format!(", as `{it}`")).unwrap_or_default();
-                let message = format!("The review was already applied{operation}. Submit a new plan.");
-                ControlError::new(WireCode::PlanOutdated, message)
+                let message = format!("The review was already applied{operation}. Nothing was changed.");
+                self.closed(message)
             }
             ReviewStatus::Outdated => {
                 let reason = doc.reason.as_deref().unwrap_or_default();
-                ControlError::new(WireCode::PlanOutdated, format!("The review is outdated. {reason}"))
+                self.closed(format!("The review is outdated. {reason}"))
             }
         }
+    }
+
+    /// The error for an applied or outdated review. Its `meta` tells it from a plan that can simply be made again.
+    fn closed(&self, message: String) -> ControlError {
+        let mut meta = serde_json::json!({ "review_status": self.doc.status });
+        if let Some(operation) = &self.doc.operation {
+            meta["operation_id"] = serde_json::json!(operation);
+        }
+        ControlError::new(WireCode::PlanOutdated, message).with_meta(meta)
     }
 }
