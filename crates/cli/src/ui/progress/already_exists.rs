@@ -42,7 +42,7 @@ impl Existing {
         if let (Some(error), Some(label), EventAction::Create) = (error, &event.logical_id, event.action) {
             self.is_template = event.formation_id.starts_with("form_");
             let namespace = event.resource_type.as_deref().and_then(|it| it.split("::").next());
-            if !self.is_template && namespace == Some(formwork_plugin_kubernetes::NAMESPACE) {
+            if !self.is_template && namespace == Some("K8S") {
                 self.in_kubernetes += 1;
             } else {
                 self.found.push((label.clone(), error.known_meta().existing_id));
