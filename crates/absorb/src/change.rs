@@ -1,7 +1,9 @@
 //! What is to be absorbed.
 
 use crate::Obstacle;
-use formwork_model::{Amend, Amendment, DriftedProperty, Json, Path, Segment, Unabsorbed, amend, mask, same};
+use formwork_core_model::{
+    Amend, Amendment, DriftedProperty, Json, Path, Segment, Unabsorbed, amend, mask, same,
+};
 
 /// A resource whose drift the source does not say, as a plan of that source tells it.
 #[derive(Clone, Debug)]
@@ -73,7 +75,7 @@ impl<'d> Change<'d> {
     /// What is in the way in any language.
     pub(crate) fn obstacle(self) -> Option<Obstacle> {
         let property = self.property?;
-        if self.resource.type_name == formwork_model::MODULE_TYPE {
+        if self.resource.type_name == formwork_core_model::MODULE_TYPE {
             return Some(Obstacle::InModule);
         }
         let was_secret = |path: &Path| path.get(&self.resource.declared).is_some_and(has_mask);

@@ -2,7 +2,7 @@
 
 use crate::edit::edited;
 use crate::{Change, Drifted, Edit, Obstacle};
-use formwork_model::{Place, SourceFile};
+use formwork_core_model::{Place, SourceFile};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 

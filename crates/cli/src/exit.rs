@@ -1,6 +1,6 @@
 //! Exit codes, and the output of usage errors.
 
-use formwork_model::ErrorCode;
+use formwork_core_model::ErrorCode;
 use std::process::ExitCode;
 
 /// How a command ends (cli reference, "Exit codes").

@@ -119,7 +119,7 @@ fn variable_name(text: &str) -> Result<&str, &'static str> {
     let name = exported.unwrap_or(text).trim_start();
     if name.is_empty() || name.contains(char::is_whitespace) {
         Err("expected a name without spaces before `=`")
-    } else if formwork_model::name_problem(name).is_some() {
+    } else if formwork_core_model::name_problem(name).is_some() {
         Err("the name contains an invisible character")
     } else {
         Ok(name)

@@ -1,6 +1,6 @@
 //! The logins that a CI job's token was exchanged for. They are kept in memory only.
 
-use formwork_model::Secret;
+use formwork_core_model::Secret;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use tokio::time::Instant;

@@ -4,7 +4,7 @@
 #[path = "../tests/it/world.rs"]
 mod world;
 
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_store::{SqliteOptions, SqliteStore, SystemClock};
 use std::error::Error;
 use std::sync::Arc;

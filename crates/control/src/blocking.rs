@@ -2,7 +2,7 @@
 //! one job per processor.
 
 use crate::ControlError;
-use formwork_model::WireCode;
+use formwork_core_model::WireCode;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::{Semaphore, oneshot};
 

@@ -3,10 +3,10 @@
 use crate::ControlError;
 use crate::services::Services;
 use crate::target_type::TargetRules;
+use formwork_core_model::{Catalog, ConfigShape, Json, Path, Row, Stored, TARGET_TYPE, TypeName, TypeRules};
 use formwork_forma_model::Schemas;
 use formwork_forma_model::extract::ExtractWriter;
 use formwork_handler::CustomTypes;
-use formwork_model::{Catalog, ConfigShape, Json, Path, Row, Stored, TARGET_TYPE, TypeName, TypeRules};
 use formwork_platform::PlatformCatalog;
 use formwork_plugin::{PluginType, ResourcePlugin};
 use std::collections::BTreeSet;

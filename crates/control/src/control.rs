@@ -28,11 +28,11 @@ use crate::rules::Rules;
 use crate::services::Services;
 use crate::target_type::TargetPlugin;
 use crate::{ControlError, Notifier, OutsideTypes, PluginTypes, TypeCatalog, instance};
+use formwork_core_model::{Catalog, InstanceKey, TARGET_TYPE, TypeName};
 use formwork_engine::{Clock, Engine, EngineOptions, Registry};
 use formwork_formation::Limits;
 use formwork_handler::CustomTypes;
 use formwork_identity::Authenticator;
-use formwork_model::{Catalog, InstanceKey, TARGET_TYPE, TypeName};
 use formwork_platform::Platform;
 use formwork_plugin::ResourcePlugin;
 use formwork_store_core::Store;
@@ -466,7 +466,7 @@ fn registry(
     options: &EngineOptions,
 ) -> Result<Registry, ControlError> {
     let clash = |clash: formwork_engine::Clash| {
-        ControlError::new(formwork_model::WireCode::InternalError, clash.to_string())
+        ControlError::new(formwork_core_model::WireCode::InternalError, clash.to_string())
     };
     let registry = Registry::monitored(options.monitor.clone());
     registry.register(platform.clone(), Platform::catalog().names()).map_err(clash)?;

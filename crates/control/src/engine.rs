@@ -1,8 +1,8 @@
 //! The parts of the engine that use cases may call. Neither handle can start an operation: only
 //! [`Deployer::start`](crate::deploy::Deployer::start) can.
 
+use formwork_core_model::{Observation, OperationId, OwnerId, RowId};
 use formwork_engine::{CancelOutcome, Engine, ObserveRequest, OperationHandle};
-use formwork_model::{Observation, OperationId, OwnerId, RowId};
 use formwork_store_core::StoreError;
 use std::collections::BTreeMap;
 use std::sync::Arc;

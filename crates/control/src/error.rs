@@ -1,8 +1,10 @@
 //! The error type of the use cases.
 
+use formwork_core_model::{
+    Diagnostic, Diagnostics, ErrorCode, Failure, Json, ReleasedCode, StepId, WireCode,
+};
 use formwork_forma_model::is_forma_stack;
 use formwork_identity::IdentityError;
-use formwork_model::{Diagnostic, Diagnostics, ErrorCode, Failure, Json, ReleasedCode, StepId, WireCode};
 use formwork_platform::PlatformError;
 use formwork_store_core::{AuditRecord, DomainError, DomainFailure, StoreError, Unavailable};
 
@@ -82,7 +84,7 @@ impl ControlError {
     }
 
     /// The state has changed since the plan was made.
-    pub(crate) fn moved(step: StepId, plan: &formwork_model::Plan) -> Self {
+    pub(crate) fn moved(step: StepId, plan: &formwork_core_model::Plan) -> Self {
         let (label, action) =
             plan.step(step).map_or(("?", "?"), |step| (step.label.as_str(), step.action.name()));
         let of_forma = plan.stacks.iter().any(|stack| is_forma_stack(&stack.id));
@@ -94,7 +96,7 @@ impl ControlError {
         .with_meta(serde_json::json!({ "step": step.0, "logical_id": label, "action": action }))
     }
 
-    pub(crate) fn may_land(step: StepId, plan: &formwork_model::Plan, millis: u64) -> Self {
+    pub(crate) fn may_land(step: StepId, plan: &formwork_core_model::Plan, millis: u64) -> Self {
         let label = plan.step(step).map_or("?", |step| step.label.as_str());
         Self::of(
             ErrorCode::DecisionTooEarly,
@@ -108,7 +110,7 @@ impl ControlError {
 
     pub(crate) fn not_adoptable(
         step: StepId,
-        plan: &formwork_model::Plan,
+        plan: &formwork_core_model::Plan,
         failure: Option<&Failure>,
     ) -> Self {
         let label = plan.step(step).map_or("?", |step| step.label.as_str());

@@ -9,9 +9,9 @@ use crate::formation::{
     live_link,
 };
 use async_trait::async_trait;
+use formwork_core_model::{Action, Json, OperationId, OperationKind, OperationStatus, ProjectId, StackId};
 use formwork_engine::{Ending, Hooks, Reach};
 use formwork_engine_core::resolve_outputs;
-use formwork_model::{Action, Json, OperationId, OperationKind, OperationStatus, ProjectId, StackId};
 use formwork_store_core::{ListQuery, ObjectWrite, Reader, StoreError};
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
 //! The templates, parameters and names in requests.
 
 use crate::ControlError;
+use formwork_core_model::{Diagnostics, Json, name_problem};
 use formwork_formation::{Document, Limits, Supplied, document_from_json, parse};
-use formwork_model::{Diagnostics, Json, name_problem};
 use std::fmt;
 
 /// A JSON object.
@@ -75,7 +75,7 @@ pub(crate) fn check_metadata(metadata: Option<&Json>) -> Result<(), ControlError
     }
     let text = found.iter().map(|diagnostic| diagnostic.message.as_str()).collect::<Vec<_>>().join("; ");
     Err(ControlError::new(
-        formwork_model::WireCode::FormationInvalidMetadata,
+        formwork_core_model::WireCode::FormationInvalidMetadata,
         format!("Invalid formation metadata: {text}"),
     )
     .with_diagnostics(found))

@@ -4,7 +4,7 @@
 use crate::ControlError;
 use crate::engine::RunningOperations;
 use crate::services::Services;
-use formwork_model::{InstanceKey, Json, OperationId, OwnerId, WireCode};
+use formwork_core_model::{InstanceKey, Json, OperationId, OwnerId, WireCode};
 use formwork_secret::KeyId;
 use formwork_store_core::{DomainTx, InstanceRecord, NewObject, Reader, Store};
 use futures_util::future::BoxFuture;

@@ -1,6 +1,6 @@
 //! The interface to the evaluator of rules, which judge the changes of a plan.
 
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde::{Deserialize, Serialize};
 
 /// Evaluates rules, without access to files, the network or the environment, and with limits of time and memory.

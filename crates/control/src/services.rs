@@ -3,12 +3,12 @@
 use crate::engine::{ProviderReads, RunningOperations};
 use crate::tally::Tally;
 use crate::{InstalledPlugin, Notifier, TypeCatalog};
+use formwork_core_model::{InstanceKey, ProjectId};
 use formwork_engine::{Clock, Registry};
 use formwork_forma_model::Schemas;
 use formwork_forma_model::extract::ExtractWriter;
 use formwork_formation::Limits;
 use formwork_identity::Authenticator;
-use formwork_model::{InstanceKey, ProjectId};
 use formwork_platform::Platform;
 use formwork_store_core::{Reader, Store};
 use std::sync::Arc;

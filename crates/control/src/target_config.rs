@@ -1,7 +1,9 @@
 //! Checks a target's configuration against its plugin's schema.
 
+use formwork_core_model::{
+    ConfigKey, ConfigShape, Diagnostic, DiagnosticCode, Expr, Json, Kind, Path, Suggest,
+};
 use formwork_forma_model::versions::VERSION_KEYS;
-use formwork_model::{ConfigKey, ConfigShape, Diagnostic, DiagnosticCode, Expr, Json, Kind, Path, Suggest};
 use std::sync::Arc;
 
 /// The declared configuration of a target.

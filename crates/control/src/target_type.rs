@@ -5,12 +5,12 @@
 //! no provider. The engine passes a plugin the `config` of each object's target.
 
 use async_trait::async_trait;
-use formwork_forma_model::is_credential;
-use formwork_model::{
+use formwork_core_model::{
     CheckContext, Diagnostic, DiagnosticCode, Expr, ExprLeaf, ImmutableRule, Json, Kind, LookupRule, Part,
     Path, PropertySchema, REAPED, Ref, RetryRule, Schema, Secret, Segment, TARGET_TYPE, TypeCapabilities,
     TypeName, TypeRules, Visibility, sha256_hex,
 };
+use formwork_forma_model::is_credential;
 use formwork_plugin::{
     CallContext, CallLimits, CreateRequest, DeleteRequest, Operation, PluginError, ProgressResult,
     ReadRequest, ReadResult, ResourcePlugin, UpdateRequest,

@@ -1,7 +1,7 @@
 //! The part of a source line that a diagnostic shows.
 
 use crate::terminal::push_visible;
-use formwork_model::Place;
+use formwork_core_model::Place;
 
 /// The maximum number of characters shown from one line.
 const WINDOW: usize = 120;

@@ -2,7 +2,7 @@
 
 use crate::clean;
 use crate::excerpt::Excerpt;
-use formwork_model::{Diagnostic, DiagnosticCode, Place, Severity, SourceMap};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Place, Severity, SourceMap};
 use std::fmt::Write as _;
 
 /// Whether to use colour. The text has the same meaning without it.

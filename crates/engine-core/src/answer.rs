@@ -5,7 +5,7 @@ use crate::durable_state::{End, Key, Phase};
 use crate::live::State;
 use crate::operation::Operation;
 use crate::{Act, Answer, CallId, Class, Timer, TimerKey, backoff, classify};
-use formwork_model::{
+use formwork_core_model::{
     Action, Attempt, Certainty, Condition, Entry, ErrorCode, Failure, IntentKind, Lookup, NativeId, Object,
     OpenIntent, OperationErrorCode as Code, Outcome, Step, Stored, Timestamp, TypeCapabilities, WireCode,
 };

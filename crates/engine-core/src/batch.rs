@@ -1,7 +1,7 @@
 //! The output of an operation: records to commit, and actions to start afterwards.
 
 use crate::CallId;
-use formwork_model::{
+use formwork_core_model::{
     ClientToken, Event, Failure, IntentKind, JournalEntry, Json, Label, Lookup, NativeId, OperationStatus,
     Path, Row, RowId, Schema, SlotId, StackId, StepId, Stored, TargetRev, Timestamp, TypeName,
 };
@@ -172,9 +172,9 @@ pub enum SecretPiece {
     Output(Box<SecretOutput>),
     /// The first piece of a computed value, with the name of each operand that is a reference. The other pieces are the
     /// operands.
-    Formula(Box<(formwork_model::Formula, Vec<Option<String>>)>),
+    Formula(Box<(formwork_core_model::Formula, Vec<Option<String>>)>),
     /// An operand that is not secret.
-    Operand(formwork_model::Operand),
+    Operand(formwork_core_model::Operand),
 }
 
 /// A secret property of an object, which its provider returns only on request.

@@ -5,7 +5,7 @@
 
 use crate::operation::Operation;
 use crate::{Act, may_be_shared};
-use formwork_model::{Action, Failure, PinnedType, Row, Step};
+use formwork_core_model::{Action, Failure, PinnedType, Row, Step};
 
 /// The progress of the check at the end of an operation.
 #[derive(Debug, Default)]

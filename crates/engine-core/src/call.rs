@@ -5,7 +5,7 @@ use crate::live::{PendingCall, State};
 use crate::operation::Operation;
 use crate::step_properties::{Prepared, comparable_part, digest_part};
 use crate::{Act, Call, CallId, CallKind};
-use formwork_model::{
+use formwork_core_model::{
     Action, ClientToken, Entry, Failure, IntentKind, Lookup, LookupRule, NativeId, Object, OpenIntent,
     Outcome, Ownership, PinnedType, Replacement, Row, Schema, Segment, Step, Stored, Timestamp,
     TypeCapabilities, UniqueValue, WireCode, canonical_bytes, sha256_hex,
@@ -226,9 +226,10 @@ fn still_owned(sent: &Stored, desired: &Stored, ownership: Ownership) -> Stored 
 /// The last sent properties. If the object is not certain, the provider's secret and write-only values are
 /// unknown. They are then null here, so that the patch includes them again.
 fn surely_sent(object: &Object, schema: &Schema) -> Stored {
-    let members = object.sent.members().filter(|_| object.certainty != formwork_model::Certainty::Certain);
+    let members =
+        object.sent.members().filter(|_| object.certainty != formwork_core_model::Certainty::Certain);
     let Some(members) = members else { return object.sent.clone() };
-    let unknown = Stored::Plain(formwork_model::Json::Null);
+    let unknown = Stored::Plain(formwork_core_model::Json::Null);
     let known = members.into_iter().map(|(name, member)| {
         let is_write_only = schema.property(&name).is_some_and(|it| it.hint.write_only);
         let Ok(member) = member.try_map(&mut |_, leaf| {

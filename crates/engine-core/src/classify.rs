@@ -2,7 +2,7 @@
 //! `docs/concepts/guarantees.md`.
 
 use crate::Answer;
-use formwork_model::{
+use formwork_core_model::{
     IntentKind, NativeId, OperationErrorCode as Code, Replacement, RetryRule, TypeCapabilities,
 };
 

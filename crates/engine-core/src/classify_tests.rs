@@ -1,7 +1,7 @@
 //! Every cell of the table of answers.
 
 use crate::{Answer, Class, classify};
-use formwork_model::{
+use formwork_core_model::{
     Concurrency, Failure, ImmutableRule, IntentKind, LookupRule, OperationErrorCode as Code, Replacement,
     RetryRule, SecretKeeping, TypeCapabilities, WireCode, WriteOnlyRule,
 };

@@ -1,8 +1,8 @@
 //! The creates that need `--adopt` or `--discard`, and the names by which those refer to a resource.
 
 use crate::unknown_outcome::{findable, original_cause};
-use formwork_model::module_call::is_module;
-use formwork_model::{IntentKind, Json, Lookup, OpenIntent, Plan, Row, Step};
+use formwork_core_model::module_call::is_module;
+use formwork_core_model::{IntentKind, Json, Lookup, OpenIntent, Plan, Row, Step};
 
 /// The names of a step's resource, shortest first: `LABEL`, `STACK/LABEL` and `STACK/TYPE/LABEL`.
 pub fn decision_names(plan: &Plan, step: &Step) -> [String; 3] {

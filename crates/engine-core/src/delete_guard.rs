@@ -11,7 +11,7 @@
 //! Nor does the delete before a replacement run if the create is already known to be impossible.
 
 use crate::operation::Operation;
-use formwork_model::{Action, Failure, OperationErrorCode, Plan, Step, StepId};
+use formwork_core_model::{Action, Failure, OperationErrorCode, Plan, Step, StepId};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
 //! A batch under construction.
 
 use crate::{Act, Batch};
-use formwork_model::{Event, JournalEntry, Row, RowId};
+use formwork_core_model::{Event, JournalEntry, Row, RowId};
 use indexmap::{IndexMap, IndexSet};
 
 /// A batch under construction. It lists changed rows by id, and copies each one once at the end.

@@ -1,6 +1,6 @@
 //! The durable state of an operation, rebuilt from its journal. Applying a record is the only way to change it.
 
-use formwork_model::{
+use formwork_core_model::{
     Action, Entry, Failure, Guard, IntentKind, JournalEntry, NativeId, OperationStatus, Outcome, Plan, RowId,
     Step, StepId, Timestamp,
 };

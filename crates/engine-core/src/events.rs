@@ -2,7 +2,7 @@
 
 use crate::durable_state::{End, Key};
 use crate::operation::Operation;
-use formwork_model::{
+use formwork_core_model::{
     Action, Condition, Event, EventAction, EventStatus, EventSubject, Failure, NativeId, Outcome, RowId,
     Step, Timestamp,
 };
@@ -16,7 +16,7 @@ impl Operation {
         failure: Option<&Failure>,
         note: Option<&str>,
     ) -> Vec<Event> {
-        let event = |stack: &formwork_model::PlannedStack| Event {
+        let event = |stack: &formwork_core_model::PlannedStack| Event {
             sequence: 0,
             at: now,
             operation: self.id.clone(),

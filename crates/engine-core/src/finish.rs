@@ -4,7 +4,7 @@ use crate::Act;
 use crate::durable_state::{FirstFailure, Key};
 use crate::operation::Operation;
 use crate::stop::canceled;
-use formwork_model::{
+use formwork_core_model::{
     Action, Entry, EventStatus, Failure, Json, NativeId, OperationKind, OperationStatus, StepId, Timestamp,
     WireCode,
 };
@@ -136,7 +136,7 @@ impl Operation {
         match &planned.action {
             Action::Cleanup { native_id: Some(native_id) } => Some(native_id.clone()),
             Action::Cleanup { native_id: None } => match &planned.when {
-                formwork_model::Condition::Replaced(on) => self.facts.deposed_by(*on, &self.plan),
+                formwork_core_model::Condition::Replaced(on) => self.facts.deposed_by(*on, &self.plan),
                 _ => None,
             },
             _ => self.row_of(step)?.current.as_ref().map(|object| object.native_id.clone()),

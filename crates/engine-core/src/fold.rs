@@ -1,7 +1,7 @@
 //! Applies journal entries to rows. Nothing else changes a row. It is used while running, on replay for rows
 //! that the operation does not store, and to test that a store's rows are the fold of its journal.
 
-use formwork_model::{
+use formwork_core_model::{
     Action, Certainty, Entry, Failure, IntentKind, JournalEntry, NativeId, Object, OperationErrorCode,
     Outcome, Plan, Row, RowId, RowRef, RowStatus, Step, StepId,
 };
@@ -140,7 +140,7 @@ impl Settled<'_> {
 
     /// Closes the step's own intent, or the earlier one that the step resolves.
     fn close_intent(&self, row: &mut Row) {
-        let own = |intent: &formwork_model::OpenIntent| {
+        let own = |intent: &formwork_core_model::OpenIntent| {
             intent.operation == self.entry.operation && intent.step == self.id
         };
         if row.intent.as_ref().is_some_and(|intent| own(intent) || self.step.action == Action::Resolve) {

@@ -1,7 +1,7 @@
 //! The effect of each journal entry on a row.
 
 use crate::fold;
-use formwork_model::{
+use formwork_core_model::{
     Action, Attempt, Cause, Certainty, ClientToken, Condition, DeletionPolicy, Entry, Failure, Generation,
     Guard, IntentKind, JOURNAL_VERSION, JournalEntry, Lookup, Object, OpenIntent, OperationKind, Outcome,
     PLAN_FORMAT, Patch, Plan, Row, RowId, RowRef, RowStatus, Step, StepId, Stored, TargetRev, Timestamp,

@@ -4,7 +4,7 @@
 use crate::operation::Operation;
 use crate::step_properties::{Prepared, digest_part};
 use crate::{SecretFill, SecretPiece};
-use formwork_model::{Action, Digest, Path, PinnedType, Row, SecretKeeping, Step, Stored, StoredLeaf};
+use formwork_core_model::{Action, Digest, Path, PinnedType, Row, SecretKeeping, Step, Stored, StoredLeaf};
 use formwork_planner::IgnoredChanges;
 use std::convert::Infallible;
 

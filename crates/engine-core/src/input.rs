@@ -1,6 +1,6 @@
 //! The inputs of an operation.
 
-use formwork_model::{Failure, IntentKind, NativeId, OperationErrorCode, StepId, Stored};
+use formwork_core_model::{Failure, IntentKind, NativeId, OperationErrorCode, StepId, Stored};
 
 /// Identifies one attempt of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -122,7 +122,7 @@ pub enum ReadAnswer {
     Present {
         /// Its properties, secrets as digests.
         properties: Stored,
-        /// Its [`fingerprint`](formwork_model::fingerprint) as the planner would compute it, for comparison
+        /// Its [`fingerprint`](formwork_core_model::fingerprint) as the planner would compute it, for comparison
         /// with a guard. Secrets that only this operation knows of are therefore not masked in it.
         mark: String,
     },

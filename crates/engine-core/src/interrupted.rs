@@ -5,7 +5,7 @@ use crate::live::{PendingCall, State};
 use crate::operation::Operation;
 use crate::step_properties::{Prepared, as_planned};
 use crate::{Act, ReadAnswer, ReadCall, backoff};
-use formwork_model::{
+use formwork_core_model::{
     Action, Certainty, Entry, Object, OpenIntent, Patch, PatchOp, Replacement, Step, Stored, Timestamp,
 };
 use formwork_planner::{Comparison, Verdict, diff, renames_object};

@@ -4,7 +4,7 @@ use crate::durable_state::{Key, Phase};
 use crate::operation::Operation;
 use crate::step_properties::Prepared;
 use crate::{Waiting, WaitsFor};
-use formwork_model::{Failure, NativeId, Step, Timestamp};
+use formwork_core_model::{Failure, NativeId, Step, Timestamp};
 
 /// A step takes one extra slot for each multiple of this many bytes in its inputs.
 const BYTES_PER_SLOT: usize = 32 << 10;

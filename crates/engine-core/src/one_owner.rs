@@ -8,7 +8,7 @@ use crate::Act;
 use crate::durable_state::Key;
 use crate::live::{PendingCall, State};
 use crate::operation::Operation;
-use formwork_model::{
+use formwork_core_model::{
     Action, ErrorCode, Event, Failure, Guard, IntentKind, NativeId, Object, Outcome, PinnedType, RowId, Step,
     StepId, TARGET_TYPE, Timestamp, Undo,
 };

@@ -8,7 +8,7 @@ use crate::live::{Live, State};
 use crate::rollback::Rollback;
 use crate::schedule::{Consequence, Layout, Schedule, StepState};
 use crate::{Act, Batch, Input, Limits, Opening, OperationSpec, ReplayError, Timer, TimerKey, TypeLimits};
-use formwork_model::{
+use formwork_core_model::{
     ActorId, Entry, EventStatus, Failure, InstanceKey, IntentKind, JOURNAL_VERSION, JournalEntry, NativeId,
     OpenIntent, OperationId, OperationStatus, Outcome, PinnedType, Plan, Row, RowId, RowRef, StackId, Step,
     StepId, Stored, Timestamp, TypeName,
@@ -278,7 +278,7 @@ impl Operation {
                     self.cut_off(now, key);
                 }
                 let failure = Failure::new(
-                    formwork_model::WireCode::OutcomeUnknown,
+                    formwork_core_model::WireCode::OutcomeUnknown,
                     "The process exited before the provider responded.",
                 );
                 match self.stray_call_ends(now, key) {
@@ -352,7 +352,7 @@ impl Operation {
         }
         let Some(step) = self.schedule.stuck() else { return false };
         let failure = Failure::new(
-            formwork_model::WireCode::InternalError,
+            formwork_core_model::WireCode::InternalError,
             "The step is waiting for a dependency that will never finish.",
         );
         self.settle(now, Key::forward(step), Outcome::Failed { failure });
@@ -441,8 +441,9 @@ impl Operation {
         let success =
             self.facts.steps[step.index()].forward.ending().is_some_and(|ending| ending.how.is_success());
         let leak = self.is_leak(step);
-        let cleanup = matches!(self.plan.steps[step.index()].action, formwork_model::Action::Cleanup { .. });
-        let teardown = self.plan.kind == formwork_model::OperationKind::Delete;
+        let cleanup =
+            matches!(self.plan.steps[step.index()].action, formwork_core_model::Action::Cleanup { .. });
+        let teardown = self.plan.kind == formwork_core_model::OperationKind::Delete;
         // A failed cleanup blocks nothing here; `blocked_by_cleanup` skips the steps that must not run.
         Consequence { pass: success || cleanup, closes_later_waves: !success && !leak && !teardown }
     }
@@ -484,13 +485,13 @@ impl Operation {
     pub(crate) fn intent(&self, key: Key) -> Option<&OpenIntent> {
         let intent = self.row_of(key.step)?.intent.as_ref()?;
         let own = intent.operation == self.id && Key::of(intent.step, intent.kind) == key;
-        let resolves = self.step(key.step)?.action == formwork_model::Action::Resolve;
+        let resolves = self.step(key.step)?.action == formwork_core_model::Action::Resolve;
         (own || (resolves && !key.undo)).then_some(intent)
     }
 
     /// The kind of effect that a step or its undo has.
     pub(crate) fn kind(&self, key: Key) -> IntentKind {
-        use formwork_model::Action;
+        use formwork_core_model::Action;
         if key.undo {
             return IntentKind::Undo;
         }
@@ -568,7 +569,7 @@ fn step_of(entry: &Entry) -> Option<StepId> {
 /// A failed cleanup never fails an operation. Nor does a failed delete in a deploy that would otherwise roll back,
 /// since all declared resources exist.
 fn is_leak(plan: &Plan, layout: &Layout, step: StepId) -> bool {
-    use formwork_model::Action;
+    use formwork_core_model::Action;
     match plan.step(step).map(|step| &step.action) {
         Some(Action::Cleanup { .. }) => true,
         Some(Action::Delete { replacing: false } | Action::Forget) => {

@@ -1,7 +1,7 @@
 //! Resolves a stack's outputs and metadata after its steps have run.
 
 use crate::step_properties::{Rows, value_of};
-use formwork_model::{
+use formwork_core_model::{
     Formula, InputLeaf, InputPart, Inputs, Json, Operand, PlannedStack, Row, RowRef, Tree, Visibility,
     as_text,
 };
@@ -17,7 +17,7 @@ const HIDDEN: &str = "***";
 #[derive(Clone, Debug)]
 enum NoLeaf {}
 
-impl formwork_model::Leaf for NoLeaf {}
+impl formwork_core_model::Leaf for NoLeaf {}
 
 /// Resolves a stack's outputs and metadata. Only outputs that resolve to a string are returned. Values that cannot be
 /// resolved are omitted, and secrets appear as `***`.

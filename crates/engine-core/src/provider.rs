@@ -7,7 +7,7 @@ use crate::operation::Operation;
 use crate::step::{adopted, drifted, recorded};
 use crate::step_properties::Prepared;
 use crate::{Act, SecretFill};
-use formwork_model::{
+use formwork_core_model::{
     Action, Certainty, ClientToken, Failure, Formula, InputLeaf, InputPart, Inputs, Json, NativeId, Object,
     Outcome, Patch, Path, Row, RowId, Step, StepId, Stored, TargetRev, Timestamp, TypeAbilities, TypeName,
     sha256_hex,
@@ -80,13 +80,13 @@ impl Operation {
     }
 
     pub(crate) fn abilities(&self, type_name: &TypeName) -> TypeAbilities {
-        self.pinned(type_name).map(formwork_model::PinnedType::abilities).unwrap_or_default()
+        self.pinned(type_name).map(formwork_core_model::PinnedType::abilities).unwrap_or_default()
     }
 
     /// The inputs with null for each reference to an output that a provider left out because it is null; `None` if there
     /// is no such reference.
     pub(crate) fn with_null_outputs(&self, inputs: &Inputs) -> Option<Inputs> {
-        let is_null = |bound: &formwork_model::BoundRef| {
+        let is_null = |bound: &formwork_core_model::BoundRef| {
             let Some(object) = self.row_for(&bound.row).and_then(|row| row.current.as_ref()) else {
                 return false;
             };

@@ -6,7 +6,7 @@ use crate::operation::Operation;
 use crate::step::{adopted, drifted};
 use crate::step_properties::Prepared;
 use crate::{Act, ReadAnswer, Timer, TimerKey};
-use formwork_model::{
+use formwork_core_model::{
     Action, Attempt, Entry, Failure, Guard, OperationErrorCode as Code, Outcome, Plan, RetryRule, Step,
     StepId, Stored, Timestamp, WireCode,
 };

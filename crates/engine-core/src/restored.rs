@@ -8,7 +8,7 @@ use crate::durable_state::Key;
 use crate::live::State;
 use crate::operation::Operation;
 use crate::{Act, ReadAnswer, ReadCall};
-use formwork_model::{Attempt, Entry, Failure, IntentKind, Outcome, Timestamp, WireCode};
+use formwork_core_model::{Attempt, Entry, Failure, IntentKind, Outcome, Timestamp, WireCode};
 
 impl Operation {
     /// Notes that the operation comes from a backup. Call this between [`replay`](Self::replay) and

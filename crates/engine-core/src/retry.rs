@@ -5,7 +5,7 @@ use crate::live::State;
 use crate::operation::Operation;
 use crate::unknown_outcome::findable;
 use crate::{Act, Found, Timer, TimerKey, TypeLimits, backoff};
-use formwork_model::{Failure, IntentKind, Lookup, RetryRule, Timestamp, TypeName};
+use formwork_core_model::{Failure, IntentKind, Lookup, RetryRule, Timestamp, TypeName};
 
 impl Operation {
     /// Sets the limits of a type's calls. They are not journaled, so the driver sets them again after a

@@ -3,7 +3,7 @@
 use crate::durable_state::{CancelMode, End, Ending, Key};
 use crate::live::PendingCall;
 use crate::operation::Operation;
-use formwork_model::{
+use formwork_core_model::{
     Action, Event, Failure, InputLeaf, Inputs, NativeId, Outcome, Path, Segment, Step, StepId, Timestamp,
     Undo, WireCode,
 };
@@ -92,7 +92,7 @@ impl Operation {
     fn plan_undo(&mut self, now: Timestamp) {
         if self.facts.canceled.is_some() && self.facts.rollbacks.is_empty() {
             let failure = crate::stop::canceled();
-            self.record(now, formwork_model::Entry::RollbackStarted { step: None, failure });
+            self.record(now, formwork_core_model::Entry::RollbackStarted { step: None, failure });
         }
         self.undoing.stage = Stage::Undoing;
         let began: Vec<StepId> = (self.layout.rolling_back())

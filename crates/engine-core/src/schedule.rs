@@ -3,7 +3,7 @@
 
 use crate::delete_guard::DeleteGuard;
 use crate::turns::Turns;
-use formwork_model::{Action, Concurrency, OnFailure, OperationKind, Plan, StepId};
+use formwork_core_model::{Action, Concurrency, OnFailure, OperationKind, Plan, StepId};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::{BTreeSet, VecDeque};
 

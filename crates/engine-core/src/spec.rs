@@ -1,7 +1,7 @@
 //! The inputs for creating an operation, and the records that its start stores.
 
 use crate::Limits;
-use formwork_model::{
+use formwork_core_model::{
     ActorId, Event, InstanceKey, JournalEntry, OperationId, Plan, PlanHash, Row, RowId, StepId,
 };
 use std::sync::Arc;

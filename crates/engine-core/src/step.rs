@@ -6,7 +6,7 @@ use crate::live::{PendingCall, State};
 use crate::operation::Operation;
 use crate::step_properties::{Prepared, Resolver, as_planned, references_changed};
 use crate::{Act, ReadCall};
-use formwork_model::{
+use formwork_core_model::{
     Action, Certainty, Condition, DeletionPolicy, Failure, Guard, NativeId, Object, OpenIntent,
     OperationKind, Outcome, Ownership, Patch, Plan, Row, Step, StepId, Stored, Timestamp, TypeCapabilities,
     WireCode, same,
@@ -316,7 +316,7 @@ impl Operation {
     /// Checks that the row still satisfies the step's guard, allowing for this operation's own effects.
     fn check_guard(&self, step: &Step, row: &Row) -> Result<(), Failure> {
         let own = self.facts.own.get(&row.id).copied().unwrap_or_default();
-        let expected = |generation: formwork_model::Generation| {
+        let expected = |generation: formwork_core_model::Generation| {
             generation <= row.generation && row.generation.0 - generation.0 <= own.rises
         };
         let current = row.current.as_ref().map(|object| &object.native_id);

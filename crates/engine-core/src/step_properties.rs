@@ -4,7 +4,7 @@
 mod computed;
 
 use crate::{SecretFill, SecretOutput, SecretPiece};
-use formwork_model::{
+use formwork_core_model::{
     BoundRef, Digest, Failure, INPUT_DEPTH, InputLeaf, InputPart, Inputs, InstanceKey, Json, Object, Path,
     Planned, PlannedLeaf, Ref, RefPath, Row, RowRef, Schema, SecretKeeping, Segment, Stored, StoredLeaf,
     TargetRev, TextPiece, Visibility, WireCode, as_text, depth, digest_of, digest_of_part, digest_of_text,
@@ -80,7 +80,7 @@ impl Resolver<'_, '_> {
         let sent = inputs.try_map(&mut |path, leaf| {
             Ok(Some(match leaf {
                 InputLeaf::Ref(bound) => self.reference(bound, path, &mut fills)?,
-                InputLeaf::Template(parts) => match formwork_model::Formula::of_inputs(parts) {
+                InputLeaf::Template(parts) => match formwork_core_model::Formula::of_inputs(parts) {
                     Some((formula, operands)) => self.computed(formula, operands, path, &mut fills)?,
                     None => self.template(parts, path, &mut fills)?,
                 },

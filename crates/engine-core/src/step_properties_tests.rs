@@ -2,7 +2,7 @@
 
 use crate::step_properties::{Prepared, Resolver, Unresolved, as_planned, references_changed};
 use crate::{SecretPiece, resolve_outputs};
-use formwork_model::{
+use formwork_core_model::{
     BoundRef, Certainty, DeletionPolicy, Digest, InputLeaf, InputPart, Inputs, InstanceKey, Json, Kind,
     Object, OnFailure, Ownership, Path, Planned, PlannedLeaf, PlannedStack, PropertySchema, Ref, RefPath,
     Row, RowRef, Schema, SecretKeeping, StackKey, Stored, StoredLeaf, TargetRev, TextPiece, Visibility,
@@ -29,7 +29,7 @@ fn row(echo: Stored) -> Row {
         deletion_policy: DeletionPolicy::Delete,
         sent: Stored::empty_object(),
         echo,
-        observed: Some((json!({"late": "seen"}).into(), formwork_model::Timestamp(1))),
+        observed: Some((json!({"late": "seen"}).into(), formwork_core_model::Timestamp(1))),
         drifted_since: None,
         certainty: Certainty::Certain,
     });

@@ -5,7 +5,7 @@ use crate::live::State;
 use crate::operation::Operation;
 use crate::schedule::{Blocked, Consequence, StepState};
 use crate::{Act, CallId};
-use formwork_model::{Entry, EventStatus, Failure, IntentKind, Outcome, StepId, Timestamp, WireCode};
+use formwork_core_model::{Entry, EventStatus, Failure, IntentKind, Outcome, StepId, Timestamp, WireCode};
 use std::collections::BTreeSet;
 
 impl Operation {

@@ -5,7 +5,7 @@
 //! others back, so these waits form no cycle. The state is volatile, like the schedule.
 
 use crate::operation::Operation;
-use formwork_model::{Action, LookupRule, PinnedType, Step, StepId, TypeName};
+use formwork_core_model::{Action, LookupRule, PinnedType, Step, StepId, TypeName};
 use formwork_rules::Law;
 use rustc_hash::{FxHashMap, FxHashSet};
 

@@ -8,7 +8,7 @@ use crate::step_properties::{comparable_part, digest_part};
 use crate::{
     Act, Found, ListParameters, LookupCall, SecretFill, SecretPiece, Timer, TimerKey, backoff, decision,
 };
-use formwork_model::{
+use formwork_core_model::{
     Action, Attempt, Certainty, Entry, Failure, InputLeaf, IntentKind, Lookup, LookupRule, NativeId, Object,
     OpenIntent, OperationErrorCode, Outcome, Path, RetryRule, Schema, Segment, Step, StepId, Stored,
     Timestamp, WireCode, same,

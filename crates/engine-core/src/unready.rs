@@ -4,7 +4,7 @@
 use crate::answer::object_of;
 use crate::durable_state::Key;
 use crate::operation::Operation;
-use formwork_model::{
+use formwork_core_model::{
     Certainty, Failure, IntentKind, NativeId, OperationErrorCode as Code, Outcome, Stored, Timestamp,
     WireCode,
 };

@@ -3,7 +3,7 @@
 
 use crate::durable_state::Key;
 use crate::operation::Operation;
-use formwork_model::{
+use formwork_core_model::{
     Action, Failure, FieldHint, Json, NativeId, NestedHints, Ownership, Path, Stored, WireCode, same,
 };
 
@@ -68,7 +68,7 @@ impl States<'_> {
             // The provider may add elements of its own to a list that it has a default for.
             Json::Array(_) => (!hint.has_provider_default && self.kept_an_element()).then_some(path),
             Json::Object(members) => members.keys().find_map(|name| {
-                let key = within.map_or(formwork_model::NestedKey::plain(), |within| within.key(name));
+                let key = within.map_or(formwork_core_model::NestedKey::plain(), |within| within.key(name));
                 self.member(name).unremoved(path.key(name.as_str()), &key.hint, Some(&key.within))
             }),
             _ => None,

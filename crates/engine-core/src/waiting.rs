@@ -1,6 +1,6 @@
 //! Describes the steps in progress, for heartbeats and progress displays.
 
-use formwork_model::{Action, Label, StepId, Timestamp, TypeName};
+use formwork_core_model::{Action, Label, StepId, Timestamp, TypeName};
 
 /// A step that is in progress.
 #[derive(Clone, Debug, PartialEq)]

@@ -13,10 +13,10 @@
 mod plans;
 
 use async_trait::async_trait;
-use formwork_engine::{BeginRequest, Engine, EngineOptions, Finished, NoHooks, Registry, SystemClock};
-use formwork_model::{
+use formwork_core_model::{
     ClientToken, InstanceKey, NativeId, OperationErrorCode, OperationStatus, Plan, RowStatus, SecretSlots,
 };
+use formwork_engine::{BeginRequest, Engine, EngineOptions, Finished, NoHooks, Registry, SystemClock};
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteRequest, ListRequest, ListResult, Operation, PluginError,
     ProgressResult, ReadRequest, ReadResult, ResourcePlugin, StatusRequest, UpdateRequest,

@@ -2,8 +2,8 @@
 
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, conceal};
+use formwork_core_model::{Digest, Failure, INPUT_DEPTH, Json, Path, Stored, WireCode, depth, fingerprint};
 use formwork_engine_core::{Answer, ReadAnswer};
-use formwork_model::{Digest, Failure, INPUT_DEPTH, Json, Path, Stored, WireCode, depth, fingerprint};
 use formwork_planner::IgnoredChanges;
 use formwork_plugin::{
     Imported, ListResult, OperationErrorCode, OperationStatus, PluginError, ProgressResult, ReadResult,

@@ -20,12 +20,12 @@ use crate::slots::{RowSlotsError, open_row_slots};
 use crate::targets::{Config, ConfigCache, TargetLocation};
 use crate::type_limits::FetchedLimits;
 use crate::{Clock, Registry};
-use formwork_engine_core::{
-    Answer, Call, CallId, CallKind, ReadAnswer, ReadCall, SecretFill, SecretPiece, is_in_scope,
-};
-use formwork_model::{
+use formwork_core_model::{
     ActorId, Failure, Fence, InstanceKey, Json, NativeId, OperationId, Path, ProjectId, Row, RowId, Secret,
     SecretSlots, SlotId, StepId, Stored, Timestamp, TypeName, WireCode,
+};
+use formwork_engine_core::{
+    Answer, Call, CallId, CallKind, ReadAnswer, ReadCall, SecretFill, SecretPiece, is_in_scope,
 };
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteReplacedRequest, DeleteRequest, OperationErrorCode, PluginError,

@@ -7,7 +7,7 @@ use crate::rate::Share;
 use crate::scope::Endpoint;
 use crate::secrets::inject::without_secrets;
 use crate::targets::TargetLocation;
-use formwork_model::{
+use formwork_core_model::{
     Action, ActorId, Failure, Json, Plan, Planned, ProjectId, Step, Stored, Tree, WireCode,
 };
 use formwork_plugin::{CallContext, Contents, ContentsRequest, Fate, ManagedObject, ResourcePlugin};

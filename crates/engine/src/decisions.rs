@@ -2,7 +2,7 @@
 
 use crate::BeginError;
 use crate::observe::Observer;
-use formwork_model::{
+use formwork_core_model::{
     Action, ActorId, Event, EventAction, EventStatus, EventSubject, Failure, NativeId, OperationId, Plan,
     Row, RowId, RowRef, Step, StepId, Stored, Timestamp, TypeCapabilities, TypeName, WireCode,
 };

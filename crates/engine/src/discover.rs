@@ -11,7 +11,7 @@ use crate::reads::{Listing, PAGE_SIZE, PARALLEL, QueryClient};
 use crate::secrets::inject::without_secrets;
 use crate::secrets::to_digests::{Secrecy, conceal};
 use crate::targets::Config;
-use formwork_model::{
+use formwork_core_model::{
     ActorId, Catalog, Failure, Json, NativeId, Observation, Parent, Path, ProjectId, Row, Stored, Timestamp,
     TypeName, TypeRules, WireCode,
 };

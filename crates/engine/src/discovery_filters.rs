@@ -1,7 +1,7 @@
 //! Applies a plugin's discovery filters and label configuration: which discovered objects are skipped, and how the
 //! others are labelled.
 
-use formwork_model::{Json, NativeId, TypeName, as_text};
+use formwork_core_model::{Json, NativeId, TypeName, as_text};
 use formwork_plugin::{LabelConfig, MatchFilter};
 use serde_json_path::JsonPath;
 use std::collections::{BTreeMap, BTreeSet};

@@ -17,11 +17,11 @@ use crate::slots::StoredSlots;
 use crate::targets::{ConfigCache, TargetLocation, target_row};
 use crate::type_limits::FetchedLimits;
 use crate::work::Work;
-use formwork_engine_core::{Act, Batch, Input, Operation, Records, SecretOutput};
-use formwork_model::{
+use formwork_core_model::{
     ActorId, Failure, OperationId, OperationStatus, Plan, ProjectId, Row, RowId, RowRef, SecretSlots,
     StackId, StepId, TargetName, TargetRev, Timestamp, TypeName,
 };
+use formwork_engine_core::{Act, Batch, Input, Operation, Records, SecretOutput};
 use formwork_store_core::{Finish, ObjectWrite, StoreError, Unit};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -15,11 +15,11 @@ use crate::{
     BeginError, BeginRequest, CancelOutcome, Clock, Endpoint, EngineOptions, Hooks, Misplaced,
     ObserveRequest, OperationHandle, Registry, ScopeRecord, Share, Standing,
 };
-use formwork_engine_core::{Input, Operation, OperationSpec};
-use formwork_model::{
+use formwork_core_model::{
     ActorId, Entry, Failure, InstanceKey, NativeId, Observation, OperationId, OperationRecord,
     OperationStatus, OwnerId, Plan, ProjectId, Row, RowId, StepId, TargetName, TargetRev,
 };
+use formwork_engine_core::{Input, Operation, OperationSpec};
 use formwork_plugin::{CallContext, Scope};
 use formwork_secret::random_bytes;
 use formwork_store_core::{
@@ -259,8 +259,8 @@ impl Engine {
         project: &'a ProjectId,
         actor: &'a ActorId,
         row: &'a RowId,
-        reference: &'a formwork_model::Ref,
-    ) -> BoxFuture<'a, Result<formwork_model::Secret<formwork_model::Json>, Failure>> {
+        reference: &'a formwork_core_model::Ref,
+    ) -> BoxFuture<'a, Result<formwork_core_model::Secret<formwork_core_model::Json>, Failure>> {
         Box::pin(async move { self.observer().providers(project, actor).secret_of(row, reference).await })
     }
 

@@ -1,7 +1,7 @@
 //! The handle through which other tasks follow and cancel a running operation.
 
+use formwork_core_model::{Failure, OperationId, OperationStatus, Plan, RowId};
 use formwork_engine_core::{Input, Waiting};
-use formwork_model::{Failure, OperationId, OperationStatus, Plan, RowId};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;

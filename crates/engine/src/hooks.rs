@@ -2,7 +2,7 @@
 
 use crate::Reach;
 use async_trait::async_trait;
-use formwork_model::{
+use formwork_core_model::{
     Failure, OperationId, OperationStatus, Plan, ProjectId, Row, RowRef, StackId, Timestamp,
 };
 use formwork_store_core::{ObjectWrite, StoreError};

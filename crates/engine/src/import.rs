@@ -8,7 +8,7 @@ use crate::reads::PARALLEL;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, conceal, with_checksum};
 use crate::targets::Config;
-use formwork_model::{Failure, Path, Row, RowId, Secret, SecretSlots, Stored, Timestamp};
+use formwork_core_model::{Failure, Path, Row, RowId, Secret, SecretSlots, Stored, Timestamp};
 use formwork_plugin::{CallContext, ImportRequest, ImportSource, Imported};
 use futures_util::StreamExt as _;
 use futures_util::stream;

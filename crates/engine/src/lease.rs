@@ -7,7 +7,7 @@
 use crate::Clock;
 use crate::outage::OUTAGE;
 use crate::shared::Shared;
-use formwork_model::Timestamp;
+use formwork_core_model::Timestamp;
 use formwork_store_core::{LeaseGuard, Store, StoreError};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};

@@ -10,11 +10,11 @@ use crate::secrets::inject::without_secrets;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces};
 use crate::targets::TargetLocation;
-use formwork_engine_core::{Found, ListParameters, LookupCall};
-use formwork_model::{
+use formwork_core_model::{
     Failure, InstanceKey, Json, Lookup, NativeId, Path, Row, Schema, Secret, Segment, Stored, StoredLeaf,
     TargetRev, UniqueValue, digest_of, same,
 };
+use formwork_engine_core::{Found, ListParameters, LookupCall};
 use formwork_planner::is_seen_as;
 use formwork_plugin::{ListRequest, ReadRequest, ResourcePlugin};
 use futures_util::StreamExt as _;
@@ -311,7 +311,7 @@ mod tests {
 
     #[test]
     fn the_order_of_a_set_and_a_write_only_property_do_not_matter() {
-        use formwork_model::{Kind, NestedKey, PropertySchema};
+        use formwork_core_model::{Kind, NestedKey, PropertySchema};
         let hint = NestedKey::plain().hint.clone();
         let set = PropertySchema { hint, within: Some(Box::default()), ..PropertySchema::new(Kind::Any, "") };
         let mut template = set.clone();

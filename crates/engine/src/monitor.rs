@@ -1,7 +1,7 @@
 //! The interface through which metrics and traces see the engine's work.
 
 use crate::Finished;
-use formwork_model::{Event, OperationId, Plan};
+use formwork_core_model::{Event, OperationId, Plan};
 use formwork_plugin::ResourcePlugin;
 use std::fmt::Debug;
 use std::sync::Arc;

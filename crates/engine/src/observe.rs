@@ -12,7 +12,7 @@ use crate::secrets::to_digests::{Secrecy, SecretPlaces, secret_inputs, secret_pl
 use crate::slots::open_row_slots;
 use crate::targets::{Config, ConfigCache, TargetLocation, target_row};
 use crate::{Clock, ObserveRequest, Registry};
-use formwork_model::{
+use formwork_core_model::{
     ActorId, Failure, InstanceKey, NativeId, Object, Observation, Plan, ProjectId, Row, RowId, SecretSlots,
     StackId, Step, Stored, TargetRev, TypeCapabilities, WireCode, same,
 };

@@ -9,7 +9,7 @@ use crate::answer::LiveProperties;
 use crate::observe::{Observer, is_unchanged};
 use crate::reads::PAGE_SIZE;
 use crate::targets::Config;
-use formwork_model::{Json, NativeId, Object, Observation, Row, RowId, SecretSlots, TypeRules};
+use formwork_core_model::{Json, NativeId, Object, Observation, Row, RowId, SecretSlots, TypeRules};
 use formwork_plugin::{CallContext, ListRequest};
 use std::collections::BTreeMap;
 

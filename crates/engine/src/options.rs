@@ -1,8 +1,8 @@
 //! The engine's configuration.
 
 use crate::Monitor;
+use formwork_core_model::OwnerId;
 use formwork_engine_core::Limits;
-use formwork_model::OwnerId;
 use std::sync::Arc;
 
 /// Settings that are fixed when an engine is created.

@@ -1,6 +1,6 @@
 //! The ids under which processes hold leases.
 
-use formwork_model::OwnerId;
+use formwork_core_model::OwnerId;
 
 /// The id of a process that has served a data directory since a time, on a host.
 pub fn owner_id(directory: &str, (pid, since): (u32, i64), host: &str) -> OwnerId {

@@ -1,6 +1,6 @@
 //! The facts about a row that a read of its object needs.
 
-use formwork_model::{Label, NativeId, Row, RowId, Step, Stored};
+use formwork_core_model::{Label, NativeId, Row, RowId, Step, Stored};
 use formwork_planner::IgnoredChanges;
 
 /// The row that owns the object being read.

@@ -1,6 +1,6 @@
 //! Builds an update's JSON Patch (RFC 6902), for providers that accept patches.
 
-use formwork_model::{FieldHint, Json, NestedHints, Path, Schema, Segment, Stored, same};
+use formwork_core_model::{FieldHint, Json, NestedHints, Path, Schema, Segment, Stored, same};
 use formwork_planner::{is_same, is_seen_as};
 use serde_json::json;
 
@@ -126,13 +126,13 @@ impl<'a> Patcher<'a> {
 }
 
 fn is_atomic(hint: Option<&FieldHint>) -> bool {
-    hint.is_some_and(|hint| hint.update_method == formwork_model::UpdateMethod::Atomic)
+    hint.is_some_and(|hint| hint.update_method == formwork_core_model::UpdateMethod::Atomic)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::{
+    use formwork_core_model::{
         IndexBy, InstanceKey, Kind, NestedKey, PropertySchema, StoredLeaf, UpdateMethod, digest_of,
     };
 

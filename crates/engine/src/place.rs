@@ -10,7 +10,7 @@ use crate::observe::Observer;
 use crate::scope::{TIMEOUT_MILLIS, ask, plugin_of};
 use crate::targets::{Config, StoredTarget, TargetLocation, target_row};
 use crate::{ObserveRequest, ScopeRecord, Standing};
-use formwork_model::{ErrorCode, Failure, Json, OperationErrorCode, RowId, TargetName, WireCode};
+use formwork_core_model::{ErrorCode, Failure, Json, OperationErrorCode, RowId, TargetName, WireCode};
 use formwork_plugin::Scope;
 use formwork_rules::Law;
 use formwork_store_core::DomainTx;

@@ -4,8 +4,8 @@ use crate::contents::Transition;
 use crate::private::slot_of_decisions;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::SecretPlaces;
-use formwork_model::module_call::{APPROVED, Approved, DECIDED};
-use formwork_model::{Json, NativeId, RowId, Secret, SecretSlots, TypeName};
+use formwork_core_model::module_call::{APPROVED, Approved, DECIDED};
+use formwork_core_model::{Json, NativeId, RowId, Secret, SecretSlots, TypeName};
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteRequest, Private, ResourcePlugin, StatusRequest, UpdateRequest,
 };

@@ -7,8 +7,8 @@
 use crate::Registry;
 use crate::answer::RawResponse;
 use crate::slots::{RowSlotsError, SlotError, of_row};
-use formwork_model::module_call::Decided;
-use formwork_model::{
+use formwork_core_model::module_call::Decided;
+use formwork_core_model::{
     Action, InstanceKey, Json, NativeId, Object, Plan, Row, RowId, Secret, SecretSlots, SlotId, Step, StepId,
     TargetName, TargetRev, TypeName, sha256_hex,
 };
@@ -228,7 +228,7 @@ fn slots_of(row: &Row, registry: &Registry) -> BTreeSet<SlotId> {
     let objects = row.current.iter().chain(&row.deposed).filter(may_have);
     // A module's state is saved while it is created, before the row has an object.
     let running =
-        row.intent.iter().filter(|intent| formwork_model::module_call::is_module(&intent.type_name));
+        row.intent.iter().filter(|intent| formwork_core_model::module_call::is_module(&intent.type_name));
     let running = running.filter_map(|intent| Some(slot_of(&intent.type_name, intent.native_id.as_ref()?)));
     objects.map(|object| slot_of(&object.type_name, &object.native_id)).chain(running).collect()
 }

@@ -6,7 +6,7 @@ use crate::calls::Calls;
 use crate::rate::Share;
 use crate::reads::{QueryClient, TimeLimit};
 use crate::secrets::inject::without_secrets;
-use formwork_model::{IntentKind, Json, NativeId, Plan, Row, Secret, Stored, TypeName};
+use formwork_core_model::{IntentKind, Json, NativeId, Plan, Row, Secret, Stored, TypeName};
 use formwork_plugin::{CallContext, Private, ReadRequest, ResourcePlugin};
 use std::time::Duration;
 

@@ -6,7 +6,7 @@ use crate::answer::{LiveProperties, QueryError, RawResponse, page, read_result};
 use crate::calls::bounded;
 use crate::private;
 use crate::rate::{Rates, Share};
-use formwork_model::{Json, NativeId, OperationErrorCode, Timestamp, sha256_hex};
+use formwork_core_model::{Json, NativeId, OperationErrorCode, Timestamp, sha256_hex};
 use formwork_plugin::{
     CallContext, ListRequest, ListResult, PluginError, Private, ReadRequest, ResourcePlugin,
 };

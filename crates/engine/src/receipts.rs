@@ -2,7 +2,7 @@
 //! those that are abandoned.
 
 use crate::Registry;
-use formwork_model::{
+use formwork_core_model::{
     ClientToken, Entry, JournalEntry, OpenIntent, Outcome, Row, RowId, StepId, TargetRev, TypeName,
 };
 use std::collections::{BTreeMap, HashMap};

@@ -9,8 +9,8 @@ use crate::secrets::inject::without_secrets;
 use crate::secrets::provider_held::SecretSources;
 use crate::secrets::redact::OperationRedactor;
 use crate::targets::TargetLocation;
+use formwork_core_model::{Failure, OperationErrorCode};
 use formwork_engine_core::{AskAnswer, AskCall};
-use formwork_model::{Failure, OperationErrorCode};
 use formwork_planner::data_id;
 use formwork_plugin::{CallContext, CancelRequest, DataRequest, PlanChangeRequest, PropertyProblem};
 

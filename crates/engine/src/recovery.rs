@@ -4,10 +4,10 @@ use crate::driver::{Driver, DriverParts, PreviousOwner, StartMode};
 use crate::lease::Lease;
 use crate::shared::Shared;
 use crate::slots::{SlotError, StoredSlots, open_all};
-use formwork_engine_core::{Operation, OperationSpec, ReplayError};
-use formwork_model::{
+use formwork_core_model::{
     InputLeaf, InputPart, Inputs, OperationId, Plan, Row, RowId, RowRef, Timestamp, target_stack,
 };
+use formwork_engine_core::{Operation, OperationSpec, ReplayError};
 use formwork_store_core::{LeaseGuard, Reader, StoreError};
 use std::collections::BTreeSet;
 use std::sync::Arc;

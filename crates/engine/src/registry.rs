@@ -1,7 +1,7 @@
 //! Maps resource types to the plugins that serve them.
 
 use crate::Monitor;
-use formwork_model::TypeName;
+use formwork_core_model::TypeName;
 use formwork_plugin::ResourcePlugin;
 use std::collections::BTreeMap;
 use std::fmt;

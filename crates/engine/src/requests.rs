@@ -1,7 +1,7 @@
 //! The engine's request, result and error types.
 
 use crate::rate::Share;
-use formwork_model::{
+use formwork_core_model::{
     ActorId, Catalog, Failure, NativeId, OperationId, OperationKind, Plan, ProjectId, Row, RowId,
     SecretSlots, StepId, Timestamp,
 };

@@ -6,7 +6,7 @@ use crate::observe::Observer;
 use crate::secrets::inject::without_secrets;
 use crate::secrets::redact::OperationRedactor;
 use crate::targets::Config;
-use formwork_model::{
+use formwork_core_model::{
     Action, ActorId, Condition, DeletionPolicy, InputLeaf, Inputs, Json, Object, Observation, Plan, Planned,
     Row, RowId, RowRef, Secret, SecretSlots, Step, StepId, Stored, TARGET_TYPE, TargetName, Tree, TypeName,
 };

@@ -6,7 +6,7 @@ use crate::calls::bounded;
 use crate::observe::Observer;
 use crate::rate::Share;
 use crate::targets::{Config, TargetLocation};
-use formwork_model::{ActorId, Failure, Json, Path, ProjectId, Row, SecretSlots, Stored};
+use formwork_core_model::{ActorId, Failure, Json, Path, ProjectId, Row, SecretSlots, Stored};
 use formwork_plugin::{CallContext, ResourcePlugin, Scope, ScopeRequest};
 use std::sync::Arc;
 

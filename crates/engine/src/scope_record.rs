@@ -1,6 +1,6 @@
 //! The record of the place that has a target's resources, and its comparison with the scope that a plugin reports.
 
-use formwork_model::{Failure, Json, Path, ProjectId, Row, RowId, Stored, canonical_bytes, sha256_hex};
+use formwork_core_model::{Failure, Json, Path, ProjectId, Row, RowId, Stored, canonical_bytes, sha256_hex};
 use formwork_plugin::Scope;
 use formwork_store_core::{DomainError, DomainTx, NewObject, ObjectWrite, Reader, StoreError, StoredObject};
 use serde_json::json;

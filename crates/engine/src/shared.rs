@@ -2,7 +2,7 @@
 
 use crate::rate::Rates;
 use crate::{Clock, EngineOptions, Hooks, OperationHandle, Registry};
-use formwork_model::{InstanceKey, OperationId};
+use formwork_core_model::{InstanceKey, OperationId};
 use formwork_store_core::Store;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -3,7 +3,7 @@
 //! An operation's slot is encrypted under `operation:<id>:<slot>` and wiped when the operation ends. A row that will
 //! need the plaintext again stores it under `row:<row>:<slot>`.
 
-use formwork_model::{
+use formwork_core_model::{
     Failure, InstanceKey, Json, OperationId, Row, RowId, Sealed, Secret, SecretSlots, SlotId, Stored,
     StoredLeaf, WireCode,
 };
@@ -198,7 +198,7 @@ fn add_slots(stored: &Stored, slots: &mut BTreeSet<SlotId>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::{Certainty, DeletionPolicy, Object, TargetRev, digest_of};
+    use formwork_core_model::{Certainty, DeletionPolicy, Object, TargetRev, digest_of};
     use serde_json::json;
 
     fn key() -> InstanceKey {

@@ -6,7 +6,7 @@ use crate::handle::{Finished, TaskChannels};
 use crate::owners::OUTSIDER;
 use crate::recovery::{LoadError, load};
 use crate::shared::Shared;
-use formwork_model::{Failure, OperationId, WireCode};
+use formwork_core_model::{Failure, OperationId, WireCode};
 use formwork_rules::Backoff;
 use formwork_store_core::{Referrer, StoreError, TakenOver};
 use serde_json::json;

@@ -6,12 +6,12 @@ use crate::secrets::inject::fill;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::renew::Renewed;
 use crate::slots::open_row_slots;
-use formwork_engine_core::{SecretFill, SecretPiece};
-use formwork_model::module_call::{MODULE_TYPE, NAMESPACE};
-use formwork_model::{
+use formwork_core_model::module_call::{MODULE_TYPE, NAMESPACE};
+use formwork_core_model::{
     Failure, Json, Path, Ref, Row, RowId, Secret, SecretSlots, SlotId, StackId, Stored, StoredLeaf,
     TARGET_TYPE, TargetName, TargetRev, WireCode, is_target_stack,
 };
+use formwork_engine_core::{SecretFill, SecretPiece};
 use formwork_plugin::ResourcePlugin;
 use std::collections::BTreeMap;
 use std::convert::Infallible;

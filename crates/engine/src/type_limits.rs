@@ -2,8 +2,8 @@
 
 use crate::answer::RawResponse;
 use crate::calls::bounded;
+use formwork_core_model::TypeName;
 use formwork_engine_core::TypeLimits;
-use formwork_model::TypeName;
 use formwork_plugin::ResourcePlugin;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};

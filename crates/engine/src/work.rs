@@ -13,12 +13,12 @@ use crate::read_back::ReadBack;
 use crate::secrets::provider_held::SecretSources;
 use crate::secrets::to_digests::{SecretPlaces, digest_places, places_after_write};
 use crate::targets::TargetLocation;
+use formwork_core_model::{
+    Action, Failure, Fence, IntentKind, Plan, Row, RowRef, StepId, Timestamp, TypeName, WireCode, module_call,
+};
 use formwork_engine_core::{
     Answer, AskAnswer, AskCall, Call, CallId, Found, Input, LookupCall, OwnerQuery, PermitRequest,
     ReadAnswer, ReadCall, Timer, TimerKey,
-};
-use formwork_model::{
-    Action, Failure, Fence, IntentKind, Plan, Row, RowRef, StepId, Timestamp, TypeName, WireCode, module_call,
 };
 use formwork_plugin::ResourcePlugin;
 use futures_util::future::BoxFuture;

@@ -6,7 +6,7 @@
 
 use crate::extract::{Observed, ObservedLeaf, ObservedPart, elements, from_declared, from_stored};
 use crate::references;
-use formwork_model::{
+use formwork_core_model::{
     Expr, ExprLeaf, Formula, Json, Part, Path, ProjectId, ReplaceOrder, ResourceDesired, Row, Schema,
     Segment, Stored, Visibility,
 };
@@ -190,7 +190,7 @@ impl Form {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::{Kind, PropertySchema, Ref, RefPath, RefTarget, StackKey};
+    use formwork_core_model::{Kind, PropertySchema, Ref, RefPath, RefTarget, StackKey};
     use serde_json::json;
 
     fn embed(literal: &str, label: &str, visibility: Visibility) -> Expr {

@@ -1,6 +1,6 @@
 //! Masks secrets in source text before it is shown in a diagnostic.
 
-use formwork_model::{SourceFile, SourceMap};
+use formwork_core_model::{SourceFile, SourceMap};
 use std::ops::Range;
 
 /// What says that the text before or after it is a secret.

@@ -2,7 +2,7 @@
 
 use crate::desire::properties_path;
 use crate::{Forma, literals, secret, wire};
-use formwork_model::{
+use formwork_core_model::{
     Diagnostic, DiagnosticCode, Expr, ExprLeaf, Formula, Json, Part, Path, Secret, Segment,
 };
 use indexmap::IndexMap;
@@ -229,7 +229,7 @@ fn marked_template(parts: &[Part], others: Option<&[Part]>) -> Option<Vec<Part>>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::{Function, Ref, Term};
+    use formwork_core_model::{Function, Ref, Term};
 
     #[test]
     fn a_secret_variable_in_a_secret_document_is_redacted_and_its_other_text_is_not() {

@@ -2,7 +2,7 @@
 
 use crate::Annotations;
 use crate::forma::{Forma, Resource, Target};
-use formwork_model::{
+use formwork_core_model::{
     Catalog, DeletionPolicy, Desired, Expr, ExprLeaf, Json, Lifecycle, Matching, Mode, OnFailure, Ownership,
     Part, Path, PlanOverrides, ProjectId, ResourceDesired, Secret, StackDesired, StackId, StackKey,
     TARGET_STACK, TARGET_TYPE, sha256_hex, target_stack,
@@ -42,7 +42,7 @@ pub fn stack_id(project: &ProjectId, label: &str) -> StackId {
 
 /// Whether a stack belongs to formae. This includes the stack that holds a project's targets.
 pub fn is_forma_stack(stack: &StackId) -> bool {
-    stack.as_str().starts_with("stk_") || formwork_model::is_target_stack(stack)
+    stack.as_str().starts_with("stk_") || formwork_core_model::is_target_stack(stack)
 }
 
 /// Returns the desired state of a forma: each stack that has resources in it, and the project's targets. Declaration
@@ -175,7 +175,7 @@ pub fn properties_path(resource: &Path) -> Path {
 /// Marks the type's sensitive properties as secret, and returns them with the annotations for the row.
 fn guarded(
     mut properties: Expr,
-    type_name: &formwork_model::TypeName,
+    type_name: &formwork_core_model::TypeName,
     catalog: &dyn Catalog,
 ) -> (Expr, Annotations) {
     let rules = catalog.get(type_name);

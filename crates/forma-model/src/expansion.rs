@@ -4,7 +4,7 @@
 //! has only the resulting resources, so a server reads no file and runs no program for a caller.
 
 use crate::{Safeguards, TypeSchema};
-use formwork_model::{Diagnostic, Expr, Label, NativeId, PathPattern, ReplaceOrder};
+use formwork_core_model::{Diagnostic, Expr, Label, NativeId, PathPattern, ReplaceOrder};
 use std::fmt::Debug;
 use std::sync::Arc;
 

@@ -1,12 +1,12 @@
 //! An evaluated forma: its declarations, with the source location of each value.
 //!
-//! This form lies between Pkl and [`Desired`](formwork_model::Desired). References use the labels that the author
+//! This form lies between Pkl and [`Desired`](formwork_core_model::Desired). References use the labels that the author
 //! wrote, and nothing has been compared with the state yet.
 
 use crate::conceal::{blank, blank_secret_defaults};
 use crate::extract::{ConfigSchema, FieldHint, Schema, TerraformInstance};
 use crate::{Safeguards, SourceInputs};
-use formwork_model::{
+use formwork_core_model::{
     Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Json, Label, NativeId, Path, Place, ReplaceOrder,
     SourceFile, SourceMap, Span, TargetName, TypeName,
 };
@@ -202,7 +202,9 @@ fn holds_secret(leaf: &ExprLeaf) -> bool {
             inner.for_each_leaf(&mut |_, leaf| found |= holds_secret(leaf));
             found
         }
-        ExprLeaf::Template(parts) => parts.iter().any(|part| matches!(part, formwork_model::Part::Secret(_))),
+        ExprLeaf::Template(parts) => {
+            parts.iter().any(|part| matches!(part, formwork_core_model::Part::Secret(_)))
+        }
         ExprLeaf::Ref(_) | ExprLeaf::KeepPrevious => false,
     }
 }
@@ -311,7 +313,7 @@ pub struct Resource {
     /// The existing object that it imports.
     pub import_id: Option<NativeId>,
     /// Its `dependsOn` and `ignoreChanges`.
-    pub lifecycle: formwork_model::Lifecycle,
+    pub lifecycle: formwork_core_model::Lifecycle,
     /// Its properties by the keys that the provider knows.
     pub properties: Expr,
     /// The schema of its type, shared by all resources of a class.

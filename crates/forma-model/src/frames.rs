@@ -6,7 +6,7 @@
 use crate::references::{Envelope, envelope, secret_part};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use formwork_model::{Expr, ExprLeaf, Formula, Function, Json, Part, Ref, Secret, Term};
+use formwork_core_model::{Expr, ExprLeaf, Formula, Function, Json, Part, Ref, Secret, Term};
 use serde::Deserialize as _;
 use serde_json::json;
 
@@ -245,7 +245,7 @@ pub(crate) fn with_whole_secrets(value: Expr) -> Expr {
     let whole = |parts: &[Part]| {
         let (formula, operands) = Formula::of_parts(parts)?;
         let operand = |part: &Part| match part {
-            Part::Secret(secret) => Some(formwork_model::Operand::Known(secret.expose().clone())),
+            Part::Secret(secret) => Some(formwork_core_model::Operand::Known(secret.expose().clone())),
             Part::Text(_) | Part::Ref(_) => None,
         };
         formula.evaluate(&operands.iter().map(operand).collect::<Option<Vec<_>>>()?).ok()?
@@ -261,7 +261,7 @@ pub(crate) fn with_whole_secrets(value: Expr) -> Expr {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::ProjectId;
+    use formwork_core_model::ProjectId;
 
     fn read(text: &str) -> Result<Expr, String> {
         parts(text, &mut |envelope| envelope.resolved(&ProjectId::from("p")))

@@ -4,7 +4,7 @@ use crate::extract::FieldHint;
 use crate::forma::{Forma, Resource, Target, TypeSchema};
 use crate::references;
 use crate::wire::MASK;
-use formwork_model::{
+use formwork_core_model::{
     Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Json, Path, RefTarget, Secret, Segment, Stored,
     Visibility, mask, same,
 };

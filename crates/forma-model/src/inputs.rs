@@ -1,7 +1,7 @@
 //! The variables that a forma was evaluated with, as far as they tell another environment from a renamed stack.
 
 use crate::{Forma, Stack};
-use formwork_model::{Json, as_text, canonical_bytes, sha256_hex};
+use formwork_core_model::{Json, as_text, canonical_bytes, sha256_hex};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! The secrets in Kubernetes objects that no schema marks.
 
-use formwork_model::{Expr, Path, TypeName};
+use formwork_core_model::{Expr, Path, TypeName};
 
 /// The paths of the values of a Secret that is declared as a custom resource.
 pub fn secret_values(type_name: &TypeName, properties: &Expr) -> Vec<Path> {

@@ -4,7 +4,7 @@
 //! wherever it occurs, and most literals are words like `postgres`. So the operand has a prefix, which no other text
 //! has, and the formula removes it.
 
-use formwork_model::{Formula, Function, Json, Part, Secret, Term};
+use formwork_core_model::{Formula, Function, Json, Part, Secret, Term};
 
 /// The prefix. The engine knows it too, and does not redact the text that follows it.
 const PREFIX: &str = "formwork-sealed-literal:";

@@ -1,6 +1,6 @@
 //! The record of a lookup: a value that a forma read while it was evaluated.
 
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 

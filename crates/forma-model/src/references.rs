@@ -4,7 +4,9 @@ pub(crate) use crate::frames::template;
 pub use crate::frames::{CLOSING, OPENING, has_frame, parts};
 
 use crate::platform;
-use formwork_model::{Json, Part, Path, ProjectId, Ref, RefPath, RefTarget, Segment, StackKey, Visibility};
+use formwork_core_model::{
+    Json, Part, Path, ProjectId, Ref, RefPath, RefTarget, Segment, StackKey, Visibility,
+};
 use std::sync::Arc;
 
 /// A reference as its author wrote it.
@@ -186,7 +188,7 @@ mod tests {
 
     use super::*;
     use base64::Engine as _;
-    use formwork_model::{Expr, ExprLeaf};
+    use formwork_core_model::{Expr, ExprLeaf};
 
     #[test]
     fn a_backslash_takes_the_meaning_of_a_dot() {

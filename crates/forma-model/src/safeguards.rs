@@ -1,6 +1,6 @@
 //! `protect` and `retain`, as a forma sets them on a resource or a stack.
 
-use formwork_model::DeletionPolicy;
+use formwork_core_model::DeletionPolicy;
 use serde::{Deserialize, Serialize};
 
 /// The flags that keep an object from being deleted. `None` means that the flag is not set and is inherited.

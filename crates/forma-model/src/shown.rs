@@ -4,7 +4,7 @@ use crate::Annotations;
 use crate::annotations::{Form, Step};
 use crate::references::Envelope;
 use base64::Engine as _;
-use formwork_model::{Json, Path, Segment};
+use formwork_core_model::{Json, Path, Segment};
 use serde::Deserialize as _;
 use std::borrow::Cow;
 use std::collections::BTreeMap;

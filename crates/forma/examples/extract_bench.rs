@@ -2,12 +2,12 @@
 //!
 //! `cargo run --profile=dist -p formwork-forma --features examples --example extract_bench [RESOURCES]`
 
+use formwork_core_model::{Json, Path, ProjectId, Ref, RefPath, RefTarget, StackKey, Visibility};
 use formwork_forma::extract::ClassShape;
 use formwork_forma::extract::write::{
     ExtractRequest, FoundResource, FoundStack, FoundTarget, ImportIds, Observed, ObservedLeaf, PackageShapes,
     SecretsAs, Split, write,
 };
-use formwork_model::{Json, Path, ProjectId, Ref, RefPath, RefTarget, StackKey, Visibility};
 use indexmap::IndexMap;
 use serde_json::json;
 use std::sync::Arc;
@@ -91,8 +91,8 @@ fn resource(number: usize) -> FoundResource {
         group: None,
         alias: None,
         replace_order: None,
-        lifecycle: formwork_model::Lifecycle::default(),
-        deletion_policy: formwork_model::DeletionPolicy::Delete,
+        lifecycle: formwork_core_model::Lifecycle::default(),
+        deletion_policy: formwork_core_model::DeletionPolicy::Delete,
         properties: Observed::object(properties),
     }
 }

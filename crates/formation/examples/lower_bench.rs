@@ -1,11 +1,11 @@
 //! Prints how long templates of several sizes take: `cargo run --profile=dist -p formwork-formation
 //! --features examples --example lower_bench`.
 
-use formwork_formation::{Limits, LowerRequest, Supplied, check, lower, parse};
-use formwork_model::{
+use formwork_core_model::{
     Catalog, Concurrency, ImmutableRule, Kind, LookupRule, PropertySchema, Replacement, RetryRule, Schema,
     SecretKeeping, StackKey, TypeCapabilities, TypeName, TypeRules, WriteOnlyRule,
 };
+use formwork_formation::{Limits, LowerRequest, Supplied, check, lower, parse};
 use std::fmt::Write as _;
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};

@@ -2,7 +2,7 @@
 //! and the YAML reader both write here, so that depth, size and duplicate keys have one rule.
 
 use crate::Limits;
-use formwork_model::{Children, Json, Members, Path, Segment, SourceNode, Span};
+use formwork_core_model::{Children, Json, Members, Path, Segment, SourceNode, Span};
 use serde_json::Map;
 use serde_json::map::Entry;
 use std::collections::HashMap;

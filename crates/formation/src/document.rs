@@ -2,7 +2,7 @@
 
 use crate::report::Report;
 use crate::{Limits, json, yaml};
-use formwork_model::{
+use formwork_core_model::{
     Children, Diagnostic, DiagnosticCode, Diagnostics, Json, Path, Place, SourceFile, SourceMap, SourceNode,
     Span,
 };

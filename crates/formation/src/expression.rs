@@ -1,6 +1,6 @@
 //! The syntax of `param`, `ref` and `sub` expressions: an object with exactly one key, whose value is a string.
 
-use formwork_model::Json;
+use formwork_core_model::Json;
 
 /// What a value of the template is.
 #[derive(Clone, Copy, Debug, PartialEq)]

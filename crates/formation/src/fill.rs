@@ -1,7 +1,7 @@
 //! The references of a value filled in at once, for those who have the objects before anything is planned.
 
 use crate::expression::{Form, Token, tokens};
-use formwork_model::{Json, as_text};
+use formwork_core_model::{Json, as_text};
 
 /// A value in which each `ref` and each name of a `sub` is what `of` says of it. A `literal` is what is in it; what
 /// else names something (`param`, `ref_attr`) stays as it is.

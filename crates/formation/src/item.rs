@@ -1,6 +1,6 @@
 //! A value of the template together with its place.
 
-use formwork_model::{Children, Json, Segment, SourceNode, Span};
+use formwork_core_model::{Children, Json, Segment, SourceNode, Span};
 use std::sync::Arc;
 
 /// A value of the template and where it stands in the text.

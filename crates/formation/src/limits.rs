@@ -1,6 +1,6 @@
 //! How much a template may be.
 
-use formwork_model::INPUT_DEPTH;
+use formwork_core_model::INPUT_DEPTH;
 
 /// The bounds of one template. What is beyond them is refused with `input-too-large`, before it
 /// costs memory.

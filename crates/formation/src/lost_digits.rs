@@ -3,7 +3,7 @@
 use crate::document::looks_like_json;
 use crate::item::Item;
 use crate::{Limits, parse};
-use formwork_model::{
+use formwork_core_model::{
     Catalog, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Kind, Path, SourceMap,
 };
 use std::collections::HashSet;

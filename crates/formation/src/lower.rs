@@ -7,7 +7,7 @@ use crate::parameters::{self, Supplied};
 use crate::report::Report;
 use crate::template::{Declaration, Template, resources_path};
 use crate::walk::{Meaning, Names, Spot, Value, Walk, output_ref};
-use formwork_model::{
+use formwork_core_model::{
     Catalog, CheckContext, Dependency, Desired, Diagnostic, DiagnosticCode, Diagnostics, EdgeKind, Expr,
     ExprLeaf, Label, Lifecycle, Matching, Mode, NativeId, OnFailure, Ownership, Path, PlanOverrides, Ref,
     ResourceDesired, Secret, Segment, StackDesired, StackId, StackKey, Suggest, Visibility,

@@ -1,7 +1,7 @@
 //! A formation's static metadata. Unlike the template's `metadata` block, it is never substituted.
 
 use crate::expression::expression_kind;
-use formwork_model::{Diagnostic, DiagnosticCode, Json, Path, Segment};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Path, Segment};
 
 /// Finds the `ref`, `param` and `sub` expressions in static metadata, at any depth; the control
 /// plane answers them with `FORMATION_INVALID_METADATA`.

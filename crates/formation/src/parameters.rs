@@ -4,7 +4,7 @@
 use crate::template::parameter_path;
 use crate::walk::Value;
 use crate::{Parameter, Template};
-use formwork_model::{Diagnostic, DiagnosticCode, Json, Secret, Suggest};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Secret, Suggest};
 use indexmap::IndexMap;
 use std::fmt;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Collects diagnostics and gives each its place.
 
-use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Path, Place, SourceMap, Span};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Path, Place, SourceMap, Span};
 
 /// What was found so far in one text.
 pub(crate) struct Report<'a> {

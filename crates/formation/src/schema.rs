@@ -6,7 +6,7 @@
 
 use crate::check::{DELETION_POLICIES, LONGEST_ID, LONGEST_NAME, is_required};
 use crate::constraint::LONGEST_PATTERN;
-use formwork_model::{Catalog, Json, Kind, PropertySchema, Schema};
+use formwork_core_model::{Catalog, Json, Kind, PropertySchema, Schema};
 use serde_json::{Map, json};
 
 /// The JSON Schema (2020-12) of templates with the types of a catalog.
@@ -234,7 +234,7 @@ fn value(schema: &PropertySchema) -> Option<Json> {
 fn description(schema: &PropertySchema) -> String {
     let mut text = schema.doc.to_string();
     if !schema.refers_to.is_empty() {
-        let types: Vec<_> = schema.refers_to.iter().map(formwork_model::TypeName::as_str).collect();
+        let types: Vec<_> = schema.refers_to.iter().map(formwork_core_model::TypeName::as_str).collect();
         let separator = if text.is_empty() { "" } else { " " };
         text.push_str(separator);
         text.extend(["Refers to: ", &types.join(", "), "."]);

@@ -3,7 +3,7 @@
 use crate::Document;
 use crate::constraint::Constraints;
 use crate::expression::Form;
-use formwork_model::{Catalog, DeletionPolicy, Expr, Json, Label, Path, SourceMap, TypeName, mask};
+use formwork_core_model::{Catalog, DeletionPolicy, Expr, Json, Label, Path, SourceMap, TypeName, mask};
 use indexmap::IndexMap;
 use std::sync::Arc;
 
@@ -47,7 +47,7 @@ pub(crate) struct Declaration {
     /// Explicit dependencies on resources that exist, and where each is declared.
     pub(crate) depends_on: Vec<(Label, Path)>,
     /// The paths whose changes it ignores.
-    pub(crate) ignore_changes: Vec<formwork_model::PathPattern>,
+    pub(crate) ignore_changes: Vec<formwork_core_model::PathPattern>,
     /// Resources that its properties refer to, and where.
     pub(crate) refers_to: Vec<(Label, Path)>,
     /// Whether a parameter stands in its properties: what it comes to is known only when values

@@ -5,7 +5,7 @@
 
 use crate::expression::{Form, Token, has_stray, tokens};
 use crate::item::Item;
-use formwork_model::{
+use formwork_core_model::{
     Children, Expr, ExprLeaf, Json, Label, Part, Path, Ref, RefPath, RefTarget, Secret, Segment, SourceNode,
     Span, Visibility,
 };
@@ -238,7 +238,7 @@ fn joined(parts: Vec<Part>) -> Expr {
     for part in &parts {
         match part {
             Part::Text(piece) => text.push_str(piece),
-            Part::Secret(secret) => text.push_str(&formwork_model::as_text(secret.expose())),
+            Part::Secret(secret) => text.push_str(&formwork_core_model::as_text(secret.expose())),
             Part::Ref(_) => {}
         }
     }

@@ -3,7 +3,7 @@
 use crate::endpoint::Endpoint;
 use crate::known::Known;
 use crate::shape::{Asked, Shape};
-use formwork_model::{
+use formwork_core_model::{
     CheckContext, Concurrency, Diagnostic, Expr, ImmutableRule, Json, LookupRule, Replacement, RetryRule,
     Schema, Secret, SecretKeeping, TypeCapabilities, TypeName, TypeRules, WriteOnlyRule,
 };

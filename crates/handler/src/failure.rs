@@ -2,7 +2,7 @@
 
 use crate::protocol::RequestType;
 use crate::transport::{Cause, LARGEST_ANSWER, NoReply};
-use formwork_model::{Json, OperationErrorCode, TypeName, WireCode};
+use formwork_core_model::{Json, OperationErrorCode, TypeName, WireCode};
 use formwork_plugin::{Operation, PluginError, ProgressResult};
 use serde_json::json;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! What is known of declared properties before all of their references are.
 
-use formwork_model::{Expr, ExprLeaf, Json, Path, Secret, Segment, Tree};
+use formwork_core_model::{Expr, ExprLeaf, Json, Path, Secret, Segment, Tree};
 
 /// Properties of which some places may not be known yet. They may hold secrets in the clear, so
 /// they can't be printed.

@@ -33,7 +33,7 @@ pub use signature::{IDEMPOTENCY_HEADER, SIGNATURE_HEADER, signature};
 pub use transport::LARGEST_ANSWER;
 
 use custom_type::CustomType;
-use formwork_model::{Catalog, TypeName, TypeRules};
+use formwork_core_model::{Catalog, TypeName, TypeRules};
 use formwork_plugin::ResourcePlugin;
 use plugin::HandlerPlugin;
 use std::sync::Arc;

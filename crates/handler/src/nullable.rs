@@ -1,7 +1,7 @@
 //! `nullable`, which JSON Schema does not have and people who know OpenAPI write, put into its
 //! terms.
 
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::Map;
 
 /// Keywords whose value is a schema.

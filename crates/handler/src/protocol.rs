@@ -3,8 +3,8 @@
 use crate::failure::{Effect, Reason};
 use crate::transport::Reply;
 use bytes::Bytes;
+use formwork_core_model::{Json, NativeId, Path, Segment};
 use formwork_http::StatusCode;
-use formwork_model::{Json, NativeId, Path, Segment};
 use serde::Serialize;
 use serde_json::Map;
 

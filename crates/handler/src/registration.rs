@@ -6,8 +6,8 @@ use crate::custom_type::{Capability, CustomType, Handler};
 use crate::endpoint::Endpoint;
 use crate::shape::Shape;
 use crate::transport::Transport;
+use formwork_core_model::{Json, Secret, TypeName};
 use formwork_http::Proxies;
-use formwork_model::{Json, Secret, TypeName};
 use serde_json::Map;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -293,7 +293,7 @@ impl Reading<'_> {
         };
         let mut capabilities = Vec::with_capacity(entries.len());
         for entry in entries {
-            let name = formwork_model::as_text(entry);
+            let name = formwork_core_model::as_text(entry);
             match Capability::parse(entry) {
                 Some(capability) => capabilities.push(capability),
                 None => {

@@ -4,8 +4,8 @@
 use crate::known::Known;
 use crate::nullable;
 use crate::violation::{Violation, path_of};
+use formwork_core_model::{Json, Kind, Path, PropertySchema, Schema, TypeName};
 use formwork_json_schema::{Faults, JsonSchema, SchemaError, Verdict};
-use formwork_model::{Json, Kind, Path, PropertySchema, Schema, TypeName};
 use indexmap::IndexMap;
 use jsonschema::ValidationError;
 use jsonschema::error::ValidationErrorKind;
@@ -164,10 +164,10 @@ impl Shape {
         }
     }
 
-    fn property(&self, segment: &formwork_model::Segment) -> Option<&PropertySchema> {
+    fn property(&self, segment: &formwork_core_model::Segment) -> Option<&PropertySchema> {
         match segment {
-            formwork_model::Segment::Key(name) => self.schema.property(name),
-            formwork_model::Segment::Index(_) => None,
+            formwork_core_model::Segment::Key(name) => self.schema.property(name),
+            formwork_core_model::Segment::Index(_) => None,
         }
     }
 }
@@ -257,7 +257,7 @@ mod tests {
     }
 
     fn found(shape: &Shape, value: Json, unknown: &[Path]) -> Vec<String> {
-        let known = Known::but_for(&formwork_model::Secret::new(value), unknown);
+        let known = Known::but_for(&formwork_core_model::Secret::new(value), unknown);
         let violations = shape.violations(&known, Asked::Everything);
         violations.into_iter().map(|found| format!("{}: {}", found.path, found.message)).collect()
     }
@@ -327,7 +327,7 @@ mod tests {
     #[test]
     fn the_rest_is_what_the_properties_do_not_say() {
         let wrong = json!({ "kind": "c", "limits": 7, "tags": [1] });
-        let known = Known::but_for(&formwork_model::Secret::new(wrong), &[]);
+        let known = Known::but_for(&formwork_core_model::Secret::new(wrong), &[]);
         let rest = nested().violations(&known, Asked::TheRest);
         assert_eq!(rest.iter().map(|one| one.path.to_string()).collect::<Vec<_>>(), ["tags[0]"]);
     }

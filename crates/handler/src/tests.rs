@@ -1,7 +1,7 @@
 //! The registration file: every rule, with the words that an operator reads.
 
 use crate::{CustomTypes, Problem, RegistrationError, Surroundings};
-use formwork_model::{
+use formwork_core_model::{
     Catalog as _, LookupRule, Replacement, RetryRule, Secret, TypeName, TypeRules, WriteOnlyRule,
 };
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! What a JSON Schema finds wrong with properties, in the words that built-in types use.
 
-use formwork_model::{DiagnosticCode, Path, Segment, as_text};
+use formwork_core_model::{DiagnosticCode, Path, Segment, as_text};
 use jsonschema::error::{TypeKind, ValidationErrorKind};
 use jsonschema::paths::{Location, LocationSegment};
 use jsonschema::{JsonType, ValidationError};

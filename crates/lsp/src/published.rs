@@ -4,7 +4,7 @@ use crate::check::Finding;
 use crate::documents::{Document, Documents, range};
 use crate::wire::Output;
 use crate::workspace::copies_directory;
-use formwork_model::DiagnosticCode;
+use formwork_core_model::DiagnosticCode;
 use gen_lsp_types::{
     Code, Diagnostic, DiagnosticRelatedInformation, DiagnosticSeverity, Location, Message,
     PublishDiagnosticsParams,

@@ -173,7 +173,7 @@ impl View<'_> {
             return Some(copy);
         }
         let name = uri.rsplit(['/', ':']).next()?.trim_end_matches(".pkl");
-        let directory = copies_directory()?.join(&formwork_model::sha256_hex(text.as_bytes())[..16]);
+        let directory = copies_directory()?.join(&formwork_core_model::sha256_hex(text.as_bytes())[..16]);
         let copy = directory.join(format!("{name}.pkl"));
         if !has_text(&copy) {
             std::fs::create_dir_all(&directory).ok()?;

@@ -3,7 +3,7 @@
 //!
 //! `cargo run --profile=dist -p formwork-planner --features examples --example plan_bench`
 
-use formwork_model::{
+use formwork_core_model::{
     Catalog, Certainty, Concurrency, DeletionPolicy, Desired, Expr, ExprLeaf, Generation, ImmutableRule,
     InstanceKey, Json, Kind, LookupRule, Matching, Mode, Object, Observation, OnFailure, OperationKind,
     Ownership, Path, Plan, PlanOverrides, PropertySchema, Ref, Replacement, ResourceDesired, RetryRule, Row,
@@ -101,7 +101,7 @@ fn label(at: usize) -> String {
     format!("node{at}")
 }
 
-fn properties<L: formwork_model::Leaf>(at: usize, leaf: impl Fn(usize) -> L) -> Tree<L> {
+fn properties<L: formwork_core_model::Leaf>(at: usize, leaf: impl Fn(usize) -> L) -> Tree<L> {
     let names = ["first", "second"];
     let references = targets(at).into_iter().zip(names).filter_map(|(target, name)| Some((target?, name)));
     let references = references.map(|(target, name)| (name.into(), Tree::Leaf(leaf(target))));

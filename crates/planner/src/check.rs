@@ -1,6 +1,6 @@
 //! Checks a plan's invariants, using only the plan itself.
 
-use formwork_model::{
+use formwork_core_model::{
     Action, BaseRow, BoundRef, Condition, DeletionPolicy, Guard, InputLeaf, InputPart, Inputs, OnFailure,
     Plan, PlannedStack, RowRef, StackId, Step, StepId, Undo,
 };
@@ -151,9 +151,9 @@ pub fn check(plan: &Plan) -> Result<(), Vec<PlanFault>> {
 struct Checker<'p> {
     plan: &'p Plan,
     stacks: FxHashMap<&'p StackId, &'p PlannedStack>,
-    existing: FxHashSet<&'p formwork_model::RowId>,
+    existing: FxHashSet<&'p formwork_core_model::RowId>,
     /// Labels whose base requires that there is no row.
-    absent: FxHashSet<(&'p StackId, &'p formwork_model::Label)>,
+    absent: FxHashSet<(&'p StackId, &'p formwork_core_model::Label)>,
     /// Rows that move to another stack or target.
     moved: FxHashSet<&'p RowRef>,
     /// Rows whose `Resolve` step has been visited.

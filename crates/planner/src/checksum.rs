@@ -1,7 +1,7 @@
 //! The checksum of a LOCAL file is secret if its content is, since it lets anyone test a guess. The plugin gets
 //! `content` as plain text, and cannot know.
 
-use formwork_model::{Object, Path, Stored, TypeName};
+use formwork_core_model::{Object, Path, Stored, TypeName};
 
 /// The property of a file that the plugin knows to be secret. It reports no content, size or checksum of such a file.
 pub(crate) const SECRET_CONTENT: &str = "secretContent";

@@ -10,7 +10,7 @@
 //! **Architecture invariant:** pure. No I/O, no clock, no randomness, no async runtime: the same
 //! inputs give the same bytes, and a plan never calls a plugin.
 //!
-//! [`Plan`]: formwork_model::Plan
+//! [`Plan`]: formwork_core_model::Plan
 
 mod change;
 mod check;

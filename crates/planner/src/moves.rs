@@ -1,7 +1,7 @@
 //! Moves: declared resources whose rows have another stack, label or target.
 
 use crate::PlanRequest;
-use formwork_model::{
+use formwork_core_model::{
     Json, Label, Operand, Path, Ref, RefPath, Row, RowId, Segment, StackId, StackKey, Stored, TargetName,
     Visibility,
 };

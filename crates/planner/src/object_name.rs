@@ -1,7 +1,7 @@
 //! The declared properties that name an object. A declaration with the same values means the same object, whatever its
 //! label is.
 
-use formwork_model::{Json, LookupRule, Object, Path, Stored, StoredLeaf, TypeRules, canonical};
+use formwork_core_model::{Json, LookupRule, Object, Path, Stored, StoredLeaf, TypeRules, canonical};
 use formwork_rules::{ends_id, is_in_id, is_place_key, without_id_suffix};
 
 /// The properties that name an object, with their values.
@@ -157,7 +157,9 @@ fn strings(properties: &Stored) -> Vec<(&str, &str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::{Certainty, DeletionPolicy, Schema, TargetRev, TypeAbilities, TypeCapabilities};
+    use formwork_core_model::{
+        Certainty, DeletionPolicy, Schema, TargetRev, TypeAbilities, TypeCapabilities,
+    };
     use serde_json::json;
     use std::sync::Arc;
 

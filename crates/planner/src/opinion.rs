@@ -2,7 +2,7 @@
 //! and is run again with the answers.
 
 use crate::change::{View, hint, is_private};
-use formwork_model::{
+use formwork_core_model::{
     Digest, Json, Label, NativeId, Path, Planned, Ref, RefPath, RowId, Schema, Secret, Segment, SlotId,
     StackId, Stored, TargetName, TypeAbilities, TypeCapabilities, TypeName, Visibility, fingerprint,
 };
@@ -72,9 +72,9 @@ pub enum Piece {
     /// A secret of another resource.
     Lent(Box<Lender>),
     /// The first piece of a computed secret. The other pieces are its operands.
-    Formula(formwork_model::Formula),
+    Formula(formwork_core_model::Formula),
     /// An operand that is not secret.
-    Operand(formwork_model::Operand),
+    Operand(formwork_core_model::Operand),
 }
 
 /// A secret among the properties of another resource's object.

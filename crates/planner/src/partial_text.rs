@@ -1,6 +1,6 @@
 //! Strings of which a plan knows only parts. They are for display alone, so they are kept beside the plan and its hash.
 
-use formwork_model::{Path, RowRef};
+use formwork_core_model::{Path, RowRef};
 use serde::{Deserialize, Serialize};
 
 /// A string that is unknown or secret as a whole, with the parts of it that may be shown.

@@ -1,7 +1,7 @@
 //! The planner's inputs and outputs.
 
 use crate::{MoveFacts, Opinions, Question};
-use formwork_model::{
+use formwork_core_model::{
     Catalog, Certainty, Desired, Diagnostics, InstanceKey, NativeId, Object, Observation, OperationKind,
     Plan, ResourceDesired, Row, RowId, SecretSlots, StackId, StackKey, Stored, TargetName, TargetRev,
     Timestamp, TypeName,

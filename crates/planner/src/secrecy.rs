@@ -9,7 +9,7 @@
 //! An unchanged value keeps the form it was stored in, because the change rule would treat a different form
 //! as a different value.
 
-use formwork_model::{
+use formwork_core_model::{
     Digest, InstanceKey, Json, NestedHints, Path, Schema, Segment, Stored, Tree, TypeRules, digest_of,
 };
 use std::cell::OnceCell;
@@ -262,7 +262,7 @@ fn property_of(path: &Path) -> Path {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::{FieldHint, Kind, PropertySchema, StoredLeaf};
+    use formwork_core_model::{FieldHint, Kind, PropertySchema, StoredLeaf};
     use serde_json::json;
 
     fn schema() -> Schema {

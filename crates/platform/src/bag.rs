@@ -2,7 +2,7 @@
 //! The messages match those for templates. Each type checks its own list elements and object members.
 
 use crate::{Findings, Node, TypeEntry, versions::LABEL};
-use formwork_model::{DiagnosticCode, Json, Kind, Path, PropertySchema, TypeRules, name_problem, same};
+use formwork_core_model::{DiagnosticCode, Json, Kind, Path, PropertySchema, TypeRules, name_problem, same};
 
 /// Whether what is required must be there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,7 +76,7 @@ fn check_property(
     }
     let Some(json) = value.json() else { return };
     if !property.allowed.is_empty() && !property.allowed.iter().any(|allowed| same(allowed, json)) {
-        let allowed: Vec<_> = property.allowed.iter().map(formwork_model::as_text).collect();
+        let allowed: Vec<_> = property.allowed.iter().map(formwork_core_model::as_text).collect();
         let message = format!("`{name}` must be one of: {}", allowed.join(", "));
         findings.error(DiagnosticCode::InvalidValue, Path::of([name]), message);
     }

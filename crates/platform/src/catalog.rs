@@ -1,7 +1,7 @@
 //! The catalogue of the platform's types: static, so that a template is validated offline.
 
 use crate::{TypeEntry, types};
-use formwork_model::{Catalog, TypeName, TypeRules};
+use formwork_core_model::{Catalog, TypeName, TypeRules};
 use indexmap::IndexMap;
 use std::sync::{Arc, LazyLock};
 

@@ -1,7 +1,7 @@
 //! What authorisation reads of the platform's own objects: policies and tags.
 
 use crate::document::Document;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_store_core::StoredObject;
 
 const POLICY: &str = "policy";

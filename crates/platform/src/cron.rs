@@ -1,7 +1,7 @@
 //! Cron expressions of five fields, in UTC: minute, hour, day of month, month, day of week. As in
 //! every cron, when both days are restricted, either one is enough.
 
-use formwork_model::Timestamp;
+use formwork_core_model::Timestamp;
 use jiff::{ToSpan, civil, tz::Offset};
 
 /// A leap day can be eight years off (2096 to 2104), and nothing that ever comes is further.

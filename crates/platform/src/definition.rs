@@ -7,7 +7,7 @@ use crate::{
     signing,
     versions::{LABEL, Versions},
 };
-use formwork_model::{
+use formwork_core_model::{
     ActorId, CheckContext, Concurrency, Expr, IamActions, ImmutableRule, InstanceKey, Json, Kind, LookupRule,
     Path, ProjectId, PropertySchema, Replacement, RetryRule, Schema, SecretKeeping, Timestamp,
     TypeCapabilities, TypeRules, WireCode, WriteOnlyRule,

@@ -8,7 +8,7 @@ use crate::{
     in_use, project,
     rewrite::{clear, rewrite},
 };
-use formwork_model::{InstanceKey, ProjectId};
+use formwork_core_model::{InstanceKey, ProjectId};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::{Map, json};
 use std::collections::{BTreeMap, BTreeSet};

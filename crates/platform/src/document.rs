@@ -2,7 +2,7 @@
 //! type keeps for itself.
 
 use crate::{Node, Refusal, TypeEntry};
-use formwork_model::{
+use formwork_core_model::{
     Digest, InstanceKey, Json, Path, Sealed, Segment, WireCode, canonical_bytes, digest_of,
 };
 use formwork_secret::Secret;
@@ -156,7 +156,7 @@ impl Document {
         let mut properties = self.properties.clone();
         for path in &self.sealed {
             if let Some(leaf) = path.get_mut(&mut properties) {
-                *leaf = formwork_model::mask();
+                *leaf = formwork_core_model::mask();
             }
         }
         properties

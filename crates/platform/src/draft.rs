@@ -13,7 +13,7 @@ use crate::{
     versions::{LABEL, Written},
     work::{self, lifecycle},
 };
-use formwork_model::{
+use formwork_core_model::{
     ActorId, DiagnosticCode, ImmutableRule, InstanceKey, Json, Path, ProjectId, Segment, TypeRules, WireCode,
     as_text, mask, same,
 };

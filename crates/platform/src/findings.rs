@@ -1,6 +1,6 @@
 //! What a check finds, with both codes: the diagnostic's and the wire's.
 
-use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Json, Path, Severity, WireCode};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Json, Path, Severity, WireCode};
 use formwork_store_core::DomainError;
 use serde_json::{Map, json};
 

@@ -2,7 +2,7 @@
 
 use crate::definition::DependentRule;
 use crate::{Platform, PlatformCatalog, PlatformError, failure::Failed, rest::content_id};
-use formwork_model::{NativeId, ProjectId, TypeName};
+use formwork_core_model::{NativeId, ProjectId, TypeName};
 use formwork_store_core::{DomainError, DomainJob, DomainTx, Link, ListQuery, StoredObject};
 use serde::Deserialize as _;
 use serde_json::json;

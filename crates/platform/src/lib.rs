@@ -68,7 +68,7 @@ pub(crate) use findings::{Findings, Refusal};
 pub(crate) use node::Node;
 pub(crate) use references::{RefKind, Reference};
 
-use formwork_model::{Diagnostics, InstanceKey, Json, TypeName};
+use formwork_core_model::{Diagnostics, InstanceKey, Json, TypeName};
 use formwork_store_core::Store;
 use std::sync::Arc;
 

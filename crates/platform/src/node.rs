@@ -1,7 +1,7 @@
 //! A look at a declared value in which an expression may stand anywhere, so that one check serves
 //! templates and plain request bodies alike.
 
-use formwork_model::{Expr, ExprLeaf, Formula, Json, Part};
+use formwork_core_model::{Expr, ExprLeaf, Formula, Json, Part};
 use std::borrow::Cow;
 
 /// Stands in a text where a reference or a secret will be written. No sender can mean it: it is

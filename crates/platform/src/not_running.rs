@@ -2,7 +2,7 @@
 //! `docs/concepts/agent-limits.md`.
 
 use crate::{Findings, Node};
-use formwork_model::{DiagnosticCode, Path};
+use formwork_core_model::{DiagnosticCode, Path};
 
 /// Adds a warning for each such setting in an object's properties.
 pub(crate) fn warn(type_name: &str, properties: Node<'_>, findings: &mut Findings) {

@@ -9,7 +9,7 @@ use crate::{
     view::View,
 };
 use async_trait::async_trait;
-use formwork_model::{Json, NativeId, OperationErrorCode, TypeName, WireCode};
+use formwork_core_model::{Json, NativeId, OperationErrorCode, TypeName, WireCode};
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteBlocker, DeleteRequest, ListRequest, ListResult, Operation,
     OperationStatus, PluginError, ProgressResult, ReadRequest, ReadResult, ResourcePlugin, UpdateRequest,

@@ -2,8 +2,8 @@
 //! access decisions.
 
 use crate::{Findings, Node};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Path, WireCode};
 use formwork_iam::{Look, ViolationKind, check_document};
-use formwork_model::{Diagnostic, DiagnosticCode, Path, WireCode};
 
 /// Checks the document that stands at a path. What no document may look like begins with `prefix`.
 pub(crate) fn check(document: Node<'_>, at: &Path, prefix: &str, findings: &mut Findings) {

@@ -5,7 +5,7 @@ use crate::{
     Findings, Node, RefKind, Reference, Refusal, references,
     rest::{members, refuse_unknown},
 };
-use formwork_model::{DiagnosticCode, Json, Path, ProjectId, WireCode};
+use formwork_core_model::{DiagnosticCode, Json, Path, ProjectId, WireCode};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, ObjectChange, StoredObject, UniqueKey};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
@@ -303,8 +303,8 @@ mod tests {
             project: None,
             doc,
             version: 1,
-            created_at: formwork_model::Timestamp(0),
-            updated_at: formwork_model::Timestamp(0),
+            created_at: formwork_core_model::Timestamp(0),
+            updated_at: formwork_core_model::Timestamp(0),
         };
         let settings = ProjectSettings::of(&object(json!({ "name": "n" }))).expect("readable");
         assert_eq!(settings, ProjectSettings::default());

@@ -7,7 +7,7 @@ use crate::{
     draft::{self, Given},
     view::representation,
 };
-use formwork_model::{ActorId, InstanceKey, Json, ProjectId, Timestamp};
+use formwork_core_model::{ActorId, InstanceKey, Json, ProjectId, Timestamp};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::Map;

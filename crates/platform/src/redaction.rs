@@ -1,7 +1,7 @@
 //! The last net for secrets: they are taken out of a refusal, whose messages may quote values.
 
 use crate::Refusal;
-use formwork_model::{Json, Path};
+use formwork_core_model::{Json, Path};
 use formwork_secret::{Redactor, Secret};
 use formwork_store_core::DomainError;
 use std::collections::BTreeSet;

@@ -1,7 +1,7 @@
 //! Finds the ids in an object's properties, and resolves them only within the object's own project.
 
 use crate::{PlatformCatalog, Refusal};
-use formwork_model::{Json, ProjectId, WireCode};
+use formwork_core_model::{Json, ProjectId, WireCode};
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
 
 /// What an id refers to.

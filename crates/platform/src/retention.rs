@@ -6,7 +6,7 @@ use crate::{
     project,
     types::{PURGED_AT_ONCE, REPORTED, purge_before},
 };
-use formwork_model::{ProjectId, Timestamp};
+use formwork_core_model::{ProjectId, Timestamp};
 use formwork_store_core::{DomainJob, ListQuery};
 use serde_json::json;
 

@@ -2,7 +2,7 @@
 //! speak of, so none of them is asked again.
 
 use crate::{PlatformCatalog, document::Document, work::lifecycle};
-use formwork_model::{InstanceKey, Path};
+use formwork_core_model::{InstanceKey, Path};
 use formwork_store_core::{DomainError, DomainTx, ObjectChange, StoredObject};
 
 /// Writes the object's document as `change` leaves it, with the keys and links that come of it.

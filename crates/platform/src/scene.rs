@@ -1,6 +1,6 @@
 //! What a type sees while one of its objects is about to be written.
 
-use formwork_model::{ActorId, InstanceKey, Json, Path, ProjectId};
+use formwork_core_model::{ActorId, InstanceKey, Json, Path, ProjectId};
 use formwork_secret::Secret;
 use serde_json::Map;
 use std::collections::BTreeSet;

@@ -2,7 +2,7 @@
 //! otherwise readable only through a route with its own permission. They cannot be outputs of a formation.
 
 use crate::{Act, Refusal, document::Document, rewrite::rewrite, scene::Scene, view::representation};
-use formwork_model::{Json, WireCode};
+use formwork_core_model::{Json, WireCode};
 use formwork_secret::{Secret, hex, random_bytes};
 use formwork_store_core::{DomainError, DomainTx};
 use serde_json::json;

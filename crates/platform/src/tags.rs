@@ -6,7 +6,7 @@ use crate::{
     document::Document,
     draft::{self, Given},
 };
-use formwork_model::{DiagnosticCode, Json, Kind, Path, PropertySchema, WireCode};
+use formwork_core_model::{DiagnosticCode, Json, Kind, Path, PropertySchema, WireCode};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx};
 use serde_json::{Map, json};

@@ -12,7 +12,7 @@ use crate::{
     types::GUARDRAIL_DOCUMENT,
     view::representation,
 };
-use formwork_model::{ActorId, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema};
+use formwork_core_model::{ActorId, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, NewObject, StoredObject, UniqueKey};
 use serde_json::{Map, json};

@@ -1,7 +1,7 @@
 //! What is shown of an object: to the engine, and over REST.
 
 use crate::{Refusal, TypeEntry, document::Document, versions::VERSION};
-use formwork_model::{Digest, InstanceKey, Json, NativeId, Path, Timestamp, TypeRules, WireCode};
+use formwork_core_model::{Digest, InstanceKey, Json, NativeId, Path, Timestamp, TypeRules, WireCode};
 use formwork_store_core::{DomainError, StoredObject};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
@@ -50,7 +50,7 @@ pub(crate) fn representation(entry: &TypeEntry, object: &StoredObject) -> Result
     let mut shown = document.masked();
     for place in document.unsealed(entry) {
         if let Some(value) = place.get_mut(&mut shown) {
-            *value = formwork_model::mask();
+            *value = formwork_core_model::mask();
         }
     }
     let mut members = Map::new();

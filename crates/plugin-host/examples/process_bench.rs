@@ -2,7 +2,7 @@
 //! concurrent creates. The plugin is a second instance of this program, and responds immediately.
 
 use async_trait::async_trait;
-use formwork_model::{ClientToken, Json, NativeId, Secret, Timestamp};
+use formwork_core_model::{ClientToken, Json, NativeId, Secret, Timestamp};
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteRequest, Operation, PluginError, PluginType, ProgressResult,
     ReadRequest, ReadResult, ResourcePlugin, UpdateRequest,

@@ -14,7 +14,7 @@ use crate::process::{KillReason, Running};
 use crate::receipts::ReceiptsDirectory;
 use crate::supervise::Supervisor;
 use async_trait::async_trait;
-use formwork_model::{
+use formwork_core_model::{
     ClientToken, InstanceKey, Json, NativeId, OperationErrorCode, Secret, Timestamp, TypeAbilities, TypeName,
     WireCode,
 };

@@ -1,7 +1,7 @@
 //! Finds the properties that identify the objects of a type.
 
+use formwork_core_model::Path;
 use formwork_forma::extract::ResourceDescriptor;
-use formwork_model::Path;
 
 /// Returns the paths that become part of the native id or the label: the identifier, the properties that
 /// refer to the parent, and the target of the label query. Queries that select among elements are omitted,

@@ -7,7 +7,7 @@ use crate::options::{HostLimits, Overhear};
 use crate::output::{self, StderrTail, Stream, Writer};
 use crate::process::{Ended, ProcessHandle, Running};
 use crate::redact::LogRedactor;
-use formwork_model::TypeName;
+use formwork_core_model::TypeName;
 use formwork_plugin::PluginType;
 use formwork_plugin::wire::pb::plugin_client::PluginClient;
 use formwork_plugin::wire::{Announcement, Description, LARGEST_MESSAGE, PROTOCOL, pb, variable};

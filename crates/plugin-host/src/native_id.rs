@@ -1,7 +1,7 @@
 //! Derives the native id of a created object from the schema's `identifier`, if the plugin returns none.
 
+use formwork_core_model::{Json, NativeId, TypeName};
 use formwork_forma::extract::ResourceDescriptor;
-use formwork_model::{Json, NativeId, TypeName};
 use formwork_plugin::{OperationStatus, ProgressResult};
 use serde_json_path::JsonPath;
 use std::sync::Arc;

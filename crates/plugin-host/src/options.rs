@@ -157,7 +157,7 @@ impl PluginOptions {
         for name in filtered.chain(&self.types_to_discover).chain(self.label_config.resource_overrides.keys())
         {
             if served().all(|served| served != name) {
-                let hint = formwork_model::Suggest::default().hint(name, served());
+                let hint = formwork_core_model::Suggest::default().hint(name, served());
                 tracing::warn!(
                     name,
                     hint,

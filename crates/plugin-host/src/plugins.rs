@@ -17,8 +17,8 @@ use crate::packages::PackageSource;
 use crate::redact::LogRedactor;
 use crate::supervise::Supervisor;
 use crate::types::PluginTypeRules;
+use formwork_core_model::{Catalog, ConfigKey, ConfigShape, Kind, TypeName, TypeRules};
 use formwork_forma::extract::{ConfigDescriptor, ConfigField};
-use formwork_model::{Catalog, ConfigKey, ConfigShape, Kind, TypeName, TypeRules};
 use formwork_plugin::wire::{Announcement, variable};
 use formwork_plugin::{LabelConfig, PluginType, RateLimitConfig, ResourcePlugin};
 use futures_util::future::BoxFuture;
@@ -150,7 +150,7 @@ impl Plugins {
 
     /// Sets the directory for receipts, in which each plugin gets a subdirectory, and the instance key for
     /// them. Without this call, receipts are discarded when `self` is dropped.
-    pub fn keep_receipts_in(&self, directory: &Path, key: &formwork_model::InstanceKey) {
+    pub fn keep_receipts_in(&self, directory: &Path, key: &formwork_core_model::InstanceKey) {
         for hosted in self.installed.iter().filter_map(|plugin| plugin.hosted.as_ref()) {
             hosted.keep_receipts_in(directory, key);
         }
@@ -488,8 +488,8 @@ impl Plugin {
                     Some(self.cannot_serve(Fault::Unserved { type_name: resource.type_name.clone() }))
                 }
             };
-            let capabilities =
-                known.map_or_else(formwork_model::TypeCapabilities::of_plugin, |it| it.capabilities.clone());
+            let capabilities = known
+                .map_or_else(formwork_core_model::TypeCapabilities::of_plugin, |it| it.capabilities.clone());
             let label = announcement.and_then(|said| label_query(&said.label_config, &resource.type_name));
             let rules = PluginTypeRules::new(Arc::clone(resource), capabilities, label, unavailable)
                 .unwrap_or_else(|fault| {

@@ -1,7 +1,7 @@
 //! The directory in which a plugin keeps its receipts, with its key and its token scope.
 
+use formwork_core_model::InstanceKey;
 use formwork_files::{Draft, Flush, Mode};
-use formwork_model::InstanceKey;
 use formwork_plugin::Receipts;
 use formwork_secret::{hex, random_bytes};
 use std::fs::{self, DirBuilder};

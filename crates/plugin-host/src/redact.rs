@@ -1,6 +1,6 @@
 //! Removes the secrets that a plugin has seen from its log output.
 
-use formwork_model::{Json, Path};
+use formwork_core_model::{Json, Path};
 use formwork_secret::{Redactor, Secret, for_each_text};
 use std::collections::VecDeque;
 use std::fmt;

@@ -6,12 +6,12 @@
 use crate::built_in::TypeHooks;
 use crate::error::Fault;
 use crate::identity;
-use formwork_forma::extract::{FieldHint as HintDescriptor, ParentMapping, ResourceDescriptor};
-use formwork_model::{
+use formwork_core_model::{
     Discovery, EdgeKind, Expr, FieldHint, IndexBy, Kind, ListParameter, NativeId, NestedHints, NestedKey,
     Parent, Path, PropertySchema, Schema, Segment, TextAt, Tier, TypeAbilities, TypeCapabilities, TypeName,
     TypeRules, UpdateMethod,
 };
+use formwork_forma::extract::{FieldHint as HintDescriptor, ParentMapping, ResourceDescriptor};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -7,13 +7,13 @@ use formwork_control::{
     Control, ControlError, ControlOptions, CreateFormation, Decisions, Deploy, DiscoveryScope, DriftFound,
     ObservePolicy, OutsideTypes, PlanFormation, PluginTypes, Principal, Role, TemplateInput, UpdateFormation,
 };
-use formwork_engine::EngineOptions;
-use formwork_formation::{Limits, fill_references};
-use formwork_iam::{Layer, Subject};
-use formwork_model::{
+use formwork_core_model::{
     Catalog, Cause, InstanceKey, Json, NativeId, Object, OnFailure, OperationErrorCode, OperationStatus, Row,
     StackId, TARGET_TYPE, TypeName,
 };
+use formwork_engine::EngineOptions;
+use formwork_formation::{Limits, fill_references};
+use formwork_iam::{Layer, Subject};
 use formwork_plugin::ResourcePlugin;
 use formwork_plugin_conformance::lifecycle::{Change, Deployed, Deployer, Drift};
 use formwork_store_core::{MemOptions, MemStore, SystemClock};

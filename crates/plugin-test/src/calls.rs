@@ -1,6 +1,6 @@
 //! Calls to a plugin beside any formation, to their end.
 
-use formwork_model::{Json, NativeId, OperationErrorCode, TypeName};
+use formwork_core_model::{Json, NativeId, OperationErrorCode, TypeName};
 use formwork_plugin::ResourcePlugin;
 use formwork_plugin_conformance::Calls;
 use std::time::Duration;

@@ -4,10 +4,10 @@
 use crate::calls;
 use crate::scenarios::ScenarioError;
 use crate::served::Served;
-use formwork_formation::fill_references;
-use formwork_model::{
+use formwork_core_model::{
     Catalog, FieldHint, Json, LookupRule, NativeId, PropertySchema, TARGET_TYPE, TypeName, UpdateMethod,
 };
+use formwork_formation::fill_references;
 use formwork_plugin_conformance::conformance::{Case, Contract, Listener, Report, Verdict, run_one};
 use formwork_plugin_conformance::lifecycle::{Scenario, resources};
 use serde::Deserialize;

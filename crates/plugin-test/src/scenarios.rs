@@ -3,9 +3,9 @@
 //! Parameters are given once for all, since a scenario stands for one deployment: every expression that
 //! names one is its value before anything is deployed.
 
+use formwork_core_model::Json;
 use formwork_diagnostics::{Color, render_human};
 use formwork_formation::{Limits, parse, text_only};
-use formwork_model::Json;
 use formwork_plugin_conformance::lifecycle::Scenario;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

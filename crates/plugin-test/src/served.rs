@@ -1,6 +1,6 @@
 //! Which plugin serves which types.
 
-use formwork_model::TypeName;
+use formwork_core_model::TypeName;
 use formwork_plugin::ResourcePlugin;
 use std::sync::Arc;
 

@@ -2,7 +2,7 @@
 
 use crate::Bench;
 use async_trait::async_trait;
-use formwork_model::{
+use formwork_core_model::{
     Catalog, CheckContext, Discovery, Expr, Json, Kind, PropertySchema, Schema, TypeCapabilities, TypeName,
     TypeRules, WriteOnlyRule,
 };

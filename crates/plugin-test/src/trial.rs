@@ -5,7 +5,7 @@ use crate::bench::{Bench, BenchError};
 use crate::contracts::{Attempt, Tools, attempts};
 use crate::scenarios::ScenarioError;
 use crate::served::Served;
-use formwork_model::{Catalog, TypeName};
+use formwork_core_model::{Catalog, TypeName};
 use formwork_plugin::ResourcePlugin;
 use formwork_plugin_conformance::conformance::{Listener, Report};
 use formwork_plugin_conformance::lifecycle::{Scenario, ScenarioReport, run_into};

@@ -4,7 +4,7 @@ use crate::failure::ApiFailure;
 use axum::body::{Body, Bytes};
 use axum::http::{HeaderMap, StatusCode, header};
 use formwork_api::json::{self, JsonError};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use http_body_util::LengthLimitError;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeSet;

@@ -4,7 +4,7 @@ use crate::failure::ApiFailure;
 use axum::http::{HeaderMap, HeaderValue, Method, header};
 use axum::response::Response;
 use formwork_control::{Control, Principal, PublicUrl};
-use formwork_model::WireCode;
+use formwork_core_model::WireCode;
 use formwork_secret::Secret;
 
 /// The most bytes of a cookie's value.

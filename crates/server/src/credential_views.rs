@@ -6,7 +6,7 @@ use axum::http::{HeaderName, HeaderValue};
 use axum::response::Response;
 use formwork_api as wire;
 use formwork_control::{self as control, Principal, Proof, Standing, UserKind};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::json;
 
 /// The most ids that a warning lists. It is a header, and proxies limit their size.

@@ -5,7 +5,7 @@ use crate::router::App;
 use crate::routes;
 use axum::http::Method;
 use axum::routing::MethodRouter;
-use formwork_model::Json;
+use formwork_core_model::Json;
 
 /// One route: what the router serves and what the OpenAPI document says of it.
 #[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]

@@ -6,7 +6,7 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use formwork_api::{Detail, ErrorBody, ErrorDetail};
 use formwork_control::ControlError;
-use formwork_model::{ErrorCode, Failure, Json, WireCode};
+use formwork_core_model::{ErrorCode, Failure, Json, WireCode};
 use serde_json::json;
 
 /// A request that is answered with an error.

@@ -12,7 +12,7 @@ use axum::http::{HeaderMap, Method, StatusCode, Uri};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use formwork_control::Principal;
-use formwork_model::WireCode;
+use formwork_core_model::WireCode;
 use formwork_secret::Secret;
 use std::time::Duration;
 

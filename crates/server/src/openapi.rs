@@ -2,7 +2,7 @@
 
 use crate::endpoint::{Endpoint, Parameter, table};
 use formwork_api as wire;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_platform::{RestRoute, UpdateMode, openapi_schemas, rest_routes};
 use serde_json::{Map, json};
 use utoipa::{PartialSchema, ToSchema};

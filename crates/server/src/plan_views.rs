@@ -3,7 +3,7 @@
 use crate::views;
 use formwork_api as wire;
 use formwork_control as control;
-use formwork_model::{Failure, Json};
+use formwork_core_model::{Failure, Json};
 use serde::Serialize;
 
 /// The plan of a formation.
@@ -33,7 +33,7 @@ fn with_details(mut refusal: Failure) -> Failure {
     if let Some(meta) = refusal.meta.as_mut().and_then(Json::as_object_mut)
         && let Some(found) = meta.shift_remove(control::REFUSAL_DIAGNOSTICS)
     {
-        let found: Vec<formwork_model::Diagnostic> = serde_json::from_value(found).unwrap_or_default();
+        let found: Vec<formwork_core_model::Diagnostic> = serde_json::from_value(found).unwrap_or_default();
         let details: Vec<wire::Detail> = found.iter().map(Into::into).collect();
         meta.insert("details".to_owned(), serde_json::json!(details));
     }
@@ -98,7 +98,7 @@ fn change_details(change: &control::PlanChange) -> wire::ChangeDetails {
     for inner in &details.inner_changes {
         let mut change = wire::InnerChange::default();
         change.address.clone_from(&inner.address);
-        change.action = formwork_model::as_text(&serde_json::json!(inner.action));
+        change.action = formwork_core_model::as_text(&serde_json::json!(inner.action));
         change.moved_from.clone_from(&inner.moved_from);
         change.properties = inner.properties.iter().map(property).collect();
         view.inner_changes.push(change);
@@ -125,7 +125,7 @@ fn setting(change: &control::SettingChange) -> wire::SettingChange {
     view.change = wire::PropertyChange::plain(&change.name, change.before.as_ref(), change.after.as_ref());
     // The value of a secret output is the mask.
     for value in [&mut view.change.before, &mut view.change.after].into_iter().flatten() {
-        if *value == formwork_model::mask() {
+        if *value == formwork_core_model::mask() {
             *value = serde_json::json!({ wire::PropertyChange::SECRET: null });
         }
     }

@@ -8,7 +8,7 @@ use axum::body::{Body, Bytes};
 use axum::http::StatusCode;
 use axum::response::Response;
 use formwork_api::{ErrorBody, ErrorDetail};
-use formwork_model::WireCode;
+use formwork_core_model::WireCode;
 use hyper::body::{Frame, SizeHint};
 use std::io::{self, IoSlice};
 use std::pin::Pin;

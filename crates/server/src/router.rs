@@ -8,7 +8,7 @@ use axum::extract::Request;
 use axum::http::{Method, StatusCode, Uri};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use formwork_control::Control;
-use formwork_model::WireCode;
+use formwork_core_model::WireCode;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 

@@ -5,7 +5,7 @@ use crate::failure::ApiFailure;
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, header};
 use formwork_control::PublicUrl;
-use formwork_model::WireCode;
+use formwork_core_model::WireCode;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 /// The TCP address on which a server listens.

@@ -3,7 +3,7 @@
 use crate::failure::ApiFailure;
 use crate::router::App;
 use formwork_control::MaskedSource;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::json;
 
 /// The members of responses that list errors and warnings.

@@ -1,7 +1,7 @@
 //! The HTTP status of each error code.
 
 use axum::http::StatusCode;
-use formwork_model::{ErrorCode, WireCode};
+use formwork_core_model::{ErrorCode, WireCode};
 
 /// Returns the HTTP status of a code of the registry.
 pub(crate) fn status_of_registered(code: ErrorCode) -> StatusCode {

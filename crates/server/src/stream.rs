@@ -11,7 +11,7 @@ use axum::response::sse::{Event, Sse};
 use axum::response::{IntoResponse, Response};
 use formwork_api::OperationEnd;
 use formwork_control::{ControlError, Principal};
-use formwork_model::OperationId;
+use formwork_core_model::OperationId;
 use serde::Serialize;
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -109,7 +109,7 @@ impl Follower {
     }
 
     /// Queues what was written just before the operation ended, and then the end.
-    async fn end(&mut self, record: formwork_model::OperationRecord) -> Result<(), ControlError> {
+    async fn end(&mut self, record: formwork_core_model::OperationRecord) -> Result<(), ControlError> {
         let (control, principal) = (&self.app.control, &self.principal);
         let late = control.operations().events(principal, &self.operation, self.after, BATCH).await?;
         if !late.is_empty() {

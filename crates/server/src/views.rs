@@ -4,11 +4,11 @@
 use crate::failure::ApiFailure;
 use formwork_api as wire;
 use formwork_control as control;
-use formwork_engine_core::{Waiting, WaitsFor};
-use formwork_model::{
+use formwork_core_model::{
     Cause, Condition, Event, EventAction, EventStatus, Guard, Json, NativeId, OnFailure, Plan, PlanHash, Row,
     StackId, Step, Timestamp,
 };
+use formwork_engine_core::{Waiting, WaitsFor};
 use formwork_platform::TraceContentMode;
 use std::sync::Arc;
 
@@ -210,7 +210,7 @@ fn plan_change(change: control::PlanChange, stack: Option<String>) -> wire::Plan
 }
 
 fn cause(cause: &Cause) -> Vec<wire::CauseLink> {
-    let link = |link: &formwork_model::CauseLink| wire::CauseLink {
+    let link = |link: &formwork_core_model::CauseLink| wire::CauseLink {
         text: link.text.clone(),
         place: link.place.as_ref().map(Into::into),
     };
@@ -263,7 +263,7 @@ fn resource(row: &Row) -> wire::FormationResource {
         resource_type: row.type_name.to_string(),
         physical_resource_id: row.current.as_ref().map(|object| object.native_id.to_string()),
         status: row.status.into(),
-        metadata: formwork_model::Lifecycle::taken_from(row.declared_metadata()),
+        metadata: formwork_core_model::Lifecycle::taken_from(row.declared_metadata()),
     }
 }
 

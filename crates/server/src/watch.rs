@@ -9,7 +9,7 @@ use axum::body::Body;
 use axum::http::{HeaderMap, Method, header};
 use axum::response::{IntoResponse, Response};
 use formwork_control::Principal;
-use formwork_model::WireCode;
+use formwork_core_model::WireCode;
 use futures_util::StreamExt as _;
 use std::sync::Arc;
 use std::time::Duration;

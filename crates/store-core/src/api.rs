@@ -2,7 +2,7 @@
 
 use crate::{DomainFailure, DomainJob, HistoryEntry, Locks, ObjectWrite, Reader, StoreError};
 use async_trait::async_trait;
-use formwork_model::{
+use formwork_core_model::{
     ClientToken, Event, Failure, Fence, JournalEntry, Json, NativeId, OperationId, OperationRecord,
     OperationStatus, OwnerId, Plan, PlanHash, ProjectId, Row, RowId, Sealed, SlotId, StackId, StepId, Stored,
     Timestamp, TypeName,
@@ -280,7 +280,7 @@ pub struct ObservationWrite {
     /// The row.
     pub row: RowId,
     /// The row's generation when the read began.
-    pub generation: formwork_model::Generation,
+    pub generation: formwork_core_model::Generation,
     /// The object.
     pub native_id: NativeId,
     /// The properties that were read.

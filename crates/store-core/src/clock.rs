@@ -1,6 +1,6 @@
 //! Clocks for stores whose database has none.
 
-use formwork_model::Timestamp;
+use formwork_core_model::Timestamp;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 

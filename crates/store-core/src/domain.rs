@@ -1,7 +1,7 @@
 //! Objects of in-process types and of `control`: generic, versioned, with unique keys and links.
 
 use crate::{AuditRecord, DomainError, ListQuery, Page};
-use formwork_model::{Json, ProjectId, Timestamp};
+use formwork_core_model::{Json, ProjectId, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// A job over the objects, run in one transaction.

@@ -1,6 +1,6 @@
 //! The errors of a store.
 
-use formwork_model::{Label, NativeId, OperationId, RowId, StackId};
+use formwork_core_model::{Label, NativeId, OperationId, RowId, StackId};
 
 /// A failure of the store.
 #[derive(Debug, thiserror::Error)]
@@ -140,7 +140,7 @@ pub enum DomainError {
         /// What to tell a person.
         message: String,
         /// Facts.
-        meta: Option<formwork_model::Json>,
+        meta: Option<formwork_core_model::Json>,
     },
     /// The store failed.
     #[error("the store failed in a transaction on objects")]

@@ -3,7 +3,7 @@
 //! They are written when the operation begins, never change, and are pruned with it. The store does not interpret them.
 
 use crate::StoreError;
-use formwork_model::{Json, OperationRecord, ProjectId, sha256_hex};
+use formwork_core_model::{Json, OperationRecord, ProjectId, sha256_hex};
 use std::collections::BTreeSet;
 
 /// The subject of history entries. An operation has at most one entry with each key.

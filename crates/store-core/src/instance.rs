@@ -1,7 +1,7 @@
 //! The record of the instance key that a store belongs to.
 
 use crate::StoredObject;
-use formwork_model::Sealed;
+use formwork_core_model::Sealed;
 use serde::{Deserialize, Serialize};
 
 /// The document of the one object that names a store's instance key.
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 pub struct InstanceRecord {
     /// The key's public id.
     pub key_id: String,
-    /// What the key [inherits](formwork_model::InstanceKey::inherit), if it has replaced another.
+    /// What the key [inherits](formwork_core_model::InstanceKey::inherit), if it has replaced another.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inheritance: Option<Sealed>,
 }

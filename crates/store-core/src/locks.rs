@@ -4,7 +4,7 @@
 //! keep rising. Any other lease has its operation in its id, so that several operations can share a target, and is
 //! deleted when the operation ends.
 
-use formwork_model::{
+use formwork_core_model::{
     Action, Label, OnFailure, OperationId, Plan, ProjectId, Row, RowId, RowRef, RowStatus, StackId, Step,
     StepId, TARGET_TYPE, is_target_stack, target_stack,
 };

@@ -4,7 +4,7 @@
 //! failure of its record, which a running operation otherwise lacks, and so lasts until the operation is closed.
 
 use crate::StoredObject;
-use formwork_model::{Failure, OperationRecord, Timestamp, WireCode};
+use formwork_core_model::{Failure, OperationRecord, Timestamp, WireCode};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 

@@ -6,7 +6,7 @@
 use crate::generation::{self, Checkpoints, Incomplete};
 use crate::sql::{Connection, Control, Dialect, Param, SqlRow, SqlStore, SqlTx, migrate};
 use crate::{Clock, StoreError, SystemClock};
-use formwork_model::Timestamp;
+use formwork_core_model::Timestamp;
 use formwork_store_core::backend::Stored;
 use rusqlite::config::DbConfig;
 use rusqlite::types::{ToSqlOutput, ValueRef};

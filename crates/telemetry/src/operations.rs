@@ -3,11 +3,11 @@
 use crate::metrics::label;
 use crate::plugin::Monitored;
 use crate::{Recorder, Span, Telemetry};
-use formwork_engine::{Finished, Monitor};
-use formwork_model::{
+use formwork_core_model::{
     Event, EventAction, EventStatus, EventSubject, Failure, OperationId, OperationStatus, Plan, StepId,
     WireCode,
 };
+use formwork_engine::{Finished, Monitor};
 use formwork_plugin::{CallContext, ResourcePlugin};
 use opentelemetry::KeyValue;
 use opentelemetry::trace::SpanKind;

@@ -3,7 +3,7 @@
 use crate::metrics::label;
 use crate::{Recorder, Span};
 use async_trait::async_trait;
-use formwork_model::{ClientToken, Json, NativeId, Secret, TypeName};
+use formwork_core_model::{ClientToken, Json, NativeId, Secret, TypeName};
 use formwork_plugin::{
     CallContext, CallLimits, CancelRequest, Contents, ContentsRequest, CreateRequest, DataRequest,
     DataResult, DeleteBlocker, DeleteReplacedRequest, DeleteRequest, ImportRequest, Imported, LabelConfig,

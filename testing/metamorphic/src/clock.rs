@@ -1,7 +1,7 @@
 //! A clock that goes with tokio's, also from one runtime to the next.
 
 use formwork_control::Clock;
-use formwork_model::Timestamp;
+use formwork_core_model::Timestamp;
 use std::sync::{Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 use tokio::time::Instant;

@@ -1,6 +1,6 @@
 //! What a plan says will be done, and what was.
 
-use formwork_model::{Action, Condition, Plan};
+use formwork_core_model::{Action, Condition, Plan};
 use formwork_plugin::Operation;
 use formwork_plugin_fake_cloud::{Event, Line};
 use std::collections::BTreeMap;
@@ -31,7 +31,7 @@ pub(crate) fn planned(plan: &Plan) -> (Effects, Effects) {
     let (mut certain, mut possible) = (Effects::new(), Effects::new());
     for step in &plan.steps {
         let Some(name) = name(&step.action) else { continue };
-        if step.type_name.as_str() == formwork_model::TARGET_TYPE {
+        if step.type_name.as_str() == formwork_core_model::TARGET_TYPE {
             continue;
         }
         let into = if step.when == Condition::Always { &mut certain } else { &mut possible };

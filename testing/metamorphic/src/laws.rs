@@ -7,8 +7,8 @@ use crate::pkl::Shuffle;
 use crate::stage::{Stage, bytes};
 use crate::view::{Truth, ledger, once, refers};
 use crate::world::{Ended, Violation, World};
+use formwork_core_model::{Action, Json, Plan};
 use formwork_forma::Forma;
-use formwork_model::{Action, Json, Plan};
 use formwork_plugin::Operation;
 use formwork_plugin_fake_cloud::{Pause, Rule, kind};
 use formwork_sim::Chance;
@@ -85,7 +85,7 @@ fn applied(world: &mut World<'_>, declaration: &Declaration) -> Result<Arc<Plan>
 
 /// A plan in short.
 pub(crate) fn told(plan: &Plan) -> String {
-    let step = |step: &formwork_model::Step| {
+    let step = |step: &formwork_core_model::Step| {
         let (action, after) = (bytes(&step.action), &step.after_steps);
         format!(
             "{}: {action} {} wave {} when {:?} after {after:?}",

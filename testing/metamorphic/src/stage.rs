@@ -1,9 +1,9 @@
 //! What all runs share: the vocabulary, the schema of the fake cloud, its types.
 
+use formwork_core_model::{Catalog, Json, ProjectId, TypeName, TypeRules};
 use formwork_forma::extract::{self, ExtractError, PackageDescriptor, SchemaPackage};
 use formwork_forma::package::PackageReader;
 use formwork_forma::{Drafts, Forma, FormaError, FormaRequest, evaluate, wire};
-use formwork_model::{Catalog, Json, ProjectId, TypeName, TypeRules};
 use formwork_plugin_fake_cloud::{NAMESPACE, kinds};
 use formwork_plugin_host::PluginTypeRules;
 use pkl_core::host::{Dependencies, ReadError};

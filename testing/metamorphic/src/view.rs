@@ -2,7 +2,7 @@
 
 use crate::declared::{Declaration, PLACES, Sort, Text};
 use crate::world::{Violation, World};
-use formwork_model::{Json, NativeId, Row};
+use formwork_core_model::{Json, NativeId, Row};
 use formwork_plugin_fake_cloud::State;
 use serde_json::{Map, json};
 use std::collections::BTreeMap;
@@ -107,7 +107,7 @@ pub(crate) fn ledger(
         let label = format!("s{place}");
         rows.extend(world.rows(&label)?.into_iter().filter(Row::is_live).map(|row| (label.clone(), row)));
     }
-    let targets = world.rows(formwork_model::TARGET_STACK)?;
+    let targets = world.rows(formwork_core_model::TARGET_STACK)?;
     let (state, _) = world.look()?;
     let place = |object: &formwork_plugin_fake_cloud::Object| {
         let name = object.properties.get("name").and_then(Json::as_str).unwrap_or_default();

@@ -8,13 +8,13 @@ use formwork_control::{
     AppliedForma, ApplyForma, Clock, Control, ControlError, ControlOptions, DestroyForma, DestroySelector,
     OutsideTypes, PlannedForma, PluginTypes, Principal, Role,
 };
+use formwork_core_model::{
+    Catalog, InstanceKey, Mode, OnFailure, OperationId, OperationStatus, ProjectId, Row, TARGET_STACK,
+};
 use formwork_engine::EngineOptions;
 use formwork_forma::Forma;
 use formwork_formation::Limits;
 use formwork_iam::{Layer, Subject};
-use formwork_model::{
-    Catalog, InstanceKey, Mode, OnFailure, OperationId, OperationStatus, ProjectId, Row, TARGET_STACK,
-};
 use formwork_plugin_fake_cloud::{Cloud, FakeCloudProcess, Line, Rule, Script, State};
 use formwork_store_core::{MemOptions, MemStore, Store};
 use std::fmt;
@@ -264,7 +264,7 @@ impl<'s> World<'s> {
     /// The rows of a stack, by its label.
     pub(crate) fn rows(&self, stack: &str) -> Result<Vec<Row>, Violation> {
         let id = match stack {
-            TARGET_STACK => formwork_model::target_stack(&self.project),
+            TARGET_STACK => formwork_core_model::target_stack(&self.project),
             label => formwork_forma::stack_id(&self.project, label),
         };
         let reader = self.store.reader();
@@ -273,7 +273,7 @@ impl<'s> World<'s> {
     }
 
     /// The policies in the record of a stack; `None` if the stack does not exist.
-    pub(crate) fn policies(&self, stack: &str) -> Result<Option<formwork_model::Json>, Violation> {
+    pub(crate) fn policies(&self, stack: &str) -> Result<Option<formwork_core_model::Json>, Violation> {
         let (id, reader) = (formwork_forma::stack_id(&self.project, stack), self.store.reader());
         let record = self.alive()?.runtime.block_on(reader.object(id.as_str())).map_err(Violation::stuck)?;
         Ok(record.map(|record| record.doc["policies"].clone()))

@@ -1,6 +1,6 @@
 //! The types of the simulated world: one per kind of backend that the engine must cope with.
 
-use formwork_model::{
+use formwork_core_model::{
     Catalog, Concurrency, ImmutableRule, Kind, LookupRule, Path, PropertySchema, Replacement, RetryRule,
     Schema, SecretKeeping, TypeCapabilities, TypeName, TypeRules, WriteOnlyRule,
 };

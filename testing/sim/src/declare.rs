@@ -2,7 +2,7 @@
 //! rule of the planner.
 
 use crate::catalog::Backend;
-use formwork_model::{
+use formwork_core_model::{
     DeletionPolicy, Dependency, Desired, EdgeKind, Expr, ExprLeaf, Json, Label, Matching, Mode, OnFailure,
     Ownership, Part, Path, PlanOverrides, ProjectId, Ref, RefPath, RefTarget, ResourceDesired, Secret,
     SourceMap, StackDesired, StackId, StackKey, Visibility,

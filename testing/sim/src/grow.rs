@@ -3,7 +3,7 @@
 use crate::catalog::Backend;
 use crate::chance::Chance;
 use crate::declare::{Declaration, Declared};
-use formwork_model::{DeletionPolicy, OnFailure, Ownership};
+use formwork_core_model::{DeletionPolicy, OnFailure, Ownership};
 
 /// Grows declarations. Labels are never used twice: an object that was kept on purpose may still
 /// have the name.

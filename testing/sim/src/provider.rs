@@ -4,7 +4,7 @@
 mod objects;
 
 use crate::catalog::Backend;
-use formwork_model::{
+use formwork_core_model::{
     ClientToken, Generation, IntentKind, Json, Label, NativeId, OperationErrorCode, OperationId, Path, RowId,
     StackId, StepId, Timestamp, same,
 };

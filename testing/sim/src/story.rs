@@ -7,7 +7,7 @@ use crate::grow::Grower;
 use crate::judge::{Invariant, Violation};
 use crate::weather::{Rates, Rough, Weather};
 use crate::world::{Deployed, Protections, World, WorldOptions, limits};
-use formwork_model::{DiagnosticCode, NativeId, OperationId, OperationStatus};
+use formwork_core_model::{DiagnosticCode, NativeId, OperationId, OperationStatus};
 use std::fmt;
 
 /// How many deploys in calm weather may be needed until a stack is as declared: one to settle what
@@ -205,7 +205,7 @@ fn is_barred(world: &mut World, stack: &Declaration) -> bool {
 }
 
 fn is_free(stack: &Declaration) -> bool {
-    stack.resources.iter().all(|resource| resource.policy != formwork_model::DeletionPolicy::Protect)
+    stack.resources.iter().all(|resource| resource.policy != formwork_core_model::DeletionPolicy::Protect)
 }
 
 /// Deploys until the stack is as declared (INV-12). Answers how many deploys it took.
@@ -251,7 +251,7 @@ pub fn repeat(world: &mut World, stack: &Declaration) {
         }
     };
     if !planned.plan.is_no_op() {
-        let steps = planned.plan.steps.iter().filter(|step| step.action != formwork_model::Action::NoOp);
+        let steps = planned.plan.steps.iter().filter(|step| step.action != formwork_core_model::Action::NoOp);
         let steps: Vec<String> = steps
             .map(|step| format!("{} `{}` because {:?}", step.action.name(), step.label, step.cause))
             .collect();

@@ -7,7 +7,7 @@ use crate::judge::{Invariant, Violation};
 use crate::story::{reach, repeat};
 use crate::weather::{CallFault, CommitFault, Fault, Script, Scripted, Weather};
 use crate::world::{Deployed, Protections, World, WorldOptions};
-use formwork_model::{OperationStatus, Row, RowStatus};
+use formwork_core_model::{OperationStatus, Row, RowStatus};
 use std::collections::BTreeMap;
 
 /// What happens in a scenario, one after the other.

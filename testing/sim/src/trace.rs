@@ -1,6 +1,6 @@
 //! The trace of a run: a hash to compare runs by, and lines to read if they are asked for.
 
-use formwork_model::Timestamp;
+use formwork_core_model::Timestamp;
 use sha2::{Digest as _, Sha256};
 use std::fmt;
 
@@ -32,7 +32,7 @@ impl Trace {
 
     /// A hash over all lines: equal for equal runs (INV-10).
     pub fn hash(&self) -> String {
-        formwork_model::sha256_hex(&self.hasher.clone().finalize())
+        formwork_core_model::sha256_hex(&self.hasher.clone().finalize())
     }
 
     /// How many lines there were, kept or not.

@@ -3,7 +3,7 @@
 use crate::catalog::Backend;
 use crate::chance::Chance;
 use crate::provider::{Ask, Call, Trouble};
-use formwork_model::{IntentKind, OperationErrorCode, Timestamp};
+use formwork_core_model::{IntentKind, OperationErrorCode, Timestamp};
 
 /// Milliseconds from the death of a process to the beginning of its recovery.
 pub const RECOVERY_AFTER: u64 = 40;

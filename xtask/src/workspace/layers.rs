@@ -55,6 +55,7 @@ const ALLOWED: &[(&str, &str)] = &[
     ("hcl", ""),
     ("libpq", ""),
     ("plugin", ""),
+    ("core-model", ""),
     ("model", ""),
     ("secret", "files"),
     ("files", ""),
@@ -72,7 +73,7 @@ const ALLOWED: &[(&str, &str)] = &[
     ("pkl-regex", ""),
 ];
 
-const VOCABULARY: [&str; 3] = ["model", "secret", "rules"];
+const VOCABULARY: [&str; 4] = ["core-model", "model", "secret", "rules"];
 
 /// Crates, and what must not be among their dependencies at any depth. A name that ends in `-` is a prefix.
 const NEVER_REACHES: [(&str, &[&str]); 2] = [("control", &["pkl-", "store"]), ("server", &["pkl-", "store"])];

@@ -5,7 +5,7 @@ use super::forma::Dependents;
 use super::{CommandList, FormaDecisions, StateApproval, StateScope};
 use clap::Args;
 use formwork_api::Time;
-use formwork_model::Timestamp;
+use formwork_core_model::Timestamp;
 use jiff::tz::TimeZone;
 
 #[derive(Debug, Args)]

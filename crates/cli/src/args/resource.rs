@@ -5,7 +5,7 @@ use super::{kebab, routed, soat_names};
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use formwork_api::{Client, json::JsonError};
 use formwork_client::files::json_problem;
-use formwork_model::{Kind, PropertySchema, Schema};
+use formwork_core_model::{Kind, PropertySchema, Schema};
 use formwork_platform::{
     ActionBody, ActionField, RestAction, RestRoute, UpdateMode, rest_routes, rest_schema,
 };

@@ -5,7 +5,7 @@ use super::resource::{parsed, with_value};
 use super::{kebab, soat_names};
 use clap::{Arg, ArgMatches, Command};
 use formwork_api::{Client, HttpMethod};
-use formwork_model::Kind;
+use formwork_core_model::Kind;
 use formwork_platform::{ActionBody, rest_routes};
 use formwork_server::{Admission, RouteSpec};
 use serde_json::{Map, Value};

@@ -1,7 +1,7 @@
 //! Suggestions for an unknown command.
 
 use clap::error::{ContextKind, ContextValue};
-use formwork_model::Suggest;
+use formwork_core_model::Suggest;
 
 /// The maximum number of suggested commands.
 const MAX_SUGGESTIONS: usize = 3;

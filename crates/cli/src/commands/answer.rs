@@ -7,7 +7,7 @@ use crate::session::Session;
 use crate::ui::machine::print;
 use formwork_api::view::decode;
 use formwork_api::{ClientError, HttpMethod};
-use formwork_model::{SourceFile, SourceMap};
+use formwork_core_model::{SourceFile, SourceMap};
 use serde_json::Value;
 use std::sync::Arc;
 

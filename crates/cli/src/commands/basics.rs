@@ -8,8 +8,8 @@ use crate::session::Session;
 use crate::ui::{error, json};
 use formwork_api::view::decode;
 use formwork_api::{Client, HttpMethod, Validation};
+use formwork_core_model::Severity;
 use formwork_diagnostics::clean;
-use formwork_model::Severity;
 use serde_json::{Value, json};
 
 /// The query parameters for pagination.

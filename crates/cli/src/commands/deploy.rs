@@ -18,8 +18,8 @@ use crate::ui::{json, say};
 use formwork_api::view::{Outcome, decode};
 use formwork_api::{ApiError, Client, DeleteResult, ErrorDetail, HttpMethod, OperationAccepted, StreamItem};
 use formwork_client::session::Planned;
+use formwork_core_model::{OperationStatus, WireCode};
 use formwork_diagnostics::clean;
-use formwork_model::{OperationStatus, WireCode};
 use serde_json::{Value, json};
 
 const DO_NOT_WAIT: &[(&str, &str)] = &[("wait", "false")];

@@ -7,7 +7,7 @@ use crate::args::Explain;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::ui::json;
-use formwork_model::{DiagnosticCode, ErrorCode, OperationErrorCode, Suggest, WireCode};
+use formwork_core_model::{DiagnosticCode, ErrorCode, OperationErrorCode, Suggest, WireCode};
 
 pub(crate) fn run(arguments: &Explain) -> Result<Exit, CommandError> {
     let Some(code) = &arguments.code else {
@@ -42,8 +42,10 @@ pub(crate) fn codes() -> impl Iterator<Item = &'static str> {
     let diagnostics = DiagnosticCode::ALL.iter().map(|code| code.as_str());
     let wire = WireCode::ALL.iter().map(|code| code.as_str());
     let registered = ErrorCode::ALL.iter().map(|code| code.as_str());
-    let providers =
-        OperationErrorCode::ALL.iter().map(|code| code.as_str()).chain([formwork_model::Failure::NOT_READY]);
+    let providers = OperationErrorCode::ALL
+        .iter()
+        .map(|code| code.as_str())
+        .chain([formwork_core_model::Failure::NOT_READY]);
     diagnostics.chain(wire).chain(registered).chain(providers).chain(agent_errors::codes())
 }
 

@@ -10,7 +10,7 @@ use crate::session::Session;
 use crate::ui::{error, json, plan};
 use formwork_api::view::{Plan, decode};
 use formwork_api::{Client, HttpMethod};
-use formwork_model::Severity;
+use formwork_core_model::Severity;
 use serde_json::Value;
 
 /// Validates a template. An invalid one prints a normal result rather than an error, but sets the exit code.

@@ -9,7 +9,7 @@ use crate::session::Session;
 use crate::ui::{command as shown, history as ui, json, notice, plan};
 use formwork_api::view::{FormaResult, decode};
 use formwork_api::{Client, CommandDetails, HttpMethod, Provenance};
-use formwork_model::WireCode;
+use formwork_core_model::WireCode;
 use serde_json::Value;
 use std::path::PathBuf;
 use std::sync::Arc;

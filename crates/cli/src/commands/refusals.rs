@@ -9,7 +9,7 @@ use std::sync::Arc;
 /// Prints the refusals of a plan. Returns the exit code that its run would have, or `None` if there are none.
 ///
 /// They are not returned as an error, because the plan is the command's one document on stdout.
-pub(super) fn report(refusals: &[ErrorDetail], drawn: &Arc<formwork_model::SourceMap>) -> Option<Exit> {
+pub(super) fn report(refusals: &[ErrorDetail], drawn: &Arc<formwork_core_model::SourceMap>) -> Option<Exit> {
     for refusal in refusals {
         let error = Box::new(ApiError { status: 409, body: refusal.clone() });
         error::print(&CommandError::Refused { error, map: Arc::clone(drawn) });

@@ -12,7 +12,7 @@ use crate::ui::text::{lines, shell_word};
 use crate::ui::{error, hint, inventory, json, plan, plan_report, review as shown, say, table};
 use formwork_api::view::{FormaResult, decode};
 use formwork_api::{ApprovalRequirement, Client, HttpMethod, Review};
-use formwork_model::{OperationStatus, Severity, SourceMap};
+use formwork_core_model::{OperationStatus, Severity, SourceMap};
 use serde_json::{Value, json};
 use std::sync::Arc;
 

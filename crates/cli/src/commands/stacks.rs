@@ -7,8 +7,8 @@ use crate::session::Session;
 use crate::ui::{hint, say};
 use formwork_api::view::decode;
 use formwork_api::{FormaStack, FormaTarget, HttpMethod, Page};
+use formwork_core_model::Suggest;
 use formwork_diagnostics::clean;
-use formwork_model::Suggest;
 use serde::de::DeserializeOwned;
 
 /// How many formations are requested at once.

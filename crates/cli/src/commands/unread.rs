@@ -7,7 +7,7 @@ use crate::ui::say;
 use crate::ui::style::Styles;
 use formwork_api::view::{DriftReport, SyncReport};
 use formwork_api::{ApiError, Detail, ErrorDetail};
-use formwork_model::{DiagnosticCode, WireCode};
+use formwork_core_model::{DiagnosticCode, WireCode};
 use formwork_rules::Law;
 use owo_colors::OwoColorize as _;
 use std::sync::Arc;

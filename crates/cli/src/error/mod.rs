@@ -23,8 +23,8 @@ use formwork_client::env_file::EnvFileError;
 use formwork_client::error::{
     EvalError, FileError, LoadError, Overrun, ProjectError, SchemaError, SessionError,
 };
+use formwork_core_model::{Diagnostics, SourceMap};
 use formwork_http::TlsFailure;
-use formwork_model::{Diagnostics, SourceMap};
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Errors of the `module` commands.
 
-use formwork_model::Suggest;
+use formwork_core_model::Suggest;
 use formwork_module_install::ModuleError as Cause;
 use formwork_provider_install::InstallError;
 

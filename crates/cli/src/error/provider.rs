@@ -1,6 +1,6 @@
 //! Errors of the `provider` commands.
 
-use formwork_model::Suggest;
+use formwork_core_model::Suggest;
 use formwork_provider_install::{DEFAULT_HOST, HASHICORP_HOST, InstallError};
 
 /// The maximum number of versions that a hint lists.

@@ -10,7 +10,7 @@ use crate::interrupt::Interrupts;
 use formwork_api::Client;
 use formwork_client::error::SessionError;
 use formwork_client::session::{self, Need, Planned};
-use formwork_model::OperationId;
+use formwork_core_model::OperationId;
 use lock_wait::LockWait;
 use std::cell::Cell;
 use supervision::Supervision;

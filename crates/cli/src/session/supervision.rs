@@ -4,7 +4,7 @@
 
 use crate::error::CommandError;
 use formwork_api::{ApiError, Detail, ErrorDetail};
-use formwork_model::WireCode;
+use formwork_core_model::WireCode;
 use serde_json::Value;
 use std::cell::RefCell;
 use std::sync::{Arc, Mutex, PoisonError};

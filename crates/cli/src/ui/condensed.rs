@@ -5,7 +5,7 @@ use super::excerpt::{self, Extent};
 use super::literal::{self, members};
 use super::value_diff::{self, Entry, Line, Tone};
 use formwork_api::PropertyChange;
-use formwork_model::same;
+use formwork_core_model::same;
 use serde_json::Value;
 use std::collections::HashMap;
 

@@ -2,7 +2,7 @@
 
 use super::excerpt;
 use formwork_api::PropertyChange;
-use formwork_model::{canonical, same};
+use formwork_core_model::{canonical, same};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 

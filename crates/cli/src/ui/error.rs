@@ -5,12 +5,12 @@ use crate::ui::style::Styles;
 use crate::ui::{json, say, text};
 use formwork_api::{ApiError, Detail, RelatedPlace, SourcePlace};
 use formwork_client::error::EvalError;
+use formwork_core_model::{
+    Diagnostic, DiagnosticCode, Diagnostics, Path, Place, Segment, Severity, SourceFile, SourceMap,
+};
 use formwork_diagnostics::{Color, render_human};
 use formwork_forma::without_encoding;
 use formwork_formation::drawable;
-use formwork_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, Path, Place, Segment, Severity, SourceFile, SourceMap,
-};
 use formwork_platform::Platform;
 use owo_colors::OwoColorize as _;
 use serde_json::Value;

@@ -2,7 +2,7 @@
 //! the same. Secrets are masked before, so the checksum tells nothing about them.
 
 use super::value_diff::{Line, Tone};
-use formwork_model::sha256_hex;
+use formwork_core_model::sha256_hex;
 
 /// How much of a long value is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

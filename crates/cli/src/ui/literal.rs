@@ -29,7 +29,7 @@ pub(super) fn holds_secret(value: &Value) -> bool {
 pub(crate) fn with_secrets(value: &Value) -> Value {
     fn unmask(value: &mut Value) {
         match value {
-            _ if *value == formwork_model::mask() => {
+            _ if *value == formwork_core_model::mask() => {
                 *value = serde_json::json!({ PropertyChange::SECRET: 0 });
             }
             Value::Array(items) => items.iter_mut().for_each(unmask),

@@ -7,7 +7,7 @@ use crate::args::{
 use crate::error::{CommandError, PklError};
 use formwork_api::{Detail, ErrorBody, ErrorDetail};
 use formwork_client::error::{EvalError, FileError, SessionError};
-use formwork_model::{Diagnostics, WireCode};
+use formwork_core_model::{Diagnostics, WireCode};
 use std::error::Error;
 use std::io::{self, IsTerminal as _};
 use std::sync::OnceLock;

@@ -2,7 +2,7 @@
 //! properties of the types that it does not know.
 
 use formwork_api::{Detail, SourceLine};
-use formwork_model::{SourceFile, SourceMap};
+use formwork_core_model::{SourceFile, SourceMap};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 

@@ -11,7 +11,7 @@ use super::partial_text::Marked;
 use super::style::Styles;
 use super::text::columns;
 use formwork_api::PropertyChange;
-use formwork_model::{canonical, same};
+use formwork_core_model::{canonical, same};
 use owo_colors::Style;
 use serde_json::{Map, Value};
 use similar::{Algorithm, DiffTag, capture_diff_slices_deadline};

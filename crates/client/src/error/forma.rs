@@ -3,8 +3,8 @@
 use super::file::FileError;
 use super::pkl::EvalError;
 use super::session::SessionError;
+use formwork_core_model::{Diagnostics, SourceMap, Suggest};
 use formwork_forma::{FormaError, Invalid};
-use formwork_model::{Diagnostics, SourceMap, Suggest};
 use std::path::PathBuf;
 
 /// The reason that a forma cannot be loaded.

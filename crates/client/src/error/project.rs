@@ -2,7 +2,7 @@
 
 use crate::named_state::{NamedServer, NamedState};
 use formwork_config::SharedDatabase;
-use formwork_model::Suggest;
+use formwork_core_model::Suggest;
 use std::path::PathBuf;
 
 /// The reason that a project's environment or state cannot be used. `path` is its `formwork.json`.

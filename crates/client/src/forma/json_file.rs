@@ -4,9 +4,9 @@ use crate::error::{FileError, LoadError, UsageError, with_cause};
 use crate::files;
 use crate::settings::Assignment;
 use formwork_api::json;
+use formwork_core_model::ProjectId;
 use formwork_forma::{Forma, wire};
 use formwork_formation::Limits;
-use formwork_model::ProjectId;
 use std::collections::HashSet;
 use std::path::Path;
 

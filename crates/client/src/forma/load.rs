@@ -10,8 +10,8 @@ use crate::error::{LoadError, UsageError};
 use crate::session::plugins;
 use crate::settings::Assignment;
 use formwork_config::{DataDir, Environment};
+use formwork_core_model::{ProjectId, SourceMap};
 use formwork_forma::{Forma, Invalid, SourceInputs, versions};
-use formwork_model::{ProjectId, SourceMap};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 

@@ -7,7 +7,7 @@ use super::{Evaluated, FormaInput, load};
 use crate::context::{Context, Notice};
 use crate::error::LoadError;
 use crate::lookups::Lookups;
-use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Severity, SourceMap};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Severity, SourceMap};
 
 /// The name of the stand-ins' class in `@formae`.
 const STAND_IN: &str = "NotLookedUp";

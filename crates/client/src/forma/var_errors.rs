@@ -4,8 +4,8 @@ use super::host::FormaHost;
 use super::var_files::{Given, PREFIX, Variables};
 use crate::error::LoadError;
 use crate::settings::Assignment;
+use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Path, Segment, Suggest};
 use formwork_forma::variables::Finding;
-use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Path, Segment, Suggest};
 
 /// The sources of a failed evaluation's variables.
 #[derive(Clone, Copy)]

@@ -8,7 +8,7 @@ use super::var_formats::{self, Lines, NUMBER, SPELLING};
 use crate::context::{Context, Notice};
 use crate::error::{FileError, LoadError, UsageError};
 use crate::settings::{Assignment, environment};
-use formwork_model::{Path as ValuePath, Place, Suggest};
+use formwork_core_model::{Path as ValuePath, Place, Suggest};
 use indexmap::IndexMap;
 use serde_json::Value;
 use std::path::{Path, PathBuf};

@@ -9,9 +9,11 @@ use crate::env_file::EnvFile;
 use crate::error::{EvalError, FileError, LoadError, UsageError};
 use crate::files;
 use formwork_api::json::REQUEST_DEPTH;
+use formwork_core_model::{
+    Diagnostic, DiagnosticCode, Path as ValuePath, Place, Segment, SourceMap, SourceNode,
+};
 use formwork_diagnostics::pasted_text_hint;
 use formwork_formation::Limits;
-use formwork_model::{Diagnostic, DiagnosticCode, Path as ValuePath, Place, Segment, SourceMap, SourceNode};
 use pkl_core::ErrorCode;
 use serde_json::{Map, Value, json};
 use std::path::Path;

@@ -3,8 +3,8 @@
 use super::{Lookups, Source};
 use crate::error::LoadError;
 use formwork_api::{ClientError, Detail, LookupRequest};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Path};
 use formwork_forma::{Forma, Lookup, LookupKind};
-use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Path};
 use pkl_core::host::{ReadError, Resource, ResourceReader};
 use pkl_core::reader::percent_decode_strict;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

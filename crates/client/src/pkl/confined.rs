@@ -9,9 +9,9 @@ use crate::error::EvalError;
 use crate::files::normal;
 use crate::settings::effective::Effective;
 use crate::settings::environment;
+use formwork_core_model::{Diagnostic, DiagnosticCode, Json};
 use formwork_forma::expansion::{Expander, Expansion, SourceCall};
 use formwork_forma::library;
-use formwork_model::{Diagnostic, DiagnosticCode, Json};
 use pkl_core::host::{Listed, ModuleReader, ReadError, Resource, ResourceReader};
 use pkl_core::reader::{FileView, percent_decode};
 use pkl_core::{ErrorCode, EvaluatorBuilder};
@@ -286,8 +286,8 @@ pub(crate) struct PlainSources {
 
 impl Expander for PlainSources {
     fn expand(&self, call: &SourceCall<'_>) -> Expansion {
-        let setting = call.settings.at(&formwork_model::Path::of(["path"]));
-        let paths = match setting.and_then(formwork_model::Expr::into_plain) {
+        let setting = call.settings.at(&formwork_core_model::Path::of(["path"]));
+        let paths = match setting.and_then(formwork_core_model::Expr::into_plain) {
             Some(Json::Array(paths)) => paths,
             path => path.into_iter().collect(),
         };
@@ -300,7 +300,8 @@ impl Expander for PlainSources {
             return self.expander.expand(call);
         };
         let message = format!("The source `{}` is not expanded {REFUSED}, since {reason}", call.label);
-        let error = Diagnostic::error(DiagnosticCode::InvalidValue, formwork_model::Path::root(), message);
+        let error =
+            Diagnostic::error(DiagnosticCode::InvalidValue, formwork_core_model::Path::root(), message);
         Expansion { resources: Vec::new(), found: vec![error] }
     }
 }

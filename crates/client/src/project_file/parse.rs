@@ -4,7 +4,7 @@ use crate::files;
 use crate::named_state::NamedState;
 use formwork_api::json;
 use formwork_control::{EnvironmentName, Origin};
-use formwork_model::Suggest;
+use formwork_core_model::Suggest;
 use indexmap::IndexMap;
 use serde_json::{Map, Value};
 use std::path::{Component, Path, PathBuf};

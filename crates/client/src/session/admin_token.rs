@@ -4,7 +4,7 @@ use crate::context::{Context, Notice};
 use crate::error::SessionError;
 use formwork_config::{Database, Settings};
 use formwork_control::{Control, Home, Registration};
-use formwork_model::Secret;
+use formwork_core_model::Secret;
 
 /// Returns the directory's admin token once the store accepts it. A revoked one is replaced, so whoever has the
 /// directory is never locked out. The caller must hold the directory's lock.

@@ -12,8 +12,8 @@ mod present {
     use formwork_agent_runtime::{Runtime, RuntimeParts, jobs};
     use formwork_config::Environment;
     use formwork_control::Control;
+    use formwork_core_model::{InstanceKey, OwnerId};
     use formwork_http::{Client, Roots};
-    use formwork_model::{InstanceKey, OwnerId};
     use formwork_server::ServerOptions;
     use formwork_store::Store;
     use std::sync::Arc;
@@ -68,7 +68,7 @@ mod present {
 mod absent {
     use crate::context::Context;
     use formwork_control::Control;
-    use formwork_model::{InstanceKey, OwnerId};
+    use formwork_core_model::{InstanceKey, OwnerId};
     use formwork_server::ServerOptions;
     use formwork_store::Store;
     use std::sync::Arc;

@@ -13,7 +13,7 @@ use formwork_config::{
     ConfirmedDatabases, Connection, ConnectionRequest, DataDir, Database, Environment, Profiles, Settings,
     SharedDatabase, name,
 };
-use formwork_model::Secret;
+use formwork_core_model::Secret;
 use std::path::PathBuf;
 
 const DEFAULT_PROFILE: &str = "default";

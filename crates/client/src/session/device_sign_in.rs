@@ -3,7 +3,7 @@
 use super::remote::Remote;
 use crate::context::BoxFuture;
 use formwork_api::{Client, ClientError, DevicePoll, IssuedLogin};
-use formwork_model::Secret;
+use formwork_core_model::Secret;
 use std::time::Duration;
 use tokio::time::Instant;
 

@@ -4,9 +4,9 @@
 use crate::job_logins::{Issued, JobLogins};
 use formwork_api::{ApiError, Bearer, BearerFuture, Client, ClientError, ErrorDetail, TransportError};
 use formwork_config::{Environment, name};
+use formwork_core_model::{Secret, WireCode};
 use formwork_http::header::{ACCEPT, AUTHORIZATION, HeaderValue};
 use formwork_http::{Limits, Method, Proxies, Request, Roots};
-use formwork_model::{Secret, WireCode};
 use std::io;
 use std::sync::PoisonError;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Runs each periodic job only while this agent holds its lease, so that agents on one store do not repeat each other.
 
 use formwork_control::Control;
-use formwork_model::OwnerId;
+use formwork_core_model::OwnerId;
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;

@@ -2,8 +2,8 @@
 
 use crate::error::SessionError;
 use formwork_config::{Settings, name};
+use formwork_core_model::InstanceKey;
 use formwork_files::{Draft, Flush, Mode};
-use formwork_model::InstanceKey;
 use formwork_secret::{KeyError, KeyId};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};

@@ -8,7 +8,7 @@ use crate::context::Context;
 use crate::error::SessionError;
 use formwork_api::{Client, Endpoint, Locate, Located, TransportError};
 use formwork_config::Settings;
-use formwork_model::{OperationId, Secret};
+use formwork_core_model::{OperationId, Secret};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;

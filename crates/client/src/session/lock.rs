@@ -1,7 +1,7 @@
 //! The lock of a data directory, which at most one process serves. The operating system releases the lock when its
 //! process exits, so it is never stale.
 
-use formwork_model::OwnerId;
+use formwork_core_model::OwnerId;
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 use std::fs::{File, OpenOptions};
@@ -103,7 +103,7 @@ impl DataLock {
         let inode = self.file.metadata().map(|about| format!("{} {}", about.dev(), about.ino()));
         let inode = inode.unwrap_or_else(|_| self.holder.owner().to_string());
         let place = format!("{} {machine} {inode}", self.holder.directory);
-        self.holder.directory = formwork_model::sha256_hex(place.as_bytes()).chars().take(24).collect();
+        self.holder.directory = formwork_core_model::sha256_hex(place.as_bytes()).chars().take(24).collect();
     }
 
     fn write_holder(&mut self) -> io::Result<()> {

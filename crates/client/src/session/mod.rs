@@ -34,7 +34,7 @@ use crate::error::SessionError;
 use destination::Destination;
 use formwork_api::{Client, ClientError, HttpMethod};
 use formwork_config::{Environment, Settings};
-use formwork_model::{OperationId, Secret};
+use formwork_core_model::{OperationId, Secret};
 use locator::{LocalServer, Requests};
 use std::fmt::Display;
 use std::sync::Arc;

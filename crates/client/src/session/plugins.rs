@@ -5,8 +5,8 @@ use crate::error::SessionError;
 use crate::packages;
 use formwork_config::{AllowedOnHost, DataDir, Environment, PluginEntry, PluginSettings, Settings};
 use formwork_control::{HostAccess, HostPaths, InstalledPlugin, PluginTypes};
+use formwork_core_model::TypeRules as _;
 use formwork_forma::extract::PklWriter;
-use formwork_model::TypeRules as _;
 use formwork_plugin_host::{
     HostOptions, InstalledSchema, Overhear, Plugin, PluginOptions, Plugins, SchemaPackages,
 };

@@ -1,9 +1,9 @@
 //! Reports each long wait of a recovered operation once, with its reason and its deadline.
 
 use formwork_api::Time;
+use formwork_core_model::{StepId, Timestamp};
 use formwork_diagnostics::clean;
 use formwork_engine::{Waiting, WaitsFor};
-use formwork_model::{StepId, Timestamp};
 use std::collections::BTreeSet;
 
 /// Shorter waits are not reported.
@@ -48,7 +48,7 @@ fn awaited(on: WaitsFor) -> Option<(Timestamp, &'static str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::Action;
+    use formwork_core_model::Action;
 
     fn waiting(step: u32, on: WaitsFor) -> Waiting {
         Waiting {

@@ -4,7 +4,7 @@ use super::left_behind::local_files;
 use crate::context::{BoxFuture, Context, Notice};
 use crate::error::{ProjectError, SessionError};
 use formwork_config::{Database, Settings};
-use formwork_model::{InstanceKey, Secret};
+use formwork_core_model::{InstanceKey, Secret};
 use formwork_store::admin::{Access, Ledger};
 use formwork_store::{
     MemOptions, MemStore, PostgresOptions, PostgresStore, SqliteOptions, SqliteStore, Store,

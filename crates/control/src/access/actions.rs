@@ -2,11 +2,11 @@
 
 use super::authorise::{AccessRequest, forbidden};
 use crate::{ControlError, Principal, TypeCatalog};
-use formwork_iam::{Context, Srn, Tag};
-use formwork_model::{
+use formwork_core_model::{
     Catalog as _, IamActions, Json, NativeId, Path, Planned, PlannedLeaf, ProjectId, Ref, RefPath, RefTarget,
     Tree, TypeName, WireCode,
 };
+use formwork_iam::{Context, Srn, Tag};
 use formwork_platform::{Platform, RestRoute, rest_routes, shown_properties};
 use formwork_store_core::{Reader, StoredObject};
 use std::collections::BTreeSet;

@@ -1,8 +1,8 @@
 //! The actors that background work runs as.
 
 use crate::{Principal, Role, Via};
+use formwork_core_model::{ActorId, ProjectId};
 use formwork_iam::{Layer, Subject};
-use formwork_model::{ActorId, ProjectId};
 use std::sync::Arc;
 
 /// Destroys stacks whose TTL has expired.

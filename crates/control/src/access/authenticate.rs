@@ -3,9 +3,9 @@
 use crate::services::Services;
 use crate::{ControlError, Principal};
 use async_trait::async_trait;
+use formwork_core_model::{Json, ProjectId, Secret};
 use formwork_engine::Clock;
 use formwork_identity::{ApiKey, Authenticator, Directory, Standing};
-use formwork_model::{Json, ProjectId, Secret};
 use formwork_platform::{ApiKeyRecord, Platform, policy_document};
 use formwork_store_core::{StoreError, StoredObject};
 use futures_util::future::BoxFuture;

@@ -3,8 +3,8 @@
 
 use super::Authoriser;
 use crate::{ControlError, Principal, Refusal};
+use formwork_core_model::{Json, ProjectId, Timestamp, WireCode};
 use formwork_iam::{Context, Decision, Srn, decide};
-use formwork_model::{Json, ProjectId, Timestamp, WireCode};
 use formwork_store_core::{AuditRecord, DomainError, DomainTx, Store};
 use std::borrow::Cow;
 

@@ -5,8 +5,8 @@
 
 use super::host_config::{Config, Opaque};
 use crate::{HostAccess, Principal};
-use formwork_model::module_call::NAMESPACE as MODULES;
-use formwork_model::{InstanceKey, Json, Tree};
+use formwork_core_model::module_call::NAMESPACE as MODULES;
+use formwork_core_model::{InstanceKey, Json, Tree};
 use std::path::{Component, Path, PathBuf};
 
 const LOCAL_ROOTS: &str = "FORMWORK_ALLOWED_LOCAL_ROOTS";
@@ -264,7 +264,7 @@ fn is_within(path: &str, directories: &[PathBuf]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::{Planned, PlannedLeaf, Stored, StoredLeaf, digest_of};
+    use formwork_core_model::{Planned, PlannedLeaf, Stored, StoredLeaf, digest_of};
     use formwork_plugin::HostPaths;
     use serde_json::json;
 
@@ -280,11 +280,11 @@ mod tests {
         let mut planned = Planned::Plain(json!({ "namespace": namespace, "config": after }));
         for (name, _) in after.as_object().into_iter().flatten().filter(|(_, value)| *value == "?") {
             let unknown = |_| PlannedLeaf::Unknown { from: Vec::new(), secret: false };
-            planned.replace_plain(&formwork_model::Path::of(["config", name]), unknown);
+            planned.replace_plain(&formwork_core_model::Path::of(["config", name]), unknown);
         }
         let before = before.map(|before| {
             let mut stored = Stored::Plain(json!({ "namespace": namespace, "config": before }));
-            let token = formwork_model::Path::of(["config", "Token"]);
+            let token = formwork_core_model::Path::of(["config", "Token"]);
             stored.replace_plain(&token, |value| StoredLeaf::Digest(digest_of(&key, &value)));
             Config::stored(&stored)
         });

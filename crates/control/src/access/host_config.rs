@@ -1,6 +1,6 @@
 //! The properties of a target in one form, whether they are stored, planned or sent.
 
-use formwork_model::{
+use formwork_core_model::{
     Digest, InstanceKey, Json, Planned, PlannedLeaf, Segment, Stored, StoredLeaf, Tree, digest_of, same,
 };
 use std::collections::BTreeSet;

@@ -1,8 +1,8 @@
 //! Tells webhooks about operations, drift and reviews. Each is told only what its subscriber may see at that moment.
 
 use crate::Principal;
+use formwork_core_model::{InstanceKey, Json, Timestamp};
 use formwork_identity::{Authenticator, IdentityError};
-use formwork_model::{InstanceKey, Json, Timestamp};
 use formwork_platform::work::Event;
 use formwork_platform::work::notifications::{Subscription, subscriptions};
 use formwork_store_core::{ObjectWrite, Reader, StoreError};

@@ -3,9 +3,9 @@
 use super::authorise::AccessRequest;
 use super::stacks::{APPLY, DESTROY, FORMATION_SRN_TYPE, PLAN, stack_request};
 use crate::Principal;
+use formwork_core_model::{OperationKind, OperationRecord, StackId, TARGET_STACK};
 use formwork_forma_model::is_forma_stack;
 use formwork_iam::Srn;
-use formwork_model::{OperationKind, OperationRecord, StackId, TARGET_STACK};
 
 /// Whether a principal may follow an operation: it started it, could have started it, or may read its stacks.
 pub(crate) fn follows(p: &Principal, record: &OperationRecord) -> bool {

@@ -2,7 +2,7 @@
 
 use crate::ControlError;
 use crate::services::Services;
-use formwork_model::{ProjectId, Timestamp};
+use formwork_core_model::{ProjectId, Timestamp};
 use formwork_platform::ProjectSettings;
 use formwork_store_core::{ListQuery, Reader, StoredObject};
 use std::collections::BTreeSet;

@@ -6,9 +6,9 @@ use super::users::MAX_USERNAME_CHARS;
 use super::{Authoriser, Users};
 use crate::input::check_text;
 use crate::{ControlError, Principal, Role, UserKind, UserView, ids};
+use formwork_core_model::{Json, TypeName};
 use formwork_iam::Srn;
 use formwork_identity::users::{TYPE, UserRecord, new_service_account};
-use formwork_model::{Json, TypeName};
 use formwork_platform::ApiKeyRecord;
 use futures_util::future::BoxFuture;
 

@@ -1,8 +1,8 @@
 //! The IAM actions and resource names of stacks, formations, targets and named policies.
 
 use super::authorise::AccessRequest;
+use formwork_core_model::ProjectId;
 use formwork_iam::Srn;
-use formwork_model::ProjectId;
 
 /// The action that reading a stack's state requires.
 pub(crate) const LIST: &str = "stacks:ListStacks";

@@ -6,10 +6,10 @@ use super::authorise::AccessRequest;
 use super::logins::own_decision;
 use super::users::{all, refused, stored_user};
 use crate::{ControlError, Principal, Role, UserKind, UserView};
+use formwork_core_model::{ActorId, Json, Secret, WireCode};
 use formwork_iam::Srn;
 use formwork_identity::users::{PasswordHash, TYPE, UserRecord};
 use formwork_identity::{IdentityError, logins};
-use formwork_model::{ActorId, Json, Secret, WireCode};
 use formwork_store_core::{AuditRecord, DomainError, DomainTx};
 use futures_util::future::BoxFuture;
 

@@ -4,8 +4,8 @@
 use super::actions::{Access, deleting, retagging};
 use super::authorise::{demand_project, forbidden_all};
 use crate::{ControlError, Principal, TypeCatalog, access};
+use formwork_core_model::{Json, ProjectId, WireCode};
 use formwork_iam::Context;
-use formwork_model::{Json, ProjectId, WireCode};
 use formwork_platform::{Companion, shown_properties};
 use formwork_store_core::{AuditRecord, DomainError, DomainTx, StoredObject};
 use std::collections::BTreeMap;
@@ -129,9 +129,9 @@ impl CheckedObject {
 mod tests {
     use super::*;
     use crate::Role;
+    use formwork_core_model::Timestamp;
     use formwork_handler::CustomTypes;
     use formwork_iam::{Layer, Subject};
-    use formwork_model::Timestamp;
     use formwork_platform::Platform;
 
     fn object(version: u64) -> StoredObject {

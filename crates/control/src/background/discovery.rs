@@ -12,11 +12,11 @@ use crate::forma::reaped::ReapedTargets;
 use crate::forma::unmanaged::{UnmanagedDoc, records, withhold_content};
 use crate::services::Services;
 use crate::{ControlError, Principal, TypeCatalog, access};
-use formwork_engine::{Clock, DiscoverRequest, Undiscovered};
-use formwork_model::{
+use formwork_core_model::{
     Failure, Generation, Json, NativeId, Path, ProjectId, Row, RowId, Stored, TargetName, Timestamp,
     TypeName, WireCode, target_stack,
 };
+use formwork_engine::{Clock, DiscoverRequest, Undiscovered};
 use formwork_store_core::{DomainTx, NewObject, Reader, Store};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};

@@ -6,8 +6,8 @@
 use crate::ControlError;
 use crate::deploy::Deployer;
 use crate::services::Services;
+use formwork_core_model::{Generation, Json, Path, ProjectId, Row, RowId, Timestamp};
 use formwork_engine::{Clock, Reachability};
-use formwork_model::{Generation, Json, Path, ProjectId, Row, RowId, Timestamp};
 use formwork_store_core::{
     DomainError, DomainTx, ListQuery, NewObject, ObjectWrite, Reader, Store, StoreError, StoredObject,
 };

@@ -7,7 +7,7 @@
 use crate::ControlError;
 use crate::instance::Instance;
 use crate::services::Services;
-use formwork_model::{Json, OwnerId, Timestamp};
+use formwork_core_model::{Json, OwnerId, Timestamp};
 use formwork_store_core::{DomainTx, NewObject, ObjectChange, Reader, Store};
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};

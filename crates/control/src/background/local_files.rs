@@ -1,7 +1,7 @@
 //! Keeps the files of other LOCAL targets out of the records of discovery.
 
 use crate::forma::unmanaged::UnmanagedDoc;
-use formwork_model::Row;
+use formwork_core_model::Row;
 use std::path::{Path, PathBuf};
 
 /// The root of a LOCAL target, with links resolved.

@@ -1,6 +1,6 @@
 //! Computes when the policies of stacks are due, from their records and the time. No I/O.
 
-use formwork_model::{Json, StackId, Timestamp};
+use formwork_core_model::{Json, StackId, Timestamp};
 use formwork_rules::Backoff;
 use std::collections::BTreeMap;
 

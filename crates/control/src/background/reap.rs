@@ -13,11 +13,11 @@ use crate::forma::FormaStacks;
 use crate::forma::cascade::RequestScope;
 use crate::services::Services;
 use crate::{ControlError, Principal, access};
-use formwork_engine::{Reachability, Share};
-use formwork_model::{
+use formwork_core_model::{
     Desired, Expr, Json, Matching, Mode, OperationId, Ownership, ProjectId, REAPED, ResourceDesired, Row,
     StackDesired, StackKey, TARGET_STACK, target_stack,
 };
+use formwork_engine::{Reachability, Share};
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};

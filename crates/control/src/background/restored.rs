@@ -10,8 +10,8 @@ use crate::forma::paused as stacks;
 use crate::forma::stacks::StackDoc;
 use crate::services::Services;
 use crate::{ControlError, Principal};
+use formwork_core_model::{ActorId, InstanceKey, Json, ProjectId, WireCode};
 use formwork_iam::Srn;
-use formwork_model::{ActorId, InstanceKey, Json, ProjectId, WireCode};
 use formwork_platform::work::restored as records;
 use formwork_store_core::{
     DomainError, DomainTx, ObjectChange, RestoreRecord, RestoreStage, Store, StoredObject,

@@ -15,11 +15,11 @@ use crate::forma::{DestroyForma, DestroySelector, FormaPlanner, FormaStacks, For
 use crate::query::Query;
 use crate::services::Services;
 use crate::{ControlError, Decisions, Principal, access};
-use formwork_engine::Clock;
-use formwork_model::{
+use formwork_core_model::{
     Desired, Diagnostic, DiagnosticCode, ErrorCode, Json, Matching, Mode, OnFailure, OperationId,
     OperationKind, Ownership, ProjectId, ResourceDesired, Row, StackDesired, StackKey, Timestamp, WireCode,
 };
+use formwork_engine::Clock;
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;

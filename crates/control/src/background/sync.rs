@@ -16,9 +16,11 @@ use crate::query::{Query, RESOURCES, SearchableRow};
 use crate::services::Services;
 use crate::tally::Tally;
 use crate::{ControlError, DriftChecks, DriftFound, Notifier, Principal, access};
+use formwork_core_model::{
+    Observation, ProjectId, Row, RowId, StackId, TARGET_TYPE, TargetName, target_stack,
+};
 use formwork_engine::{Clock, Reachability, Registry, Share};
 use formwork_forma_model::is_forma_stack;
-use formwork_model::{Observation, ProjectId, Row, RowId, StackId, TARGET_TYPE, TargetName, target_stack};
 use formwork_store_core::{ObservationWrite, Reader, Store};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;

@@ -3,8 +3,8 @@
 use super::watched_stacks::StackRef;
 use crate::deploy::known_drift::Seen;
 use crate::{DriftFound, ResourceDrift};
+use formwork_core_model::{Generation, Row, RowId, TargetName};
 use formwork_engine::Reachability;
-use formwork_model::{Generation, Row, RowId, TargetName};
 use formwork_rules::Law;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,6 @@
 //! Computes when objects are due for a sync, from when they were last read and the time. No I/O.
 
-use formwork_model::{RowId, Timestamp, TypeName};
+use formwork_core_model::{RowId, Timestamp, TypeName};
 use formwork_rules::{Backoff, Wildcards};
 use std::collections::BTreeMap;
 

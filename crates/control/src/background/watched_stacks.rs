@@ -7,8 +7,8 @@ use crate::formation::{FORMATION, FormationRecord, live_link};
 use crate::query::Query;
 use crate::services::Services;
 use crate::{ControlError, Principal, access};
+use formwork_core_model::{ProjectId, StackId};
 use formwork_forma_model::is_forma_stack;
-use formwork_model::{ProjectId, StackId};
 use formwork_store_core::{ListQuery, Reader};
 use std::sync::Arc;
 

@@ -5,11 +5,11 @@ use super::{Clearance, Decisions, Deployer, PreparedPlan};
 use crate::access::actions::{Access, PlannedProperties, Target, Verb, deleting, object_of, retagging};
 use crate::access::authorise::{AccessRequest, Permits};
 use crate::{ControlError, Principal, access};
-use formwork_iam::Context;
-use formwork_model::{
+use formwork_core_model::{
     Action, Catalog as _, DeletionPolicy, Json, Label, NativeId, ProjectId, Row, RowId, RowRef, Step,
     TypeName, WireCode,
 };
+use formwork_iam::Context;
 use formwork_platform::Platform;
 use formwork_store_core::StoredObject;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -160,7 +160,7 @@ struct Adoption<'a> {
 
 impl<'a> PermissionCheck<'a> {
     /// The objects that the plan adopts: by an `adopt` step, or by a user's decision about an unknown outcome.
-    fn adopted(&self, plan: &'a formwork_model::Plan, decisions: &'a Decisions) -> Vec<Adoption<'a>> {
+    fn adopted(&self, plan: &'a formwork_core_model::Plan, decisions: &'a Decisions) -> Vec<Adoption<'a>> {
         let mut adopted = Vec::new();
         for step in &plan.steps {
             let label = &step.label;
@@ -256,7 +256,7 @@ impl<'a> PermissionCheck<'a> {
         verb: Verb,
         native_id: Option<&'a NativeId>,
     ) -> Result<AccessRequest<'a>, ControlError> {
-        let nothing = formwork_model::Planned::default();
+        let nothing = formwork_core_model::Planned::default();
         let sent;
         let target = match (native_id, native_id.and_then(|id| self.stored.get(id))) {
             (None, _) => {

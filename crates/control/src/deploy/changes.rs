@@ -1,7 +1,7 @@
 //! Turns the steps of a plan into the changes that users see, one for each resource.
 
 use super::{ChangeDetails, Deployer, PreparedPlan, PropertyChange};
-use formwork_model::{
+use formwork_core_model::{
     Action, Catalog as _, Cause, Condition, DeletionPolicy, InstanceKey, Json, NativeId, Observation, Place,
     Plan, Row, RowId, RowRef, StackId, Step, StepId, Stored, TARGET_TYPE, TypeName, Unabsorbed,
     WriteOnlyRule,

@@ -5,8 +5,8 @@
 use super::shown_reads::TargetRead;
 use super::{Clearance, Deployer};
 use crate::ControlError;
+use formwork_core_model::Diagnostics;
 use formwork_engine::{AskRequest, FreshPrivate};
-use formwork_model::Diagnostics;
 use formwork_planner::{Opinions, PlanOutput, PlanRequest, Round, plan_with};
 use std::sync::Arc;
 

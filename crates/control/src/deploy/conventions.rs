@@ -2,7 +2,7 @@
 
 use crate::ControlError;
 use async_trait::async_trait;
-use formwork_model::{Json, Plan, ProjectId, StackId};
+use formwork_core_model::{Json, Plan, ProjectId, StackId};
 use formwork_store_core::Reader;
 use std::collections::BTreeMap;
 

@@ -8,8 +8,8 @@ use super::places::Finding;
 use super::{Clearance, Deployer, Effect, Places};
 use crate::ControlError;
 use crate::access::host_config::Config;
+use formwork_core_model::{Desired, Observation, ProjectId, Row, SecretSlots, SlotId, Stored, StoredLeaf};
 use formwork_engine::{Endpoint, ScopeRecord, Share};
-use formwork_model::{Desired, Observation, ProjectId, Row, SecretSlots, SlotId, Stored, StoredLeaf};
 
 /// The most objects that are looked for with the declared credentials.
 const MAX_PROBED: usize = 16;

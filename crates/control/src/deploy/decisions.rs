@@ -1,8 +1,8 @@
 //! Matches a user's `--adopt` and `--discard` decisions to the steps of a plan.
 
 use crate::ControlError;
+use formwork_core_model::{Action, NativeId, Plan, Row, RowRef, Step, StepId};
 use formwork_engine_core::{decision_names, is_decidable};
-use formwork_model::{Action, NativeId, Plan, Row, RowRef, Step, StepId};
 use indexmap::IndexMap;
 use std::collections::BTreeMap;
 

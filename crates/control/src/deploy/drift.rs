@@ -1,8 +1,8 @@
 //! Compares an observed object with what was last applied.
 
 use super::Deployer;
-use formwork_model::module_call::{RESOURCES, is_module};
-use formwork_model::{
+use formwork_core_model::module_call::{RESOURCES, is_module};
+use formwork_core_model::{
     Action, Amend, Amendment, Catalog as _, DriftedProperty, Json, Lifecycle, NativeId, Observation, Patch,
     PatchOp, Path, Place, Planned, Row, Segment, Step, Stored, Timestamp, TypeName, Unabsorbed, mask,
 };

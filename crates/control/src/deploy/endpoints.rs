@@ -3,12 +3,12 @@
 use super::StackConventions;
 use super::scopes::is_target_named;
 use super::target_replacement::changed_keys;
-use formwork_engine::Endpoint;
-use formwork_model::{
+use formwork_core_model::{
     Certainty, Desired, Expr, ExprLeaf, Formula, InstanceKey, Json, Object, Operand, Path, Ref, RefTarget,
     ResourceDesired, Row, SecretSlots, SlotId, StackId, Stored, StoredLeaf, TARGET_TYPE, TargetRev,
     Visibility, digest_of, is_target_stack,
 };
+use formwork_engine::Endpoint;
 use formwork_planner::{Move, referred_operand, referred_value};
 
 /// The targets of a request, declared and stored.

@@ -5,7 +5,7 @@
 //! number of waiting requests.
 
 use crate::ControlError;
-use formwork_model::{ActorId, ErrorCode};
+use formwork_core_model::{ActorId, ErrorCode};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::Semaphore;
@@ -116,7 +116,7 @@ impl Drop for RequestSlot {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::WireCode;
+    use formwork_core_model::WireCode;
     use futures_util::future::join_all;
     use std::sync::atomic::{AtomicUsize, Ordering};
 

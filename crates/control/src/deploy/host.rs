@@ -11,13 +11,13 @@ use crate::access::host_config::Config;
 use crate::target_type::TargetGuard;
 use crate::{ControlError, HostAccess, Principal};
 use async_trait::async_trait;
-use formwork_engine::Ending;
-use formwork_model::module_call::is_module;
-use formwork_model::{
+use formwork_core_model::module_call::is_module;
+use formwork_core_model::{
     Action, Desired, Expr, InstanceKey, Json, OperationId, Path, Plan, ProjectId, ResourceDesired, Row,
     RowRef, StackDesired, StackId, Step, Stored, TARGET_TYPE, TargetName, TypeName, WireCode,
     is_target_stack,
 };
+use formwork_engine::Ending;
 use formwork_planner::{Move, Question};
 use formwork_plugin::CallContext;
 use formwork_store_core::{AuditRecord, NewObject, ObjectWrite, Reader};

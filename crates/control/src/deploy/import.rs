@@ -7,12 +7,12 @@ use super::{Clearance, Deployer, HIDDEN_RESOURCE, Purpose};
 use crate::access::actions::{Access, object_of};
 use crate::access::stacks::stack_request;
 use crate::{ControlError, access};
-use formwork_engine::{FreshPrivate, ImportedObject, Share};
-use formwork_model::{
+use formwork_core_model::{
     Catalog as _, Certainty, DeletionPolicy, Desired, Expr, ExprLeaf, Label, Matching, NativeId, Object,
     Observation, ProjectId, ResourceDesired, Row, RowId, StackId, Stored, TARGET_TYPE, TargetName, TargetRev,
     TypeName, is_target_stack, target_stack,
 };
+use formwork_engine::{FreshPrivate, ImportedObject, Share};
 use formwork_planner::{Import, ImportKey, Imports};
 use formwork_platform::Platform;
 use std::collections::BTreeMap;

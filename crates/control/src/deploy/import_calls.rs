@@ -4,12 +4,12 @@
 use super::Deployer;
 use super::import::stand_in;
 use crate::{ControlError, Principal};
-use formwork_engine::{FreshPrivate, ImportAnswers, ImportQuestion, ImportedObject, Share};
-use formwork_model::module_call::is_module;
-use formwork_model::{
+use formwork_core_model::module_call::is_module;
+use formwork_core_model::{
     Catalog as _, Certainty, Desired, Expr, ExprLeaf, Label, NativeId, Part, Path, ProjectId,
     ResourceDesired, Row, RowId, Secret, StackId, TypeName, Visibility,
 };
+use formwork_engine::{FreshPrivate, ImportAnswers, ImportQuestion, ImportedObject, Share};
 use formwork_planner::{ImportKey, Imports};
 use formwork_plugin::ImportSource;
 use std::collections::BTreeMap;
@@ -153,7 +153,7 @@ pub(super) fn is_secret(leaf: &ExprLeaf) -> bool {
 }
 
 /// Replaces each `KeepPrevious` value with the imported object's, because no previous value was ever sent.
-fn fill_kept(properties: &mut Expr, declaration: Option<&Secret<formwork_model::Json>>) {
+fn fill_kept(properties: &mut Expr, declaration: Option<&Secret<formwork_core_model::Json>>) {
     let Some(declaration) = declaration else { return };
     let Ok(filled) = properties.try_map::<_, std::convert::Infallible>(&mut |path: &Path, leaf| {
         let own = path.get(declaration.expose()).filter(|_| matches!(leaf, ExprLeaf::KeepPrevious));

@@ -1,7 +1,7 @@
 //! The drift of a stack that syncs have already found. It distinguishes new drift, and remembers deleted objects, of
 //! which a row has no observation.
 
-use formwork_model::{Generation, NativeId, ProjectId, Row, RowId, StackId, Timestamp};
+use formwork_core_model::{Generation, NativeId, ProjectId, Row, RowId, StackId, Timestamp};
 use formwork_store_core::{NewObject, ObjectChange, ObjectWrite, Reader, StoreError};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -3,10 +3,10 @@
 use super::Deployer;
 use crate::access::operations::{is_of_formae, may_know};
 use crate::{ControlError, Principal};
-use formwork_engine::server_of;
-use formwork_model::{
+use formwork_core_model::{
     ActorId, Json, OperationKind, OperationRecord, Plan, Row, StackId, WireCode, target_stack,
 };
+use formwork_engine::server_of;
 use formwork_platform::records::iso;
 use formwork_store_core::{LeaseHolder, Lock, Locks, TargetAccess};
 use serde_json::json;

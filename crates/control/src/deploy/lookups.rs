@@ -4,7 +4,7 @@ use super::places::Finding;
 use super::relocation::Relocations;
 use super::{Clearance, Deployer, Effect};
 use crate::ControlError;
-use formwork_model::{Desired, Failure, Row};
+use formwork_core_model::{Desired, Failure, Row};
 
 /// The place at which a lookup may read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -83,9 +83,9 @@ pub(crate) use start::{StartOperation, outdated, retry_if_outdated};
 
 use crate::TypeCatalog;
 use crate::services::Services;
+use formwork_core_model::InstanceKey;
 use formwork_engine::{Clock, Engine, Registry};
 use formwork_identity::Authenticator;
-use formwork_model::InstanceKey;
 use formwork_platform::Platform;
 use formwork_store_core::{Reader, Store};
 use handler_limits::HandlerLimits;

@@ -5,11 +5,11 @@ use super::Deployer;
 use super::effects::each_ref;
 use super::import_calls::is_secret;
 use crate::{ControlError, Principal};
-use formwork_engine::{ImportAnswers, ImportQuestion};
-use formwork_model::{
+use formwork_core_model::{
     Expr, ExprLeaf, Formula, Json, Label, Part, ProjectId, Ref, RefPath, RefTarget, Row, Secret, Segment,
     Stored, TypeName, as_text,
 };
+use formwork_engine::{ImportAnswers, ImportQuestion};
 use formwork_plugin::ImportSource;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -88,9 +88,9 @@ fn resolved(declared: &Expr, known: &Known) -> Json {
         let value = value_of(leaf, known);
         unknown.extend(value.is_none().then(|| path.clone()));
         secret.extend(is_secret(leaf).then(|| path.clone()));
-        Ok(Some(formwork_model::Tree::Plain(value.unwrap_or_default())))
+        Ok(Some(formwork_core_model::Tree::Plain(value.unwrap_or_default())))
     });
-    let properties = properties.and_then(formwork_model::Tree::into_plain);
+    let properties = properties.and_then(formwork_core_model::Tree::into_plain);
     json!({ "properties": properties, "unknown": unknown, "secret": secret })
 }
 
@@ -125,7 +125,7 @@ fn referred(reference: &Ref, known: &Known) -> Option<Json> {
                 value.child(segment).or_else(|| value.child(&Segment::Index(segment.position()?)))
             })?
             .into_plain(),
-        RefPath::Output(name) => properties.at(&formwork_model::Path::of([&**name]))?.into_plain(),
+        RefPath::Output(name) => properties.at(&formwork_core_model::Path::of([&**name]))?.into_plain(),
         RefPath::NativeId => None,
     }
 }

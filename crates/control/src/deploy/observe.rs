@@ -4,10 +4,10 @@ use super::endpoints::{Endpoints, NewEndpoint};
 use super::relocation::Relocations;
 use super::{Clearance, Deployer};
 use crate::{ControlError, Principal};
-use formwork_engine::{FreshPrivate, ObserveRequest, Share};
-use formwork_model::{
+use formwork_core_model::{
     Catalog as _, Desired, NativeId, Observation, ProjectId, Row, RowId, TARGET_TYPE, TypeName,
 };
+use formwork_engine::{FreshPrivate, ObserveRequest, Share};
 use formwork_store_core::OwnedObject;
 use std::collections::BTreeMap;
 use std::sync::Arc;

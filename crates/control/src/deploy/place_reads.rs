@@ -5,11 +5,11 @@ use super::places::{Finding, Places};
 use super::safety::demand_none_redirected;
 use super::{Clearance, Deployer};
 use crate::ControlError;
+use formwork_core_model::{Failure, Observation, ProjectId, Row, RowId};
 use formwork_engine::{
     DiscoverRequest, Discoveries, ImportAnswers, ImportQuestion, Misplaced, ObserveRequest, Reachability,
     ScopeRecord, Undiscovered,
 };
-use formwork_model::{Failure, Observation, ProjectId, Row, RowId};
 use formwork_plugin::Scope;
 use formwork_rules::Law;
 use std::collections::BTreeMap;

@@ -9,11 +9,11 @@ use super::relocation::Relocations;
 use super::scopes::{ACTOR, is_target_named};
 use super::target_replacement::is_target;
 use crate::{ControlError, Principal};
-use formwork_engine::{Endpoint, ScopeRecord, Share, Standing};
-use formwork_model::{
+use formwork_core_model::{
     Action, Catalog as _, Desired, Failure, InputLeaf, Json, Mode, Observation, Path, Plan, ProjectId, Row,
     RowId, Segment, StackId, Step, Stored, TARGET_TYPE, is_target_stack,
 };
+use formwork_engine::{Endpoint, ScopeRecord, Share, Standing};
 use formwork_plugin::Scope;
 use formwork_rules::Law;
 use futures_util::future::try_join_all;

@@ -2,7 +2,7 @@
 
 use super::{Clearance, Consent, Deployer, FinishedPlan, PreparedPlan};
 use crate::ControlError;
-use formwork_model::{
+use formwork_core_model::{
     InputLeaf, InputPart, Json, Observation, Plan, PlanHash, Row, RowId, Secret, SecretSlots, SlotId, Step,
     WireCode,
 };
@@ -94,9 +94,9 @@ impl Deployer {
 }
 
 fn open_json(
-    key: &formwork_model::InstanceKey,
+    key: &formwork_core_model::InstanceKey,
     aad: &[u8],
-    sealed: &formwork_model::Sealed,
+    sealed: &formwork_core_model::Sealed,
 ) -> Result<Secret<Json>, ControlError> {
     let refused = || {
         ControlError::new(

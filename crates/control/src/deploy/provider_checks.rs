@@ -3,11 +3,11 @@
 use super::Deployer;
 use super::handler_limits::RequestSlot;
 use crate::{ControlError, Principal};
-use formwork_handler::Known;
-use formwork_model::{
+use formwork_core_model::{
     Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Path,
     ResourceDesired, Schema, Secret, Segment, SourceMap, WireCode,
 };
+use formwork_handler::Known;
 use formwork_plugin::{PluginError, PropertyProblem, ResourcePlugin, ValidateRequest};
 use formwork_secret::Redactor;
 use futures_util::stream::{self, StreamExt as _};

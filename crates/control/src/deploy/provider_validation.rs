@@ -4,7 +4,7 @@ use super::Deployer;
 use super::provider_checks::{PARALLEL, display_message, failed, secrets_of};
 use super::target_replacement::is_target;
 use crate::{ControlError, Principal};
-use formwork_model::{
+use formwork_core_model::{
     Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Path,
     ResourceDesired, Secret, Tree,
 };

@@ -8,12 +8,12 @@ use super::endpoints::{Endpoints, NewEndpoint};
 use super::scopes::recorded;
 use super::{Clearance, Deployer, Places};
 use crate::ControlError;
-use formwork_engine::{Endpoint, FreshPrivate, Share, addresses_differ};
-use formwork_model::{
+use formwork_core_model::{
     Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Observation,
     OperationKind, Path, ProjectId, ResourceDesired, Row, RowId, StackId, TARGET_TYPE, TargetName,
     is_target_stack, same,
 };
+use formwork_engine::{Endpoint, FreshPrivate, Share, addresses_differ};
 use formwork_planner::{Imports, KnownStacks, Move, MoveFacts, PlanRequest, possible_moves};
 use formwork_plugin::Scope;
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,7 +65,7 @@ struct RelocationCheck<'a> {
 
 impl Deployer {
     /// Determines which rows move to another target and which targets only change their address; the latter lose
-    /// their [`fixed`](formwork_model::PlanOverrides::fixed) paths. Objects that were read at their new address are
+    /// their [`fixed`](formwork_core_model::PlanOverrides::fixed) paths. Objects that were read at their new address are
     /// added to `observed`, because the old one may no longer respond, and their private bytes to `fresh`, because a provider
     /// that plans from the stored ones would miss their drift. Then checks where each target leads.
     ///

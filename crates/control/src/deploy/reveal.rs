@@ -2,7 +2,7 @@
 
 use super::{Clearance, Deployer};
 use crate::ControlError;
-use formwork_model::{Json, ProjectId, Ref, Row, Secret, WireCode};
+use formwork_core_model::{Json, ProjectId, Ref, Row, Secret, WireCode};
 
 impl Deployer {
     /// The value of a reference to a secret of `row`. The clearance must cover it, and have been audited.

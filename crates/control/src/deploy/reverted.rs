@@ -3,10 +3,10 @@
 
 use super::{Clearance, Deployer, ResourceDrift};
 use crate::{ControlError, DriftFound};
-use formwork_engine::{AskRequest, FreshPrivate, Share};
-use formwork_model::{
+use formwork_core_model::{
     Catalog as _, DriftedProperty, Observation, Patch, ProjectId, Row, RowId, Step, TARGET_TYPE,
 };
+use formwork_engine::{AskRequest, FreshPrivate, Share};
 use formwork_planner::{IgnoredChanges, UndeclaredChanges};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -96,7 +96,7 @@ impl Deployer {
             return None;
         };
         // A module's unfinished run changes its objects.
-        if row.intent.is_some() && formwork_model::module_call::is_module(&object.type_name) {
+        if row.intent.is_some() && formwork_core_model::module_call::is_module(&object.type_name) {
             return None;
         }
         let rules = self.catalog.get(&object.type_name).filter(|rules| rules.abilities().plans)?;

@@ -2,11 +2,11 @@
 
 use super::{Deployer, PlanChange, PreparedPlan};
 use crate::{ControlError, Principal};
-use formwork_engine::ReviewPlan;
-use formwork_model::{
+use formwork_core_model::{
     Action, Condition, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Observation, Path, RowRef,
     Segment, Step,
 };
+use formwork_engine::ReviewPlan;
 use formwork_plugin::PropertyProblem;
 
 impl Deployer {

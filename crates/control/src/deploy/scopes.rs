@@ -6,12 +6,12 @@
 use super::import::{is_stand_in, target_stand_in};
 use super::{Clearance, Deployer};
 use crate::ControlError;
-use formwork_engine::{Endpoint, Engine, ScopeRecord};
-use formwork_model::{
+use formwork_core_model::{
     Action, Failure, InputLeaf, Json, NativeId, Path, Plan, ProjectId, Row, RowId, RowRef, SecretSlots,
     StackId, Step, StepId, Stored, StoredLeaf, TARGET_TYPE, TargetName, TypeName, is_target_stack,
     target_stack,
 };
+use formwork_engine::{Endpoint, Engine, ScopeRecord};
 use formwork_plugin::Scope;
 use formwork_store_core::{DomainTx, Reader, StoreError};
 use std::collections::{BTreeMap, BTreeSet};

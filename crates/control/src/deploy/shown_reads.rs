@@ -4,8 +4,8 @@
 //! then never match. It is therefore made with the values that it was shown with; its operation renews the credentials.
 
 use super::{Clearance, Consultation, Deployer, each_ref};
+use formwork_core_model::{ActorId, Desired, NativeId, PlanHash, RefTarget, TARGET_TYPE, Timestamp};
 use formwork_engine::FreshPrivate;
-use formwork_model::{ActorId, Desired, NativeId, PlanHash, RefTarget, TARGET_TYPE, Timestamp};
 use formwork_planner::{Opinion, Question, data_id};
 use formwork_plugin::Private;
 use std::collections::VecDeque;

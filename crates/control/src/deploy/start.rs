@@ -4,10 +4,10 @@ use super::decisions::decided_steps;
 use super::effects::keeper_writes;
 use super::{Clearance, Decisions, Deployer, ModuleDecisions, PermittedPlan, PreparedPlan};
 use crate::{ControlError, Principal, ids};
-use formwork_engine::{BeginError, BeginRequest, hand_over_decisions};
-use formwork_model::{
+use formwork_core_model::{
     ErrorCode, OperationId, OperationKind, Plan, PlanHash, ProjectId, RowRef, StackId, WireCode,
 };
+use formwork_engine::{BeginError, BeginRequest, hand_over_decisions};
 use formwork_rules::Backoff;
 use formwork_store_core::{DomainError, ObjectWrite, StoreError};
 
@@ -46,7 +46,7 @@ impl Deployer {
         prepared: PreparedPlan,
         start: StartOperation<'_>,
         on_conflict: fn(DomainError) -> ControlError,
-    ) -> Result<Vec<formwork_model::Diagnostic>, ControlError> {
+    ) -> Result<Vec<formwork_core_model::Diagnostic>, ControlError> {
         let StartOperation { principal, project, stack, operation, kind, mut records, permitted, decisions } =
             start;
         let modules = ModuleDecisions::of(&prepared, decisions)?;
@@ -152,7 +152,7 @@ impl Deployer {
 }
 
 /// The ids of the rows that a plan creates.
-fn mint_rows(plan: &Plan) -> Vec<formwork_model::RowId> {
+fn mint_rows(plan: &Plan) -> Vec<formwork_core_model::RowId> {
     let new_rows = plan.steps.iter().filter_map(|step| match step.row {
         RowRef::New(number) => Some(number + 1),
         RowRef::Existing(_) => None,

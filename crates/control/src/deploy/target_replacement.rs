@@ -1,7 +1,7 @@
 //! Target replacement: which configuration changes force it, and which resources prevent it.
 
 use super::Deployer;
-use formwork_model::{
+use formwork_core_model::{
     Action, Catalog as _, Diagnostic, DiagnosticCode, Expr, ExprLeaf, InstanceKey, Json, Path, Place, Plan,
     ResourceDesired, Row, RowId, RowRef, Segment, Step, Stored, StoredLeaf, TARGET_TYPE, TargetRev,
     digest_of, same,
@@ -137,7 +137,7 @@ pub(crate) fn is_target(resource: &ResourceDesired) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::Secret;
+    use formwork_core_model::Secret;
     use serde_json::json;
 
     #[test]

@@ -1,7 +1,7 @@
 //! How a user names one resource: `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.
 
 use crate::ControlError;
-use formwork_model::{Suggest, name_problem};
+use formwork_core_model::{Suggest, name_problem};
 
 /// The most candidates that an error lists.
 const MAX_LISTED: usize = 10;

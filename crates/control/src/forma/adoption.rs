@@ -6,12 +6,12 @@ use crate::ControlError;
 use crate::deploy::import::stand_in;
 use crate::deploy::import_calls::{Instance, Instances};
 use crate::deploy::{Clearance, ResourceKey};
-use formwork_forma_model::extract::TerraformInstance;
-use formwork_forma_model::{Forma, stack_id};
-use formwork_model::{
+use formwork_core_model::{
     Action, Catalog as _, Certainty, Desired, Json, Label, Mode, NativeId, Object, Observation, Path, Plan,
     ProjectId, ResourceDesired, Row, RowId, Secret, StackId, TypeName, is_target_stack,
 };
+use formwork_forma_model::extract::TerraformInstance;
+use formwork_forma_model::{Forma, stack_id};
 use formwork_planner::Move;
 use formwork_plugin::ImportSource;
 use std::collections::BTreeMap;
@@ -166,7 +166,7 @@ fn instance(of: &TerraformInstance) -> Instance {
 /// # Errors
 /// `VALIDATION_FAILED`.
 pub(super) fn demand_no_writes(plan: &Plan) -> Result<(), ControlError> {
-    let writes = |step: &&formwork_model::Step| match step.action {
+    let writes = |step: &&formwork_core_model::Step| match step.action {
         Action::NoOp | Action::Adopt { .. } | Action::Record | Action::Read => false,
         Action::Create | Action::Update => !is_target_stack(&step.stack),
         _ => true,

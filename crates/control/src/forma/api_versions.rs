@@ -2,9 +2,9 @@
 
 use super::FormaPlanner;
 use crate::{ControlError, blocking};
+use formwork_core_model::{Expr, Json, Path, Row, Stored, TargetName};
 use formwork_forma_model::Forma;
 use formwork_forma_model::versions::check;
-use formwork_model::{Expr, Json, Path, Row, Stored, TargetName};
 use std::sync::Arc;
 
 impl FormaPlanner {

@@ -9,8 +9,8 @@ use super::start::{StartForma, start_forma};
 use crate::access::stacks::APPLY;
 use crate::deploy::{Purpose, retry_if_outdated};
 use crate::{ControlError, Decisions, PlannedForma, Principal};
+use formwork_core_model::{Mode, OnFailure, OperationId, OperationKind, PlanHash, ProjectId};
 use formwork_forma_model::Forma;
-use formwork_model::{Mode, OnFailure, OperationId, OperationKind, PlanHash, ProjectId};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 

@@ -9,12 +9,12 @@ use super::{FormaPlanner, FormaStacks};
 use crate::ControlError;
 use crate::deploy::target_replacement::{cannot_move, last_key, leaving};
 use crate::deploy::{Clearance, HIDDEN_RESOURCE};
-use formwork_forma_model::{Forma, stack_id};
-use formwork_model::{
+use formwork_core_model::{
     Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, Json, Matching, Mode, OnFailure, Ownership,
     Path, Plan, ProjectId, Row, RowId, RowRef, StackDesired, StackId, StackKey, Step, TARGET_STACK, WireCode,
     is_target_stack, target_stack,
 };
+use formwork_forma_model::{Forma, stack_id};
 use formwork_planner::KnownStacks;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -14,12 +14,12 @@ use crate::deploy::{
 };
 use crate::query::{DESTROYABLE, Query, SearchableRow};
 use crate::{AppliedForma, ControlError, Decisions, Principal};
-use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
-use formwork_model::{
+use formwork_core_model::{
     Desired, Diagnostic, DiagnosticCode, Expr, Json, Label, Matching, Mode, OnFailure, OperationKind,
     Ownership, Path, PlanHash, ProjectId, Row, RowId, SecretSlots, StackDesired, StackKey, TARGET_STACK,
     TypeName, WireCode, is_target_stack, target_stack,
 };
+use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_planner::{KnownStacks, PlanRequest, plan};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};

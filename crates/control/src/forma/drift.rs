@@ -5,10 +5,10 @@ use super::forced::Unforced;
 use super::plan::PreparedForma;
 use crate::deploy::outdated;
 use crate::{ControlError, DriftChange, DriftFound, Principal, ResourceDrift};
-use formwork_forma_model::{Forma, stack_id};
-use formwork_model::{
+use formwork_core_model::{
     Diagnostic, DiagnosticCode, Diagnostics, Json, Path, Plan, Row, WireCode, as_text, is_target_stack,
 };
+use formwork_forma_model::{Forma, stack_id};
 use std::collections::BTreeMap;
 
 /// The most resources for which the message spells out `--force`.
@@ -67,7 +67,7 @@ pub(super) fn demand_no_drift(forma: &Forma, prepared: &PreparedForma) -> Result
             let place = forma.source_map.place(&path);
             let error = Diagnostic::error(DiagnosticCode::Drifted, path, message).at(place);
             let same = if forma.properties.is_empty() { "" } else { " with the same variables" };
-            let keep = if formwork_model::module_call::is_module(&drift.resource_type) {
+            let keep = if formwork_core_model::module_call::is_module(&drift.resource_type) {
                 "an edit of the module's inputs keeps the change".to_owned()
             } else {
                 format!("`drift --absorb`{same} writes the change into the forma")
@@ -118,7 +118,7 @@ fn in_words(value: Option<&Json>) -> String {
     match value {
         None => "nothing".to_owned(),
         Some(Json::String(text)) => format!("\"{text}\""),
-        Some(value) if *value == formwork_model::mask() => "(secret)".to_owned(),
+        Some(value) if *value == formwork_core_model::mask() => "(secret)".to_owned(),
         Some(value) => as_text(value),
     }
 }

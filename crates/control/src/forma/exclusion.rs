@@ -9,11 +9,11 @@ use super::plan::FormaPlanInput;
 use super::selection::{as_references, partial_plan, referred_by};
 use crate::ControlError;
 use crate::deploy::ResourceKey;
-use formwork_forma_model::{Selection, stack_id};
-use formwork_model::{
+use formwork_core_model::{
     Action, Desired, Diagnostic, Mode, Path, Plan, ResourceDesired, Row, RowId, RowRef, TARGET_TYPE,
     is_target_stack, target_stack,
 };
+use formwork_forma_model::{Selection, stack_id};
 use formwork_planner::{Move, possible_moves};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -5,8 +5,8 @@ use super::policies::effective;
 use super::settings::SettingChange;
 use super::stacks::NamedStack;
 use crate::ControlError;
+use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Json, Path, ProjectId, Timestamp};
 use formwork_forma_model::Forma;
-use formwork_model::{Diagnostic, DiagnosticCode, ErrorCode, Json, Path, ProjectId, Timestamp};
 
 /// 2000-01-01, in milliseconds since 1970. An earlier expiry time is assumed to be an error and ignored.
 const EARLIEST: i64 = 946_684_800_000;

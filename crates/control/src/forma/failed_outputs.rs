@@ -3,11 +3,11 @@
 use super::FormaStacks;
 use super::outputs::{StackRows, is_secret, shown};
 use crate::{ControlError, Principal};
-use formwork_forma_model::{Forma, Output, stack_id};
-use formwork_model::{
+use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Formula, FormulaError, Operand, Part,
     Plan, Ref, RefTarget,
 };
+use formwork_forma_model::{Forma, Output, stack_id};
 
 /// The formulas in a value, each with its operands.
 fn formulas(value: &Expr, found: &mut Vec<(Formula, Vec<Part>)>) {

@@ -3,8 +3,8 @@
 use super::address::{Address, find};
 use crate::deploy::{Consent, Overwrite, ResourceKey, key_of};
 use crate::{ApplyForma, ControlError, DriftFound, ResourceDrift};
+use formwork_core_model::{Action, Desired, Diagnostic, DiagnosticCode, Mode, Path, Plan, is_target_stack};
 use formwork_forma_model::stack_id;
-use formwork_model::{Action, Desired, Diagnostic, DiagnosticCode, Mode, Path, Plan, is_target_stack};
 use formwork_rules::shell_word;
 use std::collections::{BTreeMap, BTreeSet};
 

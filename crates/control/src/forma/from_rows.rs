@@ -5,12 +5,12 @@
 
 use super::FormaStacks;
 use crate::ControlError;
-use formwork_forma_model::extract::{Observed, ObservedLeaf, ObservedPart};
-use formwork_forma_model::{Annotations, stack_id};
-use formwork_model::{
+use formwork_core_model::{
     Expr, ExprLeaf, Json, Lifecycle, Part, Path, PlanOverrides, ProjectId, Ref, RefPath, RefTarget,
     ResourceDesired, Row, RowId, StackKey, TargetRev, Visibility,
 };
+use formwork_forma_model::extract::{Observed, ObservedLeaf, ObservedPart};
+use formwork_forma_model::{Annotations, stack_id};
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::convert::Infallible;

@@ -8,7 +8,7 @@ use super::policies::{PolicyDoc, users_of};
 use super::stacks::{NamedStack, StackDoc, StackRecord};
 use crate::ControlError;
 use crate::deploy::{Clearance, Effect};
-use formwork_model::{Diagnostic, DiagnosticCode, Json, Path, ProjectId};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Path, ProjectId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

@@ -4,7 +4,7 @@
 //! are when the run reads the object again. The plan must not keep them, and the two reads must agree.
 
 use crate::deploy::target_replacement::is_target;
-use formwork_model::{Desired, ExprLeaf, InstanceKey, Json, Segment, Stored, StoredLeaf, digest_of};
+use formwork_core_model::{Desired, ExprLeaf, InstanceKey, Json, Segment, Stored, StoredLeaf, digest_of};
 use formwork_planner::{Import, Imports};
 use formwork_secret::Redactor;
 use std::borrow::Cow;

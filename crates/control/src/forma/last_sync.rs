@@ -5,11 +5,11 @@ use super::plan::FormaPlanInput;
 use crate::deploy::Purpose;
 use crate::deploy::known_drift::KnownDrift;
 use crate::{ControlError, PlanChange, Principal, access};
-use formwork_forma_model::{DesireRequest, Forma, desired};
-use formwork_model::{
+use formwork_core_model::{
     Action, Certainty, DeletionPolicy, Json, Mode, Observation, OnFailure, Patch, Path, Plan, ProjectId, Row,
     RowId, RowRef, Step, TypeName, Unabsorbed, is_target_stack, target_stack,
 };
+use formwork_forma_model::{DesireRequest, Forma, desired};
 use formwork_planner::{Opinions, Question, Round, plan_with};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};

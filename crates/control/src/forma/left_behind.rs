@@ -7,10 +7,10 @@ use super::stacks::NamedStack;
 use crate::access::stacks::stack_request;
 use crate::query::Query;
 use crate::{ApplyForma, ControlError, Principal, access};
-use formwork_forma_model::{Forma, Stack};
-use formwork_model::{
+use formwork_core_model::{
     Diagnostic, DiagnosticCode, ErrorCode, Mode, Path, Plan, ProjectId, Row, RowId, RowRef,
 };
+use formwork_forma_model::{Forma, Stack};
 use std::collections::BTreeSet;
 
 /// The most resources that a warning names.

@@ -5,7 +5,7 @@ use super::plan::FormaPlanInput;
 use super::{FormaPlanner, FormaStacks};
 use crate::query::Query;
 use crate::{ControlError, Principal};
-use formwork_model::{Diagnostic, DiagnosticCode, ProjectId, Suggest, is_target_stack};
+use formwork_core_model::{Diagnostic, DiagnosticCode, ProjectId, Suggest, is_target_stack};
 use std::collections::BTreeSet;
 
 /// The labels of the stacks in a request.

@@ -61,10 +61,10 @@ use crate::access::{Authoriser, ProjectRecords};
 use crate::conventions::FormationNames;
 use crate::deploy::Deployer;
 use crate::services::Services;
+use formwork_core_model::InstanceKey;
 use formwork_engine::{Clock, Registry};
 use formwork_forma_model::Schemas;
 use formwork_identity::Authenticator;
-use formwork_model::InstanceKey;
 use formwork_store_core::Reader;
 use std::sync::Arc;
 

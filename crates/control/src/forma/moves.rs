@@ -5,10 +5,10 @@ use super::plan::FormaPlanInput;
 use super::stacks::{NamedStack, StackDoc};
 use crate::deploy::{Clearance, Effect};
 use crate::{ApplyForma, ControlError};
-use formwork_forma_model::stack_id;
-use formwork_model::{
+use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, Json, LookupRule, Mode, NativeId, Path, Plan, Planned, StackKey, Step,
 };
+use formwork_forma_model::stack_id;
 use std::collections::BTreeSet;
 
 /// The most creates per plan that are checked for an object that another stack manages. Each costs a query.

@@ -2,8 +2,8 @@
 
 use super::FormaPlanner;
 use crate::deploy::history::{Notes, shown_variables};
+use formwork_core_model::{Expr, ExprLeaf, Json, Mode, OnFailure, Path, Plan, Secret, Step, is_target_stack};
 use formwork_forma_model::{DesireRequest, Forma, desired, properties_path, stack_id};
-use formwork_model::{Expr, ExprLeaf, Json, Mode, OnFailure, Path, Plan, Secret, Step, is_target_stack};
 use std::collections::{BTreeMap, HashMap};
 
 impl FormaPlanner {

@@ -1,6 +1,6 @@
 //! Which project of formae, and which file, a stack was applied from.
 //!
-//! "Project" here is a directory of formae with an id, not the tenant that [`ProjectId`](formwork_model::ProjectId) names.
+//! "Project" here is a directory of formae with an id, not the tenant that [`ProjectId`](formwork_core_model::ProjectId) names.
 
 use super::FormaStacks;
 use super::cascade::CascadedChange;
@@ -8,8 +8,8 @@ use super::plan::stack_labels;
 use super::stacks::{NamedStack, StackDoc};
 use crate::deploy::Consent;
 use crate::{ApplyForma, ControlError, EnvironmentName};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Mode, Path, Plan, WireCode};
 use formwork_forma_model::Forma;
-use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Mode, Path, Plan, WireCode};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

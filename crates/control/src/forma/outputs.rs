@@ -11,12 +11,12 @@ use crate::access::stacks::{LIST, stack_request};
 use crate::deploy::each_ref;
 use crate::query::Query;
 use crate::{ControlError, Principal, access};
-use formwork_engine_core::shown_by;
-use formwork_forma_model::{Forma, Output, stack_id, wire};
-use formwork_model::{
+use formwork_core_model::{
     Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Formula, Json, Operand, Part, Path, ProjectId,
     Ref, RefPath, RefTarget, Row, Tree, Visibility,
 };
+use formwork_engine_core::shown_by;
+use formwork_forma_model::{Forma, Output, stack_id, wire};
 use formwork_planner::referred_operand;
 use futures_util::future::BoxFuture;
 use indexmap::IndexMap;
@@ -106,7 +106,7 @@ pub(super) fn resolved(value: &Expr, resolve: &dyn Fn(&Ref) -> Operand) -> Optio
 /// A stored output as a plan shows it, with references written `${stack/label.property}`.
 pub(crate) fn readable(stored: &Json) -> Json {
     if is_sealed(stored) {
-        return formwork_model::mask();
+        return formwork_core_model::mask();
     }
     let value = wire::read_value(stored.clone(), &ProjectId::from("")).ok();
     let marked = |name: &str| format!("${{{name}}}");

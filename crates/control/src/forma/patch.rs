@@ -5,11 +5,11 @@ use super::FormaPlanner;
 use super::from_rows::{Rows, expression};
 use super::plan::FormaPlanInput;
 use crate::ControlError;
-use formwork_forma_model::{Annotations, stack_id};
-use formwork_model::{
+use formwork_core_model::{
     Catalog as _, Diagnostic, DiagnosticCode, Expr, Json, Lifecycle, Observation, Ownership, ResourceDesired,
     Row, Segment, Stored,
 };
+use formwork_forma_model::{Annotations, stack_id};
 use formwork_planner::{IgnoredChanges, Import, ImportKey};
 use indexmap::IndexMap;
 use std::collections::BTreeMap;

@@ -3,8 +3,8 @@
 
 use super::stacks::{NamedStack, STACK, StackDoc, StackRecord};
 use crate::ControlError;
+use formwork_core_model::{Diagnostic, DiagnosticCode, Path, WireCode};
 use formwork_forma_model::Forma;
-use formwork_model::{Diagnostic, DiagnosticCode, Path, WireCode};
 use formwork_store_core::{DomainError, DomainTx, ListQuery, ObjectWrite, StoredObject};
 
 /// The stacks of all projects that have policies. No policy acts on a record that cannot be read.

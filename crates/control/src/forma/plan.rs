@@ -18,12 +18,12 @@ use crate::deploy::{Clearance, Consent, Consultation, PreparedPlan, Purpose, eac
 use crate::{
     ApplyForma, ControlError, Decisions, DeniedAction, PlanChange, Principal, ResourceDrift, access,
 };
-use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
-use formwork_model::{
+use formwork_core_model::{
     Action, Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Failure, Mode,
     Observation, OnFailure, OperationKind, Plan, PlanHash, ProjectId, RefTarget, Row, RowId, StackId,
     StackKey, TARGET_STACK, is_target_stack, target_stack,
 };
+use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_planner::{Imports, KnownStacks, PlanOutput, PlanRequest, plan};
 use formwork_store_core::ObjectWrite;
 use futures_util::future::BoxFuture;

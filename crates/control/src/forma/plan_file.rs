@@ -16,7 +16,7 @@ use crate::access::stacks::APPLY;
 use crate::deploy::history::Notes;
 use crate::deploy::{Arrivals, Consent, Effects, FinishedPlan, PreparedPlan, Purpose, StoredSettings};
 use crate::{AppliedForma, ApplyForma, ControlError, Decisions, DestroyForma, PlannedForma, Principal};
-use formwork_model::{
+use formwork_core_model::{
     ErrorCode, Json, Mode, Observation, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Row, RowId,
     RowRef, RowState, Sealed, Secret, SecretSlots, SlotId, StackId, Timestamp, WireCode, canonical_bytes,
     is_target_stack, read_stored, sha256_hex,

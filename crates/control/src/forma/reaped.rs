@@ -2,8 +2,8 @@
 
 use super::FormaStacks;
 use crate::ControlError;
+use formwork_core_model::{ProjectId, Row, TargetName, WireCode, target_stack};
 use formwork_forma_model::{Forma, is_forma_stack};
-use formwork_model::{ProjectId, Row, TargetName, WireCode, target_stack};
 use std::collections::BTreeSet;
 
 /// The names of the reaped targets of a project.

@@ -7,11 +7,11 @@ use crate::deploy::Clearance;
 use crate::deploy::import::target_stand_in;
 use crate::deploy::import_calls::Instances;
 use crate::{ApplyForma, ControlError};
-use formwork_forma_model::Safeguards;
-use formwork_model::{
+use formwork_core_model::{
     Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, ExprLeaf, Mode, Path, Row, Stored,
     is_target_stack,
 };
+use formwork_forma_model::Safeguards;
 use formwork_planner::{Import, Imports};
 use formwork_secret::Redactor;
 use std::collections::HashMap;

@@ -4,8 +4,8 @@
 
 use super::origin::Origin;
 use crate::DestroySelector;
+use formwork_core_model::{Json, ProjectId};
 use formwork_forma_model::wire::{self, Places};
-use formwork_model::{Json, ProjectId};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 

@@ -9,11 +9,11 @@ use super::stacks::StackDoc;
 use super::{FormaStacks, State};
 use crate::deploy::{Effect, Effects, Purpose};
 use crate::{ControlError, Principal, access};
-use formwork_forma_model::{Forma, stack_id, wire};
-use formwork_model::{
+use formwork_core_model::{
     Expr, ExprLeaf, Formula, Json, Operand, Part, ProjectId, Ref, RefTarget, Sealed, Secret, StackId,
     Visibility, WireCode, as_text, same,
 };
+use formwork_forma_model::{Forma, stack_id, wire};
 use futures_util::future::BoxFuture;
 use std::convert::Infallible;
 

@@ -1,7 +1,7 @@
 //! Marks the secret-typed settings of targets as secrets before planning.
 
+use formwork_core_model::{Desired, Expr, Path, Row, is_target_stack};
 use formwork_forma_model::Forma;
-use formwork_model::{Desired, Expr, Path, Row, is_target_stack};
 
 /// Marks the secret settings of the forma's targets in `desired`. `rows` are the rows of the project's
 /// targets.

@@ -3,11 +3,11 @@
 use super::address::{Address, find};
 use crate::ControlError;
 use crate::deploy::each_ref;
-use formwork_forma_model::{Forma, Resource};
-use formwork_model::{
+use formwork_core_model::{
     Desired, Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Label, Mode, Path, Ref, RefTarget,
     TypeName,
 };
+use formwork_forma_model::{Forma, Resource};
 use std::collections::{BTreeSet, HashMap};
 
 /// The indices of the resources that `names` match.

@@ -4,10 +4,10 @@
 //! the plan's hash and travel in a plan file, and a plan without any is unchanged.
 
 use super::stacks::StackDoc;
-use formwork_forma_model::stack_id;
-use formwork_model::{
+use formwork_core_model::{
     Inputs, Json, OnFailure, Ownership, Place, Plan, PlannedStack, StackKey, TARGET_STACK, same, target_stack,
 };
+use formwork_forma_model::stack_id;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

@@ -9,11 +9,11 @@ use super::plan::FormaPlanInput;
 use super::stacks::{FormerStack, NamedStack, RecordChanges, StackDoc, StackRecord, all_stacks};
 use crate::deploy::{Clearance, Effect};
 use crate::{ApplyForma, ControlError};
-use formwork_forma_model::{Forma, Stack};
-use formwork_model::{
+use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Label, Matching, Mode, Ownership, Path, Plan,
     ProjectId, StackDesired, StackKey, TypeName,
 };
+use formwork_forma_model::{Forma, Stack};
 use std::collections::BTreeSet;
 
 /// A rename that has not happened yet, or that an earlier apply did not finish.

@@ -7,12 +7,12 @@ use super::settings::SettingChange;
 use crate::access::stacks::stack_request;
 use crate::query::Query;
 use crate::{ApplyForma, ControlError, EnvironmentName, Principal, access};
-use formwork_engine::Ending;
-use formwork_forma_model::{Forma, Safeguards, Stack, stack_id};
-use formwork_model::{
+use formwork_core_model::{
     Action, Desired, Digest, Json, Mode, Plan, ProjectId, Row, RowRef, StackId, Timestamp, digest_of,
     is_target_stack,
 };
+use formwork_engine::Ending;
+use formwork_forma_model::{Forma, Safeguards, Stack, stack_id};
 use formwork_store_core::{
     Link, ListQuery, NewObject, ObjectChange, ObjectWrite, Reader, StoreError, StoredObject, UniqueKey,
 };
@@ -123,7 +123,7 @@ impl StackDoc {
     pub(crate) fn read(object: &StoredObject) -> Result<Self, ControlError> {
         serde_json::from_value(object.doc.clone()).map_err(|_| {
             let message = format!("The record of stack '{}' can't be read.", object.id);
-            ControlError::new(formwork_model::WireCode::InternalError, message)
+            ControlError::new(formwork_core_model::WireCode::InternalError, message)
         })
     }
 }
@@ -406,7 +406,7 @@ pub(crate) async fn stack_ids(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::Path;
+    use formwork_core_model::Path;
     use serde_json::json;
 
     fn stack(description: Option<&str>, policies: Option<Vec<Json>>) -> Stack {

@@ -5,8 +5,8 @@ use crate::deploy::{
     outdated,
 };
 use crate::{AppliedForma, ControlError, Decisions, PlannedForma, Principal, ids};
+use formwork_core_model::{Action, OperationId, OperationKind, Plan, ProjectId, TARGET_STACK};
 use formwork_forma_model::stack_id;
-use formwork_model::{Action, OperationId, OperationKind, Plan, ProjectId, TARGET_STACK};
 use formwork_store_core::{DomainError, ObjectWrite};
 use std::collections::BTreeSet;
 

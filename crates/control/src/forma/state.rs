@@ -11,7 +11,7 @@ use crate::deploy::{Clearance, Effects, HIDDEN_RESOURCE, Purpose};
 use crate::query::Query;
 use crate::state_edit::StateEdit;
 use crate::{AppliedForma, ControlError, Decisions, Principal, access};
-use formwork_model::{
+use formwork_core_model::{
     Cause, Certainty, DeletionPolicy, Diagnostic, DiagnosticCode, Json, Mode, NativeId, Object,
     OperationKind, Path, PlanHash, ProjectId, Row, RowId, RowStatus, Stored, TARGET_STACK, TypeName,
     WireCode,

@@ -15,11 +15,11 @@ use crate::deploy::{Clearance, Effects, FinishedPlan, PreparedPlan, Purpose};
 use crate::query::Query;
 use crate::state_edit::StateEdit;
 use crate::{AppliedForma, ControlError, Decisions, Principal, access};
-use formwork_forma_model::stack_id;
-use formwork_model::{
+use formwork_core_model::{
     Catalog as _, Label, Mode, OperationKind, PlanHash, ProjectId, Row, SecretSlots, StackKey, WireCode,
     target_stack,
 };
+use formwork_forma_model::stack_id;
 use formwork_planner::{RowMove, plan_move};
 use formwork_store_core::ObjectWrite;
 use futures_util::future::BoxFuture;

@@ -4,11 +4,11 @@ use super::FormaPlanner;
 use super::origin::Origin;
 use crate::ControlError;
 use crate::deploy::target_replacement::changed_keys;
-use formwork_forma_model::{Forma, Target};
-use formwork_model::{
+use formwork_core_model::{
     Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Path, Row, RowId,
     Stored, TARGET_STACK, is_target_stack,
 };
+use formwork_forma_model::{Forma, Target};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The targets to replace, by label, each with the properties that force the replacement.

@@ -6,11 +6,11 @@ use crate::ControlError;
 use crate::deploy::Clearance;
 use crate::deploy::import_calls::Instances;
 use crate::deploy::scopes::{Location, Scopes};
-use formwork_engine::Discovered;
-use formwork_model::{
+use formwork_core_model::{
     Action, Json, Label, NativeId, Plan, ProjectId, ResourceDesired, Row, RowRef, StackId, Stored,
     TARGET_TYPE, TargetName, TypeName, sha256_hex, target_stack,
 };
+use formwork_engine::Discovered;
 use formwork_planner::{Import, ImportKey, PlanOutput};
 use formwork_store_core::{
     Link, ListQuery, NewObject, ObjectWrite, Reader, StoreError, StoredObject, UniqueKey,

@@ -5,12 +5,12 @@ use super::{FormaPlanner, Formae};
 use crate::deploy::Purpose;
 use crate::target_config::{TargetConfig, misconfigured};
 use crate::{ControlError, Principal, access};
-use formwork_forma_model::{DesireRequest, Forma, desired};
-use formwork_model::{
+use formwork_core_model::{
     Action, Catalog, CheckContext, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Expr, Json,
     LookupRule, Mode, OnFailure, Path, Plan, ProjectId, ResourceDesired, Row, Step, is_target_stack,
     target_stack,
 };
+use formwork_forma_model::{DesireRequest, Forma, desired};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -170,7 +170,7 @@ fn misplaced(
     let but = match target {
         None => "it has none".to_owned(),
         // A module uses a provider's own target. Its plugin says if that is not one.
-        Some(_) if formwork_model::module_call::is_module(type_name) => return None,
+        Some(_) if formwork_core_model::module_call::is_module(type_name) => return None,
         Some(target) => {
             // The planner reports a target that does not exist.
             let has = namespaces.get(target.as_str()).filter(|has| !has.eq_ignore_ascii_case(needs))?;

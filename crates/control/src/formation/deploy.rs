@@ -8,10 +8,10 @@ use crate::access::stacks::FORMATION_SRN_TYPE;
 use crate::deploy::{Decisions, PreparedPlan, Purpose, StartOperation, outdated, retry_if_outdated};
 use crate::input::{check_metadata, check_name, supplied};
 use crate::{ControlError, Parameters, Principal, TemplateInput, ids};
-use formwork_iam::Srn;
-use formwork_model::{
+use formwork_core_model::{
     Json, OnFailure, OperationId, OperationKind, PlanHash, ProjectId, StackId, StackKey, WireCode,
 };
+use formwork_iam::Srn;
 use formwork_store_core::{DomainError, UniqueKey};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;

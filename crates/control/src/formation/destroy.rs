@@ -7,7 +7,7 @@ use super::record::{FormationDoc, FormationRecord, FormationStatus, PendingDeplo
 use crate::deploy::{Clearance, Consent, Decisions, Forecast, PreparedPlan, Purpose, Run, StartOperation};
 use crate::operations::name_failures;
 use crate::{ControlError, Principal, ids};
-use formwork_model::{
+use formwork_core_model::{
     Catalog as _, DeletionPolicy, Desired, Diagnostics, Json, Matching, NativeId, OperationId, OperationKind,
     Ownership, Path, PlanHash, Row, StackDesired, StackId, StackKey, TypeName, WireCode,
 };

@@ -3,8 +3,8 @@
 use super::Formations;
 use crate::deploy::Purpose;
 use crate::{ControlError, Principal};
+use formwork_core_model::{Row, StackId, TARGET_TYPE};
 use formwork_engine::{DiscoverRequest, Discoveries};
-use formwork_model::{Row, StackId, TARGET_TYPE};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -4,8 +4,8 @@
 //! deploying the stored template after a failed deploy, or an earlier revision, would delete a renamed resource's
 //! object and create another.
 
+use formwork_core_model::{Action, Desired, Label, Row, RowId, RowRef};
 use formwork_engine::Ending;
-use formwork_model::{Action, Desired, Label, Row, RowId, RowRef};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -2,7 +2,7 @@
 
 use super::Templates;
 use crate::{ControlError, TemplateInput};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use futures_util::future::BoxFuture;
 
 /// A dependency graph, in the order of creation.

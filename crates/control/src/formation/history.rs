@@ -5,7 +5,7 @@
 use super::record::{FormationDoc, FormationRecord, open_template};
 use super::{FormationRecords, FormationViews};
 use crate::{ControlError, Principal, TemplateInput, access};
-use formwork_model::{ActorId, Json, OperationId, ProjectId, Sealed, StackId, Timestamp, WireCode};
+use formwork_core_model::{ActorId, Json, OperationId, ProjectId, Sealed, StackId, Timestamp, WireCode};
 use formwork_store_core::{NewObject, ObjectWrite, Page, StoredObject};
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! A cache of masked templates. Masking one means decrypting, parsing and checking it, and a list
 //! needs many.
 
-use formwork_model::{Json, StackId};
+use formwork_core_model::{Json, StackId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 

@@ -1,8 +1,8 @@
 //! The history's notes on the plan of a template.
 
 use crate::deploy::history::{Literals, Notes, shown_variables};
+use formwork_core_model::{Catalog, Desired, Json, Plan, Step};
 use formwork_formation::{Supplied, Template, resolved_parameters};
-use formwork_model::{Catalog, Desired, Json, Plan, Step};
 use std::collections::HashMap;
 
 /// The resolved value of a secret parameter.

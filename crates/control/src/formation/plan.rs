@@ -11,12 +11,12 @@ use crate::deploy::{
 };
 use crate::input::supplied;
 use crate::{ControlError, Parameters, Principal, TemplateInput, access};
-use formwork_formation::{Supplied, missing_parameters};
-use formwork_iam::Srn;
-use formwork_model::{
+use formwork_core_model::{
     Diagnostic, DiagnosticCode, Failure, OnFailure, OperationKind, Plan, PlanHash, ProjectId, Severity,
     StackId, StackKey, WireCode,
 };
+use formwork_formation::{Supplied, missing_parameters};
+use formwork_iam::Srn;
 use formwork_planner::{PlanRequest, plan};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};

@@ -2,11 +2,11 @@
 
 use super::Templates;
 use crate::{ControlError, TemplateInput};
+use formwork_core_model::{Desired, Diagnostic, Diagnostics, EdgeKind, Label, StackId, StackKey, WireCode};
 use formwork_formation::{
     LowerRequest, Supplied, Template, check, invalid_parameters, lower, missing_parameters,
     unknown_parameters,
 };
-use formwork_model::{Desired, Diagnostic, Diagnostics, EdgeKind, Label, StackId, StackKey, WireCode};
 use formwork_planner::{GraphEdge, GraphNode};
 
 /// A template that was parsed and passed its checks.
@@ -82,7 +82,7 @@ fn demand_parameters(template: &Template, supplied: &Supplied) -> Result<(), Con
     let names: Vec<_> = missing
         .iter()
         .filter_map(|diagnostic| match diagnostic.path.segments() {
-            [_, formwork_model::Segment::Key(name)] => Some(&**name),
+            [_, formwork_core_model::Segment::Key(name)] => Some(&**name),
             _ => None,
         })
         .collect();
@@ -104,6 +104,6 @@ pub(crate) fn order(template: &Template) -> Result<formwork_planner::Order, Diag
     formwork_planner::order(&nodes, template.source())
 }
 
-fn edge<'a>(to: &'a Label, path: &formwork_model::Path) -> GraphEdge<'a> {
+fn edge<'a>(to: &'a Label, path: &formwork_core_model::Path) -> GraphEdge<'a> {
     GraphEdge { to, path: path.clone(), kind: EdgeKind::Dependency }
 }

@@ -3,7 +3,7 @@
 
 use super::Formations;
 use crate::ControlError;
-use formwork_model::{
+use formwork_core_model::{
     Action, Desired, Diagnostic, DiagnosticCode, Json, Path, Plan, Planned, ProjectId, Step, Tree, TypeName,
 };
 use formwork_platform::Platform;

@@ -7,8 +7,8 @@ use super::record::{FormationDoc, FormationRecord, TYPE};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
 use crate::{ControlError, Principal, TemplateInput, access};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Json, Path, StackId};
 use formwork_iam::Srn;
-use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Json, Path, StackId};
 use formwork_store_core::{DomainError, DomainTx, ListQuery};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
@@ -124,7 +124,7 @@ pub(super) fn credential_outputs(found: &Diagnostics, kept: &Json) -> BTreeSet<S
 }
 
 fn output_at(path: &Path) -> Option<String> {
-    use formwork_model::Segment::Key;
+    use formwork_core_model::Segment::Key;
     match path.segments() {
         [Key(section), Key(name), ..] if **section == *"outputs" => Some(name.to_string()),
         _ => None,

@@ -5,10 +5,10 @@ use super::former_ids::FormerIds;
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
 use crate::{ControlError, EnvironmentName};
-use formwork_iam::Srn;
-use formwork_model::{
+use formwork_core_model::{
     Failure, InstanceKey, Json, OperationId, OperationKind, ProjectId, Sealed, StackId, WireCode,
 };
+use formwork_iam::Srn;
 use formwork_store_core::{Link, NewObject, ObjectChange, ObjectWrite, StoredObject, UniqueKey};
 use serde::{Deserialize, Serialize};
 
@@ -99,8 +99,8 @@ pub(crate) struct FormationRecord {
     pub(crate) project: ProjectId,
     pub(crate) version: u64,
     pub(crate) doc: FormationDoc,
-    pub(crate) created_at: formwork_model::Timestamp,
-    pub(crate) updated_at: formwork_model::Timestamp,
+    pub(crate) created_at: formwork_core_model::Timestamp,
+    pub(crate) updated_at: formwork_core_model::Timestamp,
 }
 
 impl FormationRecord {

@@ -11,7 +11,7 @@ use crate::deploy::history::Notes;
 use crate::deploy::{Arrivals, Consent, Decisions, FinishedPlan, Purpose, Run, StartOperation};
 use crate::input::check_name;
 use crate::{ControlError, EnvironmentName, Principal, access, ids};
-use formwork_model::{
+use formwork_core_model::{
     Digest, Failure, Json, OperationId, OperationKind, Plan, PlanHash, Row, RowState, Sealed, Secret,
     SecretSlots, SlotId, StackId, StackKey, Timestamp, WireCode, digest_of,
 };

@@ -2,8 +2,8 @@
 //! properties of all others. The server knows which of them are secret.
 
 use super::Templates;
+use formwork_core_model::SourceFile;
 use formwork_formation::drawable;
-use formwork_model::SourceFile;
 use formwork_platform::Platform;
 use futures_util::future::BoxFuture;
 use std::borrow::Cow;

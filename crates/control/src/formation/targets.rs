@@ -7,10 +7,10 @@ use crate::ControlError;
 use crate::deploy::relocation::Relocations;
 use crate::deploy::target_replacement::{cannot_move, changed_keys, is_target, last_key, leaving};
 use crate::target_config::{TargetConfig, misconfigured};
-use formwork_formation::Template;
-use formwork_model::{
+use formwork_core_model::{
     Catalog as _, Desired, Diagnostics, Expr, Json, Observation, Path, Plan, ResourceDesired, Row, RowId,
 };
+use formwork_formation::Template;
 use formwork_planner::KnownStacks;
 use std::collections::BTreeMap;
 

@@ -7,8 +7,8 @@ use super::project_defaults::inherited_model_warnings;
 use crate::access::stacks::FORMATION_SRN_TYPE;
 use crate::input::supplied;
 use crate::{ControlError, Parameters, Principal, TemplateInput};
+use formwork_core_model::{Catalog as _, Diagnostic, DiagnosticCode, Diagnostics, Path, StackKey, WireCode};
 use formwork_formation::{Supplied, Template, invalid_parameters, missing_parameters, unknown_parameters};
-use formwork_model::{Catalog as _, Diagnostic, DiagnosticCode, Diagnostics, Path, StackKey, WireCode};
 use futures_util::future::BoxFuture;
 
 /// The actions that each allow a caller's validation to call handlers.

@@ -8,10 +8,10 @@ use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
 use crate::operations::{OperationView, operation_view};
 use crate::{ControlError, Principal, TemplateInput, access};
-use formwork_iam::Srn;
-use formwork_model::{
+use formwork_core_model::{
     Diagnostics, Failure, Json, OperationId, ProjectId, Row, RowStatus, StackId, Timestamp,
 };
+use formwork_iam::Srn;
 use formwork_platform::page_where;
 use formwork_store_core::{ListQuery, Page, StoredObject, UniqueKey};
 use futures_util::future::BoxFuture;

@@ -5,8 +5,8 @@ use crate::access::notifier::{Notifier, described};
 use crate::access::operations::{follows, stacks_of};
 use crate::deploy::history::{Subject, read_entry};
 use crate::operations::command_name;
+use formwork_core_model::{Json, OperationStatus, WireCode};
 use formwork_engine::Ending;
-use formwork_model::{Json, OperationStatus, WireCode};
 use formwork_platform::work::Event;
 use formwork_store_core::{ObjectWrite, Reader, StoreError};
 

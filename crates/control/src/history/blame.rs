@@ -11,11 +11,11 @@ use crate::deploy::{Effect, Purpose};
 use crate::forma::state::{entry, find_row};
 use crate::formation::Formations;
 use crate::{ControlError, DriftFound, Principal, Provenance, ResourceDrift, StateEntry, access};
-use formwork_forma_model::is_forma_stack;
-use formwork_model::{
+use formwork_core_model::{
     Action, EventAction, EventStatus, Json, Observation, OperationId, OperationRecord, OperationStatus, Path,
     ProjectId, Row, StepId, Stored, same, target_stack,
 };
+use formwork_forma_model::is_forma_stack;
 use formwork_store_core::{FoundEntry, HistoryKey};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};

@@ -17,7 +17,7 @@ use crate::formation::FormationRecords;
 use crate::operations::Operations;
 use crate::services::Services;
 use crate::{ControlError, PlannedForma, Principal, Provenance};
-use formwork_model::{OperationId, OperationRecord, WireCode};
+use formwork_core_model::{OperationId, OperationRecord, WireCode};
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::sync::Arc;

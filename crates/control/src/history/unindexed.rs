@@ -3,7 +3,7 @@
 use super::History;
 use crate::ControlError;
 use crate::deploy::approval::changes_state;
-use formwork_model::{OperationRecord, ProjectId, Row, RowRef, Step};
+use formwork_core_model::{OperationRecord, ProjectId, Row, RowRef, Step};
 use formwork_store_core::HistoryKey;
 
 /// The number of operations that one query reads.

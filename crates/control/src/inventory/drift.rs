@@ -9,9 +9,11 @@ use crate::formation::FormationRecords;
 use crate::query::Query;
 use crate::services::Services;
 use crate::{ControlError, Principal, ResourceDrift, access};
+use formwork_core_model::{
+    Action, Observation, OperationStatus, ProjectId, Row, StackId, WireCode, target_stack,
+};
 use formwork_engine::Share;
 use formwork_forma_model::is_forma_stack;
-use formwork_model::{Action, Observation, OperationStatus, ProjectId, Row, StackId, WireCode, target_stack};
 use formwork_rules::Law;
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;

@@ -4,7 +4,7 @@ use super::Inventory;
 use crate::forma::state::{Listed, entry, find_row};
 use crate::formation::Formations;
 use crate::{ControlError, Principal, StateEntry, access};
-use formwork_model::{Row, StackId};
+use formwork_core_model::{Row, StackId};
 use futures_util::future::BoxFuture;
 
 impl Inventory {

@@ -6,11 +6,11 @@ use crate::forma::FormaPlanner;
 use crate::forma::plan::{FormaPlanInput, referred};
 use crate::services::Services;
 use crate::{ControlError, Principal, TypeCatalog, access};
-use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
-use formwork_model::{
+use formwork_core_model::{
     Action, BoundRef, Desired, EdgeKind, InputLeaf, InputPart, Lifecycle, Mode, OnFailure, Plan, ProjectId,
     RefTarget, Row, RowRef, Step, StepId, TARGET_TYPE, is_target_stack, target_stack,
 };
+use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
@@ -242,7 +242,7 @@ fn each_row(leaf: &InputLeaf, visit: &mut dyn FnMut(&BoundRef)) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::{
+    use formwork_core_model::{
         Kind, OperationKind, PLAN_FORMAT, PinnedType, PropertySchema, Ref, RefPath, Schema, Tree,
         TypeCapabilities, Visibility,
     };

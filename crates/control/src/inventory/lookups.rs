@@ -8,9 +8,9 @@ use crate::forma::lookups::{LookUp, WantedOutputs, failed, too_early};
 use crate::forma::{FormaPlanner, FormaStacks};
 use crate::formation::{FormationStatus, FormationViews};
 use crate::{ControlError, Principal};
+use formwork_core_model::{Json, ProjectId, Stored};
 use formwork_forma_model::{Lookup, LookupKind};
 use formwork_iam::Srn;
-use formwork_model::{Json, ProjectId, Stored};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 

@@ -4,7 +4,7 @@ use super::Inventory;
 use crate::access::stacks::stack_request;
 use crate::query::Query;
 use crate::{ControlError, InventoryQuery, Principal, access};
-use formwork_model::{ProjectId, TypeName};
+use formwork_core_model::{ProjectId, TypeName};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 

@@ -4,8 +4,8 @@ use super::Resources;
 use super::resources::{caller, named_project, within};
 use crate::access::authorise::AccessRequest;
 use crate::{ControlError, JsonMap, Principal, access};
+use formwork_core_model::{Json, ProjectId, TypeName};
 use formwork_iam::{Context, Srn};
-use formwork_model::{Json, ProjectId, TypeName};
 use formwork_platform::FileBytes;
 use futures_util::future::BoxFuture;
 

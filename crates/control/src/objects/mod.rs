@@ -21,7 +21,7 @@ use std::sync::Arc;
 /// Reads and writes platform resources directly, outside any deploy.
 pub struct Resources {
     projects: Arc<ProjectRecords>,
-    default_project: formwork_model::ProjectId,
+    default_project: formwork_core_model::ProjectId,
     authoriser: Arc<Authoriser>,
     store: Arc<dyn Store>,
     reader: Arc<dyn Reader>,

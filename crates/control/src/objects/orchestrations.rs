@@ -4,8 +4,8 @@ use super::Resources;
 use super::resources::named_project;
 use crate::access::authorise::AccessRequest;
 use crate::{ControlError, JsonMap, Principal, Validation, access};
+use formwork_core_model::{Json, ProjectId};
 use formwork_iam::Srn;
-use formwork_model::{Json, ProjectId};
 use formwork_platform::Platform;
 
 /// The required properties that may be omitted when only the graph is validated.

@@ -2,7 +2,7 @@
 
 use super::Resources;
 use crate::ControlError;
-use formwork_model::{Label, StackId, TypeName};
+use formwork_core_model::{Label, StackId, TypeName};
 use futures_util::future::BoxFuture;
 
 /// The resource of a formation that an object belongs to.

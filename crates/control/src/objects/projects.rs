@@ -7,9 +7,9 @@ use crate::access::{Authoriser, ProjectRecords};
 use crate::input::check_name;
 use crate::services::Services;
 use crate::{ControlError, Principal, TypeCatalog, access, ids};
+use formwork_core_model::{Catalog as _, ErrorCode, Json, ProjectId, WireCode};
 use formwork_engine::Clock;
 use formwork_iam::{Context, Srn};
-use formwork_model::{Catalog as _, ErrorCode, Json, ProjectId, WireCode};
 use formwork_platform::{Platform, ProjectChange};
 use formwork_store_core::{
     AuditRecord, DomainError, DomainTx, ListQuery, NewObject, Page, Reader, Store, UniqueKey,

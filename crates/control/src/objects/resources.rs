@@ -5,8 +5,8 @@ use crate::access::actions::{Access, Target, Verb};
 use crate::access::authorise::{AccessRequest, Permit, forbidden};
 use crate::access::write_check::{CheckedObject, WriteCheck};
 use crate::{ControlError, JsonMap, Principal, access};
+use formwork_core_model::{ErrorCode, Json, ProjectId, TypeName, WireCode};
 use formwork_iam::Srn;
-use formwork_model::{ErrorCode, Json, ProjectId, TypeName, WireCode};
 use formwork_platform::{
     ActionMethod, Caller, CallerKind, Listed, Made, MaySee, Platform, PlatformError, RestAction, RestList,
     RestParent, RestRoute, shown_properties,

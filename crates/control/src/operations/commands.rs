@@ -6,7 +6,7 @@ use crate::access::actors::source;
 use crate::query::{COMMANDS, Query, Searchable, truth};
 use crate::state_edit::StateEdit;
 use crate::{ControlError, Principal, access};
-use formwork_model::{
+use formwork_core_model::{
     Action, Entry, ErrorCode, Event, EventAction, EventStatus, NativeId, OperationId, OperationKind,
     OperationRecord, OperationStatus, Plan, ProjectId, Step, StepId, Timestamp, TypeName, WireCode,
 };

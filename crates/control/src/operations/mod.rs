@@ -13,8 +13,8 @@ use crate::access::operations::{Intent, access_requests, follows, stacks_of};
 use crate::engine::RunningOperations;
 use crate::services::Services;
 use crate::{ControlError, Principal};
+use formwork_core_model::{Event, OperationId, OperationRecord, Plan, StackId};
 use formwork_engine::Waiting;
-use formwork_model::{Event, OperationId, OperationRecord, Plan, StackId};
 use formwork_store_core::{Reader, Store};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
@@ -192,7 +192,7 @@ pub(crate) async fn operation_view(
 }
 
 /// Summarises failed deletions: "2 resource(s) could not be removed: Bot (agent), Kb (memory)".
-pub(crate) fn name_failures(failures: &[formwork_model::Json]) -> String {
+pub(crate) fn name_failures(failures: &[formwork_core_model::Json]) -> String {
     let named: Vec<_> = failures
         .iter()
         .map(|failure| {

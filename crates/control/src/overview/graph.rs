@@ -3,7 +3,7 @@
 use super::{Overview, Visible};
 use crate::forma::state::{Listed, find_row};
 use crate::{ControlError, Principal, access};
-use formwork_model::{ProjectId, RowId};
+use formwork_core_model::{ProjectId, RowId};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 

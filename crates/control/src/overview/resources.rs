@@ -4,7 +4,7 @@ use super::Overview;
 use crate::deploy::known_drift::KnownDrift;
 use crate::forma::state::entry;
 use crate::{ControlError, Principal, ResourceDrift, StateEntry, access};
-use formwork_model::{ProjectId, Row};
+use formwork_core_model::{ProjectId, Row};
 use formwork_store_core::Page;
 use futures_util::future::BoxFuture;
 

@@ -4,7 +4,7 @@ use super::fields::{Field, Values, Vocabulary};
 use super::pattern::Pattern;
 use super::{Query, Sign, Term};
 use crate::ControlError;
-use formwork_model::{Diagnostic, DiagnosticCode, Path, Place, Suggest};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Place, Suggest};
 use std::ops::Range;
 
 /// The maximum length of a query, in bytes.

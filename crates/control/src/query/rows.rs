@@ -1,7 +1,7 @@
 //! The fields of a row that a query can match.
 
 use super::{Searchable, truth};
-use formwork_model::{Row, TargetName};
+use formwork_core_model::{Row, TargetName};
 use std::borrow::Cow;
 
 /// A row and the label of its stack, as a query sees them.

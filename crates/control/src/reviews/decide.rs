@@ -6,7 +6,7 @@ use crate::access::authorise::Permit;
 use crate::access::stacks::{APPROVE, stack_request};
 use crate::deploy::approval::{Decision, Requirements, ReviewRecord, ReviewStatus, may_name};
 use crate::{ControlError, Decisions, Principal, access};
-use formwork_model::{PlanHash, WireCode};
+use formwork_core_model::{PlanHash, WireCode};
 use futures_util::future::BoxFuture;
 
 /// The most characters of a comment.

@@ -11,7 +11,7 @@ use crate::{
     ForgetResources, MoveResource, Origin, PlanFormation, PlannedForma, PlannedFormation, Principal,
     RollBack, access,
 };
-use formwork_model::{Json, OperationId, PlanHash, ProjectId, StackId, WireCode};
+use formwork_core_model::{Json, OperationId, PlanHash, ProjectId, StackId, WireCode};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 

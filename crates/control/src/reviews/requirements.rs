@@ -5,7 +5,7 @@ use super::proposal::Request;
 use crate::access::stacks::{APPLY, APPROVE, PLAN, stack_request};
 use crate::deploy::approval::{Requirement, Requirements, ReviewRecord, ReviewStatus, may_name};
 use crate::{ControlError, PlannedForma, Principal, SettingChange, access};
-use formwork_model::{ErrorCode, Json, OperationKind, PLAN_FORMAT, Plan, ProjectId, WireCode};
+use formwork_core_model::{ErrorCode, Json, OperationKind, PLAN_FORMAT, Plan, ProjectId, WireCode};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::Arc;

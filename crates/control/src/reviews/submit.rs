@@ -6,7 +6,7 @@ use crate::access::notifier::described;
 use crate::access::stacks::{PLAN, stack_request};
 use crate::deploy::approval::{REVIEW, Requirements, ReviewDoc, ReviewRecord, ReviewStatus};
 use crate::{ControlError, EnvironmentName, PlannedForma, Principal, Provenance, ids};
-use formwork_model::{ErrorCode, Json, PlanHash, ProjectId, TARGET_STACK, WireCode};
+use formwork_core_model::{ErrorCode, Json, PlanHash, ProjectId, TARGET_STACK, WireCode};
 use formwork_platform::work::Event;
 use formwork_store_core::{NewObject, ObjectWrite};
 use futures_util::future::BoxFuture;
@@ -192,7 +192,8 @@ impl Reviews {
         let sealed = serde_json::from_value(doc["sealed"].take()).ok();
         let text = sealed.and_then(|sealed| self.key.open(aad(id).as_bytes(), &sealed).ok());
         let text = text.and_then(|text| String::from_utf8(text.into_exposed()).ok());
-        text.and_then(|text| formwork_model::read_stored(&text).ok()).ok_or_else(super::proposal::unreadable)
+        text.and_then(|text| formwork_core_model::read_stored(&text).ok())
+            .ok_or_else(super::proposal::unreadable)
     }
 }
 

@@ -3,7 +3,7 @@
 use super::{Rules, TEST, request};
 use crate::access::operations::{may_see_values, stacks_of};
 use crate::{ControlError, Principal, access};
-use formwork_model::{Diagnostic, OperationId, OperationRecord, ProjectId, Severity, Timestamp};
+use formwork_core_model::{Diagnostic, OperationId, OperationRecord, ProjectId, Severity, Timestamp};
 use futures_util::future::BoxFuture;
 use std::time::{Duration, Instant};
 

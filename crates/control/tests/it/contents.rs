@@ -2,7 +2,7 @@
 
 use crate::world::{Cloud, World, forma};
 use formwork_control::{ControlError, DestroyForma, DestroySelector};
-use formwork_model::{Json, WireCode};
+use formwork_core_model::{Json, WireCode};
 use formwork_plugin::{Contents, ContentsRequest, Fate, ManagedObject, PluginError};
 use serde_json::json;
 

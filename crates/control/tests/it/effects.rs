@@ -5,8 +5,8 @@ use formwork_control::{
     ApplyPlanFile, ControlError, Decisions, DestroyForma, DestroySelector, HostAccess, InventoryQuery,
     Origin, Principal, Role,
 };
+use formwork_core_model::{Json, WireCode};
 use formwork_iam::{Layer, Policy, PolicyDocument, Subject};
-use formwork_model::{Json, WireCode};
 use formwork_store::{MemOptions, MemStore};
 use serde_json::json;
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 use crate::effects::{site, with};
 use crate::world::{Cloud, World, forma};
 use formwork_control::{ApplyPlanFile, Decisions, DestroySelector};
-use formwork_model::{DiagnosticCode, Json, OperationErrorCode, WireCode};
+use formwork_core_model::{DiagnosticCode, Json, OperationErrorCode, WireCode};
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::How;
 use serde_json::json;
@@ -180,7 +180,7 @@ async fn a_patch_and_auto_reconcile_keep_an_ignored_value() {
     let world =
         World::with(Cloud::default(), with(ignoring("declared", "one"), "/Stacks/0/Policies", policy)).await;
     let mut patch = world.request(with(forma("a", 1), "/Resources/0/Properties", json!({ "uses": "two" })));
-    patch.mode = formwork_model::Mode::Patch;
+    patch.mode = formwork_core_model::Mode::Patch;
     world.set_first("outside");
     world
         .succeeds(&world.control.formae().apply(&world.admin, patch).await.unwrap().operation.unwrap())

@@ -5,8 +5,8 @@ use formwork_control::{
     ApplyForma, ApplyPlanFile, ControlError, Decisions, DestroyForma, DestroySelector, Origin, Principal,
     Role,
 };
+use formwork_core_model::{Json, OnFailure, OperationId, WireCode};
 use formwork_iam::{Layer, Policy, PolicyDocument, Subject};
-use formwork_model::{Json, OnFailure, OperationId, WireCode};
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::How;
 use futures_util::future::join_all;

@@ -29,7 +29,7 @@ use formwork_control::{
     Cadence, Clock, DestroyForma, DestroySelector, DiscoveryTimers, HealthState, InventoryQuery,
     PolicyTimers, SyncTimers,
 };
-use formwork_model::{Json, OperationErrorCode, Timestamp, WireCode};
+use formwork_core_model::{Json, OperationErrorCode, Timestamp, WireCode};
 use formwork_store::{MemOptions, MemStore};
 use serde_json::json;
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 use crate::effects::{allow, referring, site, with};
 use crate::world::{Cloud, World};
 use formwork_control::Principal;
-use formwork_model::{DiagnosticCode, Json};
+use formwork_core_model::{DiagnosticCode, Json};
 use serde_json::json;
 
 const HINT: &str = "did you mean the stack `production`?";

@@ -8,12 +8,12 @@ use formwork_control::{
     ApplyForma, Control, ControlError, Decisions, DestroyForma, DestroySelector, HostAccess, Origin,
     OutsideTypes, PluginTypes, Principal, Role,
 };
-use formwork_iam::{Layer, Policy, PolicyDocument, Subject};
-use formwork_model::module_call::{ACTION, DECIDED, MODULE_TYPE, NAMESPACE, RESOURCES, UNSAVED};
-use formwork_model::{
+use formwork_core_model::module_call::{ACTION, DECIDED, MODULE_TYPE, NAMESPACE, RESOURCES, UNSAVED};
+use formwork_core_model::{
     Catalog, Json, Kind, NativeId, OperationId, Path, ProjectId, PropertySchema, Schema, TypeAbilities,
     TypeCapabilities, TypeName, TypeRules, WireCode,
 };
+use formwork_iam::{Layer, Policy, PolicyDocument, Subject};
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteRequest, Operation, Opinion, PlanChangeRequest, PluginError,
     ProgressResult, PropertyChange, ReadRequest, ReadResult, ResourcePlugin, UpdateRequest,

@@ -3,7 +3,7 @@
 use crate::effects::{allow, at_prod, missing, site, ttl, with};
 use crate::world::{Cloud, World};
 use formwork_control::{ControlError, DestroyForma, DestroySelector, MoveResource, Origin, Principal};
-use formwork_model::{Json, OperationId};
+use formwork_core_model::{Json, OperationId};
 use formwork_plugin::{Operation, Scope};
 use serde_json::json;
 use std::sync::{Arc, Mutex};

@@ -3,7 +3,7 @@
 
 use crate::world::{Cloud, World, forma};
 use formwork_control::{ApplyForma, DestroySelector, ForgetResources, Origin};
-use formwork_model::{ErrorCode, Event, Json, OnFailure, OperationErrorCode, OperationStatus};
+use formwork_core_model::{ErrorCode, Event, Json, OnFailure, OperationErrorCode, OperationStatus};
 use formwork_plugin::{Operation, Scope};
 use formwork_scripted_plugin::How;
 use serde_json::json;

@@ -3,7 +3,7 @@
 use crate::world::{Cloud, World, forma};
 use crate::{MINUTE, Paused};
 use formwork_control::{DestroySelector, DriftFound, Principal, ResourceFilter};
-use formwork_model::{Json, Secret, WireCode};
+use formwork_core_model::{Json, Secret, WireCode};
 use formwork_store::{ListQuery, MemOptions, MemStore, Store};
 use serde_json::json;
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 
 use crate::world::{Cloud, World, forma};
 use formwork_control::{ApplyForma, ControlError};
-use formwork_model::{DiagnosticCode, Json, WireCode};
+use formwork_core_model::{DiagnosticCode, Json, WireCode};
 use serde_json::json;
 
 fn selecting(forma: &Json, selection: Json) -> Json {

@@ -5,7 +5,7 @@ use formwork_control::{
     ApplyForma, ApplyPlanFile, ControlError, Decisions, DestroyForma, DestroySelector, ForgetResources,
     Origin,
 };
-use formwork_model::{Json, OperationId, OperationStatus, WireCode};
+use formwork_core_model::{Json, OperationId, OperationStatus, WireCode};
 use formwork_plugin::{Operation, PluginError, Scope};
 use formwork_scripted_plugin::How;
 use serde_json::json;
@@ -19,7 +19,7 @@ fn taking_over() -> Origin {
 fn assert_refused<T: std::fmt::Debug>(outcome: Result<T, ControlError>, code: &str) {
     let error = outcome.unwrap_err();
     assert_eq!(
-        error.diagnostics.first().map(formwork_model::Diagnostic::shown_code),
+        error.diagnostics.first().map(formwork_core_model::Diagnostic::shown_code),
         Some(code),
         "{error:?}"
     );

@@ -2,7 +2,7 @@
 
 use crate::world::{Cloud, World, forma};
 use formwork_control::{ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, PlannedForma};
-use formwork_model::{Json, WireCode};
+use formwork_core_model::{Json, WireCode};
 use formwork_plugin::{Review, ReviewRequest};
 use serde_json::json;
 
@@ -12,7 +12,7 @@ fn review(request: &ReviewRequest) -> Option<Review> {
     let old = &request.prior_properties["value"];
     match new.as_str() {
         Some("rejected") => {
-            Some(Review::default().reject(formwork_model::Path::of(["value"]), "it would lose data"))
+            Some(Review::default().reject(formwork_core_model::Path::of(["value"]), "it would lose data"))
         }
         Some("unanswerable") => None,
         _ => {

@@ -3,7 +3,7 @@
 use crate::MINUTE;
 use crate::world::{Cloud, World, forma};
 use formwork_control::{Decisions, DestroyForma, DestroySelector, Origin, PlannedForma};
-use formwork_model::{DiagnosticCode, ErrorCode, Json, WireCode};
+use formwork_core_model::{DiagnosticCode, ErrorCode, Json, WireCode};
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::How;
 use tokio::time::sleep;

@@ -2,8 +2,8 @@
 
 use crate::world::{Cloud, World, forma};
 use formwork_control::{ApplyForma, DestroyForma, DestroySelector, InventoryQuery, Origin};
+use formwork_core_model::{Diagnostic, ErrorCode, Json, Mode, OperationErrorCode};
 use formwork_forma_model::{SourceInputs, wire};
-use formwork_model::{Diagnostic, ErrorCode, Json, Mode, OperationErrorCode};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -3,7 +3,7 @@
 use crate::world::{Cloud, World, forma};
 use crate::{DOWN, MINUTE, Paused};
 use formwork_control::{HealthState, PolicyTimers, Principal, Verdict};
-use formwork_model::{Json, Timestamp, WireCode};
+use formwork_core_model::{Json, Timestamp, WireCode};
 use formwork_store::{DomainTx, MemOptions, MemStore, NewObject, RestoreRecord, RestoreStage, Store};
 use serde_json::json;
 use std::collections::BTreeSet;

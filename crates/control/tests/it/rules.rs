@@ -3,7 +3,7 @@
 use crate::effects::{allow, site, with};
 use crate::world::{Cloud, FRAGILE_RULE_LOADS, World, forma};
 use formwork_control::{ApplyPlanFile, ControlError, Decisions, Principal, Proposal, Submission};
-use formwork_model::{ErrorCode, Json, WireCode};
+use formwork_core_model::{ErrorCode, Json, WireCode};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;

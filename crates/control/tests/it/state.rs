@@ -5,7 +5,7 @@ use formwork_control::{
     AppliedForma, ApplyForma, ApplyPlanFile, ControlError, Decisions, DestroyForma, DestroySelector,
     ForgetResources, MoveResource, Origin,
 };
-use formwork_model::{Json, Mode, WireCode};
+use formwork_core_model::{Json, Mode, WireCode};
 use serde_json::json;
 
 type Outcome = Result<AppliedForma, ControlError>;

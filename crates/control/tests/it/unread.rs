@@ -3,7 +3,7 @@
 use crate::DOWN;
 use crate::world::{Cloud, World, forma};
 use formwork_control::{DestroySelector, DriftFound};
-use formwork_model::{DiagnosticCode, Json, OperationErrorCode, OperationStatus};
+use formwork_core_model::{DiagnosticCode, Json, OperationErrorCode, OperationStatus};
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::How;
 use serde_json::json;
@@ -126,6 +126,6 @@ async fn a_fix_by_hand_after_a_failed_rollout_is_drift_and_the_rollout_is_not() 
     }
     world.cloud().objects.values_mut().for_each(|object| object["value"] = json!("by hand"));
     let refused = world.apply(valued("four")).await.unwrap_err();
-    assert_eq!(refused.code, formwork_model::WireCode::Drifted);
+    assert_eq!(refused.code, formwork_core_model::WireCode::Drifted);
     world.apply(valued("by hand")).await.unwrap();
 }

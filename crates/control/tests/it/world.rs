@@ -7,12 +7,12 @@ use formwork_control::{
     ApplyForma, Clock, Control, ControlError, ControlOptions, OutsideTypes, PluginTypes, Principal, Role,
     Synchronize, Synchronized,
 };
-use formwork_engine::EngineOptions;
-use formwork_iam::{Layer, Subject};
-use formwork_model::{
+use formwork_core_model::{
     Catalog, Discovery, InstanceKey, Json, Kind, Mode, OnFailure, OperationId, OperationStatus, ProjectId,
     PropertySchema, Schema, TypeCapabilities, TypeName, TypeRules,
 };
+use formwork_engine::EngineOptions;
+use formwork_iam::{Layer, Subject};
 use formwork_plugin::LabelConfig;
 pub(crate) use formwork_scripted_plugin::Cloud;
 use formwork_scripted_plugin::ScriptedPlugin;

@@ -2,7 +2,7 @@
 
 use super::{Resolver, Unresolved};
 use crate::{SecretFill, SecretPiece};
-use formwork_model::{
+use formwork_core_model::{
     BoundRef, Digest, Formula, FormulaError, INPUT_DEPTH, InputPart, Json, Operand, Path, Planned,
     PlannedLeaf, Ref, Stored, StoredLeaf, Visibility, depth,
 };
@@ -39,7 +39,7 @@ impl Resolver<'_, '_> {
             Some(value) if value.is_null() || !(has_secret || self.is_private(path, value.is_string())) => {
                 return Ok(Stored::Plain(value));
             }
-            Some(value) => formwork_model::digest_of(self.key, &value),
+            Some(value) => formwork_core_model::digest_of(self.key, &value),
             // The planner's digest, so that the next plan finds no change.
             None => match self.after.and_then(|after| after.at(path)) {
                 Some(Planned::Leaf(PlannedLeaf::Secret(digest))) => digest,

@@ -2,7 +2,7 @@
 
 use crate::support;
 
-use formwork_model::{OperationErrorCode as Code, RowStatus};
+use formwork_core_model::{OperationErrorCode as Code, RowStatus};
 use serde_json::{Value, json};
 use support::{Provider, Reply, World};
 

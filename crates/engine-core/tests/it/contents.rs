@@ -1,7 +1,7 @@
 //! A rollback deletes nothing that a retained object is in or needs.
 
 use crate::support::{Provider, Reply, World};
-use formwork_model::{OperationErrorCode as Code, StepId, Undo};
+use formwork_core_model::{OperationErrorCode as Code, StepId, Undo};
 
 #[test]
 fn rollback_leaves_what_a_retained_object_refers_to() {

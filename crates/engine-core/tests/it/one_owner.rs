@@ -2,7 +2,7 @@
 
 use crate::replay::sweep;
 use crate::support::{Provider, Reply, World};
-use formwork_model::{Action, Inputs, LookupRule, OperationErrorCode as Code};
+use formwork_core_model::{Action, Inputs, LookupRule, OperationErrorCode as Code};
 use serde_json::json;
 
 #[test]

@@ -2,21 +2,21 @@
 
 use crate::support;
 
-use formwork_model::{
+use formwork_core_model::{
     Action, Condition, DeletionPolicy, Inputs, OperationErrorCode as Code, OperationKind, OperationStatus,
     Patch, Replacement, RowStatus, StepId,
 };
 use serde_json::json;
 use support::{Provider, Reply, World, reference};
 
-fn replacement(world: &mut World) -> formwork_model::RowRef {
+fn replacement(world: &mut World) -> formwork_core_model::RowRef {
     let row = world.existing("a", json!({"size": 1}));
     world.update("a", &row, json!({"size": 2}), &[]);
     let dependent = world.existing("b", json!({"ref0": "a-0"}));
     let guard = world.guard(&dependent, false);
     let on = world.steps[0].clone();
     let step = world.add("b", dependent, Action::Update, &[0]);
-    step.when = Condition::RefChanged(vec![(StepId(0), formwork_model::RefPath::NativeId)]);
+    step.when = Condition::RefChanged(vec![(StepId(0), formwork_core_model::RefPath::NativeId)]);
     step.inputs = Some(Inputs::object([("ref0".into(), reference(&on))].into_iter().collect()));
     step.guard = guard;
     step.patch = Patch::AtRuntime;

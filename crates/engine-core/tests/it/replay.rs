@@ -2,11 +2,11 @@
 
 use crate::support;
 
-use formwork_engine_core::{Operation, ReplayError};
-use formwork_model::{
+use formwork_core_model::{
     Action, Condition, Entry, Inputs, LookupRule, OnFailure, OperationErrorCode as Code, OperationKind, Path,
     StepId, Undo,
 };
+use formwork_engine_core::{Operation, ReplayError};
 use serde_json::json;
 use support::{Provider, Reply, Run, World};
 
@@ -196,7 +196,7 @@ fn a_journal_that_is_not_ours_is_refused() {
     let world = tree();
     let whole = world.run(Provider::default());
     let replay =
-        |journal: &[formwork_model::JournalEntry]| Operation::replay(world.spec(), journal).map(|_| ());
+        |journal: &[formwork_core_model::JournalEntry]| Operation::replay(world.spec(), journal).map(|_| ());
     assert_eq!(replay(&[]), Err(ReplayError::NotStarted));
     assert_eq!(replay(&whole.journal[1..]), Err(ReplayError::NotStarted));
     let mut gap = whole.journal.clone();

@@ -1,8 +1,8 @@
 //! An operation that was running when a backup was taken, and whose original then continued.
 
 use crate::support::{Provider, Run, World};
+use formwork_core_model::{Certainty, Entry, LookupRule, OnFailure, OperationStatus, Path};
 use formwork_engine_core::Operation;
-use formwork_model::{Certainty, Entry, LookupRule, OnFailure, OperationStatus, Path};
 use serde_json::json;
 
 /// Creates that depend on each other, an update and a delete.

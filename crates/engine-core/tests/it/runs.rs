@@ -2,11 +2,11 @@
 
 use crate::support;
 
-use formwork_engine_core::{Answer, CallId, Found, Input, WaitsFor};
-use formwork_model::{
+use formwork_core_model::{
     Action, Certainty, Guard, Inputs, IntentKind, LookupRule, OnFailure, OperationErrorCode as Code,
     OperationKind, OperationStatus, Path, RetryRule, RowStatus, StepId, Undo,
 };
+use formwork_engine_core::{Answer, CallId, Found, Input, WaitsFor};
 use serde_json::json;
 use support::{Provider, Reply, Run, World, failure, reference};
 
@@ -276,7 +276,7 @@ fn an_ambiguous_create_that_cannot_be_found_stays_unknown_until_a_person_decides
 
     let mut next = World::new().with(|found| found.lookup = LookupRule::None);
     let row = run.row("a").clone();
-    let reference = formwork_model::RowRef::Existing(row.id.clone());
+    let reference = formwork_core_model::RowRef::Existing(row.id.clone());
     next.rows.push(row);
     next.add("a", reference, Action::Resolve, &[]);
     let undecided = next.run(run.provider.clone());
@@ -336,7 +336,7 @@ fn resolve_settles_the_intent_of_an_earlier_operation() {
 
     let mut next = World::new().with(|found| found.lookup = LookupRule::ByUnique(vec![Path::of(["name"])]));
     let row = before.row("a").clone();
-    let reference = formwork_model::RowRef::Existing(row.id.clone());
+    let reference = formwork_core_model::RowRef::Existing(row.id.clone());
     next.rows.push(row);
     next.add("a", reference.clone(), Action::Resolve, &[]);
     let create = next.add("a", reference, Action::Create, &[0]);
@@ -507,7 +507,7 @@ fn a_reused_tombstone_starts_afresh_under_a_new_token() {
     world.rows[0].current = None;
     world.rows[0].status = RowStatus::Deleted;
     let step = world.add("a", row, Action::Create, &[]);
-    step.guard = Guard::Absent { generation: formwork_model::Generation(1) };
+    step.guard = Guard::Absent { generation: formwork_core_model::Generation(1) };
     step.inputs = Some(Inputs::Plain(json!({"size": 1})));
     let run = world.run(Provider::default());
     assert_eq!(run.row("a").status, RowStatus::Created);
@@ -525,7 +525,7 @@ fn what_was_undone_is_made_anew_though_the_same_is_sent() {
     let mut again = World::new();
     let row = first.row("a").clone();
     let generation = row.generation;
-    let reference = formwork_model::RowRef::Existing(row.id.clone());
+    let reference = formwork_core_model::RowRef::Existing(row.id.clone());
     again.rows.push(row);
     let step = again.add("a", reference, Action::Create, &[]);
     step.inputs = Some(Inputs::Plain(json!({"name": "a"})));
@@ -566,7 +566,7 @@ fn what_was_deleted_outside_is_made_again_and_leaves_nothing_behind() {
     let mut world = World::new();
     let row = world.existing("a", json!({"size": 1}));
     let step = world.add("a", row, Action::Create, &[]);
-    step.guard = Guard::Absent { generation: formwork_model::Generation(1) };
+    step.guard = Guard::Absent { generation: formwork_core_model::Generation(1) };
     step.inputs = Some(Inputs::Plain(json!({"size": 1})));
     let run = world.run(Provider::default());
     assert_eq!(run.status(), (OperationStatus::Succeeded, None));

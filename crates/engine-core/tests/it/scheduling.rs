@@ -2,10 +2,10 @@
 
 use crate::support;
 
-use formwork_engine_core::Operation;
-use formwork_model::{
+use formwork_core_model::{
     Action, Concurrency, OnFailure, OperationErrorCode, OperationStatus, StepId, Timestamp,
 };
+use formwork_engine_core::Operation;
 use serde_json::json;
 use std::time::Instant;
 use support::{Provider, Reply, Run, World};

@@ -2,7 +2,7 @@
 
 use crate::support;
 
-use formwork_model::{OnFailure, OperationErrorCode as Code};
+use formwork_core_model::{OnFailure, OperationErrorCode as Code};
 use serde_json::json;
 use support::{Provider, Reply, World};
 

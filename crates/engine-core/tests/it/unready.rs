@@ -1,10 +1,10 @@
 //! Calls that took effect, but whose objects were not seen to become ready.
 
 use crate::support::{Provider, Reply, Run, World};
-use formwork_engine_core::Input;
-use formwork_model::{
+use formwork_core_model::{
     Action, Certainty, Inputs, LookupRule, OnFailure, OperationErrorCode as Code, OperationStatus, Path,
 };
+use formwork_engine_core::Input;
 use serde_json::json;
 
 fn create(lookup: LookupRule, reply: Reply) -> Run {

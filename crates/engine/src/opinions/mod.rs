@@ -12,7 +12,7 @@ use crate::reads::PARALLEL;
 use crate::secrets::inject::without_secrets;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces, conceal, secret_places};
-use formwork_model::{
+use formwork_core_model::{
     ActorId, Catalog, Failure, INPUT_DEPTH, InstanceKey, Json, Path, ProjectId, Row, Segment, Stored,
     WireCode, depth, module_call,
 };
@@ -223,7 +223,7 @@ pub(crate) fn data_values(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::Secret;
+    use formwork_core_model::Secret;
     use serde_json::json;
 
     #[test]

@@ -9,11 +9,11 @@ use crate::rate::Share;
 use crate::secrets::computed::{Computed, evaluate};
 use crate::slots::open_row_slots;
 use crate::targets::{Config, TargetLocation, target_row};
-use formwork_engine_core::select;
-use formwork_model::{
+use formwork_core_model::{
     Digest, Failure, Formula, Json, NativeId, Operand, Path, PlannedLeaf, Row, RowId, Secret, SecretSlots,
     SlotId, StackId, TARGET_TYPE, TargetName, TargetRev, Tree, TypeName, WireCode, as_text,
 };
+use formwork_engine_core::select;
 use formwork_planner::{Lender, Piece, QuestionTarget, QuestionValue};
 use formwork_plugin::{CallContext, Private, ReadRequest, ResourcePlugin};
 use futures_util::FutureExt as _;

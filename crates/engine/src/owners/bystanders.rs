@@ -4,11 +4,11 @@
 //! spelling of a value counts.
 
 use super::{Held, OwnerSearch};
-use formwork_engine_core::{Operation, OwnerQuery, may_overlap};
-use formwork_model::{
+use formwork_core_model::{
     Action, Entry, ErrorCode, Failure, Generation, IntentKind, JournalEntry, Json, Object, Observation,
     Outcome, Path, Row, RowId, TargetName, TypeName,
 };
+use formwork_engine_core::{Operation, OwnerQuery, may_overlap};
 use formwork_planner::{drift, observed_as_declared};
 use formwork_rules::shell_word;
 use futures_util::future::{BoxFuture, join_all};

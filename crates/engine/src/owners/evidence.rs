@@ -1,7 +1,7 @@
 //! Decides from their properties whether two objects are one, where their native ids do not.
 
 use super::addresses_differ;
-use formwork_model::{Json, Object, PinnedType, canonical_bytes, same, sha256_hex};
+use formwork_core_model::{Json, Object, PinnedType, canonical_bytes, same, sha256_hex};
 use formwork_planner::with_plain_path;
 use formwork_rules::{is_in_id, is_place_key, without_id_suffix};
 
@@ -42,7 +42,7 @@ pub(super) fn compare_records(
 
 /// The provider's own id of an object whose provider plans. It may be empty or constant.
 pub(super) fn provider_id(object: &Object) -> String {
-    let shown = object.echo.at(&formwork_model::Path::of(["id"])).map(|id| id.comparable());
+    let shown = object.echo.at(&formwork_core_model::Path::of(["id"])).map(|id| id.comparable());
     let id = shown.as_ref().and_then(Json::as_str).or_else(|| without_id_suffix(object.native_id.as_str()));
     id.unwrap_or_default().to_owned()
 }
@@ -98,7 +98,7 @@ fn without_zeros(value: &Json) -> Option<Json> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::{Kind, PropertySchema, Schema, TypeCapabilities};
+    use formwork_core_model::{Kind, PropertySchema, Schema, TypeCapabilities};
     use serde_json::json;
 
     /// Whether two reads show one object. `name` is required, `mode` and `region` are optional, and the rest are outputs.

@@ -2,7 +2,7 @@
 //! have one object under different ids.
 
 use super::evidence::{mark, provider_id};
-use formwork_model::{Object, PinnedType, RowId, TypeName};
+use formwork_core_model::{Object, PinnedType, RowId, TypeName};
 use std::collections::{BTreeSet, HashMap};
 
 /// A key under which an object is found.

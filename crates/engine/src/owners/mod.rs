@@ -15,11 +15,11 @@ use crate::observe::Observer;
 use crate::targets::ConfigCache;
 pub(crate) use bystanders::Bystanders;
 use evidence::{Likeness, are_alike, compare_records, is_specific, mark, provider_id};
-use formwork_engine_core::OtherOwner;
-use formwork_model::{
+use formwork_core_model::{
     Action, ActorId, Failure, Json, NativeId, Object, Observation, PinnedType, Plan, Row, RowId, TypeName,
     Undo, WireCode, same,
 };
+use formwork_engine_core::OtherOwner;
 use formwork_plugin::CallContext;
 use formwork_rules::{Backoff, without_id_suffix};
 use formwork_store_core::{OwnedObject, StoreError};

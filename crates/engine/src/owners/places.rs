@@ -4,7 +4,7 @@ use super::{Held, OwnerSearch};
 use crate::ScopeRecord;
 use crate::rate::Share;
 use crate::targets::target_row;
-use formwork_model::{
+use formwork_core_model::{
     Json, OperationKind, Path, ProjectId, Row, RowId, StackId, TargetName, same, target_stack,
 };
 use formwork_plugin::Scope;

@@ -1,7 +1,7 @@
 //! Limits what a search does with the stacks outside its plan: which of them it connects to, and which it names.
 
 use super::OwnerSearch;
-use formwork_model::{OperationId, Row, StackId};
+use formwork_core_model::{OperationId, Row, StackId};
 use formwork_store_core::StoreError;
 use std::collections::BTreeSet;
 use tokio::sync::OnceCell;

@@ -1,7 +1,7 @@
 //! Computes the formulas that have secrets, once their plaintexts are at hand.
 
+use formwork_core_model::{Failure, Formula, Json, Operand, Path, Secret, SecretSlots, SlotId, WireCode};
 use formwork_engine_core::{SecretFill, SecretPiece};
-use formwork_model::{Failure, Formula, Json, Operand, Path, Secret, SecretSlots, SlotId, WireCode};
 
 /// Begins each literal of a document that a forma marks as secret as a whole. Such a literal is often an ordinary word,
 /// so only the result is redacted.

@@ -6,7 +6,7 @@ use crate::calls::{bounded, missing_plugin};
 use crate::rate::{Rates, Share};
 use crate::targets::{Config, TargetLocation, target_row};
 use crate::{Clock, Misplaced, Registry, ScopeRecord, Standing};
-use formwork_model::{
+use formwork_core_model::{
     ActorId, Failure, InstanceKey, Json, Object, Path, ProjectId, Ref, RefPath, Row, RowId, Secret, Stored,
     StoredLeaf, TargetRev, WireCode, target_stack,
 };

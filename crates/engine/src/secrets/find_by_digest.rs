@@ -4,8 +4,8 @@
 //! that the provider encoded or joined to other characters is not found, because that needs the plaintext. The
 //! current operation's secrets are searched for by plaintext instead.
 
+use formwork_core_model::{Digest, InstanceKey, Json, Row, RowId, StoredLeaf, digest_of};
 use formwork_engine_core::shown_by;
-use formwork_model::{Digest, InstanceKey, Json, Row, RowId, StoredLeaf, digest_of};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

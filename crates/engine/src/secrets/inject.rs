@@ -1,8 +1,8 @@
 //! Fills the secret slots of a request just before it is sent, and removes secrets from the prior properties that are
 //! sent with it.
 
+use formwork_core_model::{Json, Path, Secret, Segment, SlotId, Stored, StoredLeaf, as_text};
 use formwork_engine_core::{SecretFill, SecretPiece};
-use formwork_model::{Json, Path, Secret, Segment, SlotId, Stored, StoredLeaf, as_text};
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 
@@ -24,15 +24,15 @@ pub(crate) fn fill<'a>(
     let filled: Result<_, Infallible> = stored.try_map::<Infallible, _>(&mut |path, leaf| {
         Ok(match leaf {
             StoredLeaf::Resolved { sent, .. } => {
-                Some(formwork_model::Tree::Plain(values.remove(path).unwrap_or_else(|| sent.clone())))
+                Some(formwork_core_model::Tree::Plain(values.remove(path).unwrap_or_else(|| sent.clone())))
             }
             StoredLeaf::Sealed { .. } | StoredLeaf::Digest(_) | StoredLeaf::Held { .. } => {
-                values.remove(path).map(formwork_model::Tree::Plain)
+                values.remove(path).map(formwork_core_model::Tree::Plain)
             }
         })
     });
     let Ok(filled) = filled;
-    let mut filled = filled.and_then(formwork_model::Tree::into_plain).unwrap_or_default();
+    let mut filled = filled.and_then(formwork_core_model::Tree::into_plain).unwrap_or_default();
     for (path, value) in values {
         put(&mut filled, path, value);
     }
@@ -43,12 +43,12 @@ pub(crate) fn fill<'a>(
 pub(crate) fn without_secrets(stored: &Stored) -> Json {
     let plain: Result<_, Infallible> = stored.try_map::<Infallible, _>(&mut |_, leaf| {
         Ok(match leaf {
-            StoredLeaf::Resolved { sent, .. } => Some(formwork_model::Tree::Plain(sent.clone())),
+            StoredLeaf::Resolved { sent, .. } => Some(formwork_core_model::Tree::Plain(sent.clone())),
             StoredLeaf::Sealed { .. } | StoredLeaf::Digest(_) | StoredLeaf::Held { .. } => None,
         })
     });
     let Ok(plain) = plain;
-    plain.and_then(formwork_model::Tree::into_plain).unwrap_or_default()
+    plain.and_then(formwork_core_model::Tree::into_plain).unwrap_or_default()
 }
 
 fn join<'a>(
@@ -97,7 +97,7 @@ fn put(into: &mut Json, path: &Path, value: Json) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::{InstanceKey, Ref, SecretSlots, digest_of};
+    use formwork_core_model::{InstanceKey, Ref, SecretSlots, digest_of};
     use serde_json::json;
 
     fn leaf(slot: &str) -> Stored {

@@ -6,10 +6,10 @@ use crate::calls::Calls;
 use crate::rate::Share;
 use crate::slots::open_row_slots;
 use crate::targets::TargetLocation;
-use formwork_engine_core::{Call, CallKind, SecretFill, SecretOutput, SecretPiece, select};
-use formwork_model::{
+use formwork_core_model::{
     Failure, Json, OperationErrorCode, Secret, SecretSlots, SlotId, StackId, TargetRev, Timestamp, WireCode,
 };
+use formwork_engine_core::{Call, CallKind, SecretFill, SecretOutput, SecretPiece, select};
 use formwork_plugin::ReadRequest;
 
 /// The targets of the objects whose secrets a call needs.
@@ -68,7 +68,7 @@ impl Calls {
                     Ok(value) => value,
                     // The formula may have a default.
                     Err(_) if is_formula => {
-                        *piece = SecretPiece::Operand(formwork_model::Operand::Missing);
+                        *piece = SecretPiece::Operand(formwork_core_model::Operand::Missing);
                         continue;
                     }
                     Err(why) => return Err(refused(output, why)),

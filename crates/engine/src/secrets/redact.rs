@@ -2,8 +2,8 @@
 //! stores reject, and limits the size.
 
 use crate::secrets::find_by_digest::Recogniser;
+use formwork_core_model::{Json, SecretSlots, StepId};
 use formwork_engine_core::{SecretFill, SecretPiece};
-use formwork_model::{Json, SecretSlots, StepId};
 use formwork_secret::Redactor;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -186,7 +186,7 @@ fn truncate(text: &str, longest: usize) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::Secret;
+    use formwork_core_model::Secret;
     use serde_json::json;
 
     fn redactor() -> OperationRedactor {
@@ -205,7 +205,7 @@ mod tests {
         let slots = SecretSlots::new();
         let known = KnownSecrets::new(&slots, None);
         let pieces = vec![SecretPiece::Text("battery staple".into())];
-        let fill = SecretFill { path: formwork_model::Path::of(["p"]), pieces };
+        let fill = SecretFill { path: formwork_core_model::Path::of(["p"]), pieces };
         known.learn(StepId(3), &[fill], &json!({"p": "battery staple"}), (&slots, &slots));
         assert_eq!(known.of_step(Some(StepId(3))).text("no battery staple"), "no (secret)");
         assert_eq!(known.of_step(Some(StepId(4))).text("no battery staple"), "no battery staple");

@@ -8,7 +8,7 @@ use crate::answer::answered;
 use crate::calls::{bounded, missing_plugin};
 use crate::rate::Share;
 use crate::targets::StoredTarget;
-use formwork_model::{
+use formwork_core_model::{
     Failure, Json, Path, Ref, RefTarget, Row, RowId, Secret, SecretSlots, Segment, Stored, StoredLeaf,
     WireCode, same,
 };

@@ -1,7 +1,7 @@
 //! Converts a provider's properties to the form that the ledger stores, in which each secret is a digest.
 
 use crate::secrets::redact::OperationRedactor;
-use formwork_model::{
+use formwork_core_model::{
     Certainty, Digest, InputLeaf, InputPart, Inputs, InstanceKey, Json, Path, Row, Segment, Stored,
     StoredLeaf, digest_of,
 };
@@ -203,7 +203,7 @@ fn place_leaves(value: Option<Json>, path: &mut Path, leaves: &BTreeMap<Path, Di
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::{
+    use formwork_core_model::{
         ClientToken, DeletionPolicy, IntentKind, Lookup, Object, OpenIntent, Secret, StepId, TargetRev,
         Timestamp,
     };

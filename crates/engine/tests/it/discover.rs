@@ -3,11 +3,11 @@
 use crate::common;
 
 use common::World;
-use formwork_engine::{DiscoverRequest, Discoveries, Engine, NoHooks, Registry};
-use formwork_model::{
+use formwork_core_model::{
     Catalog, Discovery, Json, Kind, ListParameter, NativeId, Parent, PropertySchema, Schema,
     TypeCapabilities, TypeName, TypeRules,
 };
+use formwork_engine::{DiscoverRequest, Discoveries, Engine, NoHooks, Registry};
 use formwork_plugin::{
     FilterCondition, LabelConfig, ListResult, MatchFilter, Operation, OperationErrorCode, PluginError,
 };

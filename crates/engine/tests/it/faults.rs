@@ -4,10 +4,10 @@ use crate::common;
 
 use common::plans::{PlanMaker, object, secret};
 use common::{World, begin, failure, request, row, run, succeeded};
-use formwork_engine::{BeginError, Finished, NoHooks};
-use formwork_model::{
+use formwork_core_model::{
     Inputs, InstanceKey, OnFailure, OperationKind, OperationStatus, Plan, Row, RowRef, RowStatus, Secret,
 };
+use formwork_engine::{BeginError, Finished, NoHooks};
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::How;
 use formwork_store::{Fault, Store};
@@ -50,7 +50,7 @@ async fn an_outage_of_a_shared_store_loses_no_answer_even_if_the_lease_runs_out(
         assert_eq!(handle.finished().await, succeeded());
         assert_eq!(world.provider.calls(Operation::Create), 3, "{first:?} and {more} more");
         let journal = world.store.reader().journal(&"op".into()).await.expect("the store reads");
-        assert!(!journal.iter().any(|it| matches!(it.entry, formwork_model::Entry::Ambiguous { .. })));
+        assert!(!journal.iter().any(|it| matches!(it.entry, formwork_core_model::Entry::Ambiguous { .. })));
     }
 }
 

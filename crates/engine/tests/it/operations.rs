@@ -4,13 +4,13 @@ use crate::common;
 
 use common::plans::{PlanMaker, capabilities, object, pinned, secret};
 use common::{World, begin, failure, request, row, run, succeeded};
+use formwork_core_model::{
+    Catalog, Inputs, LookupRule, NativeId, Observation, OnFailure, OperationKind, OperationStatus,
+    PinnedType, Row, RowRef, RowStatus, Schema, Secret, StepId, TypeCapabilities, TypeName, TypeRules,
+};
 use formwork_engine::{
     BeginError, BeginRequest, CancelOutcome, Ending, Finished, Hooks, NoHooks, ObserveRequest, Registry,
     Share,
-};
-use formwork_model::{
-    Catalog, Inputs, LookupRule, NativeId, Observation, OnFailure, OperationKind, OperationStatus,
-    PinnedType, Row, RowRef, RowStatus, Schema, Secret, StepId, TypeCapabilities, TypeName, TypeRules,
 };
 use formwork_plugin::{Operation, OperationErrorCode};
 use formwork_scripted_plugin::How;
@@ -273,7 +273,7 @@ async fn a_plugin_that_comes_within_the_bound_is_waited_for() {
 
 const CANARY: &str = "canary-5f0c9a";
 
-fn secret_plan(kind: OnFailure) -> formwork_model::Plan {
+fn secret_plan(kind: OnFailure) -> formwork_core_model::Plan {
     let properties =
         object(vec![("name", Inputs::Plain(json!("a"))), ("value", secret("slot", &json!(CANARY)))]);
     PlanMaker::create().on_failure(kind).creates_as("T", "a", properties, &[]).plan()
@@ -325,7 +325,7 @@ async fn an_object_whose_creation_was_lost_is_found_by_its_unique_properties() {
     let world = World::new();
     world.provider.next(Operation::Create, "b", How::Lost);
     let by_name = |can: &mut TypeCapabilities| {
-        can.lookup = LookupRule::ByUnique(vec![formwork_model::Path::of(["name"])]);
+        can.lookup = LookupRule::ByUnique(vec![formwork_core_model::Path::of(["name"])]);
     };
     let plan = ["a", "b", "c", "d"]
         .iter()
@@ -340,7 +340,7 @@ async fn an_object_whose_creation_was_lost_is_found_by_its_unique_properties() {
 #[tokio::test(start_paused = true)]
 async fn a_child_whose_creation_was_lost_is_looked_for_below_its_parent() {
     let by_name = |can: &mut TypeCapabilities| {
-        can.lookup = LookupRule::ByUnique(vec![formwork_model::Path::of(["name"])]);
+        can.lookup = LookupRule::ByUnique(vec![formwork_core_model::Path::of(["name"])]);
     };
     let child = |properties| {
         let plan = PlanMaker::create().on_failure(OnFailure::Continue).capable("T", by_name);
@@ -375,7 +375,7 @@ async fn an_object_that_differs_from_what_was_sent_is_not_taken_for_ours() {
     assert_eq!(run(&world.engine(), "first", first, Vec::new()).await, succeeded());
     world.provider.next(Operation::Create, "a", How::Hang);
     let by_name = |can: &mut TypeCapabilities| {
-        can.lookup = LookupRule::ByUnique(vec![formwork_model::Path::of(["name"])]);
+        can.lookup = LookupRule::ByUnique(vec![formwork_core_model::Path::of(["name"])]);
     };
     let plan =
         PlanMaker::create().on_failure(OnFailure::Continue).capable("T", by_name).creates("a", &[]).plan();

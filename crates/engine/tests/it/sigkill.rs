@@ -5,16 +5,16 @@
 //! The test does not depend on timing: kill points are counted in lines of the cloud's log, so a slow machine only
 //! takes longer.
 
-use formwork_engine::{
-    BeginError, BeginRequest, Engine, EngineOptions, Finished, NoHooks, ObserveRequest, Registry, Share,
-    SystemClock,
-};
-use formwork_model::{
+use formwork_core_model::{
     Catalog, Concurrency, DeletionPolicy, Desired, Entry, Expr, ExprLeaf, ImmutableRule, InstanceKey, Kind,
     LookupRule, Matching, Mode, NativeId, OnFailure, OperationKind, OperationStatus, Ownership, Path,
     PlanOverrides, PropertySchema, Ref, Replacement, ResourceDesired, RetryRule, Row, RowRef, Schema,
     SecretKeeping, SourceMap, StackDesired, StackId, StackKey, Timestamp, TypeCapabilities, TypeName,
     TypeRules, WriteOnlyRule,
+};
+use formwork_engine::{
+    BeginError, BeginRequest, Engine, EngineOptions, Finished, NoHooks, ObserveRequest, Registry, Share,
+    SystemClock,
 };
 use formwork_planner::{PlanOutput, PlanRequest, plan};
 use formwork_plugin::Operation;

@@ -4,11 +4,11 @@ use crate::common;
 
 use common::plans::{PlanMaker, capabilities, object, pinned, secret};
 use common::{World, failure, request, row, run, succeeded};
-use formwork_engine::{Engine, NoHooks, ObserveRequest, Registry, Share};
-use formwork_model::{
+use formwork_core_model::{
     Catalog, Inputs, Observation, OnFailure, OperationKind, Plan, Schema, Secret, TypeCapabilities, TypeName,
     TypeRules,
 };
+use formwork_engine::{Engine, NoHooks, ObserveRequest, Registry, Share};
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::{How, ScriptedPlugin};
 use serde_json::{Value, json};
@@ -106,7 +106,7 @@ async fn a_target_that_is_not_there_fails_its_resources_by_name() {
     assert!(world.provider.received().is_empty());
 }
 
-struct Types(formwork_model::PinnedType);
+struct Types(formwork_core_model::PinnedType);
 
 impl TypeRules for Types {
     fn schema(&self) -> &Arc<Schema> {

@@ -1,6 +1,6 @@
 //! The values of existing resources: data, references, and the positions of secrets. They never contain a secret.
 
-use formwork_model::{Expr, ExprLeaf, Json, Leaf, Part, Ref, Stored, StoredLeaf, Tree};
+use formwork_core_model::{Expr, ExprLeaf, Json, Leaf, Part, Ref, Stored, StoredLeaf, Tree};
 use std::convert::Infallible;
 use std::sync::Arc;
 

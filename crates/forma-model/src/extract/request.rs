@@ -2,7 +2,7 @@
 
 use super::{ClassShape, Observed};
 use crate::{Safeguards, platform};
-use formwork_model::{DeletionPolicy, Expr, Json, Label, NativeId, ReplaceOrder, TargetName, TypeName};
+use formwork_core_model::{DeletionPolicy, Expr, Json, Label, NativeId, ReplaceOrder, TargetName, TypeName};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -167,7 +167,7 @@ pub struct FoundResource {
     /// Whether it is protected or retained.
     pub deletion_policy: DeletionPolicy,
     /// Its `dependsOn` and `ignoreChanges`.
-    pub lifecycle: formwork_model::Lifecycle,
+    pub lifecycle: formwork_core_model::Lifecycle,
     /// Its properties by the keys that the provider knows.
     pub properties: Observed,
 }

@@ -1,6 +1,6 @@
 //! The facts about an instance in a Terraform state that its provider does not report.
 
-use formwork_model::{DeletionPolicy, Json, Path, ReplaceOrder, Secret, Segment};
+use formwork_core_model::{DeletionPolicy, Json, Path, ReplaceOrder, Secret, Segment};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! The interface through which `control` writes an extract.
 
 use super::{ExtractRequest, Extracted, FoundResource, PackageShapes, Report, ResourceDescriptor};
-use formwork_model::{Json, Parent, ProjectId, TypeName};
+use formwork_core_model::{Json, Parent, ProjectId, TypeName};
 use std::collections::BTreeMap;
 
 /// The parent of each resource type that has one.

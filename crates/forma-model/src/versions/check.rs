@@ -5,7 +5,7 @@ use super::{Configs, Narrowing, SchemaManifest, Speaker, VERSION_KEYS, VersionEr
 use crate::desire::properties_path;
 use crate::extract::Fields;
 use crate::{Forma, Resource, Schemas};
-use formwork_model::{
+use formwork_core_model::{
     Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Expr, Json, Path, Segment, TargetName,
 };
 use std::collections::BTreeMap;

@@ -2,7 +2,7 @@
 
 use super::resolve::manifest_of;
 use super::{Narrowing, SchemaManifest, Speaker, VersionError, Versions, resolve, speaks};
-use formwork_model::{Expr, TargetName};
+use formwork_core_model::{Expr, TargetName};
 use serde_json::json;
 use std::collections::BTreeMap;
 

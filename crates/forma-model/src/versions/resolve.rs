@@ -1,7 +1,7 @@
 //! Determines the API version that each namespace's targets use.
 
 use super::SchemaManifest;
-use formwork_model::{Expr, Json, Segment, TargetName};
+use formwork_core_model::{Expr, Json, Segment, TargetName};
 use std::collections::BTreeMap;
 
 /// The parts of a target that determine its API version.

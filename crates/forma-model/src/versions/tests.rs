@@ -4,7 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use super::*;
-use formwork_model::{Expr, TargetName};
+use formwork_core_model::{Expr, TargetName};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 

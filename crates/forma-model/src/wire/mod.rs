@@ -12,7 +12,7 @@ use crate::forma::{Description, Forma, Named, Policy, Resource, Stack, Target, T
 use crate::implied::changed_at;
 use crate::references::{self, Envelope};
 use crate::{Safeguards, Selection, secret};
-use formwork_model::{
+use formwork_core_model::{
     Expr, ExprLeaf, Json, Lifecycle, Path, PathPattern, ProjectId, Ref, ReplaceOrder, TypeName,
 };
 use indexmap::IndexMap;
@@ -285,7 +285,7 @@ impl Reader<'_> {
             alias: resource.alias.map(Into::into),
             replace_order: resource.replace_order,
             safeguards: Safeguards { protect: resource.protect, retain: resource.retain },
-            import_id: resource.import_id.map(formwork_model::NativeId::new),
+            import_id: resource.import_id.map(formwork_core_model::NativeId::new),
             properties,
             schema,
             path,

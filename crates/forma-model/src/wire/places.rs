@@ -4,7 +4,7 @@
 //! preceded by the index of its name. Nested JSON would be too deep for JSON parsers, and a JSON array would take
 //! several times the time and memory of the forma itself.
 
-use formwork_model::{Children, Json, Members, SourceFile, SourceMap, SourceNode, Span};
+use formwork_core_model::{Children, Json, Members, SourceFile, SourceMap, SourceNode, Span};
 use indexmap::IndexSet;
 use serde::{Deserialize, Serialize};
 use std::str::{FromStr, SplitAsciiWhitespace};
@@ -151,7 +151,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
     use super::*;
-    use formwork_model::Path;
+    use formwork_core_model::Path;
 
     fn map() -> SourceMap {
         let leaf =

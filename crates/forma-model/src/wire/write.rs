@@ -4,7 +4,7 @@
 
 use crate::forma::{Forma, Resource, Target};
 use crate::{frames, references};
-use formwork_model::{Expr, ExprLeaf, Formula, Json, Part, Ref, Visibility};
+use formwork_core_model::{Expr, ExprLeaf, Formula, Json, Part, Ref, Visibility};
 use indexmap::IndexMap;
 use serde_json::{Map, json};
 use std::borrow::Cow;
@@ -127,7 +127,7 @@ fn resource(resource: &Resource, secrets: Secrets) -> Json {
         ("Type", json!(resource.type_name.as_str())),
         ("Stack", json!(resource.stack)),
         ("Target", json!(resource.target.as_str())),
-        ("Alias", json!(resource.alias.as_ref().map(formwork_model::Label::as_str))),
+        ("Alias", json!(resource.alias.as_ref().map(formwork_core_model::Label::as_str))),
         ("ReplaceOrder", json!(resource.replace_order)),
         ("Protect", json!(resource.safeguards.protect)),
         ("Retain", json!(resource.safeguards.retain)),

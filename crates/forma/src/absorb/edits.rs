@@ -5,7 +5,7 @@ use super::Modules;
 use super::syntax::{Site, Syntax, bytes};
 use crate::extract::write::fragment::{Fragment, Fragments, Slot, multiline};
 use formwork_absorb::{Change, Edit, Obstacle, Step, has_mask, indentation, steps};
-use formwork_model::{Json, Path, Segment, SourceNode};
+use formwork_core_model::{Json, Path, Segment, SourceNode};
 use pkl_parser::ast::{Body, ExprKind, MemberValue};
 
 /// Makes the edits of one change.

@@ -1,6 +1,6 @@
 use super::*;
 use crate::package::PackageReader;
-use formwork_model::{Amendment, DriftedProperty, Unabsorbed};
+use formwork_core_model::{Amendment, DriftedProperty, Unabsorbed};
 use pkl_core::ModuleSource;
 use pkl_core::reader::FileReader;
 use serde_json::json;

@@ -2,7 +2,7 @@
 
 use crate::{Forma, Resource};
 use formwork_absorb::{Change, Obstacle, difference};
-use formwork_model::{Expr, ExprLeaf, Json, Part, Path, Ref, RefTarget, Segment, amend};
+use formwork_core_model::{Expr, ExprLeaf, Json, Part, Path, Ref, RefTarget, Segment, amend};
 use std::collections::BTreeSet;
 
 /// The forma as JSON, including its secrets, because a secret may be derived from an edited value.

@@ -2,7 +2,7 @@
 
 use super::write::{self, ExtractRequest, Extracted, FoundResource, PackageShapes, Parents, Report};
 use super::{ExtractWriter, ResourceDescriptor, platform};
-use formwork_model::{Json, ProjectId};
+use formwork_core_model::{Json, ProjectId};
 use pkl_core::EvaluatorBuilder;
 use std::fmt;
 

@@ -7,7 +7,7 @@ mod crypto;
 mod password_hash;
 mod random;
 
-use formwork_model::Secret;
+use formwork_core_model::Secret;
 use pkl_core::EvaluatorBuilder;
 use pkl_core::host::{ReadError, Resource, ResourceReader};
 use serde_json::{Value, json};

@@ -3,7 +3,7 @@
 use super::{ResourceHead, Walk};
 use crate::library::Drawn;
 use crate::{Forma, Named};
-use formwork_model::{
+use formwork_core_model::{
     Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Json, Part, Path, Ref, RefTarget, Segment,
     SourceNode, Suggest,
 };
@@ -206,7 +206,7 @@ impl Walk<'_, '_, '_> {
         let configs = forma.targets.iter().map(|it| (&it.config, it.path.key("Config")));
         let properties = forma.resources.iter().map(|it| (&it.properties, it.path.key("Properties")));
         let dependency = |resource: &crate::Resource, on: &RefTarget| {
-            let path = resource.path.key("DependsOn").key(formwork_model::Lifecycle::address(on));
+            let path = resource.path.key("DependsOn").key(formwork_core_model::Lifecycle::address(on));
             (Expr::Leaf(ExprLeaf::Ref(Ref::to(on.clone()))), path)
         };
         let dependencies =
@@ -286,7 +286,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// The source location of the declaration at `path`, or of its nearest ancestor that has one.
-    fn place_of_path(&self, path: &Path) -> Option<formwork_model::Place> {
+    fn place_of_path(&self, path: &Path) -> Option<formwork_core_model::Place> {
         let mut segments = path.segments().iter();
         let Segment::Key(kind) = segments.next()? else { return None };
         let Segment::Index(index) = segments.next()? else { return None };

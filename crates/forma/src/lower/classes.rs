@@ -3,7 +3,7 @@
 use super::Stop;
 use crate::TypeSchema;
 use crate::extract::{FieldHint, Schema};
-use formwork_model::{PathPattern, TypeName};
+use formwork_core_model::{PathPattern, TypeName};
 use indexmap::IndexMap;
 use pkl_core::{ClassHandle, Handle, Session, View, from_tree};
 use std::cell::RefCell;

@@ -6,7 +6,7 @@ use super::sources::Sources;
 use super::values::At;
 use super::{CONTENTS, FormaError, FormaRequest, Nodes, Stop, Walk, node, properties_of};
 use crate::{Description, Forma, Named};
-use formwork_model::{DiagnosticCode, Diagnostics, Json, Path, SourceMap, Span};
+use formwork_core_model::{DiagnosticCode, Diagnostics, Json, Path, SourceMap, Span};
 use pkl_core::{ClassHandle, Handle, Session, View};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;

@@ -4,12 +4,12 @@ use super::classes::text;
 use super::values::{At, Lowered};
 use super::{ResourceHead, Stop, Walk, node};
 use crate::{Forma, Resource};
-use formwork_forma_model::expansion::{Expanded, Origin, SourceCall};
-use formwork_forma_model::references::Envelope;
-use formwork_model::{
+use formwork_core_model::{
     Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Lifecycle, Path, Ref, RefTarget, Severity,
     SourceFile, SourceNode, Span, Visibility,
 };
+use formwork_forma_model::expansion::{Expanded, Origin, SourceCall};
+use formwork_forma_model::references::Envelope;
 use indexmap::IndexMap;
 use pkl_core::{Handle, View};
 use std::collections::HashMap;

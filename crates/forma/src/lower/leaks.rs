@@ -6,9 +6,9 @@
 //! parsed again.
 
 use super::Walk;
+use formwork_core_model::{Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Part, Path, Span};
 use formwork_forma_model::Forma;
 use formwork_forma_model::references::{CLOSING, OPENING, has_frame};
-use formwork_model::{Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Part, Path, Span};
 use pkl_core::{GuardedCall, StringGuard};
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -323,9 +323,14 @@ impl Walk<'_, '_, '_> {
         names.extend(forma.policies.iter().map(|it| ("A label", Some(&*it.label), &it.path, "Label")));
         for it in &forma.resources {
             names.push(("A label", Some(it.label.as_str()), &it.path, "Label"));
-            names.push(("An alias", it.alias.as_ref().map(formwork_model::Label::as_str), &it.path, "Alias"));
+            names.push((
+                "An alias",
+                it.alias.as_ref().map(formwork_core_model::Label::as_str),
+                &it.path,
+                "Alias",
+            ));
             names.push(("A group", it.group.as_deref(), &it.path, "Group"));
-            let id = it.import_id.as_ref().map(formwork_model::NativeId::as_str);
+            let id = it.import_id.as_ref().map(formwork_core_model::NativeId::as_str);
             names.push(("An `importId`", id, &it.path, "import"));
         }
         for (what, name, path, key) in names {

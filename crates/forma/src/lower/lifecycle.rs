@@ -4,11 +4,11 @@ use super::classes::{Meaning, text};
 use super::options::OPTIONS;
 use super::values::{At, Lowered};
 use super::{Stop, Walk, node};
-use formwork_forma_model::references::Envelope;
-use formwork_model::{
+use formwork_core_model::{
     Children, Diagnostic, DiagnosticCode, Expr, ExprLeaf, Lifecycle, Path, PathPattern, Ref, RefTarget,
     SourceNode, Span, Suggest,
 };
+use formwork_forma_model::references::Envelope;
 use indexmap::IndexMap;
 use pkl_core::{ClassHandle, Handle, View};
 use std::sync::Arc;

@@ -25,10 +25,10 @@ pub(crate) use values::KEEP_STORED;
 use crate::library::Drawn;
 use crate::{Expander, Forma};
 use classes::Classes;
-use formwork_forma_model::conceal::concealed;
-use formwork_model::{
+use formwork_core_model::{
     Children, Diagnostics, Json, Members, ProjectId, RefTarget, SourceMap, SourceNode, Span,
 };
+use formwork_forma_model::conceal::concealed;
 use indexmap::IndexMap;
 use pkl_core::{
     ClassHandle, DeserializeError, Error, Evaluator, Handle, ModuleSource, Session, View, from_tree,
@@ -190,7 +190,7 @@ struct Walk<'w, 's, 'ir> {
     leaks: leaks::Leaks,
     found: Diagnostics,
     /// The diagnostics already reported, since one error may be reached by several paths.
-    reported: HashSet<(Option<formwork_model::Place>, String)>,
+    reported: HashSet<(Option<formwork_core_model::Place>, String)>,
     /// The stacks of resources by their type and label, and whether each is the forma's default one.
     stacks: HashMap<(Arc<str>, Arc<str>), Vec<StackAssignment>>,
     default_stack: Option<Arc<str>>,

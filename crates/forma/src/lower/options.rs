@@ -3,8 +3,8 @@
 use super::values::{At, Lowered, object};
 use super::{Stop, Walk, children, node};
 use crate::{Forma, Safeguards};
+use formwork_core_model::{Diagnostic, DiagnosticCode, NativeId, Path, Segment, SourceNode, Span};
 use formwork_forma_model::wire;
-use formwork_model::{Diagnostic, DiagnosticCode, NativeId, Path, Segment, SourceNode, Span};
 use pkl_core::{Handle, Key, View};
 
 /// The top-level members that Formwork reads.

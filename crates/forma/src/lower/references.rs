@@ -1,8 +1,8 @@
 //! Reads a `formae.Resolvable` as a reference.
 
 use super::{Stop, Walk};
+use formwork_core_model::{DiagnosticCode, Ref, Span};
 use formwork_forma_model::references::Envelope;
-use formwork_model::{DiagnosticCode, Ref, Span};
 use pkl_core::{Error, Handle, View};
 use std::sync::Arc;
 

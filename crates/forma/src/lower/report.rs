@@ -2,7 +2,7 @@
 
 use super::hints::{HINT, by_message};
 use super::{Stop, Walk};
-use formwork_model::{Diagnostic, DiagnosticCode, Path, Place, Span};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Place, Span};
 use pkl_core::{Error, ErrorCode};
 
 /// The maximum number of an error's further lines that are shown as notes.

@@ -5,7 +5,7 @@ use super::options::{OPTIONS, ResourceOptions};
 use super::values::{self, At, Lowered};
 use super::{ResourceHead, Stop, Walk, children};
 use crate::Resource;
-use formwork_model::{Path, ReplaceOrder, SourceNode, Span};
+use formwork_core_model::{Path, ReplaceOrder, SourceNode, Span};
 use pkl_core::{ClassHandle, Handle, View};
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! The files that a forma's values come from.
 
-use formwork_model::{Place, SourceFile, Span};
+use formwork_core_model::{Place, SourceFile, Span};
 use pkl_core::reader::file_path;
 use pkl_core::{CodeSpan, Session, SourceId, SourcePlace};
 use std::collections::HashMap;

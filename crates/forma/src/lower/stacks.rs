@@ -3,7 +3,7 @@
 use super::classes::text;
 use super::{Stop, Walk, children, node};
 use crate::{Policy, Stack};
-use formwork_model::{DiagnosticCode, Path, SourceNode, Span};
+use formwork_core_model::{DiagnosticCode, Path, SourceNode, Span};
 use pkl_core::{Handle, View};
 
 /// The members of a stack that have source locations: their keys, and their names in Pkl.

@@ -3,8 +3,8 @@
 use super::Invalid;
 use super::report::to_diagnostic;
 use super::sources::{is_foreign, shown_place, shown_uri};
+use formwork_core_model::{Diagnostics, SourceFile, SourceMap};
 use formwork_forma_model::conceal::concealed;
-use formwork_model::{Diagnostics, SourceFile, SourceMap};
 use pkl_core::Error;
 use std::path::Path;
 use std::sync::Arc;

@@ -5,7 +5,7 @@ use super::values::At;
 use super::{Stop, Walk, children, node};
 use crate::extract::ConfigSchema;
 use crate::{Forma, Target};
-use formwork_model::{Json, Path, Span};
+use formwork_core_model::{Json, Path, Span};
 use pkl_core::{Handle, View, from_tree};
 
 impl Walk<'_, '_, '_> {

@@ -2,8 +2,8 @@
 
 use super::classes::{ClassPlan, Meaning, Shaping, text};
 use super::{Stop, Walk};
+use formwork_core_model::{Children, DiagnosticCode, Expr, ExprLeaf, Json, Members, SourceNode, Span};
 use formwork_forma_model::{references, secret};
-use formwork_model::{Children, DiagnosticCode, Expr, ExprLeaf, Json, Members, SourceNode, Span};
 use indexmap::IndexMap;
 use pkl_core::{CodeSpan, Handle, Key, Member, Members as Kind, ObjectView, View};
 use std::sync::Arc;

@@ -6,7 +6,7 @@ use std::fs;
 use std::io;
 use std::path::{Component, Path, PathBuf};
 
-use formwork_model::{Children, SourceFile, SourceMap, SourceNode, Span};
+use formwork_core_model::{Children, SourceFile, SourceMap, SourceNode, Span};
 use hcl::edit::Span as _;
 use hcl::edit::expr::{Expression as Written, ObjectKey};
 use pkl_core::ErrorCode;
@@ -244,7 +244,7 @@ mod tests {
     fn each_part_of_a_value_has_its_line() {
         let (_, source) = located("a = 1\r\nb = [\r\n  1,\r\n  {\r\n    \"c\" : 2\r\n  },\r\n]\r\n").unwrap();
         let line = |path| source.key_place(&path).unwrap().line;
-        let list = formwork_model::Path::of(["b"]);
+        let list = formwork_core_model::Path::of(["b"]);
         assert_eq!([list.clone(), list.index(0), list.index(1).key("c")].map(line), [2, 3, 5]);
     }
 

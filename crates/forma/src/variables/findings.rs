@@ -1,6 +1,6 @@
 //! Asks `@formae` what is wrong with each of a forma's variables.
 
-use formwork_model::{Json, Path, Segment};
+use formwork_core_model::{Json, Path, Segment};
 use pkl_core::{Evaluator, ModuleSource, from_tree};
 use serde::Deserialize;
 

@@ -3,8 +3,8 @@
 //! Rendering passes those to programs and writes them to the lock file, so they are compared before it happens.
 
 use super::replay::Shared;
+use formwork_core_model::{Diagnostic, DiagnosticCode, Path};
 use formwork_forma_model::expansion::{Expander, Expansion, SourceCall};
-use formwork_model::{Diagnostic, DiagnosticCode, Path};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 

@@ -2,7 +2,7 @@
 //!
 //! A word is shown only if the evaluation with stand-ins has it too.
 
-use formwork_model::{Diagnostic, Diagnostics, Path};
+use formwork_core_model::{Diagnostic, Diagnostics, Path};
 use std::collections::HashSet;
 
 const MASK: &str = "(secret)";

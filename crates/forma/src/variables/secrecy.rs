@@ -10,7 +10,7 @@ use super::masks::Masks;
 use super::replay::{Record, Replaying, Shared};
 use crate::lower::{evaluate, evaluate_partly};
 use crate::{Expander, Forma, FormaError, FormaRequest, Invalid};
-use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Path};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Path};
 use pkl_core::{ErrorCode, Evaluator, EvaluatorBuilder};
 use std::sync::Arc;
 
@@ -168,7 +168,7 @@ fn is_over_limit(outcome: &Outcome) -> bool {
 }
 
 /// The sources of a forma whose secrets could not be marked.
-fn shown_sources(forma: &Forma) -> formwork_model::SourceMap {
+fn shown_sources(forma: &Forma) -> formwork_core_model::SourceMap {
     formwork_forma_model::conceal::concealed(forma.drawable())
 }
 

@@ -4,9 +4,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+use formwork_core_model::{Expr, ExprLeaf, Formula, Json, Operand, Part, ProjectId, RefPath, same};
 use formwork_forma::package::PackageReader;
 use formwork_forma::{FormaRequest, evaluate, wire};
-use formwork_model::{Expr, ExprLeaf, Formula, Json, Operand, Part, ProjectId, RefPath, same};
 use pkl_core::reader::FileReader;
 use pkl_core::{Evaluator, ModuleSource};
 use pkl_data::Tree;
@@ -173,7 +173,7 @@ forma {{ new formae.Stack {{ label = "s"; outputs {{
 
 fn resolved(value: &Expr, referred: &[Json]) -> String {
     let operand = |part: &Part| match part {
-        Part::Ref(formwork_model::Ref { path: RefPath::Property(path), .. }) => {
+        Part::Ref(formwork_core_model::Ref { path: RefPath::Property(path), .. }) => {
             Operand::Known(referred[path.segments()[0].position().unwrap()].clone())
         }
         Part::Secret(secret) => Operand::Known(secret.expose().clone()),

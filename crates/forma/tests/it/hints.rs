@@ -2,9 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+use formwork_core_model::{Diagnostics, ProjectId};
 use formwork_forma::package::PackageReader;
 use formwork_forma::{FormaError, FormaRequest, Invalid, evaluate};
-use formwork_model::{Diagnostics, ProjectId};
 use pkl_core::reader::{FileReader, file_uri};
 use pkl_core::{Evaluator, ModuleSource};
 use std::path::Path;

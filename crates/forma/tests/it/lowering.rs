@@ -4,8 +4,8 @@
 
 use crate::schemas;
 
+use formwork_core_model::{Expr, ExprLeaf, Json, Part, ProjectId, Ref};
 use formwork_forma::{Forma, FormaError, FormaRequest, evaluate, wire};
-use formwork_model::{Expr, ExprLeaf, Json, Part, ProjectId, Ref};
 use pkl_core::reader::FileReader;
 use pkl_core::{Evaluator, ModuleSource};
 use pkl_corpus::Case;
@@ -65,7 +65,7 @@ fn told(forma: &Forma) -> Json {
             "stack": it.stack,
             "target": it.target.as_str(),
             "group": it.group,
-            "alias": it.alias.as_ref().map(formwork_model::Label::as_str),
+            "alias": it.alias.as_ref().map(formwork_core_model::Label::as_str),
             "lifecycle": it.lifecycle.put_into(None),
             "properties": shown(&it.properties),
             "schema": serde_json::to_value(&it.schema.schema).unwrap(),

@@ -4,11 +4,11 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+use formwork_core_model::ProjectId;
 use formwork_forma::library::Drawn;
 use formwork_forma::package::PackageReader;
 use formwork_forma::{FormaError, FormaRequest, Invalid, evaluate};
 use formwork_formation::{Color, render_human};
-use formwork_model::ProjectId;
 use pkl_core::reader::{FileReader, file_path};
 use pkl_core::{Evaluator, ModuleSource};
 use std::fs;

@@ -2,11 +2,11 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+use formwork_core_model::ProjectId;
 use formwork_forma::package::PackageReader;
 use formwork_forma::variables::{Secrecy, findings};
 use formwork_forma::{Forma, FormaError, FormaRequest, library, wire};
 use formwork_formation::{Color, render_human};
-use formwork_model::ProjectId;
 use pkl_core::reader::{FileReader, file_uri};
 use pkl_core::{Evaluator, ModuleSource};
 use serde_json::{Value, json};

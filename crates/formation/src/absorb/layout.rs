@@ -1,7 +1,7 @@
 //! How a value is written: what spans don't tell, since messages don't need it.
 
 use formwork_absorb::{List, Obstacle, Separator, line_end};
-use formwork_model::{Children, Segment, SourceNode};
+use formwork_core_model::{Children, Segment, SourceNode};
 use std::collections::HashMap;
 use std::ops::Range;
 use std::rc::Rc;

@@ -6,7 +6,7 @@ mod write;
 use crate::expression::{Form, Token, expression_kind, tokens};
 use crate::{Document, Limits, parse};
 use formwork_absorb::{Absorbed, Change, Drifted, Edit, Guard, Obstacle, Source, Step, difference, steps};
-use formwork_model::{
+use formwork_core_model::{
     Children, Diagnostics, Json, Path, Place, Segment, SourceFile, SourceNode, amend, same,
 };
 use layout::Layout;

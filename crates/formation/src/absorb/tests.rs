@@ -1,5 +1,5 @@
 use super::*;
-use formwork_model::{DriftedProperty, Unabsorbed, mask};
+use formwork_core_model::{DriftedProperty, Unabsorbed, mask};
 use serde_json::json;
 
 /// The resource `R` of a template, with amendments of its property `p`; with none, gone.

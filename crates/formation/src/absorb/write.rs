@@ -4,7 +4,7 @@ use super::layout::{Layout, Shape};
 use crate::document::looks_like_json;
 use crate::{Limits, parse};
 use formwork_absorb::{Edit, List, Obstacle, Separator, indentation, line_end};
-use formwork_model::{Json, Segment};
+use formwork_core_model::{Json, Segment};
 use formwork_rules::is_invisible;
 use std::ops::Range;
 use std::rc::Rc;

@@ -2,7 +2,7 @@
 
 use super::{Checker, Labels};
 use crate::item::Item;
-use formwork_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, TARGET_TYPE};
+use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, TARGET_TYPE};
 use std::collections::BTreeSet;
 
 impl Checker<'_> {

@@ -3,7 +3,7 @@
 use super::Checker;
 use crate::constraint::{Constraints, MOST_PATTERNS, Pattern};
 use crate::item::Item;
-use formwork_model::{Diagnostic, DiagnosticCode, Json, Path};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Path};
 use std::collections::HashSet;
 use std::sync::Arc;
 

@@ -3,7 +3,9 @@
 use super::Checker;
 use crate::check::properties::TypeInfo;
 use crate::item::Item;
-use formwork_model::{Diagnostic, DiagnosticCode, Kind, Lifecycle, Path, PathPattern, Selector, TARGET_TYPE};
+use formwork_core_model::{
+    Diagnostic, DiagnosticCode, Kind, Lifecycle, Path, PathPattern, Selector, TARGET_TYPE,
+};
 
 impl Checker<'_> {
     /// The paths that the resource at `path` ignores.

@@ -19,7 +19,7 @@ use crate::item::{Item, Name};
 use crate::report::Report;
 use crate::template::{Declaration, Parameter};
 use crate::{Document, Template};
-use formwork_model::{
+use formwork_core_model::{
     Catalog, Diagnostic, DiagnosticCode, Diagnostics, Json, Label, Path, SourceNode, Span, Suggest,
     name_problem,
 };

@@ -6,7 +6,7 @@ use super::{Checker, Labels};
 use crate::report::Report;
 use crate::template::Parameter;
 use crate::walk::{Meaning, Names, Spot, Value, output_ref};
-use formwork_model::{Diagnostic, DiagnosticCode, Label, Path, Ref, Span, Suggest, TypeName};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Label, Path, Ref, Span, Suggest, TypeName};
 use indexmap::IndexMap;
 use std::sync::Arc;
 

@@ -4,7 +4,7 @@ use super::{Checker, Labels};
 use crate::expression::Form;
 use crate::item::Item;
 use crate::walk::Walk;
-use formwork_model::{
+use formwork_core_model::{
     Diagnostic, DiagnosticCode, ImmutableRule, Json, Path, Replacement, Segment, Span, TypeName,
 };
 
@@ -78,7 +78,7 @@ impl Checker<'_> {
         let is = |known: &std::sync::Arc<str>| **known == *attribute;
         let write_only = info.schema.property(attribute).is_some_and(|property| property.hint.write_only);
         let is_open = super::properties::answers_everything(&*info.rules);
-        let is_opaque = is_open && info.visibility_of(attribute) == formwork_model::Visibility::Opaque;
+        let is_opaque = is_open && info.visibility_of(attribute) == formwork_core_model::Visibility::Opaque;
         if write_only || is_opaque || capabilities.credential_outputs.iter().any(is) {
             let message = format!(
                 "Attribute '{attribute}' of resource '{name}' is a credential and cannot be a formation output \

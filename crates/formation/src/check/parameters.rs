@@ -4,7 +4,7 @@ use super::Checker;
 use super::constraints::Section;
 use crate::item::Item;
 use crate::template::{Parameter, parameter_path};
-use formwork_model::{Diagnostic, DiagnosticCode, Json, Path};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Path};
 use std::sync::Arc;
 
 const PARAMETER_KEYS: [&str; 9] = [

@@ -3,7 +3,7 @@
 
 use crate::item::member_node;
 use crate::report::Report;
-use formwork_model::{
+use formwork_core_model::{
     Catalog, Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Kind, Path, PropertySchema, Schema, Segment,
     SourceNode, Span, Suggest, TypeName, TypeRules, Visibility, same,
 };
@@ -205,7 +205,7 @@ impl Check<'_, '_, '_> {
     }
 
     fn not_allowed(&mut self, index: usize, name: &str, property: &PropertySchema, value: &Json) {
-        let texts: Vec<String> = property.allowed.iter().map(formwork_model::as_text).collect();
+        let texts: Vec<String> = property.allowed.iter().map(formwork_core_model::as_text).collect();
         let message = format!("`{name}` must be one of: {}", texts.join(", "));
         let code = DiagnosticCode::InvalidValue;
         let mut diagnostic = Diagnostic::error(code, self.declared.path.key(name), message);

@@ -5,7 +5,7 @@ use crate::check::properties::{Declared, TypeInfo};
 use crate::item::Item;
 use crate::template::Declaration;
 use crate::walk::Walk;
-use formwork_model::{
+use formwork_core_model::{
     CheckContext, DeletionPolicy, Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Label, NativeId, Path,
     Segment, TARGET_TYPE, TypeName, UnknownType,
 };

@@ -3,7 +3,7 @@
 use super::{Checker, Labels};
 use crate::check::properties::TypeInfo;
 use crate::item::Item;
-use formwork_model::{Diagnostic, DiagnosticCode, Json, Label, Path, TARGET_TYPE};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Label, Path, TARGET_TYPE};
 
 impl Checker<'_> {
     /// Checks the `target` of a resource: it must be there where the type lives at targets, must not

@@ -3,7 +3,7 @@
 use super::BLANK;
 use crate::expression::{Form, Token, tokens};
 use crate::item::Item;
-use formwork_model::{Json, Span, as_text};
+use formwork_core_model::{Json, Span, as_text};
 use std::borrow::Cow;
 use std::collections::HashSet;
 use std::ops::Range;

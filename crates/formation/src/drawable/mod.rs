@@ -6,7 +6,7 @@ mod secrets;
 
 use crate::item::Item;
 use crate::{Limits, parse};
-use formwork_model::Catalog;
+use formwork_core_model::Catalog;
 use hidden::Hidden;
 use std::borrow::Cow;
 

@@ -3,7 +3,7 @@
 use super::hidden::Hidden;
 use crate::expression::Form;
 use crate::item::Item;
-use formwork_model::{
+use formwork_core_model::{
     Catalog, Expr, FieldHint, Json, NestedHints, Path, Segment, Suggest, TARGET_TYPE, TypeRules,
 };
 

@@ -8,7 +8,7 @@ pub(crate) use write::write;
 use crate::Limits;
 use crate::builder::{Builder, Built, Closed, Problem, TooLarge};
 use crate::report::Report;
-use formwork_model::{Diagnostic, DiagnosticCode, Path, Span};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
 
 /// The text is beyond repair; why has been reported.
 pub(crate) struct Stop;

@@ -3,7 +3,7 @@
 use super::{Reader, Stop, is_word};
 use crate::builder::{Built, NUL};
 use crate::number;
-use formwork_model::{Diagnostic, DiagnosticCode, Json};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Json};
 use std::borrow::Cow;
 
 impl<'t> Reader<'t, '_, '_> {

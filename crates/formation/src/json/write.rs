@@ -1,6 +1,6 @@
 //! Writes a value as indented JSON and notes where each part of it went.
 
-use formwork_model::{Children, Json, SourceNode, Span};
+use formwork_core_model::{Children, Json, SourceNode, Span};
 use std::sync::Arc;
 
 /// The text of a value and the spans in it.

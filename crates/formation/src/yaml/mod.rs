@@ -10,7 +10,7 @@ mod tabs;
 use crate::Limits;
 use crate::builder::{Builder, Built, Closed, NUL, Problem, TooLarge};
 use crate::report::Report;
-use formwork_model::{Diagnostic, DiagnosticCode, Json, Path, Span};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Path, Span};
 use formwork_rules::pasted_text_hint;
 use place::Positions;
 use saphyr_parser::{Event, Parser, ScalarStyle, ScanError, Tag};

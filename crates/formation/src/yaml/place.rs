@@ -1,6 +1,6 @@
 //! From the parser's character positions to bytes.
 
-use formwork_model::Span;
+use formwork_core_model::Span;
 use saphyr_parser::{Marker, ScalarStyle};
 
 /// How many characters apart two known positions are.

@@ -2,7 +2,7 @@
 //! text.
 
 use crate::number::{self, BadNumber};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use saphyr_parser::Tag;
 
 /// What a scalar came to.

@@ -1,8 +1,8 @@
 //! Templates as people write and save them.
 
 use crate::common::{catalog, checked, errors, warnings};
+use formwork_core_model::Json;
 use formwork_formation::{Limits, lost_digits, parse};
-use formwork_model::Json;
 use serde_json::json;
 
 fn value(text: &str) -> Json {

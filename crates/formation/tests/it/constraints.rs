@@ -3,8 +3,8 @@
 use crate::common;
 
 use common::{checked, errors, supplied, template};
+use formwork_core_model::StackKey;
 use formwork_formation::{LowerRequest, Supplied, invalid_parameters, lower, missing_parameters};
-use formwork_model::StackKey;
 
 /// A template with one used parameter of this declaration.
 fn text(declaration: &str) -> String {

@@ -3,11 +3,11 @@
 use crate::common;
 
 use common::{catalog, errors, supplied, template};
-use formwork_formation::{LowerRequest, Supplied, Template, lower};
-use formwork_model::{
+use formwork_core_model::{
     DeletionPolicy, Desired, Diagnostics, Expr, ExprLeaf, Json, Matching, Mode, OnFailure, Ownership, Part,
     Path, ResourceDesired, StackKey, mask,
 };
+use formwork_formation::{LowerRequest, Supplied, Template, lower};
 use serde_json::json;
 
 fn try_lower(template: &Template, supplied: &Supplied, strict: bool) -> Result<Desired, Diagnostics> {

@@ -3,8 +3,8 @@
 use crate::common;
 
 use common::{supplied, template};
+use formwork_core_model::{Json, Severity};
 use formwork_formation::{Supplied, missing_parameters, resolved_parameters, unknown_parameters};
-use formwork_model::{Json, Severity};
 use serde_json::json;
 
 /// A template with one used parameter of this declaration.

@@ -3,8 +3,8 @@
 use crate::common;
 
 use common::catalog;
+use formwork_core_model::{Children, Diagnostic, DiagnosticCode, Json, SourceMap, SourceNode};
 use formwork_formation::{Limits, check, document_from_json, parse};
-use formwork_model::{Children, Diagnostic, DiagnosticCode, Json, SourceMap, SourceNode};
 use proptest::prelude::*;
 use serde_json::json;
 use std::fmt::Write as _;
@@ -262,7 +262,7 @@ fn a_value_without_a_text_is_given_one() {
 /// Each scalar's span holds the text that reads as the scalar, each key's span the key.
 fn check_spans(value: &Json, node: &SourceNode, source: &SourceMap, is_json: bool) {
     let text = &source.files[0].text;
-    let at = |span: formwork_model::Span| &text[span.start as usize..span.end as usize];
+    let at = |span: formwork_core_model::Span| &text[span.start as usize..span.end as usize];
     let read = |text: &str| -> Json {
         let whole = if is_json { format!("{{\"a\": [{text}]}}") } else { format!("a: [{text}]") };
         let read = parse("t", whole.as_bytes(), &Limits::default());
@@ -278,7 +278,7 @@ fn check_spans(value: &Json, node: &SourceNode, source: &SourceMap, is_json: boo
             for ((key, member), (name, node)) in members.iter().zip(nodes) {
                 assert_eq!(key.as_str(), &**name);
                 let span = node.key.expect("a member has a key");
-                assert_eq!(formwork_model::as_text(&read(at(span))), *key);
+                assert_eq!(formwork_core_model::as_text(&read(at(span))), *key);
                 check_spans(member, node, source, is_json);
             }
         }

@@ -3,8 +3,8 @@
 use crate::common;
 
 use common::{TestCatalog, TestType, errors, supplied};
+use formwork_core_model::{Kind, PropertySchema, StackKey};
 use formwork_formation::{Checked, Limits, LowerRequest, check, lower, parse};
-use formwork_model::{Kind, PropertySchema, StackKey};
 
 fn catalog() -> TestCatalog {
     let text = || PropertySchema::new(Kind::String, "");
@@ -55,7 +55,7 @@ fn a_resource_names_its_target_and_comes_after_it() {
     let targets: Vec<_> = desired.stacks[0]
         .resources
         .iter()
-        .map(|resource| resource.target.as_ref().map(formwork_model::TargetName::as_str))
+        .map(|resource| resource.target.as_ref().map(formwork_core_model::TargetName::as_str))
         .collect();
     assert_eq!(targets, [Some("main"), None]);
 }

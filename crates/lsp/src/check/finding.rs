@@ -3,7 +3,7 @@
 use crate::documents::range;
 use formwork_client::files::{self, normal};
 use formwork_client::pkl::Confinement;
-use formwork_model::{Diagnostic, Place, Severity};
+use formwork_core_model::{Diagnostic, Place, Severity};
 use gen_lsp_types::{DiagnosticSeverity, Range};
 use pkl_analysis::{Module, Span, Text};
 use std::cell::RefCell;

@@ -5,8 +5,8 @@ use super::{Check, Finding, Fix};
 use formwork_absorb::{Absorbed, Drifted, Obstacle};
 use formwork_api::Divergence;
 use formwork_client::forma::{self, AppliedStack, Neighbours};
+use formwork_core_model::{Amend, DriftedProperty, Json, Path, Segment, SourceFile, Unabsorbed};
 use formwork_forma::{Forma, Resource};
-use formwork_model::{Amend, DriftedProperty, Json, Path, Segment, SourceFile, Unabsorbed};
 use gen_lsp_types::DiagnosticSeverity;
 use std::sync::Arc;
 

@@ -15,7 +15,7 @@ use formwork_client::error::{EvalError, LoadError, Overrun};
 use formwork_client::forma::{self, Checked, FormaInput};
 use formwork_client::pkl::Confinement;
 use formwork_client::project::{Project, definition, schemas};
-use formwork_model::Diagnostic;
+use formwork_core_model::Diagnostic;
 use gen_lsp_types::DiagnosticSeverity;
 use pkl_core::Cancellation;
 use std::collections::BTreeMap;
@@ -157,8 +157,8 @@ impl Check<'_> {
     fn failure(&self, error: &LoadError) -> Vec<Finding> {
         let diagnostic = |message: String| {
             Diagnostic::error(
-                formwork_model::DiagnosticCode::EvaluationFailed,
-                formwork_model::Path::root(),
+                formwork_core_model::DiagnosticCode::EvaluationFailed,
+                formwork_core_model::Path::root(),
                 message,
             )
         };

@@ -8,7 +8,7 @@ use super::drift::drift;
 use super::kept::keeps_changes;
 use super::rule::{CompareRules, hint, is_private};
 use super::view::View;
-use formwork_model::{
+use formwork_core_model::{
     Amend, Amendment, DriftedProperty, Json, Object, PatchOp, Path, Planned, PlannedLeaf, Schema, Segment,
     Stored, StoredLeaf, TypeCapabilities, UpdateMethod, mask,
 };

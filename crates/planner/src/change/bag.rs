@@ -1,7 +1,7 @@
 //! The declared properties of one resource, resolved as far as possible. Literals are borrowed.
 
 use super::view::View;
-use formwork_model::{Json, Planned, PlannedLeaf, Ref};
+use formwork_core_model::{Json, Planned, PlannedLeaf, Ref};
 use indexmap::IndexMap;
 use std::borrow::Cow;
 

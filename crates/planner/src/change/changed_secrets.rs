@@ -1,7 +1,7 @@
 //! Drift of secrets. No read returns their values, so the provider names those that changed, in [`CHANGED_SECRETS`].
 
 use super::view::View;
-use formwork_model::{CHANGED_SECRETS, Json, Object, PatchOp, Path, Planned, Stored, StoredLeaf, mask};
+use formwork_core_model::{CHANGED_SECRETS, Json, Object, PatchOp, Path, Planned, Stored, StoredLeaf, mask};
 
 /// The secrets that were sent to an object and have been changed or removed since. Both values of each are masks.
 pub fn changed_secrets(object: &Object, observed: &Stored) -> Vec<PatchOp> {

@@ -1,7 +1,7 @@
 //! Three-valued comparison of two values of any phase.
 
 use super::view::{Facet, View};
-use formwork_model::{Json, Path, Segment, UpdateMethod, canonical, same};
+use formwork_core_model::{Json, Path, Segment, UpdateMethod, canonical, same};
 use std::collections::BTreeMap;
 
 /// The result of a comparison. A difference anywhere outweighs an unknown value elsewhere.

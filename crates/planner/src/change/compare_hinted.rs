@@ -4,7 +4,7 @@
 use super::compare::{Sameness, Secrets, by_index, compare, verdict, worst};
 use super::rule::is_private;
 use super::view::{Facet, View};
-use formwork_model::{
+use formwork_core_model::{
     FieldHint, Json, NestedHints, NestedKey, PropertySchema, Stored, UpdateMethod, canonical,
 };
 use rustc_hash::{FxHashMap, FxHashSet};

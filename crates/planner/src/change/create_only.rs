@@ -4,7 +4,7 @@ use super::compare::{Sameness, entity_key};
 use super::compare_hinted::{CompareOptions, Hints, MAX_PAIRED, compare_hinted, pair_up, unequal};
 use super::rule::is_private;
 use super::view::{Facet, View};
-use formwork_model::{FieldHint, Path, Segment, UpdateMethod, canonical};
+use formwork_core_model::{FieldHint, Path, Segment, UpdateMethod, canonical};
 use rustc_hash::FxHashMap;
 
 /// A change of a nested key that cannot change in place.

@@ -5,7 +5,7 @@
 use super::grow::property_of;
 use super::ignored::IgnoredChanges;
 use super::view::View;
-use formwork_model::{
+use formwork_core_model::{
     Json, Lifecycle, Object, Segment, Stored, StoredLeaf, canonical_bytes, same, sha256_hex,
 };
 
@@ -155,7 +155,7 @@ pub(super) fn is_empty(value: &Json) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::{Certainty, DeletionPolicy, TargetRev};
+    use formwork_core_model::{Certainty, DeletionPolicy, TargetRev};
     use serde_json::json;
 
     fn as_declared(sent: Json, echo: Json, seen: Json) -> Json {
@@ -248,7 +248,7 @@ mod tests {
             |seen| moved_only_as_declared(&owned("old"), &owned("old"), &owned(seen), &owned("new"));
         assert!(accepts("new") && !accepts("other"));
 
-        let reference = formwork_model::Ref::native_id("role").into();
+        let reference = formwork_core_model::Ref::native_id("role").into();
         let sent = Stored::object(
             [("owner".into(), Stored::Leaf(StoredLeaf::Resolved { reference, sent: json!("old") }))].into(),
         );

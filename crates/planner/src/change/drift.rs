@@ -4,7 +4,7 @@ use super::compare_hinted::Hints;
 use super::grow::{lift, property_of};
 use super::rule::{CompareRules, has_drifted, hint, is_private};
 use super::view::View;
-use formwork_model::{Object, PatchOp, Path, Schema, Stored, TypeCapabilities};
+use formwork_core_model::{Object, PatchOp, Path, Schema, Stored, TypeCapabilities};
 use rustc_hash::FxHashSet;
 
 /// The differences between the provider's response to the last write and the observed state, one per

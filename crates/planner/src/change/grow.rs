@@ -4,7 +4,9 @@ use super::compare::{Sameness, Secrets, compare, entity_key};
 use super::compare_hinted::{CompareOptions, Hints, Operands, compare_hinted};
 use super::rule::hint;
 use super::view::View;
-use formwork_model::{Leaf, Planned, PlannedLeaf, Schema, Segment, Stored, StoredLeaf, Tree, UpdateMethod};
+use formwork_core_model::{
+    Leaf, Planned, PlannedLeaf, Schema, Segment, Stored, StoredLeaf, Tree, UpdateMethod,
+};
 use indexmap::IndexMap;
 use std::convert::Infallible;
 

@@ -1,7 +1,7 @@
 //! Whether a declaration keeps what was changed outside Formwork, although it also changes something else.
 
 use super::compare_hinted::MAX_PAIRED;
-use formwork_model::{Json, same};
+use formwork_core_model::{Json, same};
 
 /// Whether `declared` has every change from `before` to `live`. False if that is in doubt.
 pub(super) fn keeps_changes(before: &Json, live: &Json, declared: &Json) -> bool {

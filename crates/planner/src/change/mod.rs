@@ -32,7 +32,7 @@ pub(crate) use grow::{Growth, Lifted, grow, lift};
 pub(crate) use rule::{Subject, grown, growth_base, hint, is_always_sent, is_private, judge};
 pub(crate) use view::View;
 
-use formwork_model::{Object, Ownership, PatchOp, Path, Planned, Ref, Schema, Stored, TypeCapabilities};
+use formwork_core_model::{Object, Ownership, PatchOp, Path, Planned, Ref, Schema, Stored, TypeCapabilities};
 
 /// The inputs of [`diff`].
 #[derive(Clone, Copy, Debug)]

@@ -7,7 +7,7 @@ use super::drift::drift;
 use super::grow::property_of;
 use super::rule::Subject;
 use crate::opinion::{Opinion, ProviderChange, overlap};
-use formwork_model::{
+use formwork_core_model::{
     Certainty, InstanceKey, PatchOp, Path, Planned, PlannedLeaf, Ref, Segment, Stored, StoredLeaf, same,
 };
 

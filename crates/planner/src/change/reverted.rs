@@ -8,8 +8,8 @@ use super::declared::{is_empty, observed_as_declared, without_ignored};
 use super::drift::drift;
 use super::rule::is_private;
 use crate::opinion::{Opinion, Question, QuestionKey, QuestionTarget, QuestionValue};
-use formwork_model::module_call::{RESOURCES, inner_path, is_module};
-use formwork_model::{
+use formwork_core_model::module_call::{RESOURCES, inner_path, is_module};
+use formwork_core_model::{
     Amend, Amendment, Certainty, DriftedProperty, InstanceKey, Json, Object, PatchOp, Path, Planned,
     PlannedLeaf, Row, Schema, Segment, Stored, StoredLeaf, TypeCapabilities, same,
 };
@@ -177,7 +177,7 @@ fn without(value: &Json, is_dropped: fn(&Json) -> bool) -> Json {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::{DeletionPolicy, Kind, PropertySchema, TargetRev};
+    use formwork_core_model::{DeletionPolicy, Kind, PropertySchema, TargetRev};
     use serde_json::json;
 
     /// The edits for a patch that sets `path` to `after`, where `None` stands for a computed value.

@@ -12,7 +12,7 @@ use super::create_only::{FixedChange, fixed_changes, is_fixed, same_private_part
 use super::grow::{Growth, grow, property_of};
 use super::view::View;
 use super::{Comparison, Verdict};
-use formwork_model::{
+use formwork_core_model::{
     Certainty, FieldHint, ImmutableRule, Json, Object, Ownership, PatchOp, Path, Planned, PlannedLeaf, Ref,
     Schema, Stored, StoredLeaf, TypeCapabilities, UpdateMethod, WriteOnlyRule,
 };

@@ -1,7 +1,7 @@
 //! The change rule for an object that was not seen to become ready.
 
 use super::Verdict;
-use formwork_model::{Object, PatchOp};
+use formwork_core_model::{Object, PatchOp};
 
 /// Adjusts the verdict on an unready object. It is updated even if nothing differs, because only a write makes its
 /// plugin wait for it.
@@ -25,7 +25,7 @@ pub fn until_ready(verdict: Verdict, object: &Object) -> Verdict {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::{Certainty, DeletionPolicy, Path, TargetRev};
+    use formwork_core_model::{Certainty, DeletionPolicy, Path, TargetRev};
     use serde_json::json;
 
     #[test]

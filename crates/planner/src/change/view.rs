@@ -1,6 +1,6 @@
 //! A borrowed view of a value of any phase, so that comparisons need no clones.
 
-use formwork_model::{Digest, Json, Leaf, PlannedLeaf, StoredLeaf, Tree};
+use formwork_core_model::{Digest, Json, Leaf, PlannedLeaf, StoredLeaf, Tree};
 use indexmap::IndexMap;
 use std::sync::Arc;
 

@@ -8,7 +8,9 @@ pub(crate) use acyclic::Acyclic;
 pub(crate) use csr::{Csr, Stuck, components, kahn};
 pub(crate) use cycle::shortest_cycle;
 
-use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, EdgeKind, Label, Path, SourceMap, Suggest};
+use formwork_core_model::{
+    Diagnostic, DiagnosticCode, Diagnostics, EdgeKind, Label, Path, SourceMap, Suggest,
+};
 use rustc_hash::FxHashMap;
 use std::fmt::Write as _;
 
@@ -95,7 +97,7 @@ pub(crate) fn unknown_reference<'a>(
     path: &Path,
     source: &SourceMap,
 ) -> Diagnostic {
-    let is_in = |name: &str| path.segments().contains(&formwork_model::Segment::Key(name.into()));
+    let is_in = |name: &str| path.segments().contains(&formwork_core_model::Segment::Key(name.into()));
     let message = if is_in("depends_on") {
         format!("depends_on references unknown resource '{to}'")
     } else if is_in("DependsOn") && !is_in("Properties") {

@@ -11,7 +11,7 @@ use super::request_index::{Seen, matches_target};
 use super::resolve::SecretSource;
 use super::tiers::text_at;
 use crate::{Import, ImportKey};
-use formwork_model::{
+use formwork_core_model::{
     Action, Certainty, Diagnostic, DiagnosticCode, Guard, NativeId, Object, OnFailure, PatchOp, Row, Step,
     Undo, fingerprint,
 };
@@ -111,7 +111,7 @@ impl<'a> Draft<'_, 'a> {
             generation: row.generation,
             // The row has sent nothing yet, so a narrowed guard covers nothing but the object's existence.
             baseline: Some(if case.node.abilities.plans {
-                crate::declared_fingerprint(seen, &formwork_model::Stored::empty_object())
+                crate::declared_fingerprint(seen, &formwork_core_model::Stored::empty_object())
             } else {
                 fingerprint(seen)
             }),

@@ -3,7 +3,7 @@
 use super::case::Case;
 use super::cause::about;
 use super::draft::{Draft, Identity};
-use formwork_model::{Action, Json, Lifecycle, Object, Row, RowId, RowRef, same};
+use formwork_core_model::{Action, Json, Lifecycle, Object, Row, RowId, RowRef, same};
 use std::collections::BTreeSet;
 
 impl Draft<'_, '_> {

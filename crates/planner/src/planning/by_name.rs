@@ -6,7 +6,7 @@
 use super::matching::MatchValue;
 use super::request_index::RequestIndex;
 use crate::ObjectName;
-use formwork_model::{DeletionPolicy, Path, TypeName};
+use formwork_core_model::{DeletionPolicy, Path, TypeName};
 use formwork_rules::Law;
 use rustc_hash::{FxHashMap, FxHashSet};
 

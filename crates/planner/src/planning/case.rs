@@ -3,7 +3,7 @@
 use super::request_index::{Node, Seen};
 use super::resolve::SecretSource;
 use crate::change::{IgnoredChanges, Verdict, declared_fingerprint, until_ready};
-use formwork_model::{
+use formwork_core_model::{
     Certainty, Guard, Object, ResourceDesired, Row, Schema, SecretKeeping, Stored, TypeCapabilities,
     fingerprint,
 };
@@ -37,7 +37,7 @@ impl<'a> Case<'_, 'a> {
 
     /// Whether it is the call of a Terraform module.
     pub(crate) fn is_module(&self) -> bool {
-        formwork_model::module_call::is_module(&self.resource().type_name)
+        formwork_core_model::module_call::is_module(&self.resource().type_name)
     }
 
     /// Whether the row's label differs from the declared one.

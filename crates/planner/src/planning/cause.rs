@@ -4,8 +4,8 @@ use super::case::Case;
 use super::draft::Draft;
 use super::request_index::{Referent, RequestIndex};
 use crate::change::{hint, is_always_sent};
-use formwork_model::module_call::{OUTPUTS, RESOURCES, UNSAVED};
-use formwork_model::{
+use formwork_core_model::module_call::{OUTPUTS, RESOURCES, UNSAVED};
+use formwork_core_model::{
     Cause, CauseLink, Certainty, PatchOp, Path, Place, Planned, PlannedLeaf, REAPED, Ref, ResourceDesired,
     Row,
 };

@@ -2,7 +2,7 @@
 
 use super::declare::existing;
 use super::draft::{CleanupDraft, Draft, blank};
-use formwork_model::{Action, Condition, DeletionPolicy, NativeId, OperationKind, Row, Step};
+use formwork_core_model::{Action, Condition, DeletionPolicy, NativeId, OperationKind, Row, Step};
 
 /// The wave of deletions: after all creations and updates of the stack.
 pub(crate) const DELETES: u32 = 1;

@@ -11,7 +11,7 @@ use super::request_index::Referent;
 use super::resolve::{Resolver, SecretSource, Sources};
 use crate::change::{Bag, Subject, Verdict, grown, provider};
 use crate::opinion::{Opinion, Opinions, Piece, Question, QuestionKey, QuestionTarget, QuestionValue};
-use formwork_model::{
+use formwork_core_model::{
     Action, Certainty, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, NativeId, Ownership, PatchOp,
     Path, Planned, PlannedLeaf, RefPath, Row, Segment, StackId, Stored, TargetName, TypeName,
 };

@@ -6,7 +6,7 @@ use super::case::Case;
 use super::draft::Draft;
 use super::edges::dotted;
 use super::request_index::Referent;
-use formwork_model::{Expr, ExprLeaf, Label, LookupRule, TypeCapabilities};
+use formwork_core_model::{Expr, ExprLeaf, Label, LookupRule, TypeCapabilities};
 
 /// Whether a type's objects are identified by declared values, so that a replacement can have the old one's identity.
 pub(super) fn has_natural_key(capabilities: &TypeCapabilities) -> bool {

@@ -9,7 +9,7 @@ use super::consult::{QuestionState, Values};
 use super::draft::{Draft, Identity};
 use super::resolve::SecretSource;
 use crate::opinion::data_id;
-use formwork_model::{Action, Diagnostic, DiagnosticCode, ErrorCode, Object, same};
+use formwork_core_model::{Action, Diagnostic, DiagnosticCode, ErrorCode, Object, same};
 
 impl<'a> Draft<'_, 'a> {
     /// Plans a declared data source.
@@ -70,7 +70,7 @@ impl<'a> Draft<'_, 'a> {
     }
 
     /// Whether a row has, or may have, a managed object.
-    fn has_objects(&self, row: &formwork_model::Row) -> bool {
+    fn has_objects(&self, row: &formwork_core_model::Row) -> bool {
         row.intent.is_some()
             || row.current.as_ref().is_some_and(|object| !self.world.abilities(&object.type_name).data_source)
     }

@@ -9,12 +9,12 @@ use super::inputs::Binder;
 use super::request_index::{Seen, is_tombstone};
 use super::resolve::{Resolver, SecretSource};
 use crate::change::{Bag, Growth, Subject, Verdict, grow, grown, growth_base};
-use formwork_model::{
+use formwork_core_model::{
     Action, Cause, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard, ImmutableRule, Inputs, Json,
     Object, OnFailure, Ownership, Patch, PatchOp, Path, Ref, Replacement, Row, RowId, RowRef, Step, StepId,
     Stored, TargetRev, Tree, Undo,
 };
-use formwork_model::{Planned, TargetName};
+use formwork_core_model::{Planned, TargetName};
 
 impl<'a> Draft<'_, 'a> {
     /// Plans a declared resource. Its dependencies must have been planned already.
@@ -328,7 +328,7 @@ impl<'a> Draft<'_, 'a> {
     }
 
     /// The steps that the references wait for, each with the path that is referred to.
-    fn awaited(&self, case: &Case<'_, '_>, waits_for: &[Ref]) -> Vec<(StepId, formwork_model::RefPath)> {
+    fn awaited(&self, case: &Case<'_, '_>, waits_for: &[Ref]) -> Vec<(StepId, formwork_core_model::RefPath)> {
         let mut awaited = Vec::with_capacity(waits_for.len());
         for reference in waits_for {
             let entry = self
@@ -558,7 +558,7 @@ pub(crate) fn kept_paths(bag: &Bag<'_>) -> Vec<Path> {
     for (name, member) in &bag.0 {
         let value = member.to_planned();
         value.for_each_leaf(&mut |path, leaf| {
-            if matches!(leaf, formwork_model::PlannedLeaf::Kept(_)) {
+            if matches!(leaf, formwork_core_model::PlannedLeaf::Kept(_)) {
                 kept.push(Path::root().key(&**name).join(path));
             }
         });

@@ -6,7 +6,7 @@ use super::cleanup::{CLEANUPS, deposed_id};
 use super::draft::{CleanupDraft, Draft};
 use super::edges::reached_through;
 use crate::graph::{Csr, components, narrow};
-use formwork_model::{Json, OperationKind, Row, StackId, StepId, Stored, TARGET_TYPE, TargetRev};
+use formwork_core_model::{Json, OperationKind, Row, StackId, StepId, Stored, TARGET_TYPE, TargetRev};
 use rustc_hash::FxHashMap;
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};

@@ -4,8 +4,8 @@ use super::consult::Consultation;
 use super::links::Links;
 use super::request_index::RequestIndex;
 use crate::{ImportKey, Opinions};
-use formwork_model::{Action, Guard, Json, Patch, Undo};
-use formwork_model::{
+use formwork_core_model::{Action, Guard, Json, Patch, Undo};
+use formwork_core_model::{
     BaseRow, Cause, Condition, DeletionPolicy, Diagnostics, Digest, Label, NativeId, PinnedType, RowRef,
     Secret, SecretSlots, SlotId, StackId, Step, StepId, Stored, TargetRev, TypeName,
 };

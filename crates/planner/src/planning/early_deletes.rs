@@ -11,7 +11,7 @@ use super::edges::{Bond, bond};
 use super::in_place::renames;
 use super::request_index::RequestIndex;
 use crate::graph::Acyclic;
-use formwork_model::{
+use formwork_core_model::{
     Action, BaseRow, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, Path, Row, RowId,
     RowRef, Step, StepId, TARGET_TYPE,
 };

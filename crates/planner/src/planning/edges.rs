@@ -3,7 +3,7 @@
 use super::links::for_each_ref;
 use super::request_index::{Referent, RequestIndex};
 use crate::graph::narrow;
-use formwork_model::{
+use formwork_core_model::{
     EdgeKind, Expr, ExprLeaf, Json, ListParameter, Parent, Path, RefTarget, Row, Segment, Stored, StoredLeaf,
     TypeName, same,
 };

@@ -7,7 +7,7 @@ use super::request_index::{Referent, RequestIndex};
 use crate::change::{Bag, Member};
 use crate::checksum::checksum_of;
 use crate::secrecy::Secrecy;
-use formwork_model::{
+use formwork_core_model::{
     Diagnostic, DiagnosticCode, ExprLeaf, Part, Path, Planned, PlannedLeaf, Ref, RefPath, Segment, Stored,
     TARGET_TYPE, Tree, Visibility,
 };

@@ -6,7 +6,9 @@ use super::declare::Change;
 use super::draft::Draft;
 use super::request_index::{RequestIndex, Seen};
 use crate::change::{Bag, Subject, Verdict, judge};
-use formwork_model::{Certainty, Diagnostic, DiagnosticCode, Object, Ownership, PatchOp, Planned, Stored};
+use formwork_core_model::{
+    Certainty, Diagnostic, DiagnosticCode, Object, Ownership, PatchOp, Planned, Stored,
+};
 
 /// The observations that have ignored changes, without those, each with the index of its node.
 pub(super) fn quiet_observations(world: &RequestIndex<'_>) -> Vec<(usize, Stored)> {

@@ -7,7 +7,7 @@
 use super::case::Case;
 use super::draft::Draft;
 use crate::change::hint;
-use formwork_model::{
+use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, ImmutableRule, Json, LookupRule, Object, PatchOp, Path, Plan,
     Planned, Replacement, Schema, Segment, Step, Stored, TARGET_TYPE, TypeCapabilities, as_text,
 };

@@ -5,7 +5,7 @@ use super::request_index::{Referent, RequestIndex};
 use super::resolve::{SecretSource, subtree};
 use crate::change::Lifted;
 use crate::secrecy::Secrecy;
-use formwork_model::{
+use formwork_core_model::{
     BoundRef, Expr, ExprLeaf, InputLeaf, InputPart, Inputs, Json, Part, Path, Ref, RowRef, Secret, Segment,
     Stored, StoredLeaf, digest_of,
 };
@@ -109,7 +109,7 @@ impl Binder<'_, '_> {
         InputLeaf::Secret { slot, digest }
     }
 
-    fn slot(&mut self, value: &Json) -> (formwork_model::SlotId, formwork_model::Digest) {
+    fn slot(&mut self, value: &Json) -> (formwork_core_model::SlotId, formwork_core_model::Digest) {
         let digest = digest_of(self.world.request.key, value);
         (self.slots.keep(digest, || Secret::new(value.clone())), digest)
     }

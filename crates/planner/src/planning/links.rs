@@ -5,7 +5,9 @@ use super::request_index::{Referent, RequestIndex};
 use crate::graph::{
     Csr, MAX_SUGGESTIONS, dependency_cycle, kahn, narrow, self_reference, shortest_cycle, unknown_reference,
 };
-use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Part, Path, Ref, RefTarget};
+use formwork_core_model::{
+    Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Part, Path, Ref, RefTarget,
+};
 
 /// The dependencies of each declared resource.
 pub(crate) struct Links {

@@ -6,7 +6,7 @@
 use super::request_index::RequestIndex;
 use crate::checksum::checksum_of;
 use crate::{Import, ImportKey, Imports, PlanRequest, secret_paths};
-use formwork_model::{
+use formwork_core_model::{
     Action, Diagnostics, Digest, Expr, ExprLeaf, InstanceKey, Json, Part, Patch, Path, Planned, PlannedLeaf,
     Ref, RowRef, Segment, Step, Stored, StoredLeaf, TypeName, digest_of,
 };

@@ -12,7 +12,7 @@ use super::resolve::SecretSource;
 use super::tiers::by_tiers;
 use crate::graph::unknown_reference;
 use crate::{Opinions, PlanOutput, PlanRequest, Question};
-use formwork_model::{
+use formwork_core_model::{
     Diagnostic, DiagnosticCode, Diagnostics, Expr, Inputs, PLAN_FORMAT, Path, Plan, PlannedStack, Ref,
     Visibility,
 };

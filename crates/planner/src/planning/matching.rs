@@ -13,7 +13,7 @@ use crate::graph::narrow;
 use crate::moves::{in_clear, referred_operand, referred_value};
 use crate::object_name::unique_paths;
 use crate::{Move, ObjectName, PlanRequest};
-use formwork_model::{
+use formwork_core_model::{
     Diagnostics, Expr, ExprLeaf, Formula, Json, LookupRule, Matching, Operand, Part, Path, Ref, Row,
     StackKey, Stored, TARGET_TYPE, TargetName, TypeName, TypeRules, same,
 };

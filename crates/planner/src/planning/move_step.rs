@@ -4,7 +4,7 @@ use super::case::Case;
 use super::cause::about;
 use super::draft::{Draft, Identity};
 use super::request_index::{Referent, RequestIndex};
-use formwork_model::{
+use formwork_core_model::{
     Action, BaseRow, Diagnostic, DiagnosticCode, ErrorCode, Patch, PlannedStack, Row, RowRef, StackKey, Step,
     TARGET_TYPE, TargetName, TargetRev,
 };

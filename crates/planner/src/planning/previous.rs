@@ -5,7 +5,7 @@ use super::cause::declaration_place;
 use super::draft::Draft;
 use super::resolve::subtree;
 use crate::change::{hint, is_private};
-use formwork_model::{
+use formwork_core_model::{
     Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Ownership, Path, ResourceDesired, Schema, Segment,
     Stored,
 };

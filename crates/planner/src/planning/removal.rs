@@ -5,7 +5,7 @@ use super::cleanup::DELETES;
 use super::declare::existing;
 use super::draft::{CleanupDraft, Draft, blank};
 use super::request_index::Seen;
-use formwork_model::{
+use formwork_core_model::{
     Action, Cause, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard, IntentKind, Object,
     OpenIntent, OperationKind, Patch, Path, Row, Step, StepId, TargetRev, TypeName, is_target_stack,
 };

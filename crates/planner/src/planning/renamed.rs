@@ -2,7 +2,7 @@
 
 use super::cause::declaration_place;
 use super::draft::Draft;
-use formwork_model::{
+use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, ErrorCode, Json, Matching, Path, RowRef, Step, StepId, Tree,
 };
 use rustc_hash::FxHashMap;
@@ -76,7 +76,7 @@ impl Draft<'_, '_> {
         format!("if this is a rename, set `alias{} \"{}\"`", if is_template { ":" } else { " =" }, gone.label)
     }
 
-    fn sent(&self, step: &Step) -> Option<&formwork_model::Stored> {
+    fn sent(&self, step: &Step) -> Option<&formwork_core_model::Stored> {
         let RowRef::Existing(id) = &step.row else { return None };
         let row = &self.world.request.rows[*self.world.row_index.get(id)?];
         row.current.as_ref().map(|object| &object.sent)

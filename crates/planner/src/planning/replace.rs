@@ -10,7 +10,7 @@ use super::links::for_each_ref;
 use super::request_index::Referent;
 use super::resolve::{SecretSource, unavailable};
 use crate::change::Verdict;
-use formwork_model::{
+use formwork_core_model::{
     Action, Cause, CauseLink, Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard,
     ImmutableRule, LookupRule, NativeId, Object, Patch, PatchOp, Planned, ReplaceOrder, Row, RowId, Step,
     StepId, Stored,

@@ -4,7 +4,7 @@ use super::matching::Unchecked;
 use crate::change::{IgnoredChanges, is_private};
 use crate::graph::narrow;
 use crate::{Import, ImportKey, PlanRequest};
-use formwork_model::{
+use formwork_core_model::{
     Diagnostics, EdgeKind, Label, Matching, Mode, Object, Observation, RefTarget, ResourceDesired, Row,
     RowId, RowRef, RowStatus, Schema, StackDesired, StackId, StackKey, Stored, Suggest, TARGET_STACK,
     TARGET_TYPE, TargetName, TypeAbilities, TypeCapabilities, TypeName, TypeRules, UnknownType,

@@ -5,7 +5,7 @@ use super::declare::Change;
 use super::draft::Draft;
 use super::resolve::SecretSource;
 use crate::change::{Subject, Verdict, judge};
-use formwork_model::{Condition, Object, Path, PlanOverrides, Row};
+use formwork_core_model::{Condition, Object, Path, PlanOverrides, Row};
 
 /// Requests that the next plan replaces a resource, by marking its whole object as immutable.
 pub fn request_replacement(handling: &mut PlanOverrides) {

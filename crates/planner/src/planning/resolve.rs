@@ -14,7 +14,7 @@ use super::request_index::{Referent, RequestIndex};
 use crate::change::{Bag, Member, View, hint};
 use crate::opinion::{Opinion, Piece};
 use crate::secrecy::Secrecy;
-use formwork_model::{
+use formwork_core_model::{
     Diagnostic, DiagnosticCode, Diagnostics, Digest, Expr, ExprLeaf, INPUT_DEPTH, Json, Object, Part, Path,
     Planned, PlannedLeaf, Ref, RefPath, ResourceDesired, Secret, Segment, Stored, StoredLeaf, TargetRev,
     TextPiece, Visibility, as_text, depth, digest_of, digest_of_part, digest_of_text,
@@ -164,7 +164,7 @@ impl<'a> Resolver<'_, 'a> {
         match leaf {
             ExprLeaf::Secret(value) => Some(self.secret(value.expose())),
             ExprLeaf::Ref(reference) => Some(self.reference(reference, path)),
-            ExprLeaf::Template(parts) => Some(match formwork_model::Formula::of_parts(parts) {
+            ExprLeaf::Template(parts) => Some(match formwork_core_model::Formula::of_parts(parts) {
                 Some((formula, operands)) => self.computed(&formula, operands, path),
                 None => self.template(parts, path),
             }),

@@ -1,7 +1,7 @@
 //! The plan that gives one row another stack or label, without a declaration. It has one step and calls no provider.
 
 use super::draft::blank;
-use formwork_model::{
+use formwork_core_model::{
     Action, BaseRow, Catalog, Cause, Label, OnFailure, OperationKind, Ownership, PLAN_FORMAT, Patch,
     PinnedType, Plan, PlannedStack, Row, RowId, RowRef, StackId, StackKey,
 };

@@ -1,13 +1,13 @@
 //! Orders the steps at one target by the [`Tier`]s of their objects.
 //!
 //! These waits are only a convention of the target, so they come last, and one that would close a cycle is dropped. A write
-//! [only follows](formwork_model::Plan::only_follows) an earlier write; a delete needs the steps that it waits for to succeed.
+//! [only follows](formwork_core_model::Plan::only_follows) an earlier write; a delete needs the steps that it waits for to succeed.
 
 use super::delete_order::topological_order;
 use super::early_deletes::{awaited, renumbered};
 use super::request_index::RequestIndex;
 use crate::graph::Acyclic;
-use formwork_model::{Action, BaseRow, Path, RowRef, Step, Tier, Tree};
+use formwork_core_model::{Action, BaseRow, Path, RowRef, Step, Tier, Tree};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 

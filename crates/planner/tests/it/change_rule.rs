@@ -6,7 +6,7 @@ use crate::common;
 use common::catalog::TestCatalog;
 use common::notation::{planned, stored};
 use common::table::{Row, check_table, in_short, row};
-use formwork_model::{Certainty, Json, Ownership};
+use formwork_core_model::{Certainty, Json, Ownership};
 use formwork_planner::{Comparison, diff, drift};
 use serde_json::json;
 

@@ -3,7 +3,7 @@
 use crate::common;
 
 use common::notation::Written;
-use formwork_model::{
+use formwork_core_model::{
     Action, Cause, Condition, DeletionPolicy, Guard, Label, Plan, RowRef, StackId, StepId, Undo,
 };
 use formwork_planner::{PlanFault, check};

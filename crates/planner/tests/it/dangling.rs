@@ -1,7 +1,7 @@
 //! References to parts of a property that do not exist.
 
 use crate::common::notation::Written;
-use formwork_model::{Expr, ExprLeaf, Part, Path, Ref, RefPath};
+use formwork_core_model::{Expr, ExprLeaf, Part, Path, Ref, RefPath};
 use serde_json::json;
 
 /// The error for a reference to an unchanged resource, alone or in a string.

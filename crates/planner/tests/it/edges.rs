@@ -4,7 +4,7 @@ use crate::common;
 
 use common::Request;
 use common::notation::Written;
-use formwork_model::{DiagnosticCode, Json, Plan, StepId};
+use formwork_core_model::{DiagnosticCode, Json, Plan, StepId};
 use formwork_planner::PlanOutput;
 use serde_json::json;
 

@@ -1,6 +1,6 @@
 //! Order, cycles and wrong names, without any plan.
 
-use formwork_model::{DiagnosticCode, Diagnostics, EdgeKind, Label, Path, SourceMap};
+use formwork_core_model::{DiagnosticCode, Diagnostics, EdgeKind, Label, Path, SourceMap};
 use formwork_planner::{GraphEdge, GraphNode, order};
 use proptest::prelude::*;
 

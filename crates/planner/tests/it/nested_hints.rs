@@ -4,7 +4,7 @@ use crate::common;
 
 use common::catalog::TestCatalog;
 use common::table::{Row, check_table, row};
-use formwork_model::{Amendment, Json, Ownership, amend};
+use formwork_core_model::{Amendment, Json, Ownership, amend};
 use formwork_planner::{drift, unabsorbed};
 use proptest::prelude::*;
 use serde_json::json;

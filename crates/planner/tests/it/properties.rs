@@ -5,7 +5,7 @@ use crate::common;
 use common::Request;
 use common::ledger::{apply, follow_up};
 use common::notation::Written;
-use formwork_model::{Action, Json, Plan, RowRef, Step};
+use formwork_core_model::{Action, Json, Plan, RowRef, Step};
 use formwork_planner::PlanOutput;
 use proptest::prelude::*;
 use serde_json::json;
@@ -160,7 +160,7 @@ proptest! {
             if let (true, RowRef::Existing(id)) = (is_delete, &step.row) {
                 let row = second.rows.iter().find(|row| row.id == *id).expect("a deleted row exists");
                 let object = row.current.as_ref().expect("what is deleted is there");
-                prop_assert_eq!(object.deletion_policy, formwork_model::DeletionPolicy::Delete);
+                prop_assert_eq!(object.deletion_policy, formwork_core_model::DeletionPolicy::Delete);
                 for to in &row.references {
                     let target = plan.steps.iter().find(|other| {
                         other.row == RowRef::Existing(to.clone())
@@ -183,7 +183,7 @@ fn a_chain_of_a_hundred_thousand_is_planned() {
         .collect();
     let planning = planned(&request(&chain));
     assert_eq!(planning.plan.steps.len(), 100_000);
-    assert_eq!(planning.plan.steps[99_999].after_steps, [formwork_model::StepId(99_998)]);
+    assert_eq!(planning.plan.steps[99_999].after_steps, [formwork_core_model::StepId(99_998)]);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use crate::common;
 
 use common::Request;
 use common::notation::Written;
-use formwork_model::{
+use formwork_core_model::{
     Diagnostics, Expr, ExprLeaf, Json, Label, Matching, Plan, Ref, RefTarget, Row, StackKey, Step,
 };
 use serde_json::json;
@@ -58,7 +58,7 @@ fn two_stacks(refer: bool, net: bool) -> Request {
 fn one_graph_spans_all_stacks() {
     let found = plan(&two_stacks(true, true));
     assert_eq!(summary(&found), ["stack-1 create net", "stack-2 create net", "stack-1 create app"]);
-    assert_eq!(found.steps[2].after_steps, [formwork_model::StepId(1)]);
+    assert_eq!(found.steps[2].after_steps, [formwork_core_model::StepId(1)]);
 }
 
 #[test]
@@ -120,7 +120,7 @@ fn a_live_row_is_matched_rather_than_a_tombstone() {
     request.rows = super_rows(&["a", "a"]);
     request.rows[0].id = "row-dead".into();
     request.rows[0].current = None;
-    request.rows[0].status = formwork_model::RowStatus::Deleted;
+    request.rows[0].status = formwork_core_model::RowStatus::Deleted;
     request.rows[1].position = 0;
     assert_eq!(summary(&plan(&request)), ["stack-1 no-op a"]);
 }

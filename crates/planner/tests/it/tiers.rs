@@ -1,7 +1,7 @@
 //! The order of tiers, and how it gives way to references.
 
 use crate::common::notation::Written;
-use formwork_model::{Json, Step};
+use formwork_core_model::{Json, Step};
 use serde_json::json;
 
 /// Each step of the plan, with the steps that it waits for directly.

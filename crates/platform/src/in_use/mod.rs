@@ -6,7 +6,7 @@ mod unfinished;
 pub(crate) use unfinished::{UNFINISHED, index};
 
 use crate::{Platform, PlatformCatalog, PlatformError, Refusal, failure::Failed};
-use formwork_model::{NativeId, ProjectId, WireCode};
+use formwork_core_model::{NativeId, ProjectId, WireCode};
 use formwork_store_core::{DomainError, DomainJob, DomainTx, StoredObject};
 use needs::Needs;
 use serde::{Deserialize, Serialize};

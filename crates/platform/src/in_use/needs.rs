@@ -3,7 +3,7 @@
 use super::can_be_needed;
 use crate::versions::{PROPERTIES, find_version};
 use crate::{PlatformCatalog, ProjectSettings};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde::Deserialize;
 use serde_json::json;

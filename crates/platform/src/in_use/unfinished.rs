@@ -4,7 +4,7 @@ use crate::records::{PAUSED, marked};
 use crate::rewrite::rewrite;
 use crate::types::is_unfinished_run;
 use crate::work::queue::{self, Kind};
-use formwork_model::{InstanceKey, ProjectId};
+use formwork_core_model::{InstanceKey, ProjectId};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject, StoredObject};
 use serde_json::json;
 

@@ -2,7 +2,7 @@
 //! guards rely on others.
 
 use super::evaluation::Fault;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use std::cmp::Ordering;
 
 /// 2^53: up to here every integer is a float.

@@ -2,7 +2,7 @@
 
 use super::coerce::{calculated, compares, is_same, is_true, number, text};
 use super::paths::{Scope, split};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::json;
 use std::borrow::Cow;
 

@@ -1,5 +1,5 @@
 use super::guard::{Unevaluated, evaluate, map};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::json;
 
 /// The results of json-logic-engine 5.0.7, which SOAT uses, over [`data`].

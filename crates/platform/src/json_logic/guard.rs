@@ -4,7 +4,7 @@ use super::evaluation::{Evaluation, Fault};
 use super::paths::Scope;
 use super::{MOST_COST, PER_ELEMENT, first_argument, is_true};
 use crate::Node;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use std::cell::Cell;
 
 /// The budget of a guard. Other requests wait while it is evaluated.

@@ -13,7 +13,7 @@ pub(crate) use coerce::{is_true, text};
 pub(crate) use guard::{evaluate, holds, inexact_literal, map};
 
 use crate::{Findings, Node};
-use formwork_model::{DiagnosticCode, Path};
+use formwork_core_model::{DiagnosticCode, Path};
 use operators::{OPERATORS, operator};
 
 /// How deep an expression may be nested. People write a handful of levels.
@@ -180,7 +180,7 @@ fn first_argument(argument: Node<'_>) -> Node<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::{Expr, ExprLeaf, Json, Ref};
+    use formwork_core_model::{Expr, ExprLeaf, Json, Ref};
     use serde_json::json;
 
     fn found(value: &Json) -> Vec<String> {

@@ -1,7 +1,7 @@
 //! Reading data by path, also from the scopes around an iteration.
 
 use super::{MOST_COST, coerce};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use std::borrow::Cow;
 use std::cell::Cell;
 

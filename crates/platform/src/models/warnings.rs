@@ -2,7 +2,7 @@
 
 use super::{ModelFacts, RESERVED_CONFIG};
 use crate::{Findings, Node};
-use formwork_model::{Desired, Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Path, RefTarget};
+use formwork_core_model::{Desired, Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Path, RefTarget};
 use std::collections::BTreeMap;
 
 /// The keys of `config` that say where a provider is, and the kinds that read them.

@@ -8,7 +8,7 @@ use crate::{
         handlers::{is_visible, served},
     },
 };
-use formwork_model::{Json, ProjectId, TypeName, WireCode};
+use formwork_core_model::{Json, ProjectId, TypeName, WireCode};
 use formwork_store_core::{DomainError, DomainJob};
 use futures_util::future::BoxFuture;
 use serde_json::Map;

@@ -1,7 +1,7 @@
 //! Strict request bodies: unknown and missing fields are rejected by name.
 
 use crate::{Completeness, Findings, Node, Refusal, TypeEntry, check_bag, redaction::without_secrets};
-use formwork_model::{Json, ProjectId, WireCode};
+use formwork_core_model::{Json, ProjectId, WireCode};
 use serde_json::{Map, json};
 
 const PROJECT: &str = "project_id";

@@ -11,7 +11,7 @@ use crate::{
     view::representation,
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use formwork_model::{Json, ProjectId, TypeName, WireCode};
+use formwork_core_model::{Json, ProjectId, TypeName, WireCode};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainJob, DomainTx, NewObject, StoredObject};
 use serde_json::{Map, json};

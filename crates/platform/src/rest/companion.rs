@@ -1,6 +1,6 @@
 //! What happens in the same transaction as a call over REST, on behalf of whoever makes it.
 
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_store_core::{DomainError, DomainJob, DomainTx, StoredObject};
 use std::sync::Arc;
 

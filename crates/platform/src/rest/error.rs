@@ -1,7 +1,7 @@
 //! Why a REST call was refused.
 
 use crate::{Refusal, failure::Failed};
-use formwork_model::{Json, WireCode};
+use formwork_core_model::{Json, WireCode};
 use formwork_store_core::{DomainError, StoreError};
 
 /// Why a REST call was refused. The HTTP status belongs to the server, which has one table for all

@@ -9,7 +9,7 @@ use crate::{
     scene::Revealed,
     view::representation,
 };
-use formwork_model::{ActorId, ClientToken, Json, NativeId, ProjectId, TypeName, WireCode};
+use formwork_core_model::{ActorId, ClientToken, Json, NativeId, ProjectId, TypeName, WireCode};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainJob, StoredObject};
 use futures_util::future::BoxFuture;

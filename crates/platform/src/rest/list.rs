@@ -4,7 +4,7 @@ use crate::{
     Listed, Platform, PlatformError, Refusal, TypeEntry, document::Document, rest::handlers::served,
     view::representation,
 };
-use formwork_model::{Json, Kind, ProjectId, TypeName, WireCode};
+use formwork_core_model::{Json, Kind, ProjectId, TypeName, WireCode};
 use formwork_store_core::{DomainError, Link, ListQuery, Page, Reader, StoreError, StoredObject};
 use futures_util::future::BoxFuture;
 use serde_json::json;

@@ -1,7 +1,7 @@
 //! JSON Schemas for the OpenAPI document, generated from the types' own schemas.
 
 use crate::{PlatformCatalog, TypeEntry, versions::VERSION};
-use formwork_model::{Json, PropertySchema, Schema, TypeName, TypeRules, mask};
+use formwork_core_model::{Json, PropertySchema, Schema, TypeName, TypeRules, mask};
 use indexmap::IndexMap;
 use serde_json::{Map, json};
 use std::sync::Arc;

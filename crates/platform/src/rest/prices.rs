@@ -9,7 +9,7 @@ use crate::{
     rest::body,
     view::representation,
 };
-use formwork_model::{Json, ProjectId, TypeName, WireCode};
+use formwork_core_model::{Json, ProjectId, TypeName, WireCode};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainJob, DomainTx};
 use serde_json::json;

@@ -1,7 +1,7 @@
 //! The table of routes, from which the server, the CLI and the OpenAPI document are generated.
 
 use crate::{PlatformCatalog, UpdateMode};
-use formwork_model::Kind;
+use formwork_core_model::Kind;
 use std::sync::LazyLock;
 
 static ROUTES: LazyLock<Vec<RestRoute>> =

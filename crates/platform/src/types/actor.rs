@@ -4,7 +4,9 @@
 use crate::{
     Act, Definition, DependentRule, Dependents, Findings, Node, PlatformType, RestRoute, UpdateMode, tags,
 };
-use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode};
+use formwork_core_model::{
+    DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode,
+};
 use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
 
 pub(super) struct Actor;

@@ -1,7 +1,7 @@
 //! `ai_provider`: a model vendor with the key to reach it.
 
 use crate::{Definition, DependentRule, Dependents, Findings, Node, PlatformType, RestRoute, UpdateMode};
-use formwork_model::{ImmutableRule, Kind, Path, PropertySchema, WireCode};
+use formwork_core_model::{ImmutableRule, Kind, Path, PropertySchema, WireCode};
 
 pub(super) struct AiProvider;
 

@@ -6,7 +6,7 @@ use crate::{
     Definition, Extra, Findings, Node, Platform, PlatformType, Refusal, RestRoute, UpdateMode,
     document::Document, scene::Scene, view::iso,
 };
-use formwork_model::{
+use formwork_core_model::{
     ActorId, DiagnosticCode, Digest, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema,
     Timestamp, WireCode,
 };

@@ -2,7 +2,7 @@
 
 use crate::records::{PAUSED, marks};
 use crate::{Definition, PlatformType, RestRoute, scene::Scene, work::runs::RUN_OF_APPROVAL};
-use formwork_model::{ImmutableRule, Json, Kind, PropertySchema};
+use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::Map;
 

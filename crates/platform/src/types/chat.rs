@@ -3,7 +3,7 @@
 
 use super::model_choice;
 use crate::{Definition, DependentRule, Dependents, Findings, Node, PlatformType, RestRoute};
-use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema};
+use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx};
 
 pub(super) struct Chat;

@@ -5,7 +5,7 @@ use crate::{
     Act, ActionBody, ActionField, Definition, DependentRule, Dependents, Findings, Listed, Node,
     PlatformType, Refusal, RestAction, RestRoute, UpdateMode, records, tags,
 };
-use formwork_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
+use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx};
 
 pub(super) struct Conversation;

@@ -1,7 +1,7 @@
 //! `dataset`: the cases that evals put to an agent.
 
 use crate::{Definition, DependentRule, Dependents, PlatformType, RestRoute, UpdateMode};
-use formwork_model::{ImmutableRule, Json, Kind, PropertySchema};
+use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema};
 use formwork_store_core::UniqueKey;
 
 pub(super) struct Dataset;

@@ -1,7 +1,7 @@
 //! `dataset_item`: one case of a dataset: what the agent is told, and what it should answer.
 
 use crate::{Definition, Extra, Findings, Node, PlatformType, RestParent, RestRoute, UpdateMode};
-use formwork_model::{DiagnosticCode, ImmutableRule, Kind, Path, PropertySchema, WireCode};
+use formwork_core_model::{DiagnosticCode, ImmutableRule, Kind, Path, PropertySchema, WireCode};
 
 pub(super) struct DatasetItem;
 

@@ -5,7 +5,7 @@ use crate::{
     Act, Definition, DependentRule, Dependents, Extra, Findings, Node, PlatformType, Refusal, RestRoute,
     UpdateMode, node::GAP, rest::delete_bytes, scene::Scene, tags,
 };
-use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
+use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
 use serde_json::{Map, json};
 

@@ -3,7 +3,7 @@
 use super::reported::{self, purge, shown};
 use crate::records::{PURGED, RUNNING, marks};
 use crate::{Act, Definition, Extra, PlatformType, Refusal, document::Document, scene::Scene};
-use formwork_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema, WireCode};
+use formwork_core_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::{Map, json};
 

@@ -5,7 +5,7 @@ use crate::{
     UpdateMode, json_logic, project,
     versions::{self, Versions},
 };
-use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
+use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
 use serde_json::{Map, json};
 
 pub(super) struct Guardrail;

@@ -2,7 +2,9 @@
 
 use super::document;
 use crate::{Definition, Findings, Node, PlatformType, Refusal, RestRoute, UpdateMode};
-use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode};
+use formwork_core_model::{
+    DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode,
+};
 use formwork_store_core::{DomainError, DomainTx, UniqueKey};
 
 pub(super) struct IngestionRule;

@@ -5,7 +5,7 @@ use crate::{
     Definition, DependentRule, Dependents, Findings, Node, PlatformType, Refusal, RestRoute, UpdateMode,
     rest::Filter,
 };
-use formwork_model::{ImmutableRule, Json, Kind, Path, PropertySchema};
+use formwork_core_model::{ImmutableRule, Json, Kind, Path, PropertySchema};
 use formwork_rules::Wildcards;
 
 pub(super) struct Memory;

@@ -2,7 +2,7 @@
 
 use super::check_texts;
 use crate::{Definition, Extra, Findings, Node, PlatformType, Refusal, RestRoute, UpdateMode, rest::Filter};
-use formwork_model::{ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
+use formwork_core_model::{ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
 
 pub(super) struct MemoryEntry;
 

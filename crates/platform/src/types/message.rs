@@ -9,7 +9,7 @@ use crate::{
     scene::Scene,
     view::iso,
 };
-use formwork_model::{
+use formwork_core_model::{
     DiagnosticCode, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema, Timestamp,
     WireCode,
 };

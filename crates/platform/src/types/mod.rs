@@ -44,7 +44,7 @@ pub use message::{append_message, demand_open_session};
 pub use trigger_firing::NewFiring;
 
 use crate::{Findings, Node, PlatformType, node::GAP, versions};
-use formwork_model::{DiagnosticCode, Json, Path, WireCode};
+use formwork_core_model::{DiagnosticCode, Json, Path, WireCode};
 use formwork_store_core::UniqueKey;
 use serde_json::json;
 

@@ -2,7 +2,7 @@
 //! project's default route picks.
 
 use crate::{ProjectSettings, Refusal};
-use formwork_model::{Json, ProjectId, WireCode};
+use formwork_core_model::{Json, ProjectId, WireCode};
 use formwork_store_core::{DomainError, DomainTx};
 
 /// Requires a source for the model: a route (the project's default if none is named), or a provider. A provider needs a

@@ -5,7 +5,7 @@ use crate::{
     Definition, DependentRule, Dependents, Findings, Node, PlatformType, RefKind, Reference, RestRoute,
     UpdateMode, project, references,
 };
-use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
+use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
 use formwork_store_core::UniqueKey;
 use serde_json::json;
 

@@ -4,7 +4,7 @@ use crate::{
     Definition, DependentRule, Dependents, Findings, Node, PlatformType, RestRoute, Scope, UpdateMode,
     policy_document,
 };
-use formwork_model::{ImmutableRule, Kind, Path, PropertySchema, WireCode};
+use formwork_core_model::{ImmutableRule, Kind, Path, PropertySchema, WireCode};
 use serde_json::json;
 
 pub(super) struct Policy;

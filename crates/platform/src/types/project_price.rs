@@ -1,7 +1,9 @@
 //! `project_price`: what one unit of use costs a project, from some moment on.
 
 use crate::{Definition, Findings, Node, PlatformType, Refusal, RestRoute, UpdateMode, view::iso};
-use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, Timestamp, WireCode};
+use formwork_core_model::{
+    DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, Timestamp, WireCode,
+};
 use formwork_store_core::UniqueKey;
 use serde_json::{Map, json};
 

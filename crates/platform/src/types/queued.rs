@@ -9,7 +9,7 @@ use crate::{
     view::{iso, representation},
     work,
 };
-use formwork_model::{Json, WireCode};
+use formwork_core_model::{Json, WireCode};
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
 use serde_json::{Map, json};
 

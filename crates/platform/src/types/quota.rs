@@ -4,7 +4,7 @@ use crate::{
     Definition, Extra, Findings, Node, PlatformType, RefKind, Reference, Refusal, RestRoute, UpdateMode,
     references,
 };
-use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
+use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
 use formwork_store_core::UniqueKey;
 use serde_json::{Map, json};
 
@@ -91,7 +91,7 @@ impl PlatformType for Quota {
         }
     }
 
-    fn complete(&self, properties: &mut Map<String, Json>, _now: formwork_model::Timestamp) {
+    fn complete(&self, properties: &mut Map<String, Json>, _now: formwork_core_model::Timestamp) {
         if properties.get("metric").and_then(Json::as_str) == Some(COST) {
             properties.entry("on_unpriced").or_insert_with(|| json!("block"));
         }

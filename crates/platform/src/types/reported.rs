@@ -10,7 +10,7 @@ use crate::{
     scene::Scene,
     view::{iso, representation},
 };
-use formwork_model::{InstanceKey, Json, ProjectId, Timestamp};
+use formwork_core_model::{InstanceKey, Json, ProjectId, Timestamp};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery};
 use serde_json::{Map, json};
 

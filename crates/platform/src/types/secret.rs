@@ -3,7 +3,7 @@
 use crate::{
     Definition, DeleteStatus, DependentRule, Dependents, Extra, PlatformType, RestRoute, UpdateMode,
 };
-use formwork_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
+use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
 
 pub(super) struct Secret;
 

@@ -3,7 +3,7 @@
 use super::reported::{self, purge, shown};
 use crate::records::PURGED;
 use crate::{Act, Definition, Extra, PlatformType, scene::Scene};
-use formwork_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema};
+use formwork_core_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::Map;
 

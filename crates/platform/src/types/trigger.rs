@@ -10,7 +10,9 @@ use crate::{
     signing,
     work::{self, NEXT_FIRE_AT},
 };
-use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode};
+use formwork_core_model::{
+    DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode,
+};
 use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
 use serde_json::json;
 

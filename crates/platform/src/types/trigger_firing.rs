@@ -9,7 +9,7 @@ use crate::{
     view::representation,
     work,
 };
-use formwork_model::{ActorId, ImmutableRule, InstanceKey, Json, Kind, PropertySchema, WireCode};
+use formwork_core_model::{ActorId, ImmutableRule, InstanceKey, Json, Kind, PropertySchema, WireCode};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
 use serde_json::{Map, json};

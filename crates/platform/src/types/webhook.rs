@@ -5,7 +5,7 @@ use crate::{
     Act, Definition, DependentRule, Dependents, Extra, Findings, Node, PlatformType, RestAction, RestRoute,
     UpdateMode, scene::Scene, signing, work,
 };
-use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema};
+use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::{Map, json};
 

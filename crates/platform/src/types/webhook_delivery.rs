@@ -5,7 +5,7 @@ use crate::{
     Act, Definition, Extra, PlatformType, Refusal, RestAction, RestRoute, rest::Filter, view::representation,
     work,
 };
-use formwork_model::{ImmutableRule, Json, Kind, PropertySchema};
+use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 
 pub(super) struct WebhookDelivery;

@@ -9,7 +9,7 @@ use super::notifications::{SUBSCRIBER, Subscription};
 use super::queue::{self, Kind};
 use super::upgraded::{acts_at, lacks_mark};
 use crate::{document::Document, draft::CHANGED_BY, rewrite::rewrite, view::iso};
-use formwork_model::{ActorId, InstanceKey, Json, Timestamp};
+use formwork_core_model::{ActorId, InstanceKey, Json, Timestamp};
 use formwork_store_core::{AuditRecord, DomainError, DomainTx, ObjectWrite, StoredObject};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};

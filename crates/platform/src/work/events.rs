@@ -7,8 +7,8 @@ use super::{
     upgraded,
 };
 use crate::{credentials::policy_document, document::Document, ids::new_id, view::iso};
+use formwork_core_model::{InstanceKey, Json, ProjectId, Timestamp};
 use formwork_iam::{Context, Layer, Policy, PolicyDocument, Srn, Subject, decide};
-use formwork_model::{InstanceKey, Json, ProjectId, Timestamp};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject, StoredObject};
 use serde_json::{Map, json};
 use std::sync::Arc;
@@ -71,7 +71,7 @@ pub(super) fn emit_lazily(
         return Ok(0);
     }
     let (now, data) = (tx.now()?, data()?);
-    let data = &if formwork_model::depth(&data) > DEEPEST { json!({ "truncated": true }) } else { data };
+    let data = &if formwork_core_model::depth(&data) > DEEPEST { json!({ "truncated": true }) } else { data };
     let payload = payload(&Event { data, ..*event }, now);
     for webhook in &webhooks {
         enqueue(tx, delivery(event.project, webhook, &payload, now))?;

@@ -3,7 +3,7 @@
 use super::queue::{self, Kind};
 use super::{NewFiring, causes, names, upgraded};
 use crate::{document::Document, rewrite::rewrite, view::iso};
-use formwork_model::{ActorId, InstanceKey, Json};
+use formwork_core_model::{ActorId, InstanceKey, Json};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::json;
 

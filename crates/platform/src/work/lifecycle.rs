@@ -4,7 +4,7 @@
 use super::events::{Event, emit, emit_lazily};
 use crate::records::{self, PURGED};
 use crate::types::{FILE_DOCUMENT, task};
-use formwork_model::{ActorId, InstanceKey, Json};
+use formwork_core_model::{ActorId, InstanceKey, Json};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::json;
 

@@ -26,7 +26,7 @@ pub(crate) use upgraded::{acts_at, is_dormant, lacks_mark, mark_new, mark_unless
 pub use upgraded::{is_paused, pausable, resume};
 
 use crate::{cron::Cron, document::Document, rewrite::rewrite, view::iso};
-use formwork_model::{InstanceKey, Json};
+use formwork_core_model::{InstanceKey, Json};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use queue::Kind;
 use serde_json::{Map, json};

@@ -1,6 +1,6 @@
 //! The names of events, and the patterns that ask for them.
 
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_rules::Wildcards;
 
 /// The event about an audit entry. A pattern must spell out its start.

@@ -7,7 +7,7 @@
 use super::events::{Event, delivery, is_allowed, listens, payload};
 use super::queue::{self, Entry, Kind};
 use crate::scene::Scene;
-use formwork_model::{ActorId, InstanceKey, Json, ProjectId, Timestamp};
+use formwork_core_model::{ActorId, InstanceKey, Json, ProjectId, Timestamp};
 use formwork_store_core::{ListQuery, ObjectWrite, Reader, StoreError, StoredObject};
 use serde_json::json;
 

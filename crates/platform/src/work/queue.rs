@@ -8,7 +8,7 @@
 //! A paused entry links to another name, which no process takes work from. It stays paused whatever else is written to
 //! it, until it is removed or resumed.
 
-use formwork_model::{Json, ProjectId, Timestamp};
+use formwork_core_model::{Json, ProjectId, Timestamp};
 use formwork_store_core::{
     DomainError, DomainTx, Link, ListQuery, NewObject, Reader, StoreError, StoredObject, UniqueKey,
 };

@@ -10,7 +10,7 @@ use crate::records::{self, PAUSED, RUNNING, marked};
 use crate::rewrite::{clear, rewrite};
 use crate::view::iso;
 use crate::{Act, CallerKind};
-use formwork_model::{ActorId, InstanceKey, Json, WireCode};
+use formwork_core_model::{ActorId, InstanceKey, Json, WireCode};
 use formwork_store_core::{DomainError, DomainTx, ListQuery, StoredObject};
 use serde_json::{Map, json};
 

@@ -4,7 +4,7 @@ use super::queue::{self, Kind};
 use super::{Event, emit, restored};
 use crate::records::{self, PAUSED};
 use crate::rewrite::rewrite;
-use formwork_model::{InstanceKey, Json};
+use formwork_core_model::{InstanceKey, Json};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::json;
 

@@ -6,7 +6,7 @@
 
 use super::{audit_feed, reschedule, restored};
 use crate::{PlatformCatalog, RestRoute, rewrite::rewrite, scene::Scene, versions::VERSION};
-use formwork_model::{InstanceKey, Json};
+use formwork_core_model::{InstanceKey, Json};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::{Map, json};
 

@@ -1,8 +1,8 @@
 //! What a template may declare and what a route accepts is the same: one verdict per bag.
 
 use crate::world::{World, provider};
+use formwork_core_model::{Json, WireCode};
 use formwork_formation::{check, document_from_json};
-use formwork_model::{Json, WireCode};
 use formwork_platform::{Platform, PlatformError};
 use proptest::prelude::*;
 use serde_json::json;

@@ -1,7 +1,7 @@
 //! The plugin's contracts: tokens, fences, missing objects, lists.
 
 use crate::world::{World, create_request, refusal};
-use formwork_model::{Fence, OperationErrorCode, Path, Secret, StackId};
+use formwork_core_model::{Fence, OperationErrorCode, Path, Secret, StackId};
 use formwork_plugin::{
     CallContext, ListRequest, OperationStatus, PluginError, ResourcePlugin, StatusRequest,
 };

@@ -1,7 +1,7 @@
 //! The deletion matrix: who blocks, what goes along.
 
 use crate::world::{World, id_of, native, provider, refusal, wire};
-use formwork_model::{Json, OperationErrorCode, WireCode};
+use formwork_core_model::{Json, OperationErrorCode, WireCode};
 use formwork_plugin::{OperationStatus, ResourcePlugin};
 use serde_json::json;
 

@@ -1,7 +1,7 @@
 //! Documents: backing file, unique path, chunks.
 
 use crate::world::{World, caller, refusal};
-use formwork_model::{Json, OperationErrorCode, Path};
+use formwork_core_model::{Json, OperationErrorCode, Path};
 use formwork_platform::Platform;
 use formwork_plugin::OperationStatus;
 use formwork_store::{ListQuery, SqliteOptions, SqliteStore, Store};
@@ -95,7 +95,7 @@ async fn a_document_with_its_file_and_chunks_lives_in_sqlite_too() {
     let store =
         SqliteStore::open(directory.path().join("store"), &SqliteOptions::default()).expect("a store");
     let store: Arc<dyn Store> = Arc::new(store);
-    let platform = Platform::new(Arc::clone(&store), formwork_model::InstanceKey::from_bytes([5; 32]));
+    let platform = Platform::new(Arc::clone(&store), formwork_core_model::InstanceKey::from_bytes([5; 32]));
     let (type_name, project) = ("document".into(), "proj_one".into());
     let body = json!({ "content": "abcdef", "path": "/a", "chunk_strategy": "size", "chunk_size": 2, "chunk_overlap": 0 });
     let made =

@@ -5,7 +5,7 @@ use crate::{
     rules::{findings, object, plain, reference},
     world::{World, check, id_of, refusal},
 };
-use formwork_model::{Expr, Json};
+use formwork_core_model::{Expr, Json};
 use formwork_plugin::OperationStatus;
 use serde_json::json;
 

@@ -1,7 +1,7 @@
 //! Guardrails over REST: one document beside the flat properties, and a version that counts it.
 
 use crate::world::{World, id_of, wire};
-use formwork_model::{Json, Path, WireCode};
+use formwork_core_model::{Json, Path, WireCode};
 use serde_json::json;
 
 async fn patch(world: &World, id: &str, body: Json) -> Result<Json, (WireCode, String)> {

@@ -4,7 +4,7 @@ use crate::{
     rules::{findings, object, plain, reference},
     world::{World, caller, check, refusal, wire},
 };
-use formwork_model::{ClientToken, Expr, Json, Secret, WireCode};
+use formwork_core_model::{ClientToken, Expr, Json, Secret, WireCode};
 use formwork_platform::{ApiKeyRecord, RestList};
 use formwork_plugin::OperationStatus;
 use serde_json::json;

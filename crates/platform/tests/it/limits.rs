@@ -4,7 +4,7 @@ use crate::{
     rules::{findings, object, plain, reference},
     world::{World, check, provider, refusal},
 };
-use formwork_model::{Expr, Json, OperationErrorCode};
+use formwork_core_model::{Expr, Json, OperationErrorCode};
 use formwork_plugin::OperationStatus;
 use serde_json::json;
 

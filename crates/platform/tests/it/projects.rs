@@ -1,7 +1,7 @@
 //! The settings of a project, and what the types do by them.
 
 use crate::world::{World, id_of, provider, refusal, wire};
-use formwork_model::{Json, Timestamp, WireCode};
+use formwork_core_model::{Json, Timestamp, WireCode};
 use formwork_platform::{ProjectChange, ProjectSettings};
 use formwork_store::{Clock, DomainError, DomainFailure, DomainTx, NewObject, Store};
 use serde_json::json;

@@ -1,7 +1,7 @@
 //! Generations and traces: reported, read, purged, and never declared.
 
 use crate::world::{World, id_of, list_of, wire};
-use formwork_model::{Catalog, Json, TypeName, WireCode};
+use formwork_core_model::{Catalog, Json, TypeName, WireCode};
 use formwork_platform::Platform;
 use formwork_plugin::OperationStatus;
 use serde_json::json;

@@ -1,7 +1,7 @@
 //! Ids in properties: within the project only, and the same words for "nowhere" and "elsewhere".
 
 use crate::world::{World, provider, refusal};
-use formwork_model::{Json, OperationErrorCode};
+use formwork_core_model::{Json, OperationErrorCode};
 use formwork_plugin::OperationStatus;
 use serde_json::json;
 

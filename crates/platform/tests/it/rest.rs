@@ -1,7 +1,7 @@
 //! REST: strict bodies, representations, versions, lists.
 
 use crate::world::{World, caller, id_of, list_of, provider, wire};
-use formwork_model::{ClientToken, Json, ProjectId, TypeName, WireCode};
+use formwork_core_model::{ClientToken, Json, ProjectId, TypeName, WireCode};
 use formwork_platform::{PlatformError, RestList};
 use formwork_store::Page;
 use serde_json::json;

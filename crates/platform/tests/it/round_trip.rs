@@ -1,7 +1,7 @@
 //! What is declared is what is read, type by type.
 
 use crate::world::{World, provider};
-use formwork_model::{Json, OperationErrorCode};
+use formwork_core_model::{Json, OperationErrorCode};
 use formwork_plugin::OperationStatus;
 use serde_json::json;
 

@@ -1,7 +1,7 @@
 //! What the routes do with single items beyond reading and writing them: tags, forks, firings, runs.
 
 use crate::world::{World, id_of, list_of, wire};
-use formwork_model::{InstanceKey, Json, Path, WireCode};
+use formwork_core_model::{InstanceKey, Json, Path, WireCode};
 use formwork_platform::Platform;
 use serde_json::json;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Every message of the static checks, and that an expression may stand anywhere.
 
 use crate::world::{check, check_rules};
-use formwork_model::{Catalog, Expr, ExprLeaf, Json, Part, Ref, TypeName};
+use formwork_core_model::{Catalog, Expr, ExprLeaf, Json, Part, Ref, TypeName};
 use formwork_platform::Platform;
 use serde_json::json;
 

@@ -1,7 +1,7 @@
 //! INV-9: no plaintext is stored or returned, and a secret that is kept stays unchanged.
 
 use crate::world::{World, caller, create_request, provider, refusal, wire};
-use formwork_model::{
+use formwork_core_model::{
     Catalog, Expr, ExprLeaf, InstanceKey, Json, OperationErrorCode, Part, Path, Ref, Secret, TypeName,
     WireCode, digest_of,
 };

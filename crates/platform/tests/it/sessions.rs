@@ -1,7 +1,7 @@
 //! Sessions: their conversation, one per actor, messages, closing and expiry.
 
 use crate::world::{World, id_of, list_of, wire};
-use formwork_model::{Json, WireCode};
+use formwork_core_model::{Json, WireCode};
 use serde_json::json;
 
 /// An agent that has one session for each actor, and an actor.

@@ -1,7 +1,7 @@
 //! Tasks: how they move through the states of their workflow, and what is left of it.
 
 use crate::world::{World, check_rules, id_of, list_of, refusal, wire};
-use formwork_model::{Expr, Json, WireCode};
+use formwork_core_model::{Expr, Json, WireCode};
 use formwork_platform::PlatformError;
 use serde_json::json;
 

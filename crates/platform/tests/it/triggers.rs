@@ -5,7 +5,7 @@ use crate::{
     versions::action_of,
     world::{World, caller, check, refusal, wire},
 };
-use formwork_model::{
+use formwork_core_model::{
     Catalog, Expr, ExprLeaf, ImmutableRule, InstanceKey, Json, Part, Ref, TypeName, WireCode,
 };
 use formwork_platform::{Platform, PlatformError};

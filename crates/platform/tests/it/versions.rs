@@ -1,7 +1,7 @@
 //! Versions: every changing write leaves one, and each can be written again.
 
 use crate::world::{World, caller, provider, wire};
-use formwork_model::{Json, Path, WireCode};
+use formwork_core_model::{Json, Path, WireCode};
 use formwork_platform::{PlatformError, RestAction, rest_routes};
 use serde_json::json;
 

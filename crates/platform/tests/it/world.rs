@@ -1,6 +1,6 @@
 //! A store, the platform on it, and short ways to call both.
 
-use formwork_model::{
+use formwork_core_model::{
     ActorId, Catalog, CheckContext, ClientToken, Diagnostics, Expr, InstanceKey, Json, NativeId,
     OperationErrorCode, Path, ProjectId, Secret, Severity, Timestamp, TypeName, WireCode,
 };
@@ -332,7 +332,7 @@ pub(crate) fn check(type_name: &str, properties: &Expr) -> Vec<String> {
     let rules = Platform::catalog().get(&TypeName::from(type_name)).expect("a type");
     let mut found = Diagnostics::default();
     rules.check(properties, &mut CheckContext { base: Path::of(["p"]), found: &mut found });
-    let line = |found: &formwork_model::Diagnostic| match found.severity {
+    let line = |found: &formwork_core_model::Diagnostic| match found.severity {
         Severity::Error => format!("{}: {}", found.path, found.message),
         Severity::Warning => format!("{} (warning): {}", found.path, found.message),
     };

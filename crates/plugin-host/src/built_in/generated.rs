@@ -9,9 +9,9 @@ use crate::inspect::Inspected;
 use crate::installed::{Installed, SCHEMA};
 use crate::options::HostOptions;
 use crate::types::PluginTypeRules;
+use formwork_core_model::{Expr, Json, NativeId, Path, TextAt, Tier, TypeName, TypeRules as _};
 use formwork_forma::extract::{ConfigDescriptor, ResourceDescriptor};
 use formwork_forma::versions::{self, Narrowing, SchemaManifest};
-use formwork_model::{Expr, Json, NativeId, Path, TextAt, Tier, TypeName, TypeRules as _};
 use formwork_plugin::wire::{Announcement, Description};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -45,7 +45,7 @@ pub struct GeneratedSchema {
 /// Generates a version's tree from its name and a project's file: each module's path in the package, and its text.
 pub type AddedTree = fn(&str, &str) -> Result<Vec<(String, String)>, String>;
 
-/// The [`TypeRules`](formwork_model::TypeRules) of the same names, for a plugin that is compiled in. Each function
+/// The [`TypeRules`](formwork_core_model::TypeRules) of the same names, for a plugin that is compiled in. Each function
 /// takes the name of a type first.
 #[derive(Clone, Copy, Debug)]
 pub struct TypeHooks {

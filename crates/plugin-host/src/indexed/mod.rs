@@ -12,9 +12,9 @@ use crate::error::{Fault, InstallError};
 use crate::hosted::{LazySelfReport, SelfReport};
 use crate::options::PluginOptions;
 use crate::types::PluginTypeRules;
+use formwork_core_model::TypeName;
 use formwork_forma::extract::{ConfigDescriptor, ResourceDescriptor};
 use formwork_forma::versions::Narrowing;
-use formwork_model::TypeName;
 use formwork_plugin::ResourcePlugin;
 use formwork_plugin::wire::{Announcement, Description};
 use index::Table;
@@ -154,7 +154,7 @@ impl IndexedTypes {
         let types = announcement.map(|report| report.types.as_slice()).unwrap_or_default();
         let mut capabilities = match types.binary_search_by(|served| served.name.cmp(name)) {
             Ok(at) => types[at].capabilities.clone(),
-            Err(_) if unavailable.is_some() => formwork_model::TypeCapabilities::of_plugin(),
+            Err(_) if unavailable.is_some() => formwork_core_model::TypeCapabilities::of_plugin(),
             Err(_) => return Err(Fault::Unserved { type_name: name.to_string() }),
         };
         let label =

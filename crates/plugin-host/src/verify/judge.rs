@@ -3,7 +3,7 @@
 use super::facts::{ClassFacts, Facts, FieldFacts};
 use super::{Findings, Mistake};
 use crate::launch::is_in_namespace;
-use formwork_model::Suggest;
+use formwork_core_model::Suggest;
 use std::collections::BTreeMap;
 
 /// The shortest name that is checked for typos. Shorter ones are too often similar, such as `id` and `ip`.

@@ -1,9 +1,9 @@
 //! Plugins with an index, as the provider bridge's generator makes them.
 
+use formwork_core_model::Catalog as _;
 use formwork_forma::Schemas as _;
 use formwork_forma::extract::{self, SchemaPackage};
 use formwork_forma::versions::Narrowing;
-use formwork_model::Catalog as _;
 use formwork_plugin_host::{
     GeneratedPlugin, HostOptions, IndexedServer, PackageSource, Plugins, ResourcePlugin, verify,
 };

@@ -11,7 +11,7 @@ use axum::extract::State;
 use axum::http::{Method, StatusCode};
 use axum::routing::get;
 use formwork_control::AuditEntry;
-use formwork_model::{Json, ProjectId};
+use formwork_core_model::{Json, ProjectId};
 use serde_json::json;
 
 const PROJECT: Parameter =

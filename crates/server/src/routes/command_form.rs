@@ -10,7 +10,7 @@ use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderValue, header};
 use formwork_api as wire;
 use formwork_control::Principal;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::{Map, json};
 use std::convert::Infallible;
 

@@ -13,7 +13,7 @@ use axum::http::{Method, StatusCode};
 use axum::routing::{get, post};
 use formwork_api as wire;
 use formwork_control::{CancelSelector, CommandQuery, CommandView, HistoryFilter, Principal};
-use formwork_model::ProjectId;
+use formwork_core_model::ProjectId;
 
 const PROJECT: Parameter = Parameter {
     name: "project_id",

@@ -12,7 +12,7 @@ use axum::http::{Method, StatusCode};
 use axum::routing::get;
 use formwork_api as wire;
 use formwork_control as control;
-use formwork_model::{Json, ProjectId};
+use formwork_core_model::{Json, ProjectId};
 use serde::Serialize;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {

@@ -11,7 +11,7 @@ use axum::response::IntoResponse;
 use axum::routing::{get, post};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use formwork_control::Gate;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_platform::{MOST_FILE_BYTES, openapi_schemas};
 use serde_json::{Map, json};
 

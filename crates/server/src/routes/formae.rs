@@ -14,11 +14,11 @@ use axum::routing::{get, post};
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_control::{Decisions, ExtractFormat, Gate, Origin, Principal};
+use formwork_core_model::{Json, Mode, OnFailure, ProjectId};
 use formwork_forma_model::Forma;
 use formwork_forma_model::extract::{ExtractedFile, Loss, Report, SecretsAs, Split};
 use formwork_forma_model::versions::SchemaLocation;
 use formwork_forma_model::wire::{Places, from_json};
-use formwork_model::{Json, Mode, OnFailure, ProjectId};
 use std::sync::Arc;
 
 pub(super) const PROJECT: Parameter = Parameter {

@@ -18,7 +18,7 @@ use formwork_api::{
     ValidateFormation,
 };
 use formwork_control::{Decisions, Deploy, Gate, Principal};
-use formwork_model::{OperationStatus, ProjectId, StackId, WireCode};
+use formwork_core_model::{OperationStatus, ProjectId, StackId, WireCode};
 
 pub(super) const WAIT: Parameter = Parameter {
     name: "wait",

@@ -18,7 +18,7 @@ use axum::routing::{get, post};
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_control::Gate;
-use formwork_model::ProjectId;
+use formwork_core_model::ProjectId;
 use std::collections::BTreeMap;
 
 const ADDRESS: Parameter = Parameter {

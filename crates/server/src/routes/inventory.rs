@@ -13,7 +13,7 @@ use axum::http::{Method, StatusCode};
 use axum::routing::get;
 use formwork_api as wire;
 use formwork_control as control;
-use formwork_model::WireCode;
+use formwork_core_model::WireCode;
 use std::collections::BTreeMap;
 
 const DIGEST: Parameter =

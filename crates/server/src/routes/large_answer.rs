@@ -5,7 +5,7 @@ use axum::body::Body;
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse as _;
 use formwork_api::LargeAnswer;
-use formwork_model::{Json, string_bytes};
+use formwork_core_model::{Json, string_bytes};
 
 /// The bytes of strings from which an answer is encoded only when its body is read.
 const LARGE: usize = 8 << 20;

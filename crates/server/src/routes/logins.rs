@@ -11,7 +11,7 @@ use axum::extract::State;
 use axum::http::{Method, StatusCode};
 use axum::response::IntoResponse;
 use axum::routing::{delete, get};
-use formwork_model::ActorId;
+use formwork_core_model::ActorId;
 
 const ACTOR: Parameter =
     Parameter { name: "actor", kind: "string", doc: "Only the logins of this user or sign-on rule." };

@@ -11,8 +11,8 @@ use axum::http::{Method, StatusCode};
 use axum::routing::post;
 use formwork_api as wire;
 use formwork_control::{Gate, LookUp};
+use formwork_core_model::Secret;
 use formwork_forma_model::{Lookup, LookupKind};
-use formwork_model::Secret;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![

@@ -7,7 +7,7 @@ use crate::router::App;
 use axum::http::{HeaderName, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use formwork_api::{MANAGED_BY, ManagedBy, WARNING};
-use formwork_model::{Json, TypeName};
+use formwork_core_model::{Json, TypeName};
 
 /// What was done to a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

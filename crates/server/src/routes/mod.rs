@@ -44,7 +44,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use formwork_api::Page;
 use formwork_control::{ControlError, Gate, Principal};
-use formwork_model::{Json, ProjectId, WireCode};
+use formwork_core_model::{Json, ProjectId, WireCode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::time::Duration;

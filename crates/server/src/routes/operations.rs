@@ -12,7 +12,7 @@ use axum::extract::{Request, State};
 use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::routing::{get, post};
 use formwork_api::{CancelOperation, EventPage};
-use formwork_model::{EventAction, EventStatus, OperationId};
+use formwork_core_model::{EventAction, EventStatus, OperationId};
 
 const AFTER: Parameter = Parameter {
     name: "after",

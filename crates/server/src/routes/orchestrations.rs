@@ -10,7 +10,7 @@ use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::routing::post;
 use formwork_control::{Gate, Resources};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_platform::openapi_schemas;
 
 /// What a check takes: what an orchestration has, without the label of a version.

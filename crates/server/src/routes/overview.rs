@@ -12,7 +12,7 @@ use axum::http::{Method, StatusCode};
 use axum::routing::get;
 use formwork_api as wire;
 use formwork_control as control;
-use formwork_model::ProjectId;
+use formwork_core_model::ProjectId;
 
 const SEARCH: Parameter = Parameter {
     name: "search",

@@ -14,7 +14,7 @@ use axum::http::{Method, StatusCode};
 use axum::routing::{get, post};
 use formwork_api::ApplyPlan;
 use formwork_control::Gate;
-use formwork_model::{PlanHash, WireCode};
+use formwork_core_model::{PlanHash, WireCode};
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![

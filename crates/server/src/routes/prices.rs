@@ -11,7 +11,7 @@ use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::routing::{get, put};
 use formwork_control::Gate;
-use formwork_model::{Json, ProjectId, TypeName};
+use formwork_core_model::{Json, ProjectId, TypeName};
 use serde_json::json;
 use std::collections::BTreeMap;
 

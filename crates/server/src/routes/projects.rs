@@ -13,7 +13,7 @@ use axum::response::IntoResponse;
 use axum::routing::{delete, get, patch, post};
 use formwork_api::CreateProject;
 use formwork_control::Gate;
-use formwork_model::ProjectId;
+use formwork_core_model::ProjectId;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let route = |method, path: &str, id: &str, action: &str, summary: &str, handler| {

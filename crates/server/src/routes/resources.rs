@@ -16,7 +16,7 @@ use axum::routing::MethodFilter;
 use axum::routing::{delete, get, on, post};
 use formwork_api::DeleteResult;
 use formwork_control::{Gate, Principal, UpdateMode};
-use formwork_model::{Json, ProjectId, TypeName, WireCode};
+use formwork_core_model::{Json, ProjectId, TypeName, WireCode};
 use formwork_platform::{
     ActionBody, ActionField, ActionMethod, ApiKeyRecord, DeleteStatus, Listed, RestAction, RestRoute,
     rest_routes, tags_body,

@@ -17,7 +17,7 @@ use axum::routing::{get, post};
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_control::{Principal, Proposal, Requirement};
-use formwork_model::ProjectId;
+use formwork_core_model::ProjectId;
 
 const STATUS: Parameter = Parameter {
     name: "status",

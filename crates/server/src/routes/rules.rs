@@ -13,7 +13,7 @@ use axum::response::IntoResponse as _;
 use axum::routing::{delete, get, post};
 use formwork_api as wire;
 use formwork_control::{Gate, ReplayedOperation, StoredRule};
-use formwork_model::ProjectId;
+use formwork_core_model::ProjectId;
 
 const STORE: &str = "rules:StoreRule";
 

@@ -15,7 +15,7 @@ use axum::routing::{get, post};
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_control::Gate;
-use formwork_model::{ProjectId, as_text};
+use formwork_core_model::{ProjectId, as_text};
 
 /// The most resources that one request may name.
 const MOST_RESOURCES: usize = 1000;
@@ -130,7 +130,7 @@ pub(super) fn entry(entry: control::StateEntry) -> wire::StateEntry {
 /// Masks the size and the checksums of an object whose content is secret, since they let anyone test a guess. Its
 /// plugin gets the content as plain text, and cannot know.
 fn mask_checksums(properties: &serde_json::Value, attributes: &mut serde_json::Value) {
-    let mask = formwork_model::mask();
+    let mask = formwork_core_model::mask();
     let mut declared = properties.as_object().into_iter().flatten();
     if !declared.any(|(name, value)| name.starts_with("content") && *value == mask) {
         return;

@@ -10,7 +10,7 @@ use axum::extract::State;
 use axum::http::{Method, StatusCode, header};
 use axum::response::IntoResponse as _;
 use axum::routing::get;
-use formwork_model::WireCode;
+use formwork_core_model::WireCode;
 use std::time::Duration;
 
 /// How long the store may take to answer the readiness probe.

@@ -13,7 +13,7 @@ use axum::routing::post;
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_control::Gate;
-use formwork_model::ProjectId;
+use formwork_core_model::ProjectId;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![

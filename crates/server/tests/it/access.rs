@@ -2,7 +2,7 @@
 
 use crate::people::{allow, deny};
 use crate::world::{World, memories};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_store::Store;
 use serde_json::json;
 

@@ -2,7 +2,7 @@
 
 use crate::people::allow;
 use crate::world::{World, memories};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::json;
 
 /// A forma that declares a target and nothing at it.

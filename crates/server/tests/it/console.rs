@@ -5,7 +5,7 @@ use crate::world::{Reply, World, memories};
 use axum::body::Body;
 use axum::http::Request;
 use formwork_control::{PublicUrl, RelyingParty};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_server::{Listening, ServerOptions};
 use serde_json::json;
 use std::sync::Arc;

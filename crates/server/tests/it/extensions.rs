@@ -4,7 +4,7 @@ use crate::world::{Reply as Response, World};
 use axum::body::{Body, Bytes};
 use axum::http::{HeaderValue, Method, Request};
 use formwork_control::Principal;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_server::{
     Admission, Call, Extension, Extensions, File, Refusal, Reply, RouteError, RouteSpec, ServerOptions,
 };

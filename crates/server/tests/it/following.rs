@@ -4,7 +4,7 @@ use crate::people::{allow, deny};
 use crate::world::{World, failing, memories};
 use axum::body::Body;
 use formwork_api::StreamItem;
-use formwork_model::OperationStatus;
+use formwork_core_model::OperationStatus;
 use formwork_server::{ServerOptions, Shutdown};
 use formwork_store::Store as _;
 use http_body_util::BodyExt;
@@ -12,7 +12,7 @@ use serde_json::json;
 use std::time::Duration;
 use tower::ServiceExt;
 
-async fn finished(world: &World, template: formwork_model::Json) -> String {
+async fn finished(world: &World, template: formwork_core_model::Json) -> String {
     let id = world.made("/formations", json!({ "name": "s", "template": template })).await;
     let operations = world.get(&format!("/formations/{id}/events")).await.body;
     operations["data"][0]["id"].as_str().expect("an id").to_owned()

@@ -2,7 +2,7 @@
 
 use crate::world::{Reply, World, failing, memories};
 use axum::body::Body;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::json;
 
 fn refused(reply: &Reply) -> &str {

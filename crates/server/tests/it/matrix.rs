@@ -3,7 +3,7 @@
 
 use crate::people::{Person, allow, deny};
 use crate::world::{World, memories};
-use formwork_model::{Catalog as _, IamActions, Json, TypeName};
+use formwork_core_model::{Catalog as _, IamActions, Json, TypeName};
 use formwork_platform::{Platform, RestRoute, UpdateMode, rest_routes};
 use serde_json::json;
 use std::collections::BTreeMap;

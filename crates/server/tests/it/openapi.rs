@@ -1,7 +1,7 @@
 //! The OpenAPI document: well formed, and true. `cargo xtask check` compares the file with the code.
 
 use crate::world::World;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_server::{endpoints, openapi_document};
 use std::collections::BTreeSet;
 

@@ -2,7 +2,7 @@
 
 use crate::world::World;
 use formwork_control::{NewUser, Role};
-use formwork_model::{InstanceKey, Json, Secret};
+use formwork_core_model::{InstanceKey, Json, Secret};
 use formwork_store::{DomainTx, NewObject, ObjectChange, Store, UniqueKey};
 use serde_json::json;
 

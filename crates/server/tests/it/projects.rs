@@ -2,7 +2,7 @@
 
 use crate::people::{allow, deny};
 use crate::world::World;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::json;
 
 async fn set(world: &World, project: &str, body: Json) -> crate::world::Reply {

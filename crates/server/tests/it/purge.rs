@@ -2,7 +2,7 @@
 
 use crate::people::allow;
 use crate::world::{World, memories};
-use formwork_model::{InstanceKey, Json};
+use formwork_core_model::{InstanceKey, Json};
 use formwork_store::{DomainTx, ObjectChange, Store as _, UniqueKey};
 use serde_json::{Value, json};
 

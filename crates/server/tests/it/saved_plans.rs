@@ -1,7 +1,7 @@
 //! Kept plans: shown and carried out by their hash, or refused once what they rest on is no longer so.
 
 use crate::world::{Reply, World};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::json;
 
 fn memory(name: &str) -> Json {

@@ -2,7 +2,7 @@
 
 use crate::world::World;
 use axum::body::Body;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_server::endpoints;
 use serde_json::json;
 use std::io::{self, Write};

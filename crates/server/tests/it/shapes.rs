@@ -1,7 +1,7 @@
 //! The exact response bodies that clients depend on.
 
 use crate::world::{World, agent, failing};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::json;
 
 fn check(name: &str, body: &Json) {

@@ -1,7 +1,7 @@
 //! The shapes that SOAT's clients send and expect, beside our own.
 
 use crate::world::World;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::json;
 
 /// A project other than the default one, and an agent in it.

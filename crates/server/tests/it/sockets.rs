@@ -2,7 +2,7 @@
 
 use crate::world::{ADMIN, World, memories};
 use formwork_api::{Client, ClientError, CreateFormation, Endpoint, FormationStatus, TransportError};
-use formwork_model::Secret;
+use formwork_core_model::Secret;
 use formwork_server::{Exposure, ListenError, Listeners, ServerOptions, Shutdown, run};
 use serde_json::json;
 use std::os::unix::fs::PermissionsExt;

@@ -3,7 +3,7 @@
 
 use crate::people::{Person, allow};
 use crate::world::{Reply, World};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_store::Store as _;
 use serde_json::json;
 

@@ -41,7 +41,7 @@ async fn over_the_network_only_the_admin_token_makes_the_first_user() {
     let endpoint: formwork_api::Endpoint =
         format!("http://127.0.0.1:{}", bound.port()).parse().expect("a URL");
     let client = |token: Option<&str>| {
-        let bearer = token.map(|token| formwork_model::Secret::new(token.to_owned()));
+        let bearer = token.map(|token| formwork_core_model::Secret::new(token.to_owned()));
         formwork_api::Client::new(&endpoint).with_bearer(bearer)
     };
     let credentials = formwork_api::Credentials { username: "ada".to_owned(), password: PASSWORD.to_owned() };

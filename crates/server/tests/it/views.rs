@@ -7,7 +7,7 @@ use formwork_api::view::{
     self, DriftReport, FileDownload, FormaResult, FormationOutputs, Outcome, Plan, SyncReport,
 };
 use formwork_api::{CommandStatuses, ErrorBody, FormaResource, FormaStack, Page, StateEntry, Validation};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 

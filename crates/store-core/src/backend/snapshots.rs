@@ -6,7 +6,7 @@ use crate::{
     Reader, SavedPlan, StoreError, StoredObject, UniqueKey, rules,
 };
 use async_trait::async_trait;
-use formwork_model::{
+use formwork_core_model::{
     Event, JournalEntry, Json, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Row, RowId, Sealed,
     SlotId, StackId,
 };

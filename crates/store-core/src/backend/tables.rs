@@ -6,7 +6,7 @@ use crate::{
     AuditRecord, FoundEntry, HistoryEntry, HistoryKey, Link, ListQuery, OwnedObject, Page, Referrer,
     SavedPlan, StoreError, StoredObject, UniqueKey,
 };
-use formwork_model::{
+use formwork_core_model::{
     ClientToken, Event, Fence, IntentKind, JournalEntry, Json, Label, OperationId, OperationRecord, OwnerId,
     Plan, PlanHash, ProjectId, Row, RowId, RowStatus, Sealed, SlotId, StackId, Timestamp,
 };

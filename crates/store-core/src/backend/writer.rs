@@ -6,7 +6,7 @@ use crate::{
     Store, StoreError, TakenOver, Unit, rules,
 };
 use async_trait::async_trait;
-use formwork_model::{ClientToken, Fence, Json, OperationId, OwnerId, StackId, Timestamp};
+use formwork_core_model::{ClientToken, Fence, Json, OperationId, OwnerId, StackId, Timestamp};
 use std::sync::Arc;
 use tokio::sync::watch;
 

@@ -5,7 +5,7 @@ use super::given::{
     base, begin, begun, deleted, event, id, live, object, owned, plan, row, sealed, settle, succeeded,
 };
 use crate::{Begin, Begun, Claim, DomainError, ObjectWrite, StoreError, Unit};
-use formwork_model::{BaseRow, OperationStatus, StepId, Timestamp};
+use formwork_core_model::{BaseRow, OperationStatus, StepId, Timestamp};
 use std::sync::Arc;
 
 /// Operation, plan, slots, rows, first entry, events and objects are there, and the leases held.

@@ -3,7 +3,7 @@
 use super::World;
 use super::given::{NOON, begin, begun, entry, event, id, live, object, row, sealed, settle, succeeded};
 use crate::{Begin, DomainError, Finish, ObjectChange, ObjectWrite, RowSlot, StoreError, Unit};
-use formwork_model::{Failure, OperationStatus, RowStatus, Timestamp, WireCode};
+use formwork_core_model::{Failure, OperationStatus, RowStatus, Timestamp, WireCode};
 use std::sync::Arc;
 
 /// Entries, rows, slots, events and objects of one unit.

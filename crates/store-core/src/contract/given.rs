@@ -4,7 +4,7 @@ use crate::{
     AuditRecord, Begin, Begun, Finish, LeaseGuard, Link, ListQuery, Locks, NewObject, ObservationWrite,
     OwnedObject, Store, UniqueKey, Unit,
 };
-use formwork_model::{
+use formwork_core_model::{
     BaseRow, Certainty, ClientToken, DeletionPolicy, Entry, Event, EventAction, EventStatus, Generation,
     InstanceKey, IntentKind, JOURNAL_VERSION, JournalEntry, Json, Lookup, Object, OpenIntent, OperationId,
     OperationKind, OperationRecord, OperationStatus, PLAN_FORMAT, Plan, PlanHash, Row, RowId, RowStatus,

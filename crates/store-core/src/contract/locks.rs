@@ -7,7 +7,7 @@ use crate::{
     Begin, Begun, DomainError, LeaseGuard, Link, Lock, Locks, NewObject, ObjectWrite, Store, StoreError,
     TakenOver, TargetAccess, Unit,
 };
-use formwork_model::{Row, StepId};
+use formwork_core_model::{Row, StepId};
 
 /// The stack of the targets of the project `proj`.
 const TARGETS: &str = "targets:proj";

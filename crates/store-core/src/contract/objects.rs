@@ -5,7 +5,7 @@ use super::given::{LONG, agents, audit, begin, begun, id, link, named, object, t
 use crate::{
     DomainError, DomainFailure, DomainTx, ListQuery, NewObject, ObjectChange, Store, StoredObject, TakenOver,
 };
-use formwork_model::{ClientToken, Fence, Json};
+use formwork_core_model::{ClientToken, Fence, Json};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 

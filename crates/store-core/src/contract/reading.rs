@@ -5,7 +5,7 @@ use super::given::{
     LONG, NOON, audit, base, begin, begun, entry, event, id, live, plan, row, sealed, settle, succeeded,
 };
 use crate::{Begin, HistoryEntry, HistoryKey, SavedPlan, Store, StoreError, Unit};
-use formwork_model::{Json, OperationRecord, PlanHash, Timestamp};
+use formwork_core_model::{Json, OperationRecord, PlanHash, Timestamp};
 use std::sync::Arc;
 use std::time::Duration;
 

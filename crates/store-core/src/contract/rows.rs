@@ -3,7 +3,7 @@
 use super::World;
 use super::given::{NOON, begin, begun, deleted, deleting, live, owned, row, seen, settle, undoing};
 use crate::{LeaseGuard, OwnedObject, Referrer, Store, StoreError, Unit};
-use formwork_model::{Json, Row, RowStatus};
+use formwork_core_model::{Json, Row, RowStatus};
 
 async fn write(store: &dyn Store, guard: &LeaseGuard, row: Row) -> Result<(), StoreError> {
     store.commit(guard, Unit { rows: vec![row], ..Unit::default() }).await

@@ -6,7 +6,7 @@ use crate::backend::{
     Holder, Lease, LeaseTables, OperationTables, RowHead, RowTables, Standing, Stored, is_going,
 };
 use crate::{FoundEntry, HistoryEntry, HistoryKey, OwnedObject, Page, Referrer, SavedPlan, StoreError};
-use formwork_model::{
+use formwork_core_model::{
     JournalEntry, Json, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Row, RowId, Sealed, SlotId,
     StackId, Timestamp,
 };

@@ -14,7 +14,7 @@ pub use fault::Fault;
 use crate::backend::{Backend, Holder, LeaseTables, Snapshots, Tables, Write};
 use crate::{Clock, StoreError, SystemClock};
 use fault::Injected;
-use formwork_model::{Fence, StackId, Timestamp};
+use formwork_core_model::{Fence, StackId, Timestamp};
 use state::State;
 use std::collections::BTreeMap;
 use std::fmt;

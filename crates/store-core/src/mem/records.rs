@@ -5,7 +5,7 @@ use super::ledger::{Exists, page};
 use super::state::Kept;
 use crate::backend::{DUMPED, Lease, ObjectTables, RecordTables, Stored};
 use crate::{AuditRecord, Link, ListQuery, Page, StoreError, StoredObject, UniqueKey};
-use formwork_model::{ClientToken, Event, Json, OperationId, ProjectId};
+use formwork_core_model::{ClientToken, Event, Json, OperationId, ProjectId};
 use serde::Serialize;
 use std::sync::Arc;
 

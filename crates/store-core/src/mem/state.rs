@@ -3,7 +3,7 @@
 use super::table::Table;
 use crate::backend::Lease;
 use crate::{AuditRecord, HistoryKey, Link, OwnedObject, SavedPlan, StoredObject, UniqueKey};
-use formwork_model::{
+use formwork_core_model::{
     ClientToken, Event, JournalEntry, Json, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Row,
     RowId, Sealed, SlotId, StackId, Timestamp,
 };

@@ -3,7 +3,7 @@
 use super::{commit, lease, objects, rows};
 use crate::backend::{RowHead, Stored, Tables};
 use crate::{Begin, Begun, DomainError, HistoryEntry, Link, Locks, ObjectWrite};
-use formwork_model::{Plan, RowRef, RowState, StackId, StepId, WireCode};
+use formwork_core_model::{Plan, RowRef, RowState, StackId, StepId, WireCode};
 use std::collections::BTreeSet;
 
 /// [`Store::begin`](crate::Store::begin).

@@ -2,7 +2,7 @@
 
 use crate::backend::{Stored, Tables};
 use crate::{NewObject, ObjectWrite};
-use formwork_model::OperationId;
+use formwork_core_model::OperationId;
 
 /// The object type of the requests.
 const TYPE: &str = "cancel_request";

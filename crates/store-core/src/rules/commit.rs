@@ -3,7 +3,7 @@
 use super::{cancel, lease, objects, rows};
 use crate::backend::{Lease, Stored, Tables};
 use crate::{Finish, LeaseGuard, StoreError, Unit};
-use formwork_model::{JournalEntry, OperationId, Timestamp};
+use formwork_core_model::{JournalEntry, OperationId, Timestamp};
 
 /// [`Store::commit`](crate::Store::commit).
 pub(crate) fn commit(tables: &mut dyn Tables, guard: &LeaseGuard, unit: Unit) -> Stored<()> {

@@ -14,5 +14,5 @@ pub(crate) fn logical_digest(tables: &mut dyn Tables) -> Stored<String> {
         field(table);
         fields.iter().copied().for_each(&mut field);
     })?;
-    Ok(formwork_model::PlanHash(hasher.finalize().into()).to_string())
+    Ok(formwork_core_model::PlanHash(hasher.finalize().into()).to_string())
 }

@@ -3,7 +3,7 @@
 use super::{lease, objects::Objects};
 use crate::backend::Tables;
 use crate::{DomainError, DomainFailure, DomainJob};
-use formwork_model::{ClientToken, Fence, Json, StackId};
+use formwork_core_model::{ClientToken, Fence, Json, StackId};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// A job ended by a panic; what it had changed is rolled back like after any failure.

@@ -3,7 +3,7 @@
 use crate::backend::{Holder, Lease, Stored, Tables};
 use crate::locks::{is_temporary, own_lease};
 use crate::{LeaseGuard, LeaseHolder, Lock, StoreError, TakenOver};
-use formwork_model::{Fence, OperationId, OwnerId, StackId, Timestamp};
+use formwork_core_model::{Fence, OperationId, OwnerId, StackId, Timestamp};
 use std::collections::BTreeSet;
 
 impl Lease {

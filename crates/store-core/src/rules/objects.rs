@@ -5,7 +5,7 @@ use crate::{
     AuditRecord, DomainError, DomainTx, ListQuery, NewObject, ObjectChange, ObjectWrite, Page, StoreError,
     StoredObject, UniqueKey,
 };
-use formwork_model::{ProjectId, Timestamp};
+use formwork_core_model::{ProjectId, Timestamp};
 
 /// Carries out writes that belong to another transaction.
 pub(super) fn write_all(tables: &mut dyn Tables, writes: Vec<ObjectWrite>) -> Stored<()> {

@@ -2,7 +2,7 @@
 
 use crate::SavedPlan;
 use crate::backend::{Stored, Tables};
-use formwork_model::Timestamp;
+use formwork_core_model::Timestamp;
 
 /// For how long a plan is kept: 30 days.
 const KEPT_MILLIS: i64 = 30 * 24 * 60 * 60 * 1_000;

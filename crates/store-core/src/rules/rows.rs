@@ -2,7 +2,7 @@
 
 use crate::backend::{RowHead, Standing, Stored, Tables, is_going};
 use crate::{Claim, LeaseGuard, Lock, ObservationWrite, OwnedObject, StoreError, TargetAccess};
-use formwork_model::{Label, Row, RowId, StackId};
+use formwork_core_model::{Label, Row, RowId, StackId};
 
 /// How many rows a refusal names.
 const MOST_REFERRERS: usize = 10;

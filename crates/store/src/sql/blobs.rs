@@ -9,7 +9,7 @@ use crate::StoreError;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
-use formwork_model::{Unreadable, is_storable};
+use formwork_core_model::{Unreadable, is_storable};
 use formwork_store_core::backend::Stored;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

@@ -5,7 +5,7 @@
 
 use super::blobs::{Sharing, is_packed};
 use super::{SqlTables, decode, encode, params};
-use formwork_model::{Action, Entry, Event, EventAction, JournalEntry, OperationId, Outcome, Plan};
+use formwork_core_model::{Action, Entry, Event, EventAction, JournalEntry, OperationId, Outcome, Plan};
 use formwork_store_core::backend::Stored;
 use serde::de::DeserializeOwned;
 

@@ -3,7 +3,7 @@
 use super::blobs::{Sharing, is_packed};
 use super::{SqlRow, SqlTables, decode, params, unseal};
 use crate::{OwnedObject, Referrer};
-use formwork_model::{OperationId, Row, RowId, Sealed, SlotId, StackId};
+use formwork_core_model::{OperationId, Row, RowId, Sealed, SlotId, StackId};
 use formwork_store_core::backend::{RowHead, RowTables, Standing, Stored, is_going};
 use std::thread;
 

@@ -21,7 +21,7 @@ pub(crate) use schema::{Dialect, migrate};
 pub(crate) use worker::{Connection, Control};
 
 use crate::StoreError;
-use formwork_model::{Timestamp, Unreadable, is_storable, read_stored};
+use formwork_core_model::{Timestamp, Unreadable, is_storable, read_stored};
 use formwork_store_core::backend::Stored;
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -190,15 +190,15 @@ fn decode<T: DeserializeOwned>(kind: &str, id: &str, text: &str) -> Stored<T> {
 }
 
 /// A sealed value from its text.
-fn unseal(kind: &str, id: &str, text: &str) -> Stored<formwork_model::Sealed> {
-    formwork_model::Sealed::parse(text)
+fn unseal(kind: &str, id: &str, text: &str) -> Stored<formwork_core_model::Sealed> {
+    formwork_core_model::Sealed::parse(text)
         .map_err(|error| StoreError::Unreadable { record: format!("{kind} {id}"), reason: error.to_string() })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::STORED_DEPTH;
+    use formwork_core_model::STORED_DEPTH;
     use serde_json::json;
 
     #[test]
@@ -208,6 +208,6 @@ mod tests {
         assert!(encode("row", "r", &wide).is_ok());
         assert!(matches!(encode("row", "r", &deep), Err(StoreError::Unreadable { .. })));
         let text = encode("row", "r", &deep[0]).unwrap();
-        assert_eq!(decode::<formwork_model::Json>("row", "r", &text).unwrap(), deep[0]);
+        assert_eq!(decode::<formwork_core_model::Json>("row", "r", &text).unwrap(), deep[0]);
     }
 }

@@ -3,7 +3,7 @@
 use super::blobs::Sharing;
 use super::{SqlRow, SqlTables, decode, encode, params, unseal};
 use crate::{FoundEntry, HistoryEntry, HistoryKey, Page, SavedPlan};
-use formwork_model::{
+use formwork_core_model::{
     Fence, JournalEntry, Json, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Sealed, SlotId,
     StackId, Timestamp,
 };

@@ -4,7 +4,7 @@ use super::blobs::is_packed;
 use super::history::numbered;
 use super::{Param, SqlRow, SqlTables, decode, encode, params};
 use crate::{AuditRecord, Link, ListQuery, Page, StoredObject, UniqueKey};
-use formwork_model::{ClientToken, Event, JournalEntry, Json, OperationId, ProjectId};
+use formwork_core_model::{ClientToken, Event, JournalEntry, Json, OperationId, ProjectId};
 use formwork_store_core::backend::{DUMPED, ObjectTables, RecordTables, Stored};
 
 /// A project as a column; what is global has none.

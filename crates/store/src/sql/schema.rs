@@ -2,7 +2,7 @@
 
 use super::{SqlTables, SqlTx, decode, params};
 use crate::{HistoryEntry, HistoryKey, StoreError};
-use formwork_model::Row;
+use formwork_core_model::Row;
 use formwork_store_core::backend::{OperationTables as _, RowTables as _, Stored, objects_of};
 
 /// Where the databases spell the same thing differently.

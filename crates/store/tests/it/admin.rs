@@ -3,7 +3,7 @@
 
 use crate::migration;
 use crate::packing::{apply, used_bytes};
-use formwork_model::{InstanceKey, Json, PlanHash};
+use formwork_core_model::{InstanceKey, Json, PlanHash};
 use formwork_store::admin::{Access, AdminError, LaterAccess, Ledger, Prune, Pruned, verify};
 use formwork_store::contract::given;
 use formwork_store::testing::TestPostgres;

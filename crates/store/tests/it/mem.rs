@@ -2,7 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 use async_trait::async_trait;
-use formwork_model::{Json, Timestamp};
+use formwork_core_model::{Json, Timestamp};
 use formwork_store::contract::{World, given};
 use formwork_store::{
     Durability, Fault, LeaseGuard, ManualClock, MemOptions, MemStore, Store, StoreError, Unit,

@@ -1,7 +1,7 @@
 //! Memory and SQLite answer the same to any history, step by step.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
-use formwork_model::{Generation, Json, Timestamp};
+use formwork_core_model::{Generation, Json, Timestamp};
 use formwork_store::contract::given;
 use formwork_store::{
     Begin, Begun, DomainError, DomainFailure, DomainTx, LeaseGuard, ManualClock, MemOptions, MemStore,
@@ -84,7 +84,7 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 impl RowStep {
-    fn row(&self) -> formwork_model::Row {
+    fn row(&self) -> formwork_core_model::Row {
         let refers: Vec<_> = self.refers.iter().map(|name| NAMES[*name]).collect();
         let live = given::live(NAMES[self.name], STACKS[self.stack], &refers);
         match self.state {
@@ -229,8 +229,8 @@ async fn apply(store: &dyn Store, course: &mut Course, step: Step) -> String {
 }
 
 /// Sealing is random, and both stores must get the same.
-fn fixed_seal() -> formwork_model::Sealed {
-    static SEALED: std::sync::OnceLock<formwork_model::Sealed> = std::sync::OnceLock::new();
+fn fixed_seal() -> formwork_core_model::Sealed {
+    static SEALED: std::sync::OnceLock<formwork_core_model::Sealed> = std::sync::OnceLock::new();
     SEALED.get_or_init(|| given::sealed("x")).clone()
 }
 

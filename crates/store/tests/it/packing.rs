@@ -1,7 +1,7 @@
 //! The ledger grows with what changes, and gives back exactly what it was given.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
-use formwork_model::{
+use formwork_core_model::{
     Entry, Event, EventAction, EventSubject, JournalEntry, Outcome, Plan, Row, StepId, Stored, Timestamp,
 };
 use formwork_store::contract::given;

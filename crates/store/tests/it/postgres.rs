@@ -101,7 +101,7 @@ async fn a_restart_is_unavailability_and_costs_no_request_afterwards() {
     server.start().unwrap();
     let store = open(&format!("postgres://postgres@127.0.0.1:{}/postgres", server.port())).await.unwrap();
     let requests = async || {
-        let written = store.compact(formwork_model::Timestamp(0), 1).await.map(drop);
+        let written = store.compact(formwork_core_model::Timestamp(0), 1).await.map(drop);
         [written, store.reader().object("x").await.map(drop), store.reader().object("x").await.map(drop)]
     };
     server.start().unwrap();
@@ -129,5 +129,5 @@ async fn a_role_needs_nothing_but_its_schema() {
     tamper(&address, "CREATE SCHEMA formwork").await;
     assert!(rejection().await.contains("may not use the schema"));
     tamper(&address, "ALTER SCHEMA formwork OWNER TO narrow").await;
-    open(&narrow).await.unwrap().compact(formwork_model::Timestamp(0), 1).await.unwrap();
+    open(&narrow).await.unwrap().compact(formwork_core_model::Timestamp(0), 1).await.unwrap();
 }

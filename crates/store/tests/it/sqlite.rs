@@ -4,7 +4,7 @@
 use crate::migration;
 
 use async_trait::async_trait;
-use formwork_model::{Json, Timestamp};
+use formwork_core_model::{Json, Timestamp};
 use formwork_store::contract::{World, given};
 use formwork_store::{DomainTx, ManualClock, NewObject, SqliteOptions, SqliteStore, Store, StoreError};
 use std::os::unix::fs::PermissionsExt;

@@ -1,6 +1,6 @@
 //! What somebody does to an object behind our back, and what of that matters.
 
-use formwork_model::{Json, canonical};
+use formwork_core_model::{Json, canonical};
 use formwork_plugin_fake_cloud::{CHILD, GRAND_CHILD, NAMED, RESOURCE};
 use formwork_sim::Chance;
 use serde_json::{Map, json};

@@ -4,7 +4,7 @@ use super::Invariant;
 use crate::provider::{Change, Effect, Mark};
 use crate::ready::ready;
 use crate::world::World;
-use formwork_model::{
+use formwork_core_model::{
     Action, Certainty, DeletionPolicy, Entry, IntentKind, JournalEntry, NativeId, Object, OperationId,
     Outcome, RowId, StepId,
 };

@@ -4,7 +4,7 @@
 use super::Invariant;
 use crate::provider::{Change, Effect, Mark};
 use crate::world::{Run, World};
-use formwork_model::{
+use formwork_core_model::{
     Action, BoundRef, Condition, Entry, InputLeaf, InputPart, Inputs, IntentKind, JournalEntry, Json,
     Outcome, Path, RefPath, RowId, RowRef, Step, StepId, Undo, same,
 };

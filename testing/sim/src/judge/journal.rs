@@ -3,8 +3,8 @@
 use super::Invariant;
 use crate::ready::ready;
 use crate::world::{Run, World};
+use formwork_core_model::{Entry, JournalEntry, OperationId, Row};
 use formwork_engine_core::{Operation, OperationSpec, fold};
-use formwork_model::{Entry, JournalEntry, OperationId, Row};
 use formwork_store_core::Store as _;
 
 impl World {

@@ -4,11 +4,11 @@ use super::Invariant;
 use crate::catalog::Backend;
 use crate::ready::ready;
 use crate::world::{Run, World};
-use formwork_engine_core::Limits;
-use formwork_model::{
+use formwork_core_model::{
     Certainty, DeletionPolicy, Entry, IntentKind, Json, NativeId, Object, OperationId, Outcome, Plan, Row,
     RowId, StoredLeaf, Tree, same,
 };
+use formwork_engine_core::Limits;
 use formwork_store_core::{Store as _, TargetAccess};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -132,7 +132,7 @@ impl World {
                     StoredLeaf::Digest(digest)
                     | StoredLeaf::Sealed { digest, .. }
                     | StoredLeaf::Held { digest, .. },
-                ) => formwork_model::digest_of(&self.key, &there) == *digest,
+                ) => formwork_core_model::digest_of(&self.key, &there) == *digest,
                 member => same(&member.comparable(), &there),
             };
             (!as_sent).then(|| (name.to_string(), member.masked(), there))

@@ -1,7 +1,7 @@
 //! What a declaration comes to, once its references are known.
 
 use crate::declare::{Declaration, Declared};
-use formwork_model::{Json, Row, as_text, same};
+use formwork_core_model::{Json, Row, as_text, same};
 use serde_json::Map;
 use std::collections::BTreeMap;
 

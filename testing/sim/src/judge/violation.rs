@@ -1,6 +1,6 @@
 //! What the judges find.
 
-use formwork_model::Timestamp;
+use formwork_core_model::Timestamp;
 use std::fmt;
 
 /// The invariants of `docs/concepts/guarantees.md`.

@@ -2,7 +2,7 @@
 
 use super::Mark;
 use crate::catalog::Backend;
-use formwork_model::{Json, Path, Timestamp};
+use formwork_core_model::{Json, Path, Timestamp};
 
 /// An object of the provider.
 #[derive(Clone, Debug, PartialEq)]
@@ -31,7 +31,7 @@ impl SimObject {
     pub(super) fn after_update(&self, desired: &Json, kept: &[Path]) -> Json {
         let mut after = filled(desired);
         for path in kept {
-            if let (Some(own), Some(members), [formwork_model::Segment::Key(key)]) =
+            if let (Some(own), Some(members), [formwork_core_model::Segment::Key(key)]) =
                 (path.get(&self.properties), after.as_object_mut(), path.segments())
             {
                 members.insert(key.to_string(), own.clone());

@@ -7,8 +7,10 @@ use crate::catalog::Backend;
 use crate::provider::{Ask, Call, Mark};
 use crate::ready::ready;
 use crate::weather::Journey;
+use formwork_core_model::{
+    ClientToken, Json, Lookup, SecretSlots, Stored, Timestamp, as_text, canonical_bytes,
+};
 use formwork_engine_core::{Act, CallKind, SecretFill, SecretPiece};
-use formwork_model::{ClientToken, Json, Lookup, SecretSlots, Stored, Timestamp, as_text, canonical_bytes};
 use formwork_store_core::Store as _;
 
 impl World {
@@ -193,8 +195,8 @@ fn filled(properties: &Stored, fills: &[SecretFill], secrets: &SecretSlots) -> J
 }
 
 /// Sets a value at a path, whose parents exist.
-fn put(into: &mut Json, path: &formwork_model::Path, value: Json) {
-    use formwork_model::Segment;
+fn put(into: &mut Json, path: &formwork_core_model::Path, value: Json) {
+    use formwork_core_model::Segment;
     let mut place = into;
     for segment in path.segments() {
         place = match (segment, place) {

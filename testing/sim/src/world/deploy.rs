@@ -6,11 +6,11 @@ use super::{LEASE_MILLIS, Run, World};
 use crate::declare::{Declaration, Declared};
 use crate::judge::Invariant;
 use crate::ready::ready;
-use formwork_engine_core::{Operation, OperationSpec};
-use formwork_model::{
+use formwork_core_model::{
     Diagnostics, Entry, Observation, OperationId, OperationKind, OperationRecord, OperationStatus, Plan,
     PlanHash, Row, RowId, RowRef, RowStatus, SecretSlots, StepId, Stored, canonical,
 };
+use formwork_engine_core::{Operation, OperationSpec};
 use formwork_planner::{PlanOutput, PlanRequest};
 use formwork_store_core::{Begin, Begun, Locks, Store as _, TargetAccess};
 use std::collections::{BTreeMap, BTreeSet};

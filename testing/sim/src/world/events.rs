@@ -3,8 +3,8 @@
 use super::{Process, World};
 use crate::provider::{Call, Said};
 use crate::weather::Journey;
+use formwork_core_model::{IntentKind, NativeId, OperationId, StepId, Timestamp};
 use formwork_engine_core::{Input, OtherOwner, OwnerQuery, TimerKey};
-use formwork_model::{IntentKind, NativeId, OperationId, StepId, Timestamp};
 use std::cmp::Ordering;
 
 /// Something that is to happen.

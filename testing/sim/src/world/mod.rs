@@ -19,10 +19,10 @@ use crate::provider::Provider;
 use crate::trace::Trace;
 use crate::weather::Weather;
 use events::{Happening, Scheduled};
-use formwork_engine_core::Limits;
-use formwork_model::{
+use formwork_core_model::{
     InstanceKey, NativeId, OperationId, OperationStatus, Plan, Row, RowId, StackId, StepId, Timestamp,
 };
+use formwork_engine_core::Limits;
 use formwork_store_core::{Durability, ManualClock, MemOptions, MemStore};
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::fmt;

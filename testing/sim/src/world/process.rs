@@ -5,8 +5,8 @@ use super::{LEASE_MILLIS, World};
 use crate::judge::Invariant;
 use crate::ready::ready;
 use crate::weather::{CommitFault, RECOVERY_AFTER};
+use formwork_core_model::{OperationId, OperationStatus, OwnerId, SecretSlots, StepId, Stored, StoredLeaf};
 use formwork_engine_core::{Act, Batch, CallId, Input, LookupCall, Operation, Records};
-use formwork_model::{OperationId, OperationStatus, OwnerId, SecretSlots, StepId, Stored, StoredLeaf};
 use formwork_store_core::{
     Fault as StoreFault, Finish, LeaseGuard, MemStore, RowSlot, Store as _, StoreError, Unit,
 };
@@ -273,8 +273,8 @@ impl World {
 
 fn unit(
     records: Records,
-    now: formwork_model::Timestamp,
-    seal: impl Fn(&formwork_model::SlotId) -> Option<formwork_model::Sealed>,
+    now: formwork_core_model::Timestamp,
+    seal: impl Fn(&formwork_core_model::SlotId) -> Option<formwork_core_model::Sealed>,
 ) -> Unit {
     let mut row_slots = Vec::new();
     for row in &records.rows {
@@ -297,7 +297,7 @@ fn unit(
     }
 }
 
-fn sealed_leaves(sent: &Stored, visit: &mut impl FnMut(&formwork_model::SlotId)) {
+fn sealed_leaves(sent: &Stored, visit: &mut impl FnMut(&formwork_core_model::SlotId)) {
     sent.for_each_leaf(&mut |_, leaf| {
         if let StoredLeaf::Sealed { slot, .. } = leaf {
             visit(slot);
@@ -310,6 +310,6 @@ fn is_injected(error: &StoreError) -> bool {
 }
 
 /// An entry in a line: serialised, so that the trace has all of it.
-fn describe(entry: &formwork_model::Entry) -> String {
+fn describe(entry: &formwork_core_model::Entry) -> String {
     serde_json::to_string(entry).unwrap_or_default()
 }

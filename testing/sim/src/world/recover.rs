@@ -6,11 +6,11 @@ use super::{LEASE_MILLIS, World};
 use crate::judge::Invariant;
 use crate::provider::Mark;
 use crate::ready::ready;
-use formwork_engine_core::{Input, Operation, OperationSpec};
-use formwork_model::{
+use formwork_core_model::{
     Action, Catalog as _, IntentKind, NativeId, OpenIntent, OperationId, OperationStatus, OwnerId, Plan, Row,
     RowId, RowRef, Secret, SecretSlots, StepId, Stored, Timestamp,
 };
+use formwork_engine_core::{Input, Operation, OperationSpec};
 use formwork_store_core::{LeaseGuard, Store as _, TakenOver};
 
 impl World {

@@ -5,11 +5,11 @@ use super::process::Purpose;
 use crate::catalog::Backend;
 use crate::provider::Said;
 use crate::ready::ready;
-use formwork_engine_core::{Answer, Found, Input, LookupCall, ReadAnswer};
-use formwork_model::{
+use formwork_core_model::{
     Failure, Json, Lookup, NativeId, OperationErrorCode, Stored, Timestamp, UniqueValue, digest_of,
     fingerprint, same,
 };
+use formwork_engine_core::{Answer, Found, Input, LookupCall, ReadAnswer};
 use formwork_store_core::Store as _;
 use std::collections::BTreeSet;
 

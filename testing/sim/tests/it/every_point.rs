@@ -29,7 +29,7 @@ fn told(swept: &Swept) -> String {
 
 #[test]
 fn a_type_without_lookup_or_token_under_every_error_code() {
-    for code in formwork_model::OperationErrorCode::ALL {
+    for code in formwork_core_model::OperationErrorCode::ALL {
         for times in [1, 2] {
             well(&scenarios::blind_refused(code.to_owned(), times));
         }

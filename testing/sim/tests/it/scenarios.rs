@@ -1,6 +1,6 @@
 //! Handwritten scenarios of one to eight resources for the sweep.
 
-use formwork_model::{DeletionPolicy, IntentKind, OperationErrorCode, Ownership};
+use formwork_core_model::{DeletionPolicy, IntentKind, OperationErrorCode, Ownership};
 use formwork_sim::{Backend, Beat, Declaration, Declared, Scenario, Scripted, Trouble};
 
 fn deploy(stack: Declaration) -> Beat {

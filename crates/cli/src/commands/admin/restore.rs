@@ -10,7 +10,7 @@ use formwork_client::error::SessionError;
 use formwork_client::session::restored::{self, PausedWork};
 use formwork_client::session::{DataLock, Need, keys};
 use formwork_config::Settings;
-use formwork_model::{InstanceKey, OperationId};
+use formwork_core_model::{InstanceKey, OperationId};
 use formwork_store::admin::{self, Access, AdminError, LaterAccess, Restored, Revocations};
 use std::fmt::Write as _;
 use std::fs::File;

@@ -10,7 +10,7 @@ use crate::ui::say;
 use formwork_client::error::SessionError;
 use formwork_client::session::{keys, stores};
 use formwork_config::{Database, Settings, name};
-use formwork_model::InstanceKey;
+use formwork_core_model::InstanceKey;
 use formwork_store::SqliteStore;
 use formwork_store::admin::{Access, AdminError};
 use std::path::Path;

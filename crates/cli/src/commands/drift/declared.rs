@@ -6,8 +6,8 @@ use crate::error::CommandError;
 use crate::session::Session;
 use crate::ui::notice::warn;
 use formwork_api::{Client, ClientError, HttpMethod};
+use formwork_core_model::WireCode;
 use formwork_forma::Forma;
-use formwork_model::WireCode;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 

@@ -9,7 +9,7 @@ use formwork_api::view::decode;
 use formwork_api::{Client, FormationRevision, HttpMethod, Page, StackOutputs, StateEntry};
 use formwork_client::forma::{AppliedStack, Neighbours};
 use formwork_client::project::id::Source;
-use formwork_model::{SourceFile, mask, same};
+use formwork_core_model::{SourceFile, mask, same};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 

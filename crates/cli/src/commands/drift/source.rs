@@ -12,9 +12,9 @@ use crate::ui::text::shell_word;
 use formwork_absorb::{Absorbed, Drifted, Guard};
 use formwork_api::{Client, HttpMethod};
 use formwork_client::forma::{Evaluated, FormaHost, FormaInput, Neighbours, evaluate, reevaluate};
+use formwork_core_model::Place;
 use formwork_forma::Forma;
 use formwork_formation::{Document, Limits};
-use formwork_model::Place;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 

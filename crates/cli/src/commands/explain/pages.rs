@@ -34,7 +34,7 @@ macro_rules! registered_pages {
     };
 }
 
-formwork_model::with_error_codes!(registered_pages);
+formwork_core_model::with_error_codes!(registered_pages);
 
 pages! {
     "syntax-error"

@@ -225,7 +225,7 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
         (arguments.output.plan_format.is_some() && !arguments.detailed_exitcode).then(|| request.clone());
     match (work.run(session, request, Arc::default()).await, kept) {
         (Err(CommandError::Refused { error, map }), Some(request))
-            if error.body.code == formwork_model::WireCode::PlanOutdated.as_str() =>
+            if error.body.code == formwork_core_model::WireCode::PlanOutdated.as_str() =>
         {
             let Ok(shown) =
                 session.client().submit_command_with_query(&request, &[("as_saved", "true")]).await

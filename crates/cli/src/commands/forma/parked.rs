@@ -3,7 +3,7 @@
 //! A request may have to be sent again after a confirmation or a rejection. The resources may hold secrets, so they are
 //! stored in an unnamed file, encrypted with a key that only this process has.
 
-use formwork_model::{InstanceKey, Sealed, read_stored, string_bytes};
+use formwork_core_model::{InstanceKey, Sealed, read_stored, string_bytes};
 use serde_json::Value;
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write as _};

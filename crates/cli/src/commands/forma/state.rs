@@ -221,7 +221,7 @@ fn format_entry(entry: &StateEntry) -> String {
         let members = values.as_object().into_iter().flatten();
         // Omit the attributes that only repeat an applied property.
         let members = members.filter(|(name, value)| known.get(*name) != Some(*value));
-        let members = members.filter(|(name, _)| *name != formwork_model::CHANGED_SECRETS);
+        let members = members.filter(|(name, _)| *name != formwork_core_model::CHANGED_SECRETS);
         let members: Vec<_> =
             members.map(|(name, value)| (literal::name(name), literal::with_secrets(value))).collect();
         if members.is_empty() {

@@ -8,7 +8,7 @@ use crate::session::Session;
 use crate::session::supervision::{Supervision, TakenPlan};
 use formwork_api::FormaCommand;
 use formwork_api::view::{FormaResult, decode};
-use formwork_model::{ErrorCode, SourceMap};
+use formwork_core_model::{ErrorCode, SourceMap};
 use std::sync::Arc;
 
 impl Work<'_> {

@@ -26,7 +26,7 @@ use formwork_api::{
 use formwork_client::forma::request;
 use formwork_client::project::id::Source;
 use formwork_client::session::Planned;
-use formwork_model::{SourceFile, SourceMap, WireCode};
+use formwork_core_model::{SourceFile, SourceMap, WireCode};
 use formwork_platform::Platform;
 use serde_json::{Map, Value, json};
 use std::path::Path;

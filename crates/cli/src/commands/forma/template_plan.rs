@@ -6,7 +6,7 @@ use crate::commands::template_values;
 use crate::error::CommandError;
 use formwork_api::{Client, PropertyChange};
 use formwork_client::error::FileError;
-use formwork_model::sha256_hex;
+use formwork_core_model::sha256_hex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use std::path::Path;

@@ -15,9 +15,9 @@ use crate::ui::{error, json, say};
 use formwork_api::view::decode;
 use formwork_api::{ApiError, ErrorDetail, GraphForma, HttpMethod, Validation};
 use formwork_client::forma::{self, Checked, Evaluated, FormaInput};
+use formwork_core_model::{Severity, WireCode};
 use formwork_diagnostics::clean;
 use formwork_forma::wire::{self, Places};
-use formwork_model::{Severity, WireCode};
 use serde_json::json;
 use std::path::Path;
 

@@ -19,7 +19,7 @@ use crate::ui::{error, inventory as shown, plan, plan_report, say};
 use formwork_api::view::{FormaResult, decode};
 use formwork_api::{ErrorDetail, FormaCommand};
 use formwork_client::project::id::Source;
-use formwork_model::{ErrorCode, OperationStatus, Severity, SourceMap, WireCode};
+use formwork_core_model::{ErrorCode, OperationStatus, Severity, SourceMap, WireCode};
 use serde_json::Value;
 use std::io::{IsTerminal as _, Write as _};
 use std::path::Path;

@@ -2,7 +2,7 @@
 //! replaced from one that was edited.
 
 use crate::error::CommandError;
-use formwork_model::sha256_hex;
+use formwork_core_model::sha256_hex;
 use formwork_plugin_kubernetes::crd;
 use std::fs;
 use std::io::ErrorKind;

@@ -13,6 +13,7 @@ use formwork_api::{ExtractedFile, ExtractedForma};
 use formwork_client::project::id as project_id;
 use formwork_client::session::plugins;
 use formwork_config::{DataDir, Environment};
+use formwork_core_model::{Catalog as _, Json, ProjectId};
 use formwork_files::{Flush, Mode};
 use formwork_forma::Schemas as _;
 use formwork_forma::extract::write::{
@@ -21,7 +22,6 @@ use formwork_forma::extract::write::{
 };
 use formwork_forma::extract::{ExtractWriter as _, PklWriter};
 use formwork_forma::versions::Narrowing;
-use formwork_model::{Catalog as _, Json, ProjectId};
 use formwork_plugin_host::Plugins;
 use formwork_plugin_kubernetes::manifests::{self, Converted, Options};
 use formwork_plugin_kubernetes::{NAMESPACE, schema};

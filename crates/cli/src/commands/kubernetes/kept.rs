@@ -4,10 +4,10 @@ use crate::args::Assignment;
 use crate::context::context;
 use crate::error::CommandError;
 use formwork_client::forma::{FormaInput, load, parameters};
+use formwork_core_model::DeletionPolicy;
 use formwork_diagnostics::{clean, text};
 use formwork_forma::extract::write::FoundResource;
 use formwork_forma::{Forma, Safeguards};
-use formwork_model::DeletionPolicy;
 use std::path::Path;
 
 /// How the source of a forma sets the options that are kept.

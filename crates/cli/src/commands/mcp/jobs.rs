@@ -188,7 +188,7 @@ impl Scope<'_> {
             };
             let entries: Option<Vec<StateEntry>> = decode(&self.get(session, &state(None)).await?)?;
             for entry in
-                entries.into_iter().flatten().filter(|it| it.type_name == formwork_model::TARGET_TYPE)
+                entries.into_iter().flatten().filter(|it| it.type_name == formwork_core_model::TARGET_TYPE)
             {
                 let whole = self.get(session, &state(Some(&entry.label))).await?;
                 let it = &whole[0]["properties"];

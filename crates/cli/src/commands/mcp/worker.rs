@@ -33,7 +33,7 @@ const CONFINED: &str = "a forma reads only the project's files, and the variable
 pub(super) async fn run(global: &Global, arguments: &Mcp) -> Result<(), CommandError> {
     let mut line = String::new();
     io::stdin().read_line(&mut line)?;
-    let request = formwork_model::read_stored(&std::mem::take(&mut line));
+    let request = formwork_core_model::read_stored(&std::mem::take(&mut line));
     let (client, job): (String, Job) = request
         .map_err(|_| CommandError::Argument("`--worker` is only for `formwork mcp` itself".to_owned()))?;
     std::thread::spawn(|| {
@@ -95,7 +95,7 @@ fn answer(outcome: Result<Value, CommandError>, warnings: &Warnings) -> Result<(
             Err(Failure {
                 errors,
                 warnings,
-                ..Failure::new(formwork_model::WireCode::ValidationFailed, message)
+                ..Failure::new(formwork_core_model::WireCode::ValidationFailed, message)
             })
         }
         Ok(body) => Ok(Reply { body, warnings }),

@@ -1,7 +1,7 @@
 //! Starts a process for each job. It gets one line of JSON, and answers with one.
 
+use formwork_core_model::WireCode;
 use formwork_mcp::{Backend, Failure, Job, Reply};
-use formwork_model::WireCode;
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
@@ -61,7 +61,7 @@ impl Backend for Workers {
         let line = request.and_then(|request| self.ask(&request)).map_err(|error| {
             Failure::new(WireCode::InternalError, format!("Cannot run the tool's process: {error}."))
         })?;
-        formwork_model::read_stored(&line).unwrap_or_else(|_| {
+        formwork_core_model::read_stored(&line).unwrap_or_else(|_| {
             Err(Failure::new(WireCode::InternalError, "The tool's process ended without a result.")
                 .hint("the server's log may say why. After `apply`, `get_operation` shows whether an operation began"))
         })

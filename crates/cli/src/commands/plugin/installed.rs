@@ -7,8 +7,8 @@ use crate::exit::Exit;
 use crate::ui::{json, table, text};
 use formwork_client::session::plugins;
 use formwork_config::{DataDir, Environment};
+use formwork_core_model::{Json, Suggest, TypeName, TypeRules as _};
 use formwork_diagnostics::clean;
-use formwork_model::{Json, Suggest, TypeName, TypeRules as _};
 use formwork_plugin_host::{Plugin, PluginTypeRules, Plugins};
 use serde_json::json;
 use std::fmt::Write as _;
@@ -236,7 +236,7 @@ fn summary_of(doc: &str) -> String {
     lines.take_while(|line| !line.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
-fn notes(hint: &formwork_model::FieldHint) -> String {
+fn notes(hint: &formwork_core_model::FieldHint) -> String {
     let notes = [
         (hint.required || hint.required_on_create, "required"),
         (hint.create_only, "immutable"),

@@ -8,7 +8,7 @@ use crate::log;
 use crate::ui::{json, say, text};
 use formwork_client::session::plugins;
 use formwork_config::{DataDir, Environment, Settings, is_private_variable};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_plugin_conformance::conformance::{Finding, Listener, Verdict};
 use formwork_plugin_conformance::lifecycle::{PhaseFinding, Scenario, ScenarioReport};
 use formwork_plugin_host::{Overhear, Plugin, Plugins, Staged};

@@ -1,7 +1,7 @@
 //! Advice after a create that found its object in the way.
 
 use formwork_api::{OperationEvent, PlannedStep};
-use formwork_model::{EventAction, OperationErrorCode, TARGET_TYPE};
+use formwork_core_model::{EventAction, OperationErrorCode, TARGET_TYPE};
 
 /// The most resources that get a line of their own.
 const LISTED: usize = 10;

@@ -1,7 +1,7 @@
 //! The count of finished steps, and the bar that shows it.
 
 use formwork_api::{OperationEvent, PlannedStep};
-use formwork_model::EventAction;
+use formwork_core_model::EventAction;
 use std::collections::HashMap;
 
 /// The width of the bar in columns.

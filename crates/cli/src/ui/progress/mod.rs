@@ -10,8 +10,8 @@ use crate::ui::style::Styles;
 use crate::ui::text;
 use bar::Bar;
 use formwork_api::{OperationEnd, OperationEvent, PlannedStep, WaitingFor};
+use formwork_core_model::{EventAction, EventStatus, OperationStatus};
 use formwork_diagnostics::clean;
-use formwork_model::{EventAction, EventStatus, OperationStatus};
 use indexmap::IndexMap;
 use screen::{Line, Screen};
 use std::collections::{HashMap, HashSet};
@@ -243,7 +243,7 @@ impl Progress {
                 }
                 let id = clean(event.physical_resource_id.as_deref().unwrap_or_default());
                 let shared =
-                    event.note.as_deref().filter(|note| note.starts_with(formwork_model::Event::SHARED));
+                    event.note.as_deref().filter(|note| note.starts_with(formwork_core_model::Event::SHARED));
                 let why = shared.map(|note| format!("  {}", clean(note))).unwrap_or_default();
                 self.unless_silent("✓", self.style.done, &format!("{subject}  {id}{took}{why}"));
             }
@@ -333,7 +333,7 @@ impl Progress {
         if !self.failures.is_empty() {
             self.say(&Line::plain(format!("  failed: {}", self.failures.join(", "))));
         } else if let Some(error) =
-            end.error.as_ref().filter(|it| it.code == formwork_model::ErrorCode::SharedObject.as_str())
+            end.error.as_ref().filter(|it| it.code == formwork_core_model::ErrorCode::SharedObject.as_str())
         {
             // No step has failed, so nothing above says why. The message names the next command.
             return self.say(&Line::plain(clean(&format!("  {}: {}", error.code, error.message))));

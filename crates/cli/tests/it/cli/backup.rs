@@ -298,7 +298,7 @@ fn after_a_rotation_plans_are_empty_secrets_decrypt_and_logins_work() {
     let key = home.data().join("instance.key");
     let old = fs::read_to_string(&key).expect("a key");
     home.run(&["admin", "rotate-key"]).ok();
-    let old_id = formwork_model::InstanceKey::from_hex(old.trim()).expect("a key").id();
+    let old_id = formwork_core_model::InstanceKey::from_hex(old.trim()).expect("a key").id();
     assert_eq!(fs::read_to_string(key.with_extension(format!("key.{old_id}"))).expect("kept"), old);
     for name in ["formwork.db", "formwork.db-wal"] {
         let bytes = fs::read(home.data().join(name)).unwrap_or_default();

@@ -210,7 +210,7 @@ fn a_failed_update_is_not_blamed() {
     let (home, cloud) = project();
     home.write("main.pkl", forma(&bucket("one", "size = 1")));
     let first = apply(&home, "");
-    let refusal = formwork_model::OperationErrorCode::InvalidRequest;
+    let refusal = formwork_core_model::OperationErrorCode::InvalidRequest;
     cloud.script(
         formwork_plugin_fake_cloud::Rule::on(formwork_plugin::Operation::Update).refuse(refusal, "too large"),
     );

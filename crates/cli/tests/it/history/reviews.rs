@@ -187,7 +187,7 @@ fn routes_do_not_reconfigure_a_formation_that_requires_approval() {
     team.pass(&format!("plan bot.json --name bot --parameter token={PASSWORD} --submit"));
     // The parameter is not marked, but it reaches a write-only property.
     let variables = &machine(home, "history")["Commands"][0]["Provenance"]["variables"];
-    assert_eq!(variables["token"], formwork_model::mask());
+    assert_eq!(variables["token"], formwork_core_model::mask());
     assert_eq!(home.json(&["get-formation", "bot"])["resolved_parameters"]["token"], "***");
     let approvers = r#"{"statement":[{"effect":"Allow","action":["stacks:ApprovePlan"]}]}"#;
     home.json(&["create-policy", "--name", "approvers", "--document", approvers]);

@@ -5,7 +5,7 @@ use crate::plugins::deployed::effects;
 use crate::plugins::formae::{HEAD, apply, bucket, forma, inventory, names, project};
 use crate::plugins::processes::{script, write_program};
 use crate::plugins::real;
-use formwork_model::OperationErrorCode;
+use formwork_core_model::OperationErrorCode;
 use formwork_plugin::Operation;
 use formwork_plugin_fake_cloud::{FakeCloud, Pause, Rule};
 use serde_json::{Value, json};

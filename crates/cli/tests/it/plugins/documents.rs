@@ -3,7 +3,7 @@
 use crate::common::{Home, Ran, canary};
 use crate::plugins::reach::World;
 use crate::plugins::round_trips::assert_unchanged;
-use formwork_model::OperationErrorCode;
+use formwork_core_model::OperationErrorCode;
 use formwork_plugin_fake_cloud::{Rule, Script};
 use serde_json::{Value, json};
 use std::fs;

@@ -3,7 +3,7 @@
 use super::common::Home;
 use crate::plugins::deployed::{effects, world};
 use crate::plugins::processes::{BUCKET, SCHEMA};
-use formwork_model::OperationErrorCode;
+use formwork_core_model::OperationErrorCode;
 use formwork_plugin_fake_cloud::{FakeCloud, Kind, Rule};
 use serde_json::{Value, json};
 use std::fs;

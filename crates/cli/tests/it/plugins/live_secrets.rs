@@ -1,7 +1,7 @@
 //! Existing values that a declaration makes secret, and the attributes of secret files.
 
 use crate::common::{Home, Ran, canary};
-use formwork_model::sha256_hex;
+use formwork_core_model::sha256_hex;
 use std::fs;
 use std::sync::LazyLock;
 

@@ -3,7 +3,7 @@
 use crate::common::{Home, Ran};
 use crate::golden;
 use crate::plugins::formae::{apply, bucket, forma, names, project};
-use formwork_model::OperationErrorCode;
+use formwork_core_model::OperationErrorCode;
 use formwork_plugin_fake_cloud::Rule;
 use formwork_store::testing::TestPostgres;
 

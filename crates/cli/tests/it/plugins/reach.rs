@@ -4,7 +4,7 @@
 use crate::common::{Home, Ran, finish, wait_for};
 use crate::plugins::processes::{repository, script, write_program};
 use crate::plugins::real::install;
-use formwork_model::NativeId;
+use formwork_core_model::NativeId;
 use formwork_plugin::Operation;
 use formwork_plugin_fake_cloud::{CHILD, Cloud, Event, NAMED, Pause, RESOURCE, Rule, Script};
 use serde_json::{Map, Value, json};

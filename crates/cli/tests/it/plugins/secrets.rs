@@ -3,7 +3,7 @@
 
 use crate::common::{Home, Ran, canary, text};
 use crate::plugins::reach::World;
-use formwork_model::OperationErrorCode as Code;
+use formwork_core_model::OperationErrorCode as Code;
 use formwork_plugin_fake_cloud::{CHILD, Outcome, Pause, RESOURCE, Rule, Script, Told};
 use formwork_store::testing::TestPostgres;
 use serde_json::json;

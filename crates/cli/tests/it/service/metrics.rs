@@ -4,7 +4,7 @@ use super::{PASSWORD, Server, TOKEN, declare, reject_once, tool};
 use crate::common::{Home, canary, text, wait_for};
 use crate::plugins::processes::repository;
 use crate::plugins::reach::World;
-use formwork_model::OperationErrorCode;
+use formwork_core_model::OperationErrorCode;
 use std::fs;
 use std::process::Command;
 

@@ -10,7 +10,7 @@ mod traces;
 
 use crate::common::{Agent, Home, Ran, finish};
 use crate::plugins::reach::World;
-use formwork_model::OperationErrorCode;
+use formwork_core_model::OperationErrorCode;
 use formwork_plugin_fake_cloud::{Outcome, Rule, Script, Told};
 use std::fs;
 use std::process::{Command, Stdio};

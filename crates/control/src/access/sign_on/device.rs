@@ -5,8 +5,8 @@
 use super::unfinished::{LIFETIME_SECONDS, Record, Stage};
 use super::{SignIn, SignedIn, refused};
 use crate::ControlError;
+use formwork_core_model::Secret;
 use formwork_identity::Person;
-use formwork_model::Secret;
 use formwork_secret::{hex, random_bytes};
 use futures_util::future::BoxFuture;
 use rand::RngExt as _;

@@ -3,8 +3,8 @@
 use super::providers::MOST_ISSUER_CHARS;
 use super::{SignIn, SignedIn, refused};
 use crate::ControlError;
+use formwork_core_model::{Json, Secret};
 use formwork_identity::sign_on::{PROVIDER, Provider, ProviderDoc, Rule, SignedOn};
-use formwork_model::{Json, Secret};
 use formwork_oidc::{OidcError, Refusal, RelyingParty, Unverified, is_acceptable_issuer};
 use futures_util::future::BoxFuture;
 

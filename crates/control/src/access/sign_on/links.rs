@@ -3,8 +3,8 @@
 use super::unfinished::Stage;
 use super::{SignIn, refused};
 use crate::{ControlError, Principal};
+use formwork_core_model::{Secret, WireCode};
 use formwork_identity::{IssuedLogin, LoginRecord, Proof, TokenRecord, tokens};
-use formwork_model::{Secret, WireCode};
 use formwork_secret::{hex, random_bytes};
 use futures_util::future::BoxFuture;
 

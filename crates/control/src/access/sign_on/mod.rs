@@ -20,10 +20,10 @@ pub use rules::{NewRule, RuleChange, SignOnRules};
 use super::Logins;
 use crate::ControlError;
 use crate::services::Services;
+use formwork_core_model::{InstanceKey, Json, WireCode};
 use formwork_engine::Clock;
 use formwork_identity::sign_on::name_key;
 use formwork_identity::{Authenticator, IssuedLogin};
-use formwork_model::{InstanceKey, Json, WireCode};
 use formwork_oidc::OidcError;
 use formwork_store_core::{
     AuditRecord, DomainError, DomainTx, ListQuery, NewObject, ObjectChange, Reader, Store, StoredObject,

@@ -6,9 +6,9 @@
 use super::{Destination, LINK_SECONDS, all, put};
 use crate::services::Services;
 use crate::{ControlError, ids};
+use formwork_core_model::{ActorId, InstanceKey, Json, Timestamp, WireCode};
 use formwork_engine::Clock;
 use formwork_identity::Person;
-use formwork_model::{ActorId, InstanceKey, Json, Timestamp, WireCode};
 use formwork_secret::hex;
 use formwork_store_core::{
     DomainError, DomainTx, Link, ListQuery, NewObject, Reader, Store, StoredObject, UniqueKey,

@@ -14,7 +14,7 @@ use super::{Deployer, PreparedPlan};
 use crate::access::actors::RECONCILER;
 use crate::access::stacks::{APPROVE, LIST, PLAN, stack_request};
 use crate::{ControlError, Principal, access};
-use formwork_model::{
+use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, ErrorCode, OperationId, Path, Plan, PlannedStack, ProjectId, RowRef,
     Step, TypeName, WireCode, is_target_stack, same,
 };

@@ -1,7 +1,7 @@
 //! The stacks and formations of a project that require approval. They are kept by name, so a requirement outlives a destroy.
 
 use crate::ControlError;
-use formwork_model::{ProjectId, WireCode};
+use formwork_core_model::{ProjectId, WireCode};
 use formwork_store_core::{NewObject, ObjectChange, ObjectWrite, Reader};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -2,7 +2,7 @@
 
 use super::Requirement;
 use crate::{ClientReport, ControlError};
-use formwork_model::{ActorId, OperationId, PlanHash, ProjectId, StackId, Timestamp, WireCode};
+use formwork_core_model::{ActorId, OperationId, PlanHash, ProjectId, StackId, Timestamp, WireCode};
 use formwork_store_core::{ListQuery, ObjectChange, ObjectWrite, Reader, StoredObject};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -172,7 +172,7 @@ impl ReviewRecord {
         let by = doc.decision.as_ref().map(|it| format!(" by {}", it.by.name)).unwrap_or_default();
         match doc.status {
             ReviewStatus::Pending => ControlError::of(
-                formwork_model::ErrorCode::ApprovalRequired,
+                formwork_core_model::ErrorCode::ApprovalRequired,
                 format!(
                     "The review is not approved yet. An approver can run `formwork review approve {id}`."
                 ),

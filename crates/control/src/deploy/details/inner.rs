@@ -2,10 +2,10 @@
 
 use super::PropertyChange;
 use super::provider::{is_computed, put};
-use formwork_model::module_call::{
+use formwork_core_model::module_call::{
     self, FORCED_BY, InnerAction, MOVED_FROM, PLANNED, RESOURCES, UNSAVED, inner_path, is_module,
 };
-use formwork_model::{Action, Json, Observation, PatchOp, Path, Row, Segment, Step};
+use formwork_core_model::{Action, Json, Observation, PatchOp, Path, Row, Segment, Step};
 use indexmap::IndexMap;
 use std::sync::Arc;
 

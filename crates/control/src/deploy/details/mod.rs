@@ -8,7 +8,7 @@ pub use inner::InnerChange;
 pub use properties::PropertyChange;
 
 use super::StackConventions;
-use formwork_model::{
+use formwork_core_model::{
     Action, Catalog, DeletionPolicy, Json, Lifecycle, Observation, Path, Plan, Row, RowRef, Segment, Step,
     StepId, TargetName,
 };

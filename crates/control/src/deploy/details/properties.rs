@@ -1,6 +1,6 @@
 //! The properties that a step changes, each with its old and its new value.
 
-use formwork_model::{
+use formwork_core_model::{
     Action, Json, Object, Observation, Patch, PatchOp, Path, Place, Plan, Planned, Segment, Step, Stored,
     UpdateMethod, same,
 };

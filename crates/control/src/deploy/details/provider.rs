@@ -1,7 +1,7 @@
 //! The properties that a step changes, for a patch that the provider computed.
 
 use super::PropertyChange;
-use formwork_model::{Action, PatchOp, PlannedLeaf, Segment, Step, Stored, StoredLeaf, Tree};
+use formwork_core_model::{Action, PatchOp, PlannedLeaf, Segment, Step, Stored, StoredLeaf, Tree};
 use indexmap::IndexMap;
 use std::convert::Infallible;
 use std::sync::Arc;

@@ -5,7 +5,7 @@
 //! links in the file system, are recognised.
 
 use crate::deploy::import_calls::is_secret;
-use formwork_model::{Catalog, Expr, Json, Path, Planned, PlannedLeaf, Stored, Tree, as_text};
+use formwork_core_model::{Catalog, Expr, Json, Path, Planned, PlannedLeaf, Stored, Tree, as_text};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

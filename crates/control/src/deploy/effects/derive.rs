@@ -7,7 +7,7 @@ use crate::deploy::Deployer;
 use crate::deploy::import::is_stand_in;
 use crate::deploy::scopes::is_target_named;
 use crate::deploy::target_replacement::{changed_keys, is_target};
-use formwork_model::{
+use formwork_core_model::{
     Action, BoundRef, Desired, Expr, ExprLeaf, InputLeaf, InputPart, Label, Path, Plan, ProjectId, Ref,
     RefPath, RefTarget, ResourceDesired, Row, RowId, RowRef, StackId, Step, Stored, StoredLeaf, TARGET_STACK,
     TARGET_TYPE, Visibility, is_target_stack, target_stack,

@@ -9,7 +9,7 @@ use super::rules::may_all;
 use super::{Clearance, Effect};
 use crate::ControlError;
 use crate::access::stacks::APPLY;
-use formwork_model::{Plan, ProjectId, Row, StackId, is_target_stack};
+use formwork_core_model::{Plan, ProjectId, Row, StackId, is_target_stack};
 use formwork_store_core::{ListQuery, NewObject, ObjectWrite, Reader};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,8 +1,8 @@
 //! The credential that an unused target or named policy belongs to, and the ones that take its place.
 
 use crate::{ControlError, Principal, Role};
+use formwork_core_model::{ActorId, Timestamp};
 use formwork_identity::{Authenticator, IdentityError};
-use formwork_model::{ActorId, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 

@@ -2,7 +2,7 @@
 
 use super::address::Address;
 use super::keeper::Keeper;
-use formwork_model::{Expr, ExprLeaf, Part, Ref, RefTarget, Row, StackId, StoredLeaf, TARGET_STACK};
+use formwork_core_model::{Expr, ExprLeaf, Part, Ref, RefTarget, Row, StackId, StoredLeaf, TARGET_STACK};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 

@@ -5,8 +5,8 @@ use super::{Clearance, Effect, Effects, Purpose};
 use crate::access::stacks::{PLAN, STACK_SRN_TYPE};
 use crate::deploy::Deployer;
 use crate::{ControlError, Principal};
+use formwork_core_model::{Desired, ProjectId, Row};
 use formwork_iam::{Context, Srn};
-use formwork_model::{Desired, ProjectId, Row};
 use std::sync::Arc;
 
 impl Deployer {

@@ -36,8 +36,8 @@ use crate::access::stacks::{
 };
 use crate::{ControlError, Principal};
 use address::Address;
+use formwork_core_model::{Desired, Expr, Plan, ProjectId, Row, WireCode};
 use formwork_iam::{Context, Srn};
-use formwork_model::{Desired, Expr, Plan, ProjectId, Row, WireCode};
 use formwork_rules::Law;
 use formwork_store_core::AuditRecord;
 use rules::{Judge, Lack, may_all};

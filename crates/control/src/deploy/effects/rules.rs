@@ -14,8 +14,8 @@ use crate::access::stacks::{
     APPLY, CHANGE_POLICY, CHANGE_TARGET, DESTROY, FORMATION_SRN_TYPE, LIST, PLAN, POLICY_SRN_TYPE,
     READ_SECRETS, STACK_SRN_TYPE, TARGET_SRN_TYPE, USE_TARGET,
 };
+use formwork_core_model::{ProjectId, StackId};
 use formwork_iam::{Context, Srn};
-use formwork_model::{ProjectId, StackId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The kind of a request. It decides which action is needed on the request's own stacks.

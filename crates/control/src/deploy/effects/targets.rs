@@ -7,7 +7,7 @@ use super::keeper::Keeper;
 use crate::deploy::Deployer;
 use crate::deploy::scopes::is_target_named;
 use crate::{ControlError, Principal};
-use formwork_model::{
+use formwork_core_model::{
     Action, Patch, Path, Plan, ProjectId, Row, StackId, Step, is_target_stack, sha256_hex, target_stack,
 };
 use formwork_store_core::{NewObject, ObjectWrite};

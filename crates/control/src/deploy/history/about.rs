@@ -3,7 +3,7 @@
 use crate::deploy::PreparedPlan;
 use crate::deploy::approval::ReviewDoc;
 use crate::{ClientReport, ControlError, Principal};
-use formwork_model::{Action, Condition, Json, OperationId, is_target_stack};
+use formwork_core_model::{Action, Condition, Json, OperationId, is_target_stack};
 use formwork_store_core::Reader;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -54,7 +54,7 @@ impl Provenance {
     }
 
     /// The number of changes of resources in a plan, by action.
-    pub(crate) fn count(plan: &formwork_model::Plan) -> BTreeMap<String, usize> {
+    pub(crate) fn count(plan: &formwork_core_model::Plan) -> BTreeMap<String, usize> {
         let mut counts = BTreeMap::new();
         for step in &plan.steps {
             let is_part = matches!(step.when, Condition::Collided(_))

@@ -1,7 +1,7 @@
 //! The rows of a stack as they were before an operation. Undoing later operations gives the stack at any time.
 
 use super::Touched;
-use formwork_model::{Action, Plan, Row, RowId, StackId, Step, Stored};
+use formwork_core_model::{Action, Plan, Row, RowId, StackId, Step, Stored};
 use serde::{Deserialize, Serialize};
 
 /// The rows that an operation may change in one stack, or move into or out of it.

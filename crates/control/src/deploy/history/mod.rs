@@ -19,7 +19,7 @@ pub(crate) use variables::{Literals, shown_variables};
 use super::changes::StoredSettings;
 use super::{Deployer, PreparedPlan};
 use crate::{ControlError, Principal};
-use formwork_model::{Json, Path, ProjectId, Row, RowId, RowRef, StackId, Step, WireCode};
+use formwork_core_model::{Json, Path, ProjectId, Row, RowId, RowRef, StackId, Step, WireCode};
 use formwork_store_core::{HistoryEntry, HistoryKey};
 use serde::Serialize;
 use serde::de::DeserializeOwned;

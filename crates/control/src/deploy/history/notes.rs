@@ -2,7 +2,7 @@
 
 use super::leaves;
 use crate::{ClientReport, Principal};
-use formwork_model::{Json, OperationId, Path, Place, Plan, SourceMap, Step, StepId};
+use formwork_core_model::{Json, OperationId, Path, Place, Plan, SourceMap, Step, StepId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;

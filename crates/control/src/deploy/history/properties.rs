@@ -1,7 +1,7 @@
 //! The entries by which the operation that set a property is found without reading any plan.
 
 use super::{Line, Notes, Subject, Touched};
-use formwork_model::{Action, Json, Leaf, Patch, Path, Step, StepId, Stored, StoredLeaf, Tree, same};
+use formwork_core_model::{Action, Json, Leaf, Patch, Path, Step, StepId, Stored, StoredLeaf, Tree, same};
 use formwork_store_core::HistoryEntry;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

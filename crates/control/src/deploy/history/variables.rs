@@ -3,7 +3,7 @@
 //! A variable can reach a secret in a form that cannot be recognised, such as base64. So where a source has any secret, a
 //! variable is shown only if it is in none, and is plainly visible in a label or a public value.
 
-use formwork_model::{Catalog, Desired, Expr, ExprLeaf, Json, Part, Path, Secret, as_text, mask};
+use formwork_core_model::{Catalog, Desired, Expr, ExprLeaf, Json, Part, Path, Secret, as_text, mask};
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
@@ -161,7 +161,7 @@ fn any_scalar(value: &Json, test: &dyn Fn(&str) -> bool) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::Secret;
+    use formwork_core_model::Secret;
     use serde_json::json;
 
     fn masked(values: &[&Expr]) -> Vec<String> {

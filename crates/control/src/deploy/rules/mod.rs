@@ -15,7 +15,7 @@ use super::{Deployer, PreparedPlan};
 use crate::blocking::BlockingPool;
 use crate::rule_engine::{LoadedRule, RuleEngine};
 use crate::{ControlError, Principal};
-use formwork_model::{Diagnostic, Diagnostics, Failure, Path, Plan, WireCode};
+use formwork_core_model::{Diagnostic, Diagnostics, Failure, Path, Plan, WireCode};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 

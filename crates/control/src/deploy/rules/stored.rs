@@ -1,7 +1,7 @@
 //! The rules that an admin has stored for a project. They are one record, so a project without any costs one read.
 
 use crate::ControlError;
-use formwork_model::{ProjectId, Timestamp, WireCode};
+use formwork_core_model::{ProjectId, Timestamp, WireCode};
 use formwork_store_core::{DomainError, DomainTx, NewObject, ObjectChange, Reader};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

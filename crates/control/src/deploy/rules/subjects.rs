@@ -4,8 +4,8 @@ use crate::deploy::StackConventions;
 use crate::deploy::changes::wire_action;
 use crate::deploy::details::provider::{planned, put};
 use crate::rule_engine::{RuleChange, RuleSettings};
-use formwork_model::module_call::{self, InnerAction, RESOURCES, inner_path, is_module, type_in};
-use formwork_model::{
+use formwork_core_model::module_call::{self, InnerAction, RESOURCES, inner_path, is_module, type_in};
+use formwork_core_model::{
     Action, Condition, Json, PatchOp, Path, Plan, Planned, PlannedLeaf, Segment, Step, StepId, TARGET_TYPE,
     Tree,
 };
@@ -205,7 +205,7 @@ fn nothing() -> Json {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::{Patch, TargetRev};
+    use formwork_core_model::{Patch, TargetRev};
 
     fn call(action: &Action, patch: Vec<(&[&str], Planned)>) -> Step {
         let step = json!({

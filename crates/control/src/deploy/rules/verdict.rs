@@ -3,7 +3,7 @@
 use super::subjects::Subject;
 use crate::deploy::history::Notes;
 use crate::rule_engine::{Finding, FindingKind, LoadedRule, RuleSettings};
-use formwork_model::{Diagnostic, DiagnosticCode, ErrorCode, Patch, Path, Place, Severity};
+use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Patch, Path, Place, Severity};
 use std::collections::HashSet;
 
 /// The number of changes that a rule judges, and its diagnostics.

@@ -5,7 +5,9 @@
 
 use crate::ControlError;
 use crate::deploy::{Deployer, PreparedPlan};
-use formwork_model::{Action, Condition, Observation, OperationStatus, Planned, Row, RowId, RowRef, Step};
+use formwork_core_model::{
+    Action, Condition, Observation, OperationStatus, Planned, Row, RowId, RowRef, Step,
+};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How many of a project's latest operations are searched.

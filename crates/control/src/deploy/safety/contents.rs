@@ -12,7 +12,7 @@ mod parents;
 use crate::ControlError;
 use crate::deploy::scopes::{Location, ScopeSource, Scopes};
 use crate::deploy::{Clearance, Deployer, PreparedPlan};
-use formwork_model::{Catalog as _, Diagnostics, ProjectId, Row, RowId, StackId, TargetName};
+use formwork_core_model::{Catalog as _, Diagnostics, ProjectId, Row, RowId, StackId, TargetName};
 use formwork_rules::Law;
 use inventory::{Deletion, Resident};
 use std::collections::{BTreeMap, BTreeSet};
@@ -171,7 +171,7 @@ impl Deployer {
     }
 
     /// A value that is equal for the types of one plugin. A namespace is not: several plugins may share one.
-    fn plugin_key(&self, type_name: &formwork_model::TypeName) -> Option<usize> {
+    fn plugin_key(&self, type_name: &formwork_core_model::TypeName) -> Option<usize> {
         self.registry.plugin(type_name).map(|plugin| std::sync::Arc::as_ptr(&plugin).cast::<()>().addr())
     }
 }

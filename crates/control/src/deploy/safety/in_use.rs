@@ -6,7 +6,7 @@
 
 use crate::ControlError;
 use crate::deploy::{Deployer, PreparedPlan};
-use formwork_model::{
+use formwork_core_model::{
     Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, NativeId, Path, Plan, Row,
     RowId, RowRef, Step, WireCode,
 };

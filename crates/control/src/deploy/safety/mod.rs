@@ -27,7 +27,7 @@ pub(super) use relabelled::recreated;
 use super::{Clearance, Deployer, Places};
 use crate::ControlError;
 use crate::state_edit::StateEdit;
-use formwork_model::{Diagnostic, Observation, Plan, PlanHash, Row, RowId, SecretSlots};
+use formwork_core_model::{Diagnostic, Observation, Plan, PlanHash, Row, RowId, SecretSlots};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Instant;

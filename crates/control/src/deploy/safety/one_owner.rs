@@ -5,11 +5,11 @@
 
 use crate::ControlError;
 use crate::deploy::{Clearance, Deployer, PreparedPlan};
-use formwork_engine_core::{OtherOwner, may_be_shared};
-use formwork_model::{
+use formwork_core_model::{
     Action, Catalog, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json,
     Object, Path, Plan, Row, RowId, RowRef, Step, TargetName, TypeName,
 };
+use formwork_engine_core::{OtherOwner, may_be_shared};
 use formwork_planner::ObjectName;
 use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};

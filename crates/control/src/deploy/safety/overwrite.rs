@@ -7,7 +7,7 @@
 use super::attempts::Attempts;
 use crate::deploy::{Consent, Deployer, PreparedPlan};
 use crate::{ControlError, DriftChange, DriftFound, ResourceDrift};
-use formwork_model::{
+use formwork_core_model::{
     Action, Catalog as _, Certainty, DeletionPolicy, Diagnostic, DiagnosticCode, IntentKind, Json, Label,
     NativeId, Observation, Patch, PatchOp, Path, Plan, Planned, Row, RowId, RowRef, StackId, Step, Stored,
     StoredLeaf, TypeName, Unabsorbed, digest_of, same,
@@ -121,7 +121,7 @@ impl Deployer {
             DriftFound::Changed(_) if leaves_object_behind(first, !undeclared.is_empty()) => return None,
             DriftFound::Changed(changes) => {
                 let is_reverted = |it: &DriftChange| {
-                    formwork_model::module_call::is_module(&first.type_name)
+                    formwork_core_model::module_call::is_module(&first.type_name)
                         || undeclared.iter().any(|name| Path::of([name]) == it.path)
                 };
                 let is_lost =

@@ -10,11 +10,11 @@ use crate::ControlError;
 use crate::deploy::places::{Finding, Places, Reason};
 use crate::deploy::scopes::is_target_named;
 use crate::deploy::{Consent, Deployer, PreparedPlan};
-use formwork_engine::Misplaced;
-use formwork_model::{
+use formwork_core_model::{
     Action, Condition, Diagnostic, DiagnosticCode, ErrorCode, Failure, Path, Plan, Row, Step, TARGET_TYPE,
     WireCode,
 };
+use formwork_engine::Misplaced;
 use formwork_plugin::Scope;
 use formwork_rules::Law;
 

@@ -15,11 +15,11 @@
 use crate::deploy::decisions::decided_steps;
 use crate::deploy::{Decisions, Deployer, ModuleDecisions, PreparedPlan};
 use crate::{ControlError, Principal};
-use formwork_engine_core::{is_decidable, needs_decision, shortest_name};
-use formwork_model::{
+use formwork_core_model::{
     Action, Condition, Diagnostic, DiagnosticCode, ErrorCode, Failure, ImmutableRule, Patch, Path, Plan, Row,
     RowId, RowRef, Step, WireCode,
 };
+use formwork_engine_core::{is_decidable, needs_decision, shortest_name};
 use formwork_rules::shell_word;
 use serde_json::json;
 use std::collections::HashMap;

@@ -4,7 +4,9 @@
 //! Under a new one, the plan only forgets one resource and creates another.
 
 use crate::deploy::PreparedPlan;
-use formwork_model::{Action, Json, Observation, Path, Plan, Row, RowId, RowRef, Step, StepId, TypeName};
+use formwork_core_model::{
+    Action, Json, Observation, Path, Plan, Row, RowId, RowRef, Step, StepId, TypeName,
+};
 use formwork_planner::{ObjectName, with_plain_path};
 use formwork_rules::without_id_suffix;
 use std::collections::{BTreeMap, BTreeSet};

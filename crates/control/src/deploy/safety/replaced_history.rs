@@ -2,7 +2,9 @@
 
 use crate::ControlError;
 use crate::deploy::{Deployer, PreparedPlan};
-use formwork_model::{Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Path, RowRef, Step};
+use formwork_core_model::{
+    Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Path, RowRef, Step,
+};
 use formwork_platform::Platform;
 
 impl Deployer {

@@ -5,7 +5,7 @@
 
 use crate::ControlError;
 use crate::deploy::{Consent, PreparedPlan};
-use formwork_model::{
+use formwork_core_model::{
     Action, Condition, Diagnostic, DiagnosticCode, InputLeaf, Observation, Path, Plan, Row, RowId, RowRef,
     Step, TARGET_TYPE, is_target_stack,
 };

@@ -8,11 +8,11 @@ use crate::deploy::{Clearance, LookupPlace};
 use crate::forma::FormaPlanner;
 use crate::forma::outputs::references;
 use crate::forma::plan::FormaPlanInput;
-use formwork_forma_model::{DesireRequest, Forma, Lookup, LookupKind, desired, stack_id, wire};
-use formwork_model::{
+use formwork_core_model::{
     Catalog as _, Desired, Expr, ExprLeaf, Json, Mode, OnFailure, Path, ProjectId, Ref, RefTarget, Row,
     Stored, StoredLeaf, Visibility, is_target_stack, target_stack,
 };
+use formwork_forma_model::{DesireRequest, Forma, Lookup, LookupKind, desired, stack_id, wire};
 use serde_json::json;
 
 /// The stack in which a lookup is planned.

@@ -18,8 +18,8 @@ pub(crate) use outputs::WantedOutputs;
 pub(super) use records::{cover, demand_undisturbed, kept};
 
 use crate::ControlError;
+use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Json, Path, ProjectId, Secret};
 use formwork_forma_model::{Lookup, LookupKind};
-use formwork_model::{Diagnostic, DiagnosticCode, ErrorCode, Json, Path, ProjectId, Secret};
 
 /// A request for one lookup.
 #[derive(Clone, Debug)]

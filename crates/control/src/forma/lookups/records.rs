@@ -8,11 +8,11 @@ use crate::forma::outputs::references;
 use crate::forma::plan::stack_labels;
 use crate::query::Query;
 use crate::{ControlError, access};
-use formwork_forma_model::{Forma, Lookup, LookupKind, stack_id, wire};
-use formwork_model::{
+use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, ErrorCode, Expr, Json, Patch, Path, Plan, ProjectId, Ref, RefPath,
     RefTarget, Step,
 };
+use formwork_forma_model::{Forma, Lookup, LookupKind, stack_id, wire};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most bytes of lookups that the record of a stack keeps. Every list of stacks reads them.

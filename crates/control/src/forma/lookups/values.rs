@@ -2,9 +2,9 @@
 
 use super::failed;
 use crate::ControlError;
+use formwork_core_model::{Expr, ExprLeaf, Json, Part, Stored, StoredLeaf, Tree};
 use formwork_forma_model::references::has_frame;
 use formwork_forma_model::{Lookup, wire};
-use formwork_model::{Expr, ExprLeaf, Json, Part, Stored, StoredLeaf, Tree};
 use serde_json::json;
 
 /// The keys that make an object a reference or a secret when a forma is read from JSON.

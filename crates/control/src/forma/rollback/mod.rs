@@ -16,12 +16,12 @@ use super::{Formae, Origin};
 use crate::access::stacks::APPLY;
 use crate::deploy::{Clearance, Effect, Purpose, retry_if_outdated};
 use crate::{AppliedForma, ControlError, Decisions, Principal};
-use formwork_forma_model::{Annotations, Forma};
-use formwork_model::{
+use formwork_core_model::{
     DeletionPolicy, Desired, Diagnostic, DiagnosticCode, ErrorCode, Matching, Mode, OnFailure, OperationId,
     OperationKind, Ownership, Path, PlanHash, PlanOverrides, ProjectId, ResourceDesired, Row, StackDesired,
     StackKey,
 };
+use formwork_forma_model::{Annotations, Forma};
 use formwork_rules::shell_word;
 use futures_util::future::BoxFuture;
 use past::Undone;

@@ -3,7 +3,7 @@
 use crate::ControlError;
 use crate::deploy::history::{EarlierRows, Subject, read_entry};
 use crate::forma::stacks::NamedStack;
-use formwork_model::{OperationId, ProjectId, Row, RowId, Stored, StoredLeaf, WireCode};
+use formwork_core_model::{OperationId, ProjectId, Row, RowId, Stored, StoredLeaf, WireCode};
 use formwork_store_core::{HistoryKey, Reader};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -108,7 +108,7 @@ async fn since(
     stack: &NamedStack,
     to: &OperationId,
 ) -> Result<Since, ControlError> {
-    let is_own = |record: &formwork_model::OperationRecord| record.stacks.contains(&stack.id);
+    let is_own = |record: &formwork_core_model::OperationRecord| record.stacks.contains(&stack.id);
     if !reader.operation(to).await?.is_some_and(|record| is_own(&record)) {
         let message = format!(
             "The stack `{0}` has no operation `{to}`. `formwork history {1}` lists its operations. A formation is rolled \

@@ -7,9 +7,9 @@ use super::{ExtractInput, Extractor};
 use crate::deploy::import::stand_in;
 use crate::deploy::{Effects, Purpose};
 use crate::{ControlError, Principal};
+use formwork_core_model::{Catalog as _, Json, Label, ProjectId, RowId, Secret, TypeName, target_stack};
 use formwork_engine::ImportQuestion;
 use formwork_forma_model::extract::{Linkable, Linker, Loss, UNMANAGED};
-use formwork_model::{Catalog as _, Json, Label, ProjectId, RowId, Secret, TypeName, target_stack};
 use formwork_plugin::{ImportSource, Imported};
 use std::collections::BTreeMap;
 

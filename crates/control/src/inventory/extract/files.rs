@@ -5,8 +5,8 @@ use crate::deploy::import::stand_in;
 use crate::deploy::{Effects, Purpose};
 use crate::forma::unmanaged::LOCAL_FILE;
 use crate::{ControlError, Principal};
+use formwork_core_model::{Observation, Path, ProjectId, RowId, target_stack};
 use formwork_forma_model::extract::{FoundResource, Loss, from_stored};
-use formwork_model::{Observation, Path, ProjectId, RowId, target_stack};
 
 const NOT_ALLOWED: &str =
     "discovery stores none of its content, and reading it needs the right to apply at its target";

@@ -22,16 +22,16 @@ use crate::formation::FormationViews;
 use crate::query::{Query, RESOURCES, Searchable, SearchableRow, truth};
 use crate::services::Services;
 use crate::{ControlError, Principal, TypeCatalog, access, blocking};
+use formwork_core_model::{
+    DeletionPolicy, InstanceKey, Json, Lifecycle, Path, ProjectId, Row, Stored, TargetName, WireCode,
+    name_problem, target_stack,
+};
 use formwork_forma_model::extract::{
     ExtractWriter, Extracted, FoundPolicy, FoundResource, FoundStack, FoundTarget, Loss, Observed, Report,
     SecretsAs, Split, UNMANAGED, from_stored,
 };
 use formwork_forma_model::versions::{Configs, SchemaLocation};
 use formwork_forma_model::{Annotations, Schemas};
-use formwork_model::{
-    DeletionPolicy, InstanceKey, Json, Lifecycle, Path, ProjectId, Row, Stored, TargetName, WireCode,
-    name_problem, target_stack,
-};
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use output::Renderer;

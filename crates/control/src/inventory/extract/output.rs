@@ -2,13 +2,13 @@
 
 use super::{ExtractForma, ExtractFormat, ExtractInput, ExtractedForma, template};
 use crate::ControlError;
+use formwork_core_model::{Catalog, Json, Path, ProjectId, TypeName, WireCode};
 use formwork_forma_model::Schemas;
 use formwork_forma_model::extract::{
     ExtractRequest, ExtractWriter, Extracted, ExtractedFile, FoundResource, ImportIds, ObservedLeaf,
     PackageShapes, Parents, Report, deletions,
 };
 use formwork_forma_model::versions::{Dispatch, Narrowing, SchemaLocation};
-use formwork_model::{Catalog, Json, Path, ProjectId, TypeName, WireCode};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -80,7 +80,7 @@ impl Renderer {
         let Ok(literals) = resource
             .properties
             .try_map::<(), std::convert::Infallible>(&mut |_, _| Ok(Some(Json::Null.into())));
-        let literals = literals.and_then(formwork_model::Tree::into_plain).unwrap_or_default();
+        let literals = literals.and_then(formwork_core_model::Tree::into_plain).unwrap_or_default();
         for path in formwork_planner::secret_paths(&*rules, &Path::root(), &literals) {
             if formwork_planner::is_write_only(rules.schema(), &path) {
                 resource.properties.replace_plain(&path, |_| ObservedLeaf::Secret);

@@ -1,13 +1,13 @@
 //! Renders resources as a formation template. Unmanaged resources become imports, and secrets become parameters.
 
 use super::ExtractInput;
+use formwork_core_model::{
+    Catalog, DeletionPolicy, Json, Path, Ref, RefPath, RefTarget, Segment, TARGET_TYPE, Tree,
+};
 use formwork_forma_model::extract::{
     FoundResource, FoundTarget, Loss, Observed, ObservedLeaf, ObservedPart, Report, UNMANAGED,
 };
 use formwork_formation::{attributes, is_required, literal};
-use formwork_model::{
-    Catalog, DeletionPolicy, Json, Path, Ref, RefPath, RefTarget, Segment, TARGET_TYPE, Tree,
-};
 use serde_json::{Map, json};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::convert::Infallible;
@@ -100,7 +100,7 @@ fn as_resource(target: &FoundTarget) -> FoundResource {
         group: None,
         alias: None,
         replace_order: None,
-        lifecycle: formwork_model::Lifecycle::default(),
+        lifecycle: formwork_core_model::Lifecycle::default(),
         deletion_policy: DeletionPolicy::Delete,
         properties: Observed::object(
             [("namespace".into(), namespace), ("config".into(), target.config.clone())].into(),

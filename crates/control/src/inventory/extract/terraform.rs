@@ -7,6 +7,10 @@ use crate::deploy::scopes::{Location, Scopes};
 use crate::deploy::{Clearance, Effect, Effects, Purpose};
 use crate::forma::from_rows::expression;
 use crate::{ControlError, Principal};
+use formwork_core_model::{
+    Catalog as _, Json, Label, ProjectId, Row, RowId, Secret, Stored, TargetName, TypeName, name_problem,
+    target_stack,
+};
 use formwork_engine::{ImportQuestion, ImportedObject};
 use formwork_forma_model::extract::{
     FoundResource, FoundStack, FoundTarget, Linkable, Linker, Loss, Observed, SecretsAs, Split,
@@ -14,10 +18,6 @@ use formwork_forma_model::extract::{
 };
 use formwork_forma_model::stack_id;
 use formwork_forma_model::versions::SchemaLocation;
-use formwork_model::{
-    Catalog as _, Json, Label, ProjectId, Row, RowId, Secret, Stored, TargetName, TypeName, name_problem,
-    target_stack,
-};
 use formwork_plugin::{ImportSource, Imported};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
@@ -259,7 +259,7 @@ fn material(
             alias: None,
             replace_order: object.instance.replace_order(),
             deletion_policy: object.instance.deletion_policy(),
-            lifecycle: formwork_model::Lifecycle::default(),
+            lifecycle: formwork_core_model::Lifecycle::default(),
             properties: Observed::default(),
         };
         let report = |loss, message: &str| resource.report(String::new(), loss, message);

@@ -7,9 +7,9 @@ use formwork_control::{
     ApplyForma, ApplyPlanFile, ControlError, Decisions, DestroyForma, DestroySelector, LookUp, Origin,
     Principal, Role,
 };
+use formwork_core_model::{ErrorCode, Json, Secret, WireCode};
 use formwork_forma_model::{Lookup, LookupKind, wire};
 use formwork_iam::{Layer, Policy, PolicyDocument, Subject};
-use formwork_model::{ErrorCode, Json, Secret, WireCode};
 use serde_json::json;
 use std::sync::Arc;
 

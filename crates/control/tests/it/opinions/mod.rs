@@ -9,8 +9,8 @@ use formwork_control::{
     Control, ControlError, DestroyForma, DestroySelector, MoveResource, Origin, PlannedForma, PluginTypes,
     Principal,
 };
+use formwork_core_model::{Catalog as _, Json, OperationId, ProjectId, Row};
 use formwork_forma_model::stack_id;
-use formwork_model::{Catalog as _, Json, OperationId, ProjectId, Row};
 use formwork_store::{MemOptions, MemStore, Store as _};
 use provider::{DATA, Provider, THING, TRIED, Types};
 use serde_json::json;
@@ -153,7 +153,7 @@ async fn an_unchanged_plan_takes_one_read_and_one_question_for_each_resource() {
     assert!(planned.plan.is_no_op());
     assert_eq!(scene.calls(), ["plan a", "plan b", "plan c", "read a", "read b", "read c"]);
     assert_eq!(
-        planned.plan.types[&formwork_model::TypeName::from(THING)].provider_version(),
+        planned.plan.types[&formwork_core_model::TypeName::from(THING)].provider_version(),
         Some("example/tf 1.0.0")
     );
     assert!(scene.provider.cloud().receipts.is_empty());
@@ -248,7 +248,7 @@ async fn a_rollback_deletes_new_and_tainted_objects_with_their_private_bytes() {
     let scene = Scene::with(&json!({ "a": {} })).await;
     let mut request =
         scene.request(&json!({ "a": {}, "b": {}, "c": { "value": "fails", "key": to("b", "id") } }));
-    request.on_failure = formwork_model::OnFailure::RollBack;
+    request.on_failure = formwork_core_model::OnFailure::RollBack;
     let operation = scene.control.formae().apply(&scene.admin, request).await.unwrap().operation.unwrap();
     scene.control.operations().wait(&operation).await.unwrap();
     assert_eq!(scene.writes(), ["create b", "create c", "delete c", "delete b"]);
@@ -379,7 +379,7 @@ async fn an_undeclared_change_is_drift_if_the_provider_would_undo_it() {
     assert!(drift.logical_id == "a" && report.has_drifted(), "{drift:?}");
     let request = formwork_control::Synchronize::default();
     assert_eq!(scene.control.sync().synchronize(&scene.admin, &request).await.unwrap().changed, 1);
-    for mode in [formwork_model::Mode::Reconcile, formwork_model::Mode::Patch] {
+    for mode in [formwork_core_model::Mode::Reconcile, formwork_core_model::Mode::Patch] {
         let request = formwork_control::ApplyForma { mode, ..scene.request(&declared) };
         let refused = scene.control.formae().apply(&scene.admin, request).await.unwrap_err();
         assert_eq!(
@@ -404,7 +404,7 @@ async fn drift_is_found_while_a_target_gets_another_label_or_address() {
         let request =
             World::reconciling(formwork_forma_model::wire::from_json(edited, &scene.project).unwrap());
         let refused = scene.control.formae().apply(&scene.admin, request).await.unwrap_err();
-        assert_eq!(refused.code, formwork_model::WireCode::Drifted, "{refused:?}");
+        assert_eq!(refused.code, formwork_core_model::WireCode::Drifted, "{refused:?}");
     }
 }
 

@@ -2,7 +2,7 @@
 //! call that comes without the latest ones.
 
 use async_trait::async_trait;
-use formwork_model::{
+use formwork_core_model::{
     Catalog, ClientToken, Json, Kind, LookupRule, NativeId, Path, PropertySchema, RetryRule, Schema, Secret,
     TypeAbilities, TypeCapabilities, TypeName, TypeRules,
 };

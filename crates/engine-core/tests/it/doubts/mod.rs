@@ -4,7 +4,7 @@ mod interrupted;
 mod retries;
 use crate::support;
 
-use formwork_model::{
+use formwork_core_model::{
     Action, Certainty, Condition, Inputs, LookupRule, OperationErrorCode as Code, OperationStatus, Patch,
     RefPath, RowRef, RowStatus, StepId,
 };

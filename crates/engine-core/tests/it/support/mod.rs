@@ -5,16 +5,16 @@ mod provider;
 
 pub use provider::{Provider, Reply, failure, lost, refusal};
 
-use formwork_engine_core::{
-    Act, Batch, CallId, Input, Limits, Opening, Operation, OperationSpec, OtherOwner, OwnerQuery, fold,
-};
-use formwork_model::{
+use formwork_core_model::{
     Action, BoundRef, Certainty, Concurrency, Condition, DeletionPolicy, Entry, Event, Failure, Generation,
     Guard, ImmutableRule, InputLeaf, Inputs, InstanceKey, JournalEntry, Json, Kind, LookupRule, NativeId,
     Object, OnFailure, OperationKind, OperationStatus, Ownership, PLAN_FORMAT, Patch, PinnedType, Plan,
     PlannedStack, PropertySchema, Ref, Replacement, RetryRule, Row, RowId, RowRef, RowStatus, Schema,
     SecretKeeping, StackId, StackKey, Step, StepId, Stored, Timestamp, TypeCapabilities, TypeName, Undo,
     WriteOnlyRule, fingerprint,
+};
+use formwork_engine_core::{
+    Act, Batch, CallId, Input, Limits, Opening, Operation, OperationSpec, OtherOwner, OwnerQuery, fold,
 };
 use indexmap::IndexMap;
 use serde_json::json;
@@ -52,7 +52,7 @@ pub fn object(native_id: &str, type_name: &str, properties: Json) -> Object {
     Object {
         native_id: native_id.into(),
         type_name: type_name.into(),
-        target: formwork_model::TargetRev::default(),
+        target: formwork_core_model::TargetRev::default(),
         deletion_policy: DeletionPolicy::Delete,
         sent: properties.clone().into(),
         echo: properties.into(),
@@ -132,14 +132,14 @@ impl World {
             after: None,
             patch: Patch::None,
             undo: Undo::Nothing,
-            target: formwork_model::TargetRev::default(),
+            target: formwork_core_model::TargetRev::default(),
             deletion_policy: DeletionPolicy::Delete,
             after_steps: after.iter().map(|on| StepId(*on)).collect(),
             wave: 0,
             references: Vec::new(),
             metadata: None,
             position: id.0,
-            cause: formwork_model::Cause::default(),
+            cause: formwork_core_model::Cause::default(),
             place: None,
         });
         self.steps.last_mut().expect("just pushed")

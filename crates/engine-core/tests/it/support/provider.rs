@@ -1,10 +1,10 @@
 //! A scripted provider that records its calls.
 
-use formwork_engine_core::{Answer, Call, CallKind, Found, ReadAnswer};
-use formwork_model::{
+use formwork_core_model::{
     Failure, IntentKind, Json, Lookup, NativeId, OperationErrorCode, Stored, Timestamp, UniqueValue,
     WireCode, fingerprint,
 };
+use formwork_engine_core::{Answer, Call, CallKind, Found, ReadAnswer};
 use serde_json::json;
 use std::collections::{BTreeMap, VecDeque};
 

@@ -3,11 +3,11 @@
 
 pub mod plans;
 
+use formwork_core_model::{
+    Event, InstanceKey, OperationKind, OperationStatus, Plan, Row, RowId, SecretSlots, Timestamp,
+};
 use formwork_engine::{
     BeginRequest, Engine, EngineOptions, Finished, Hooks, NoHooks, OperationHandle, Registry,
-};
-use formwork_model::{
-    Event, InstanceKey, OperationKind, OperationStatus, Plan, Row, RowId, SecretSlots, Timestamp,
 };
 use formwork_scripted_plugin::{Cloud, ScriptedPlugin};
 use formwork_store::{Clock, MemOptions, MemStore, Store};

@@ -1,6 +1,6 @@
 //! Hand-built plans.
 
-use formwork_model::{
+use formwork_core_model::{
     Action, Cause, Concurrency, Condition, DeletionPolicy, Guard, ImmutableRule, InputLeaf, Inputs, Kind,
     Label, LookupRule, OnFailure, OperationKind, Ownership, PLAN_FORMAT, Patch, PinnedType, Plan,
     PlannedStack, PropertySchema, Replacement, RetryRule, Row, RowId, RowRef, Schema, SecretKeeping, StackId,
@@ -109,7 +109,7 @@ impl PlanMaker {
         let number = u32::try_from(number).expect("few");
         let mut step = self.step(RowRef::New(number), label, type_name, Action::Create, after);
         step.inputs = Some(properties);
-        step.guard = Guard::Absent { generation: formwork_model::Generation(0) };
+        step.guard = Guard::Absent { generation: formwork_core_model::Generation(0) };
         step.undo = Undo::DeleteCreated;
         self.plan.steps.push(step);
         self
@@ -186,7 +186,7 @@ impl PlanMaker {
 
 fn unchanged(row: &Row) -> Guard {
     let object = row.current.as_ref().expect("the row has an object");
-    let baseline = Some(formwork_model::fingerprint(&object.echo));
+    let baseline = Some(formwork_core_model::fingerprint(&object.echo));
     Guard::Unchanged { native_id: object.native_id.clone(), generation: row.generation, baseline }
 }
 
@@ -198,8 +198,8 @@ pub fn minted(plan: &Plan, operation: &str) -> Vec<RowId> {
 
 /// A property whose value is in a slot.
 pub fn secret(slot: &str, value: &Value) -> Inputs {
-    let key = formwork_model::InstanceKey::from_bytes([7; 32]);
-    let digest = formwork_model::digest_of(&key, value);
+    let key = formwork_core_model::InstanceKey::from_bytes([7; 32]);
+    let digest = formwork_core_model::digest_of(&key, value);
     Inputs::Leaf(InputLeaf::Secret { slot: slot.into(), digest })
 }
 

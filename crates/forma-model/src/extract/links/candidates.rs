@@ -1,7 +1,7 @@
 //! The properties that a value could refer to, and the choice among them.
 
 use super::Linkable;
-use formwork_model::{Json, Path, Segment};
+use formwork_core_model::{Json, Path, Segment};
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 

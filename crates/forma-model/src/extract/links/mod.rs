@@ -12,7 +12,7 @@ mod tests;
 
 use super::{Observed, ObservedLeaf, ObservedPart};
 use candidates::{Candidate, Candidates, Place};
-use formwork_model::{
+use formwork_core_model::{
     Json, Label, Path, ProjectId, Ref, RefPath, RefTarget, Secret, Segment, StackKey, TypeName, Visibility,
 };
 use order::Order;

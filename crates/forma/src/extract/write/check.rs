@@ -14,7 +14,7 @@ use crate::extract::{Fields, Schema};
 use crate::lower::evaluate_partly;
 use crate::wire::write_value;
 use crate::{Forma, FormaRequest, Target};
-use formwork_model::{Diagnostics, Expr, ProjectId, same};
+use formwork_core_model::{Diagnostics, Expr, ProjectId, same};
 use pkl_core::host::{ModuleReader, ReadError};
 use pkl_core::{EvaluatorBuilder, ModuleSource};
 use serde_json::json;

@@ -7,7 +7,7 @@ use super::tree::{Code, Member, MemberKind};
 use super::values::{Context, Unwritable, Values, Written};
 use super::{FoundTarget, Loss, Observed};
 use crate::extract::{Alternative, Kind, SourceShape};
-use formwork_model::{Json, same};
+use formwork_core_model::{Json, same};
 
 impl Values<'_, '_> {
     /// Writes a target.

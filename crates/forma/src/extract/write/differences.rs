@@ -2,8 +2,8 @@
 
 use super::{Observed, ObservedLeaf, ObservedPart, UNMANAGED, elements, from_declared};
 use crate::extract::{FieldHint, Fields};
+use formwork_core_model::{Expr, Json, Ref, RefPath, RefTarget, same};
 use formwork_forma_model::references::dotted;
-use formwork_model::{Expr, Json, Ref, RefPath, RefTarget, same};
 use indexmap::IndexMap;
 
 /// One difference.

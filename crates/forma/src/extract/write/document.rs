@@ -7,7 +7,7 @@ use super::{
 };
 use crate::extract::{Fields, ResourceDescriptor};
 use crate::{Forma, Named, Policy, Stack, Target, TypeSchema, wire};
-use formwork_model::{Expr, ExprLeaf, Json, Part, Path, Ref, RefTarget, TypeName};
+use formwork_core_model::{Expr, ExprLeaf, Json, Part, Path, Ref, RefTarget, TypeName};
 use indexmap::IndexMap;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::convert::Infallible;

@@ -3,7 +3,7 @@
 use super::ObservedPart;
 use super::tree::{ClassName, Code, Member, MemberKind, Piece};
 use super::values::{Unwritable, Values, WriteResult, Written};
-use formwork_model::{Formula, Function, Json, Part, Term};
+use formwork_core_model::{Formula, Function, Json, Part, Term};
 use std::sync::Arc;
 
 impl Values<'_, '_> {

@@ -8,7 +8,7 @@ use super::tree::{ClassName, Code, Member, MemberKind};
 use super::values::{Context, Findings, Unwritable, Values};
 use super::{Observed, PackageShapes, SecretsAs};
 use crate::extract::{ClassShape, MemberShape, TypeShape};
-use formwork_model::{Json, Segment};
+use formwork_core_model::{Json, Segment};
 use std::collections::{BTreeSet, HashMap};
 
 /// The classes that a module can name.

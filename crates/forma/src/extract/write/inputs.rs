@@ -6,7 +6,7 @@ use super::index::Class;
 use super::objects::{Members, key_of, parse_scalar, value_of};
 use super::tree::{Code, Member, MemberKind};
 use super::values::{Context, Unwritable, Values};
-use formwork_model::same;
+use formwork_core_model::same;
 use std::collections::HashSet;
 
 impl Values<'_, '_> {

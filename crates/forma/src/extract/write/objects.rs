@@ -10,7 +10,7 @@ use super::{Loss, Observed};
 use crate::extract::{Alternative, Kind, MemberShape, TypeShape};
 use crate::lower::KEEP_STORED;
 use base64::Engine as _;
-use formwork_model::{Json, Lifecycle, same};
+use formwork_core_model::{Json, Lifecycle, same};
 use std::collections::HashSet;
 use std::sync::Arc;
 

@@ -6,10 +6,10 @@ use super::index::Index;
 use super::values::takes;
 use super::{FoundResource, Observed, ObservedLeaf, PackageShapes, Parents, UNMANAGED};
 use crate::extract::Kind;
-use formwork_forma_model::references::path as parsed_path;
-use formwork_model::{
+use formwork_core_model::{
     Json, Parent, Path, ProjectId, Ref, RefPath, RefTarget, Segment, StackKey, TypeName, Visibility,
 };
+use formwork_forma_model::references::path as parsed_path;
 use std::collections::{BTreeMap, HashMap};
 use std::iter::successors;
 use std::sync::Arc;

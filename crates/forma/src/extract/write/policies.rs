@@ -4,7 +4,7 @@ use super::tree::{ClassName, Code, Member, MemberKind};
 use super::values::{Context, Unwritable, Values};
 use super::{FoundPolicy, FoundStack, from_declared};
 use crate::extract::{Alternative, Kind};
-use formwork_model::{Expr, Json};
+use formwork_core_model::{Expr, Json};
 use std::sync::Arc;
 
 /// The prefix with which a stack refers to a named policy.

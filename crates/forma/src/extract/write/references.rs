@@ -5,8 +5,8 @@ use super::values::{Context, Unwritable, Values, WriteResult, Written, takes};
 use super::{ObservedPart, UNMANAGED};
 use crate::extract::{Kind, ReferenceKind, ReferenceShape, TypeShape};
 use crate::platform;
+use formwork_core_model::{Json, Path, Ref, RefPath, RefTarget, Segment, TypeName, Visibility};
 use formwork_forma_model::references::{dotted, path as parsed_path};
-use formwork_model::{Json, Path, Ref, RefPath, RefTarget, Segment, TypeName, Visibility};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 

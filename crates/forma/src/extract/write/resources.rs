@@ -5,7 +5,7 @@ use super::tree::{Code, Member, MemberKind};
 use super::values::{Context, Findings, Unwritable, Values};
 use super::{FoundResource, Observed, Report};
 use crate::Safeguards;
-use formwork_model::{Json, Lifecycle, NativeId, Ref, ReplaceOrder};
+use formwork_core_model::{Json, Lifecycle, NativeId, Ref, ReplaceOrder};
 
 /// The reason for leaving out a resource whose type sets `extractable = false`.
 pub(super) const NOT_EXTRACTABLE: &str = "its schema marks its type as not extractable";

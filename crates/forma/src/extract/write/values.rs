@@ -7,8 +7,8 @@ use super::symbols::Symbols;
 use super::tree::{ClassName, Code, Member, MemberKind, Piece};
 use super::{Loss, Observed, ObservedLeaf, SecretsAs};
 use crate::extract::{Alternative, Kind, TypeShape};
+use formwork_core_model::Json;
 use formwork_forma_model::is_credential;
-use formwork_model::Json;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

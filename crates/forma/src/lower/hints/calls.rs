@@ -2,8 +2,8 @@
 
 use super::scopes::Module;
 use crate::lower::Walk;
+use formwork_core_model::SourceFile;
 use formwork_forma_model::conceal::blank;
-use formwork_model::SourceFile;
 use pkl_core::{Handle, View};
 use std::collections::HashSet;
 use std::sync::Arc;

@@ -5,7 +5,7 @@ use super::top_level::DECLARING;
 use super::{HINT, code_at, is_path};
 use crate::lower::Walk;
 use crate::lower::sources::is_foreign;
-use formwork_model::{Diagnostic, DiagnosticCode, Path, Span};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
 use pkl_core::{Error, ErrorCode, SourcePlace, TraceFrame};
 use pkl_parser::ast::Name;
 use std::rc::Rc;

@@ -4,7 +4,7 @@ use super::is_path;
 use super::scopes::{Holder, Kind, Module, Reach};
 use crate::lower::Walk;
 use crate::lower::sources::is_foreign;
-use formwork_model::{Diagnostic, DiagnosticCode, Path, Span};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
 use pkl_parser::ast::{BinaryOp, Expr, ExprId, ExprKind, StringPartKind};
 use std::sync::Arc;
 

@@ -7,7 +7,7 @@ use super::scopes::{Holder, Kind, Reach};
 use super::{code_at, hinted, quoted};
 use crate::lower::Walk;
 use crate::lower::classes::Meaning;
-use formwork_model::Suggest;
+use formwork_core_model::Suggest;
 use pkl_core::{Error, ErrorCode, Handle, Key, SourcePlace, View};
 use std::sync::Arc;
 

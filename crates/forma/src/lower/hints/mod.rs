@@ -24,7 +24,7 @@ use super::classes::Meaning;
 use super::sources::is_foreign;
 use super::{Stop, Walk};
 use crate::Forma;
-use formwork_model::Span;
+use formwork_core_model::Span;
 use pkl_core::{Error, ErrorCode, Handle, SourcePlace};
 use scopes::Module;
 use std::collections::{HashMap, HashSet};

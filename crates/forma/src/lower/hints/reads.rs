@@ -4,7 +4,7 @@ use super::members::contains;
 use crate::lower::Walk;
 use crate::lower::classes::Meaning;
 use crate::lower::sources::is_foreign;
-use formwork_model::{Diagnostic, DiagnosticCode, Path};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Path};
 use pkl_core::{ClassHandle, PropertyRead, View};
 
 const VALUE_PROPERTY: &str = "valueProperty";

@@ -3,7 +3,7 @@
 use super::scopes::Module;
 use crate::lower::Walk;
 use crate::lower::sources::is_foreign;
-use formwork_model::{Diagnostic, DiagnosticCode, Path, Span};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
 use pkl_parser::ast::{ClassMember, ModifierKind, Property};
 use std::sync::Arc;
 

@@ -3,7 +3,7 @@
 use super::{code_at, split_line};
 use crate::lower::classes::Meaning;
 use crate::lower::{Stop, Walk};
-use formwork_model::{Diagnostic, DiagnosticCode, Path, Suggest};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Suggest};
 use pkl_core::{Error, ErrorCode, SourcePlace};
 
 /// The top-level members that declare something. Pkl's own `output` is not one of them.

@@ -11,7 +11,7 @@ use crate::Forma;
 use crate::lower::classes::Meaning;
 use crate::lower::sources::is_foreign;
 use crate::lower::{Stop, Walk};
-use formwork_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, Suggest};
+use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, Suggest};
 use pkl_core::{Definition, Handle, Identity, Key, Members, SourceId, View};
 use pkl_parser::ast::ExprKind;
 use std::collections::{HashMap, HashSet};
@@ -79,7 +79,7 @@ impl Walk<'_, '_, '_> {
         });
         definitions.sort_by_key(|it| it.code.start);
         for definition in &definitions {
-            if self.found.warnings().count() >= formwork_model::Diagnostics::MOST {
+            if self.found.warnings().count() >= formwork_core_model::Diagnostics::MOST {
                 break;
             }
             if let Some(warning) = self.unlisted(definition, &mut search) {

@@ -4,7 +4,7 @@ use super::members::{contains, list};
 use super::{hinted, quoted};
 use crate::lower::Walk;
 use crate::lower::classes::Meaning;
-use formwork_model::{Diagnostic, DiagnosticCode, Path, Span};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
 use pkl_core::{Error, ErrorCode, Handle, View};
 
 const NOT_YET: &str = "a reference has its value only during the apply: use the value that the forma declares, \

@@ -1,8 +1,8 @@
 //! An extract is evaluated and compared with its source: it is either correct, or reports each difference.
 
 use crate::extract::world::{World, resource};
+use formwork_core_model::Path;
 use formwork_forma::extract::write::{Extracted, Loss, Observed, ObservedLeaf, SecretsAs, Split};
-use formwork_model::Path;
 use serde_json::json;
 
 const ZONE: &str = "SHAPED::Test::Zone";

@@ -9,10 +9,10 @@ use crate::schemas;
 mod world;
 
 use cases::{cloud_thing, config_map, definition, label, secret_map};
+use formwork_core_model::{ListParameter, Parent, ProjectId, TypeName};
 use formwork_forma::extract::write::{
     FoundPolicy, FoundResource, FoundStack, Loss, Parents, SecretsAs, Split, refer_to_parents,
 };
-use formwork_model::{ListParameter, Parent, ProjectId, TypeName};
 use proptest::prelude::*;
 use serde_json::json;
 use world::{World, reference, resource};

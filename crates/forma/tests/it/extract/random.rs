@@ -232,7 +232,7 @@ fn package_comes_back(seed: u64) {
         assert_eq!((&was.type_name, &was.label), (&is.type_name, &is.label));
         let (name, was, is) =
             (&was.type_name, was.properties.as_plain().unwrap(), is.properties.as_plain().unwrap());
-        assert!(formwork_model::same(was, is), "{name} {was}\nis read as {is}\nby\n{schema}");
+        assert!(formwork_core_model::same(was, is), "{name} {was}\nis read as {is}\nby\n{schema}");
     }
 }
 

@@ -1,6 +1,10 @@
 //! Test fixtures for writing resources as a forma and evaluating the result.
 
 use super::schemas;
+use formwork_core_model::{
+    Expr, ExprLeaf, Json, Part, Path as ValuePath, ProjectId, Ref, RefPath, RefTarget, Segment, StackKey,
+    Visibility,
+};
 use formwork_forma::extract::write::{
     ExtractRequest, Extracted, FoundPolicy, FoundResource, FoundStack, FoundTarget, ImportIds, Observed,
     ObservedLeaf, PackageShapes, SecretsAs, Split, from_declared, write, write_checked,
@@ -8,10 +12,6 @@ use formwork_forma::extract::write::{
 use formwork_forma::extract::{self, SchemaPackage};
 use formwork_forma::versions::Narrowing;
 use formwork_forma::{Forma, FormaRequest, evaluate};
-use formwork_model::{
-    Expr, ExprLeaf, Json, Part, Path as ValuePath, ProjectId, Ref, RefPath, RefTarget, Segment, StackKey,
-    Visibility,
-};
 use indexmap::IndexMap;
 use pkl_core::reader::FileReader;
 use pkl_core::{Evaluator, ModuleSource};
@@ -241,7 +241,7 @@ impl World {
 }
 
 fn same(left: &Json, right: &Json) -> bool {
-    formwork_model::same(left, right)
+    formwork_core_model::same(left, right)
 }
 
 fn texts(written: &Extracted) -> String {
@@ -272,8 +272,8 @@ pub(crate) fn resource(label: &str, type_name: &str, properties: Json) -> FoundR
         group: None,
         alias: None,
         replace_order: None,
-        lifecycle: formwork_model::Lifecycle::default(),
-        deletion_policy: formwork_model::DeletionPolicy::Delete,
+        lifecycle: formwork_core_model::Lifecycle::default(),
+        deletion_policy: formwork_core_model::DeletionPolicy::Delete,
         properties: Observed::Plain(properties),
     }
 }

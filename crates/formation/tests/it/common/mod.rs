@@ -1,12 +1,12 @@
 //! The types that the tests know, and short ways to a checked template.
 #![allow(dead_code, reason = "each test binary uses its own part")]
 
-use formwork_formation::{Checked, Limits, Supplied, Template, check, parse};
-use formwork_model::{
+use formwork_core_model::{
     Catalog, CheckContext, Concurrency, Diagnostic, DiagnosticCode, Diagnostics, Expr, ImmutableRule, Json,
     Kind, LookupRule, Path, PropertySchema, Replacement, RetryRule, Schema, SecretKeeping, TypeCapabilities,
     TypeName, TypeRules, WriteOnlyRule,
 };
+use formwork_formation::{Checked, Limits, Supplied, Template, check, parse};
 use indexmap::IndexMap;
 use std::sync::Arc;
 

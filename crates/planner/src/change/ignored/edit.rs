@@ -1,7 +1,7 @@
 //! Puts values into a tree, and takes them out.
 
 use crate::change::view::{Facet, LeafView};
-use formwork_model::{Json, Path, Segment, Tree};
+use formwork_core_model::{Json, Path, Segment, Tree};
 use indexmap::IndexMap;
 use std::sync::Arc;
 

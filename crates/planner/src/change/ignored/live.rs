@@ -3,7 +3,7 @@
 use super::edit::{items, members};
 use super::pairs::Place;
 use crate::change::view::{Facet, View};
-use formwork_model::{Digest, Path, Segment, Stored, Tree, same};
+use formwork_core_model::{Digest, Path, Segment, Stored, Tree, same};
 use indexmap::IndexMap;
 
 /// Merges live values into those that would be sent.

@@ -16,7 +16,7 @@ use super::declared::declared_fingerprint;
 use super::view::{Facet, View};
 use crate::unabsorbed;
 use edit::{at, edited};
-use formwork_model::{
+use formwork_core_model::{
     Digest, DriftedProperty, Guard, Json, Lifecycle, Object, Path, PathPattern, Planned, PlannedLeaf, Schema,
     Stored, StoredLeaf, Tree, TypeCapabilities, same,
 };
@@ -78,7 +78,7 @@ impl IgnoredChanges {
                 echo.members().into_iter().flatten().filter(|(name, _)| schema.property(name).is_none());
             edits.extend(outputs.map(|(name, value)| (Path::root().key(name), Some(value))));
         }
-        let report = Path::of([formwork_model::CHANGED_SECRETS]);
+        let report = Path::of([formwork_core_model::CHANGED_SECRETS]);
         if let Some(changed) = observed.at(&report) {
             edits.push((report, Some(self.removed_from(&changed))));
         }

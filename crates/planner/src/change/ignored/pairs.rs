@@ -3,7 +3,7 @@
 use crate::change::compare_hinted::MAX_PAIRED;
 use crate::change::rule::is_private;
 use crate::change::view::{Facet, View};
-use formwork_model::{
+use formwork_core_model::{
     FieldHint, Json, NestedHints, Path, PathPattern, Schema, Segment, Selector, UpdateMethod, as_text, same,
 };
 use rustc_hash::{FxHashMap, FxHashSet};

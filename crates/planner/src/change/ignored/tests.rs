@@ -1,5 +1,5 @@
 use super::*;
-use formwork_model::{IndexBy, InstanceKey, Kind, NestedHints, PropertySchema, UpdateMethod, digest_of};
+use formwork_core_model::{IndexBy, InstanceKey, Kind, NestedHints, PropertySchema, UpdateMethod, digest_of};
 use serde_json::json;
 
 fn schema() -> Schema {
@@ -7,7 +7,7 @@ fn schema() -> Schema {
     let mut ports = plain();
     ports.hint.update_method = UpdateMethod::EntitySet(IndexBy(Path::of(["port"])));
     let mut within = NestedHints::default();
-    within.insert(["token"], formwork_model::FieldHint { write_only: true, ..Default::default() });
+    within.insert(["token"], formwork_core_model::FieldHint { write_only: true, ..Default::default() });
     let login = PropertySchema { within: Some(Box::new(within)), ..plain() };
     let named = [("a", plain()), ("b", plain()), ("ports", ports), ("login", login)];
     let properties = named.into_iter().map(|(name, it)| (name.into(), it)).collect();
@@ -80,7 +80,7 @@ fn a_guard_accepts_changes_to_ignored_values_only() {
     let baseline = Some(ignored.baseline(&sent, &sent));
     let guard = Guard::Unchanged {
         native_id: "id".into(),
-        generation: formwork_model::Generation(0),
+        generation: formwork_core_model::Generation(0),
         baseline: baseline.clone(),
     };
     let holds =
@@ -108,15 +108,15 @@ fn an_update_gets_the_live_values_and_keeps_those_that_no_read_shows() {
 fn absorbing_a_property_edits_none_of_its_ignored_paths() {
     let stored = |tags: Json| Stored::Plain(json!({ "a": tags }));
     let object = Object {
-        native_id: formwork_model::NativeId::new("id"),
+        native_id: formwork_core_model::NativeId::new("id"),
         type_name: "A::B::C".into(),
-        target: formwork_model::TargetRev { name: "t".into(), revision: 0 },
-        deletion_policy: formwork_model::DeletionPolicy::Delete,
+        target: formwork_core_model::TargetRev { name: "t".into(), revision: 0 },
+        deletion_policy: formwork_core_model::DeletionPolicy::Delete,
         sent: stored(json!({ "owner": "declared", "x": 1 })),
         echo: stored(json!({ "owner": "answered", "x": 1 })),
         observed: None,
         drifted_since: None,
-        certainty: formwork_model::Certainty::Certain,
+        certainty: formwork_core_model::Certainty::Certain,
     };
     let declared = json!({ "a": { "owner": "edited", "x": 1 } }).into();
     let edited_paths = |live: Json| -> Vec<String> {

@@ -5,7 +5,7 @@ use super::{RefValue, Resolver, descend, subtree};
 use crate::change::View;
 use crate::opinion::Piece;
 use crate::planning::request_index::Referent;
-use formwork_model::{
+use formwork_core_model::{
     Diagnostic, DiagnosticCode, Digest, Formula, FormulaError, INPUT_DEPTH, Json, Operand, Part, Path,
     Planned, PlannedLeaf, Ref, Secret, Visibility, depth, digest_of,
 };

@@ -8,8 +8,8 @@ use crate::change::View;
 use crate::checksum::{SECRET_CONTENT, checksum_of};
 use crate::opinion::is_within;
 use crate::planning::request_index::{Referent, RequestIndex};
-use formwork_model::module_call::{SECRET_MARKS, is_module};
-use formwork_model::{Diagnostic, DiagnosticCode, Json, Object, Path, Ref, Segment, Stored, Visibility};
+use formwork_core_model::module_call::{SECRET_MARKS, is_module};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Object, Path, Ref, Segment, Stored, Visibility};
 
 /// Why a reference has no value.
 #[derive(Clone, Copy)]

@@ -6,7 +6,7 @@ use crate::opinion::{Lender, Piece, data_id, is_null_output, is_within, overlap}
 use crate::planning::consult::Values;
 use crate::planning::draft::{Identity, PlannedOutcome};
 use crate::planning::request_index::Referent;
-use formwork_model::{Digest, Json, Part, Path, Ref, RefPath, Secret, Stored, StoredLeaf};
+use formwork_core_model::{Digest, Json, Part, Path, Ref, RefPath, Secret, Stored, StoredLeaf};
 use std::cell::RefCell;
 
 /// The pieces of each secret in a declaration.

@@ -10,7 +10,7 @@ use crate::planning::consult::Values;
 use crate::planning::draft::Draft;
 use crate::planning::request_index::Seen;
 use crate::{PartialText, TextPart};
-use formwork_model::{
+use formwork_core_model::{
     Diagnostics, Formula, InputLeaf, InputPart, Matching, Operand, Path, Planned, PlannedLeaf, Ref, Step,
     Visibility, as_text,
 };

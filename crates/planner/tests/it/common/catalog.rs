@@ -1,6 +1,6 @@
 //! The test types, one for each kind of provider behaviour.
 
-use formwork_model::{
+use formwork_core_model::{
     Catalog, Concurrency, EdgeKind, FieldHint, ImmutableRule, IndexBy, Kind, ListParameter, LookupRule,
     NestedHints, NestedKey, Parent, Path, PropertySchema, Replacement, RetryRule, Schema, SecretKeeping,
     TextAt, Tier, TypeCapabilities, TypeName, TypeRules, UpdateMethod, WriteOnlyRule,

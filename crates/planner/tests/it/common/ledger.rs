@@ -1,7 +1,7 @@
 //! A model of applying a plan, which computes the ledger's rows after every step has succeeded.
 
 use super::{Request, key};
-use formwork_model::{
+use formwork_core_model::{
     Action, BoundRef, Certainty, Condition, DeletionPolicy, InputLeaf, InputPart, Inputs, Json, NativeId,
     Object, Observation, Plan, RefPath, Row, RowId, RowRef, RowStatus, SecretSlots, Step, StepId, Stored,
     StoredLeaf, Timestamp, Tree, as_text, digest_of,
@@ -130,7 +130,7 @@ impl Model<'_> {
                 let sending = sending.expect("a conditional step sends something, or the next does");
                 let would = self.stored(sending.inputs.as_ref().expect("found by it"));
                 self.rows[id].current.as_ref().is_none_or(|object| {
-                    !formwork_model::same(&would.comparable(), &object.sent.comparable())
+                    !formwork_core_model::same(&would.comparable(), &object.sent.comparable())
                 })
             }
         }

@@ -7,7 +7,7 @@ pub mod notation;
 pub mod render;
 pub mod table;
 
-use formwork_model::{Desired, Diagnostics, InstanceKey, Observation, OperationKind, Row, RowId};
+use formwork_core_model::{Desired, Diagnostics, InstanceKey, Observation, OperationKind, Row, RowId};
 use formwork_planner::{Imports, MoveFacts, PlanOutput, PlanRequest, check, plan};
 use std::collections::{BTreeMap, BTreeSet};
 

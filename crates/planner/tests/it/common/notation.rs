@@ -3,7 +3,7 @@
 //! values; `$unknown` and `$digest` in planned values.
 
 use super::{Request, key};
-use formwork_model::{
+use formwork_core_model::{
     Certainty, DeletionPolicy, Dependency, Desired, EdgeKind, Expr, ExprLeaf, Generation, IntentKind, Json,
     Label, Lookup, Matching, Mode, Object, Observation, OnFailure, OpenIntent, OperationKind, Ownership,
     Part, Path, PlanOverrides, Planned, PlannedLeaf, Ref, RefPath, ReplaceOrder, ResourceDesired, Row,
@@ -252,11 +252,11 @@ impl WrittenRow {
     fn intent(&self, kind: IntentKind) -> OpenIntent {
         OpenIntent {
             operation: "op-before".into(),
-            step: formwork_model::StepId(0),
+            step: formwork_core_model::StepId(0),
             kind,
             attempt: 1,
             generation: Generation(1),
-            token: formwork_model::ClientToken([0; 32]),
+            token: formwork_core_model::ClientToken([0; 32]),
             not_after: Timestamp(0),
             lookup: Lookup::None,
             type_name: self.type_name.as_str().into(),
@@ -369,20 +369,20 @@ pub fn source_map(resources: &[ResourceDesired]) -> SourceMap {
         };
         let properties = names.into_iter().map(|name| {
             let span = line(format!("  {name}"));
-            (name, SourceNode { span, key: None, children: formwork_model::Children::None })
+            (name, SourceNode { span, key: None, children: formwork_core_model::Children::None })
         });
-        let properties = formwork_model::Children::Object(properties.collect());
+        let properties = formwork_core_model::Children::Object(properties.collect());
         let bag = SourceNode { span, key: None, children: properties };
         let children =
-            formwork_model::Children::Object(std::iter::once((Arc::from("properties"), bag)).collect());
+            formwork_core_model::Children::Object(std::iter::once((Arc::from("properties"), bag)).collect());
         root.insert(Arc::from(resource.label.as_str()), SourceNode { span, key: Some(span), children });
     }
     let resources = SourceNode {
-        children: formwork_model::Children::Object(root.into_iter().collect()),
+        children: formwork_core_model::Children::Object(root.into_iter().collect()),
         ..SourceNode::default()
     };
     let children =
-        formwork_model::Children::Object(std::iter::once((Arc::from("resources"), resources)).collect());
+        formwork_core_model::Children::Object(std::iter::once((Arc::from("resources"), resources)).collect());
     SourceMap {
         files: vec![SourceFile::new("main", source)],
         root: SourceNode { children, ..SourceNode::default() },

@@ -1,6 +1,6 @@
 //! A plan as text, for people and for golden files.
 
-use formwork_model::{
+use formwork_core_model::{
     Condition, Diagnostics, Guard, InputLeaf, InputPart, Inputs, Json, Patch, PatchOp, RowRef, Step, Tree,
     Undo,
 };
@@ -39,10 +39,10 @@ pub fn outcome(result: &Result<PlanOutput, Diagnostics>) -> String {
 
 fn render_step(step: &Step, out: &mut String) {
     let name = match &step.action {
-        formwork_model::Action::Cleanup { native_id: Some(id) } => format!("cleanup {id} of"),
-        formwork_model::Action::Adopt { native_id } => format!("adopt {native_id} as"),
-        formwork_model::Action::Rename { from } => format!("rename {from} to"),
-        formwork_model::Action::Delete { replacing: true } => "delete (replacing)".to_owned(),
+        formwork_core_model::Action::Cleanup { native_id: Some(id) } => format!("cleanup {id} of"),
+        formwork_core_model::Action::Adopt { native_id } => format!("adopt {native_id} as"),
+        formwork_core_model::Action::Rename { from } => format!("rename {from} to"),
+        formwork_core_model::Action::Delete { replacing: true } => "delete (replacing)".to_owned(),
         action => action.name().to_owned(),
     };
     let _ = write!(out, "{} {name} {} ({})", step.id, step.label, step.type_name);

@@ -3,7 +3,7 @@
 
 use super::catalog::TestCatalog;
 use super::notation::{planned, stored};
-use formwork_model::{Certainty, DeletionPolicy, Json, Object, Ownership, TargetRev};
+use formwork_core_model::{Certainty, DeletionPolicy, Json, Object, Ownership, TargetRev};
 use formwork_planner::{Comparison, Verdict, diff};
 
 /// One row of the table.
@@ -86,7 +86,7 @@ impl Row {
 
 /// `update name`, `update name~` for healed drift, `replace fixed!` for create-only, `wait name?`.
 pub fn in_short(verdict: &Verdict) -> String {
-    let list = |patch: &[formwork_model::PatchOp]| {
+    let list = |patch: &[formwork_core_model::PatchOp]| {
         let names = patch.iter().map(|operation| {
             let drift = if operation.drift { "~" } else { "" };
             let removed = if operation.after.is_none() { "-" } else { "" };

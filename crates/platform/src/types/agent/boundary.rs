@@ -2,7 +2,7 @@
 //! policy's.
 
 use crate::{Findings, Node, policy_document};
-use formwork_model::Path;
+use formwork_core_model::Path;
 
 pub(super) fn check(properties: Node<'_>, findings: &mut Findings) {
     let Some(policy) = properties.member("boundary_policy") else { return };

@@ -2,7 +2,7 @@
 
 use crate::types::{check_known, tool::Tool};
 use crate::{Completeness, Findings, Node, PlatformCatalog, PlatformType as _, Reference, check_bag};
-use formwork_model::{DiagnosticCode, Json, Path};
+use formwork_core_model::{DiagnosticCode, Json, Path};
 
 const BINDINGS: &str = "tool_bindings";
 

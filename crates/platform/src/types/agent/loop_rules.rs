@@ -4,7 +4,7 @@ use crate::{
     Findings, Node,
     types::{check_known, check_texts},
 };
-use formwork_model::{DiagnosticCode, Path};
+use formwork_core_model::{DiagnosticCode, Path};
 
 pub(super) fn check(properties: Node<'_>, findings: &mut Findings) {
     check_tool_choice(properties.member("tool_choice"), &Path::of(["tool_choice"]), findings);

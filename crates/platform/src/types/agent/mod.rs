@@ -12,7 +12,9 @@ use crate::{
     Reference, Refusal, RestRoute, TraceContentMode, UpdateMode, references,
     versions::{self, Versions},
 };
-use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode};
+use formwork_core_model::{
+    DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode,
+};
 use formwork_store_core::{DomainError, DomainTx};
 
 pub(super) struct Agent;

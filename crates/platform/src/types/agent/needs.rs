@@ -2,7 +2,7 @@
 //! and the models and guardrails of the versions in its release.
 
 use crate::{Node, PlatformCatalog, Refusal};
-use formwork_model::{Json, WireCode};
+use formwork_core_model::{Json, WireCode};
 use formwork_store_core::{DomainError, DomainTx, ListQuery, StoredObject, UniqueKey};
 use std::collections::BTreeSet;
 

@@ -11,7 +11,7 @@ use crate::{
     records::entry,
     rewrite::{clear, rewrite},
 };
-use formwork_model::{ActorId, InstanceKey, Json, WireCode};
+use formwork_core_model::{ActorId, InstanceKey, Json, WireCode};
 use formwork_store_core::{DomainError, DomainTx, NewObject, StoredObject};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};

@@ -10,7 +10,7 @@ use crate::{
     tags,
 };
 use chunks::{ChunkConfig, Strategy};
-use formwork_model::{
+use formwork_core_model::{
     DiagnosticCode, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema,
 };
 use formwork_secret::Secret;

@@ -8,7 +8,7 @@ use crate::{
     Definition, DependentRule, Dependents, Findings, Node, PlatformType, RefKind, Reference, Refusal,
     RestRoute, UpdateMode, references,
 };
-use formwork_model::{ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode};
+use formwork_core_model::{ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx, UniqueKey};
 
 pub(super) use result::EvalResult;

@@ -10,7 +10,7 @@ use crate::{
     versions::{VERSION, find_version},
     work,
 };
-use formwork_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema, WireCode};
+use formwork_core_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::json;
 

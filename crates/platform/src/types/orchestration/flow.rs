@@ -3,7 +3,7 @@
 
 use super::{INVALID, graph::Graph};
 use crate::{Findings, Node, json_logic::variables};
-use formwork_model::{DiagnosticCode, Path};
+use formwork_core_model::{DiagnosticCode, Path};
 use std::collections::BTreeSet;
 
 /// Fields whose variables are read from the state.

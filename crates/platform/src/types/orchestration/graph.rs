@@ -3,7 +3,7 @@
 
 use super::INVALID;
 use crate::{Findings, Node, types::check_known_as};
-use formwork_model::{DiagnosticCode, Path};
+use formwork_core_model::{DiagnosticCode, Path};
 use std::collections::BTreeMap;
 
 /// How many nodes a graph may have: far more than people draw, and few enough that every question

@@ -11,8 +11,8 @@ use crate::{
     scene::Scene,
     versions::{self, Versions},
 };
+use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
 use formwork_json_schema::JsonSchema;
-use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx};
 
 pub(super) use run::OrchestrationRun;

@@ -2,7 +2,7 @@
 
 use super::INVALID;
 use crate::{Findings, Node, json_logic, types::check_known_as};
-use formwork_model::{DiagnosticCode, Path};
+use formwork_core_model::{DiagnosticCode, Path};
 
 /// Each type of node with the fields that it requires.
 const TYPES: &[(&str, &[&str])] = &[

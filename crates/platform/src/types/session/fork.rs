@@ -11,7 +11,7 @@ use crate::{
     types::message,
     view::representation,
 };
-use formwork_model::{Json, Kind, Path, WireCode};
+use formwork_core_model::{Json, Kind, Path, WireCode};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::{Map, json};

@@ -14,7 +14,7 @@ use crate::{
     tags,
     view::iso,
 };
-use formwork_model::{
+use formwork_core_model::{
     DiagnosticCode, ImmutableRule, InstanceKey, Json, Kind, Path, PropertySchema, Timestamp, WireCode,
 };
 use formwork_secret::Secret;

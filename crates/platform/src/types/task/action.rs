@@ -1,7 +1,7 @@
 //! The `on_enter` of a state.
 
 use super::standing::Work;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde::Deserialize;
 use std::time::Duration;
 

@@ -10,7 +10,7 @@ use crate::records::{self, PAUSED};
 use crate::work::queue::{self, Kind};
 use crate::work::{Event, emit};
 use crate::{Act, CallerKind, Completeness, ids::new_id, rest, rewrite::rewrite, view::iso};
-use formwork_model::{ActorId, InstanceKey, Json, ProjectId, Timestamp, WireCode};
+use formwork_core_model::{ActorId, InstanceKey, Json, ProjectId, Timestamp, WireCode};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::{Map, json};

@@ -3,7 +3,7 @@
 use super::standing::Standing;
 use super::transition::Move;
 use crate::{Node, json_logic};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::json;
 
 /// Each root of the data with its members; `None` where any path may follow.

@@ -2,7 +2,7 @@
 
 use super::transition::Mover;
 use crate::{Definition, Findings, PlatformType, Refusal, RestParent, RestRoute, records};
-use formwork_model::{DiagnosticCode, ImmutableRule, InstanceKey, Json, Kind, Path, PropertySchema};
+use formwork_core_model::{DiagnosticCode, ImmutableRule, InstanceKey, Json, Kind, Path, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde::Serialize;
 use serde_json::{Map, json};

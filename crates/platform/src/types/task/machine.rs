@@ -7,8 +7,8 @@ use crate::{
     versions::{PROPERTIES, VERSION},
     work,
 };
+use formwork_core_model::{InstanceKey, Json, Path, ProjectId, WireCode};
 use formwork_json_schema::{Faults, JsonSchema, Verdict};
-use formwork_model::{InstanceKey, Json, Path, ProjectId, WireCode};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
 use serde::Deserialize as _;

@@ -27,7 +27,7 @@ use crate::{
     Act, ActionBody, Definition, DependentRule, Dependents, Extra, Findings, Node, PlatformType, Refusal,
     RestAction, RestRoute, UpdateMode, rest::Filter, scene::Scene, types::queued,
 };
-use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
+use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::{Map, json};
 

@@ -3,7 +3,7 @@
 use crate::work::queue::{self, Kind};
 use crate::work::{Event, emit};
 use crate::{document::Document, records, rewrite::rewrite};
-use formwork_model::{ActorId, InstanceKey, Json, Timestamp};
+use formwork_core_model::{ActorId, InstanceKey, Json, Timestamp};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde::{Deserialize, Serialize};

@@ -5,7 +5,7 @@ use super::machine::Machine;
 use super::standing::{Gate, Principal, Standing, Status, announce, sealed};
 use super::{guard_context, history, resolve_alias};
 use crate::{Act, ActionField, Refusal, json_logic, records, view::representation};
-use formwork_model::{ActorId, InstanceKey, Json, Kind, WireCode};
+use formwork_core_model::{ActorId, InstanceKey, Json, Kind, WireCode};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::{Map, json};

@@ -1,7 +1,7 @@
 //! `execute.auth`: how a tool's request is signed.
 
 use crate::{Findings, Node, types::check_known};
-use formwork_model::{DiagnosticCode, Path};
+use formwork_core_model::{DiagnosticCode, Path};
 
 /// Members that name no credential: everything else in `auth` is kept sealed.
 pub(super) const PUBLIC: &[&str] = &["type", "region", "service", "scopes"];

@@ -11,7 +11,9 @@ use crate::{
     Definition, DependentRule, Dependents, Findings, Node, PlatformType, RefKind, Reference, Refusal,
     RestRoute, UpdateMode, json_logic, references,
 };
-use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode};
+use formwork_core_model::{
+    DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode,
+};
 use formwork_store_core::{DomainError, DomainTx};
 
 pub(crate) use pipeline::for_each_tool;

@@ -3,7 +3,7 @@
 
 use super::check_request;
 use crate::{Findings, Node, json_logic::variables, types::check_known_as};
-use formwork_model::{DiagnosticCode, Json, Path, WireCode};
+use formwork_core_model::{DiagnosticCode, Json, Path, WireCode};
 use std::collections::BTreeSet;
 
 /// What a step's id looks like, as messages show it.

@@ -3,7 +3,7 @@
 
 use super::{auth, pipeline, tokens};
 use crate::Node;
-use formwork_model::Path;
+use formwork_core_model::Path;
 
 /// Words that may stand before a token in an authorization header.
 const SCHEMES: &[&str] = &["", "bearer", "basic", "token", "apikey", "bot", "key"];

@@ -2,7 +2,7 @@
 //! for each call, and their values are never returned.
 
 use crate::{Findings, Node, node::GAP};
-use formwork_model::{DiagnosticCode, Path, WireCode};
+use formwork_core_model::{DiagnosticCode, Path, WireCode};
 
 /// One token of a text, braces left off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

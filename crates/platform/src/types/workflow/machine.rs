@@ -5,7 +5,7 @@ use crate::{
     Findings, Node, json_logic,
     types::{check_known_as, task::unknown_reads},
 };
-use formwork_model::{DiagnosticCode, Path};
+use formwork_core_model::{DiagnosticCode, Path};
 use std::collections::BTreeSet;
 
 /// The most bytes of a guard.
@@ -81,7 +81,8 @@ fn check_initial(states: Node<'_>, findings: &mut Findings) {
         return;
     }
     let is_initial = |state: &&Node<'_>| {
-        state.member("initial").and_then(Node::json).and_then(formwork_model::Json::as_bool) == Some(true)
+        state.member("initial").and_then(Node::json).and_then(formwork_core_model::Json::as_bool)
+            == Some(true)
     };
     let count = states.iter().filter(is_initial).count();
     if count != 1 {
@@ -155,8 +156,9 @@ fn check_transition(
         }
     }
     let approval = transition.member("requires_approval");
-    let is_flag =
-        |value: Node<'_>| value.is_expression() || value.json().is_some_and(formwork_model::Json::is_boolean);
+    let is_flag = |value: Node<'_>| {
+        value.is_expression() || value.json().is_some_and(formwork_core_model::Json::is_boolean)
+    };
     if approval.is_some_and(|value| !is_flag(value)) {
         let message = format!("Transition '{name}' requires_approval must be a boolean.");
         report(findings, DiagnosticCode::WrongType, at.key("requires_approval"), message);

@@ -10,7 +10,7 @@ use crate::{
     RestRoute, UpdateMode, references,
     versions::{self, Versions},
 };
-use formwork_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
+use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
 use formwork_store_core::UniqueKey;
 
 pub(super) struct Workflow;

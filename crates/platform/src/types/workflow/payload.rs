@@ -2,8 +2,8 @@
 
 use super::machine::report;
 use crate::{Findings, Node};
+use formwork_core_model::{DiagnosticCode, Path};
 use formwork_json_schema::{JsonSchema, SchemaError};
-use formwork_model::{DiagnosticCode, Path};
 
 /// The most bytes of a schema.
 const MOST: usize = 64 << 10;

@@ -2,7 +2,7 @@
 
 use super::machine::{Names, known, report};
 use crate::{Findings, Node, json_logic};
-use formwork_model::{DiagnosticCode, Json, Path};
+use formwork_core_model::{DiagnosticCode, Json, Path};
 
 /// Each kind of dispatch with the property that names its target.
 const DISPATCHES: &[(&str, &str)] =

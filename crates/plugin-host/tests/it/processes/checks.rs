@@ -1,7 +1,7 @@
 //! Validation in batches, and plugins that review nothing.
 
 use crate::processes::world::{THING, World, context, hosted};
-use formwork_model::Secret;
+use formwork_core_model::Secret;
 use formwork_plugin::{ChangeKind, PluginError, ReviewRequest, ValidateRequest};
 use serde_json::{Value, json};
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Each kind of plugin misbehaviour ends promptly in one clear error, and affects nothing else.
 
 use crate::processes::world::{PluginSpec, THING, World, create, hosted, only};
-use formwork_model::{Catalog as _, Secret};
+use formwork_core_model::{Catalog as _, Secret};
 use formwork_plugin::wire::{PROTOCOL, variable};
 use formwork_plugin::{OperationErrorCode, OperationStatus, PluginError, ResourcePlugin};
 use formwork_plugin_host::Plugins;

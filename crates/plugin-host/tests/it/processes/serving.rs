@@ -1,7 +1,7 @@
 //! The guarantees for a well-behaved plugin and for its callers.
 
 use crate::processes::world::{PluginSpec, THING, World, context, create, hosted, only};
-use formwork_model::{Catalog as _, Kind, Secret, UpdateMethod};
+use formwork_core_model::{Catalog as _, Kind, Secret, UpdateMethod};
 use formwork_plugin::{
     OperationErrorCode, OperationStatus, ReadRequest, Scope, ScopeRequest, ValidateRequest,
 };

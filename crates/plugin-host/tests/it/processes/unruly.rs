@@ -1,7 +1,7 @@
 //! A plugin process that behaves or misbehaves on request. It is a second instance of this test program.
 
 use async_trait::async_trait;
-use formwork_model::{Json, NativeId};
+use formwork_core_model::{Json, NativeId};
 use formwork_plugin::wire::{PROTOCOL, pb, variable};
 use formwork_plugin::{
     About, CallContext, CreateRequest, DeleteRequest, Operation, OperationErrorCode, PluginError, PluginType,
@@ -210,7 +210,7 @@ impl ResourcePlugin for Unruly {
         Self::obey(request.properties.expose()).await;
         let problem = request.properties.expose()["problem"].as_str().map(str::to_owned);
         Ok(problem
-            .map(|message| PropertyProblem { path: formwork_model::Path::root(), message })
+            .map(|message| PropertyProblem { path: formwork_core_model::Path::root(), message })
             .into_iter()
             .collect())
     }

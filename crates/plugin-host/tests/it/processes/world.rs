@@ -1,6 +1,6 @@
 //! Plugins in a directory of their own.
 
-use formwork_model::{ClientToken, Fence, Json, Secret, Timestamp};
+use formwork_core_model::{ClientToken, Fence, Json, Secret, Timestamp};
 use formwork_plugin::{CallContext, CreateRequest, PluginError, ProgressResult, ResourcePlugin};
 use formwork_plugin_host::{HostOptions, Plugin, Plugins};
 use std::fs;
@@ -165,7 +165,7 @@ pub(crate) async fn create(
         resource_type: THING.into(),
         properties: Secret::new(properties),
         target_config: Secret::new(Json::Object(serde_json::Map::new())),
-        secret_paths: vec![formwork_model::Path::of(["Secret"])],
+        secret_paths: vec![formwork_core_model::Path::of(["Secret"])],
     };
     plugin.create(&context(within), request).await
 }

@@ -11,7 +11,7 @@ use axum::http::{Method, Uri, header};
 use axum::response::{IntoResponse, Redirect};
 use axum::routing::get;
 use formwork_control::PublicUrl;
-use formwork_model::WireCode;
+use formwork_core_model::WireCode;
 
 /// The start of every path of the console.
 pub(crate) const CONSOLE: &str = "/ui/";

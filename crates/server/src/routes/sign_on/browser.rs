@@ -17,7 +17,7 @@ use axum::routing::{get, post};
 use formwork_api::Client;
 use formwork_control::sign_on::{Callback, Destination, Finished, Start};
 use formwork_control::{PublicUrl, RelyingParty};
-use formwork_model::WireCode;
+use formwork_core_model::WireCode;
 use formwork_secret::{Secret, hex, random_bytes};
 
 pub(super) const START: &str = "/auth/start";

@@ -15,7 +15,7 @@ use crate::router::App;
 use axum::body::Body;
 use axum::http::Uri;
 use formwork_control::RelyingParty;
-use formwork_model::WireCode;
+use formwork_core_model::WireCode;
 
 /// The most bytes of a form. A job's token is the longest value.
 const FORM_BYTES: usize = 48 << 10;

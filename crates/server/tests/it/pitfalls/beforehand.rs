@@ -4,7 +4,7 @@
 use super::{only, problems};
 use crate::matrix::Given;
 use crate::world::World;
-use formwork_model::{Catalog as _, Json};
+use formwork_core_model::{Catalog as _, Json};
 use formwork_platform::Platform;
 use serde_json::json;
 

@@ -2,7 +2,7 @@
 
 use super::{last_events, only, pair, physical};
 use crate::world::World;
-use formwork_model::{Catalog as _, Json, TypeName};
+use formwork_core_model::{Catalog as _, Json, TypeName};
 use formwork_platform::{Platform, rest_routes};
 use serde_json::json;
 

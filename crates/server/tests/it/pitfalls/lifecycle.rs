@@ -3,7 +3,7 @@
 use super::{last_events, only, pair, physical};
 use crate::matrix::Given;
 use crate::world::{World, agent, memories};
-use formwork_model::{Catalog as _, Json};
+use formwork_core_model::{Catalog as _, Json};
 use formwork_platform::{Platform, rest_routes};
 use serde_json::json;
 

@@ -9,7 +9,7 @@ mod names;
 mod references;
 
 use crate::world::World;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::json;
 
 /// The problems that validating finds: paths with messages.

@@ -2,7 +2,7 @@
 
 use crate::matrix::Given;
 use crate::world::World;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::json;
 
 /// What is in another project, and what the same declaration would need at home.

@@ -12,7 +12,7 @@ mod template;
 use crate::world::World;
 use declare::TYPES;
 use dice::Dice;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_store::{ListQuery, Store as _};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};

@@ -4,7 +4,7 @@ use super::browser::Browser;
 use super::options;
 use crate::people::allow;
 use crate::world::World;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::json;
 
 fn people(name: &str) -> Json {

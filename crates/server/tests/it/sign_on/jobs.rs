@@ -6,7 +6,7 @@ use crate::people::allow;
 use crate::world::{Reply, World, agent, memories};
 use axum::http::{HeaderMap, Method, header};
 use formwork_api::TokenRequest;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::json;
 
 fn github(repository_id: &str, event: &str, git_ref: &str) -> Json {

@@ -6,7 +6,7 @@ use crate::people::{allow, deny};
 use crate::world::{ADMIN, World};
 use axum::body::Body;
 use formwork_api::DevicePoll;
-use formwork_model::{Json, Secret};
+use formwork_core_model::{Json, Secret};
 use serde_json::json;
 
 #[tokio::test]

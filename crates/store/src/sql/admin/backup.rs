@@ -6,7 +6,7 @@ use super::{AdminError, BackupHeader, BackupSummary, LaterAccess, Ledger, Revoca
 use crate::sql::schema::creation;
 use crate::sql::{SqlTables, migrate};
 use crate::{RestoreRecord, RestoreStage, StoredObject, mark_restored};
-use formwork_model::{OperationId, Timestamp};
+use formwork_core_model::{OperationId, Timestamp};
 use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, OperationTables as _, Stored};
 use serde_json::json;
 use std::collections::BTreeMap;

@@ -9,7 +9,7 @@ use crate::sql::schema::KNOWN_FORMAT;
 use flate2::Compression;
 use flate2::bufread::GzDecoder;
 use flate2::write::GzEncoder;
-use formwork_model::{Json, Timestamp};
+use formwork_core_model::{Json, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeMap;

@@ -4,7 +4,7 @@ use super::AdminError;
 use crate::StoreError;
 use crate::sql::schema::creation;
 use crate::sql::{Param, SqlRow, SqlTables};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_store_core::backend::Stored;
 
 /// The most records and bytes that are read at a time. One record is read whatever its size.

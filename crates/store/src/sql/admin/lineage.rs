@@ -5,7 +5,7 @@ use super::layout::{Record, Table};
 use super::{AdminError, Ledger};
 use crate::sql::SqlTables;
 use crate::{InstanceRecord, RestoreRecord};
-use formwork_model::{Json, Timestamp};
+use formwork_core_model::{Json, Timestamp};
 use formwork_store_core::backend::{ObjectTables as _, Stored};
 use std::io::Read;
 

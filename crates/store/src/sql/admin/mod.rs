@@ -22,7 +22,7 @@ pub use revocations::{LaterAccess, Revocations};
 use super::schema::require_known_format;
 use super::{Connection, Control, Dialect, SqlTables};
 use crate::{AuditRecord, InstanceRecord, StoreError};
-use formwork_model::{Json, OperationId};
+use formwork_core_model::{Json, OperationId};
 use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, RecordTables as _, Stored};
 use std::fmt;
 use std::io;

@@ -4,7 +4,7 @@ use super::prune_records::{DELIVERY, FIRING, USAGE_EVENT};
 use super::{AdminError, Ledger};
 use crate::sql::schema::KNOWN_FORMAT;
 use crate::sql::{SqlTables, params};
-use formwork_model::Timestamp;
+use formwork_core_model::Timestamp;
 use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, Stored};
 use serde::Serialize;
 use serde_json::json;

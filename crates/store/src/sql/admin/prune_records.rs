@@ -2,7 +2,7 @@
 
 use crate::sql::{SqlTables, params};
 use crate::{ListQuery, StoredObject, UniqueKey};
-use formwork_model::{ProjectId, Timestamp};
+use formwork_core_model::{ProjectId, Timestamp};
 use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, Stored};
 use std::collections::BTreeSet;
 

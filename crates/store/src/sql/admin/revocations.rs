@@ -9,7 +9,7 @@ use super::layout::{Record, Table};
 use super::lineage::Lineage;
 use crate::sql::SqlTables;
 use crate::{ListQuery, StoredObject};
-use formwork_model::{Json, Timestamp};
+use formwork_core_model::{Json, Timestamp};
 use formwork_store_core::backend::ObjectTables as _;
 use std::collections::BTreeMap;
 use std::io::Read;

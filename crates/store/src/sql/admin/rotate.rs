@@ -5,7 +5,7 @@ use super::{AdminError, Ledger};
 use crate::InstanceRecord;
 use crate::sql::schema::KNOWN_FORMAT;
 use crate::sql::{Param, SqlTables, encode, migrate, params};
-use formwork_model::{InstanceKey, Sealed};
+use formwork_core_model::{InstanceKey, Sealed};
 use formwork_store_core::backend::{LeaseTables as _, Stored};
 use serde_json::json;
 

@@ -1,7 +1,7 @@
 //! A store that the first release wrote opens whole. Used by the tests of SQLite and of PostgreSQL.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use formwork_model::{OperationStatus, StackId};
+use formwork_core_model::{OperationStatus, StackId};
 use formwork_store::contract::given;
 use formwork_store::{HistoryKey, OwnedObject, Store};
 

@@ -5,8 +5,8 @@ use super::judge::{self, Inside};
 use super::{SameScope, Site};
 use crate::deploy::scopes::is_target_named;
 use crate::deploy::{Deployer, PreparedPlan};
+use formwork_core_model::{ActorId, Diagnostic, Json, Plan, Row, is_target_stack};
 use formwork_engine::{Endpoint, Transition};
-use formwork_model::{ActorId, Diagnostic, Json, Plan, Row, is_target_stack};
 use formwork_plugin::{Fate, ManagedObject};
 use std::collections::BTreeSet;
 

@@ -2,7 +2,7 @@
 
 use crate::deploy::PreparedPlan;
 use crate::deploy::scopes::Location;
-use formwork_model::{
+use formwork_core_model::{
     Action, Catalog, Condition, DeletionPolicy, IntentKind, Label, NativeId, Object, Observation, Plan,
     ProjectId, Row, RowId, RowRef, StackId, Step, Stored, TargetName, TypeName,
 };

@@ -3,7 +3,7 @@
 use super::inventory::{Deletion, Resident, Tenure};
 use super::{SameScope, Site};
 use crate::deploy::HIDDEN_RESOURCE;
-use formwork_model::{
+use formwork_core_model::{
     Action, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Plan, StackId, Step,
 };
 use formwork_plugin::Contents;

@@ -6,7 +6,7 @@
 use super::Site;
 use super::inventory::{Resident, Tenure};
 use super::judge::Inside;
-use formwork_model::{Catalog, Json, Object, Parent, Path, Segment, Stored, TypeName, same};
+use formwork_core_model::{Catalog, Json, Object, Parent, Path, Segment, Stored, TypeName, same};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -109,7 +109,7 @@ fn dotted(name: &str) -> Path {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::ListParameter;
+    use formwork_core_model::ListParameter;
     use serde_json::json;
 
     fn parent_of(type_name: &TypeName) -> Option<Parent> {

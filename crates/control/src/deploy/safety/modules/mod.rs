@@ -13,8 +13,8 @@ pub(crate) use unsaved::ModuleDecisions;
 
 use crate::ControlError;
 use crate::deploy::{Clearance, Deployer, PreparedPlan};
-use formwork_model::module_call::is_module;
-use formwork_model::{Action, Certainty, Diagnostics, Row, RowRef, Step};
+use formwork_core_model::module_call::is_module;
+use formwork_core_model::{Action, Certainty, Diagnostics, Row, RowRef, Step};
 
 impl Deployer {
     /// Checks what a plan does to the objects of modules, and adds the observations that this takes.

@@ -5,12 +5,12 @@ use super::things::{Thing, created, existing};
 use crate::ControlError;
 use crate::deploy::scopes::{Location, ScopeSource, Scopes, is_target_named};
 use crate::deploy::{Clearance, Deployer, HIDDEN_RESOURCE, PreparedPlan};
-use formwork_engine::addresses_differ;
-use formwork_model::module_call::{self, MODULE_TYPE, is_module};
-use formwork_model::{
+use formwork_core_model::module_call::{self, MODULE_TYPE, is_module};
+use formwork_core_model::{
     Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Json, Path, Plan, ProjectId,
     Row, RowRef, StackId, Step, TARGET_TYPE, is_target_stack, target_stack,
 };
+use formwork_engine::addresses_differ;
 use formwork_rules::shell_word;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};

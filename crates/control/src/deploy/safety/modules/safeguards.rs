@@ -2,8 +2,8 @@
 
 use crate::ControlError;
 use crate::deploy::PreparedPlan;
-use formwork_model::module_call::{self, RESOURCES, is_module};
-use formwork_model::{
+use formwork_core_model::module_call::{self, RESOURCES, is_module};
+use formwork_core_model::{
     Action, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, Expr, Json, Object, Observation, Path,
     Planned, RowRef, Step, Tree, same,
 };
@@ -69,7 +69,7 @@ pub(crate) fn check_declared_protection<'d>(
     if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
 }
 
-fn protected<L: formwork_model::Leaf>(properties: &Tree<L>) -> Vec<Json> {
+fn protected<L: formwork_core_model::Leaf>(properties: &Tree<L>) -> Vec<Json> {
     let listed = properties.at(&Path::of([PROTECTED])).and_then(Tree::into_plain);
     listed.and_then(|it| it.as_array().cloned()).unwrap_or_default()
 }

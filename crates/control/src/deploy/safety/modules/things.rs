@@ -1,9 +1,9 @@
 //! The objects of modules and of plain resources in one form, and the evidence that two of them are one. No I/O.
 
-use formwork_model::module_call::{
+use formwork_core_model::module_call::{
     self, InnerAction, RESOURCES, inner_path, is_module, is_state_only, type_in,
 };
-use formwork_model::{
+use formwork_core_model::{
     Action, Json, Observation, Planned, Row, RowRef, Segment, StackId, Step, Stored, TargetName, TypeName,
 };
 use serde_json::Map;

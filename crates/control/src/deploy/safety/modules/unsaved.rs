@@ -5,9 +5,9 @@
 
 use crate::ControlError;
 use crate::deploy::{Decisions, PreparedPlan};
+use formwork_core_model::module_call::{Decided, UNSAVED, is_module};
+use formwork_core_model::{Action, Json, NativeId, Observation, Path, RowId, RowRef, Step, WireCode};
 use formwork_engine_core::{decision_names, shortest_name};
-use formwork_model::module_call::{Decided, UNSAVED, is_module};
-use formwork_model::{Action, Json, NativeId, Observation, Path, RowId, RowRef, Step, WireCode};
 use formwork_rules::shell_word;
 use serde_json::{Map, json};
 use std::collections::BTreeMap;

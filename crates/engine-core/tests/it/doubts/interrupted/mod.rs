@@ -2,10 +2,10 @@
 
 use crate::doubts::certainty;
 use crate::support::{Provider, Reply, Run, World};
-use formwork_engine_core::TypeLimits;
-use formwork_model::{
+use formwork_core_model::{
     Certainty, Entry, ImmutableRule, Json, LookupRule, OperationStatus, Path, Planned, Replacement,
 };
+use formwork_engine_core::TypeLimits;
 use serde_json::json;
 
 const TIMEOUT_MILLIS: u64 = 30_000;

@@ -2,10 +2,10 @@
 
 use crate::doubts::certainty;
 use crate::support::{Provider, Reply, Run, World};
-use formwork_engine_core::{Input, Limits, TypeLimits};
-use formwork_model::{
+use formwork_core_model::{
     Action, Certainty, LookupRule, OperationErrorCode as Code, OperationStatus, Path, RetryRule, RowRef,
 };
+use formwork_engine_core::{Input, Limits, TypeLimits};
 use serde_json::json;
 
 const RETRIED: [Code; 3] = [Code::Throttling, Code::ServiceUnavailable, Code::NotStabilized];
