@@ -10,7 +10,7 @@ use crate::background::{
 };
 use crate::catalog::ResourceTypes;
 use crate::conventions::{FormationNames, FrontEndConventions};
-use crate::deploy::Deployer;
+use crate::deploy::Pipeline;
 use crate::deploy::host::HostGuard;
 use crate::engine::{ProviderReads, RunningOperations};
 use crate::finish::Finisher;
@@ -170,13 +170,13 @@ impl Control {
                 clock,
                 default_project,
             };
-            let deployer = Arc::new(Deployer::new(&services, engine, &FrontEndConventions));
-            Ok(Arc::new(Self::assemble(&services, &deployer)))
+            let pipeline = Arc::new(Pipeline::new(&services, &engine, &FrontEndConventions));
+            Ok(Arc::new(Self::assemble(&services, &pipeline)))
         })
     }
 
     /// Builds each part after the parts that it uses.
-    fn assemble(services: &Services, deployer: &Arc<Deployer>) -> Self {
+    fn assemble(services: &Services, pipeline: &Arc<Pipeline>) -> Self {
         let projects = Arc::new(ProjectRecords::new(services));
         let authoriser = Arc::new(Authoriser::new(services, &projects));
         let users = Arc::new(Users::new(services, &authoriser));
@@ -184,7 +184,7 @@ impl Control {
         let logins = Arc::new(Logins::new(services, &authoriser));
         let instance = Arc::new(Instance::new(services));
         let formation_records = Arc::new(FormationRecords::new(services));
-        let templates = Arc::new(Templates::new(services, &authoriser, deployer));
+        let templates = Arc::new(Templates::new(services, &authoriser, pipeline));
         let formation_views =
             Arc::new(FormationViews::new(services, &authoriser, &formation_records, &templates));
         let formations = Arc::new(Formations::new(
@@ -193,19 +193,19 @@ impl Control {
             &authoriser,
             &formation_records,
             &templates,
-            deployer,
+            pipeline,
         ));
         let formation_names = Arc::new(FormationNames::new(services));
         let stacks = Arc::new(FormaStacks::new(services));
-        let planner = Arc::new(FormaPlanner::new(services, &stacks, deployer));
-        let formae = Arc::new(Formae::new(services, &projects, &authoriser, &stacks, &planner, deployer));
-        let health = Arc::new(HealthMonitor::new(services, deployer));
+        let planner = Arc::new(FormaPlanner::new(services, &stacks, pipeline));
+        let formae = Arc::new(Formae::new(services, &projects, &authoriser, &stacks, &planner, pipeline));
+        let health = Arc::new(HealthMonitor::new(services, pipeline));
         let watched = Arc::new(WatchedStacks::new(services, &stacks));
-        let redeclarer = Arc::new(Redeclarer::new(&planner, deployer));
-        let resources = Arc::new(Resources::new(services, &projects, &authoriser, deployer));
+        let redeclarer = Arc::new(Redeclarer::new(&planner, pipeline));
+        let resources = Arc::new(Resources::new(services, &projects, &authoriser, pipeline));
         let operations = Arc::new(Operations::new(services, &authoriser));
         let state =
-            Arc::new(State::new(services, &authoriser, &formation_names, &stacks, &planner, deployer));
+            Arc::new(State::new(services, &authoriser, &formation_names, &stacks, &planner, pipeline));
         Self {
             authentication: Authentication::new(services),
             audit_log: AuditLog::new(services, &authoriser),
@@ -213,19 +213,19 @@ impl Control {
             sign_on_rules: SignOnRules::new(services, &authoriser),
             sign_in: SignIn::new(services, &logins),
             types: ResourceTypes::new(services),
-            history: History::new(services, &operations, (&stacks, &formation_records), deployer),
+            history: History::new(services, &operations, (&stacks, &formation_records), pipeline),
             notifier: services.notifier.clone(),
-            overview: Overview::new(services, &stacks, &operations, deployer),
+            overview: Overview::new(services, &stacks, &operations, pipeline),
             reviews: Reviews::new(
                 services,
                 &authoriser,
                 (&formae, &state),
                 (&formations, &formation_records),
-                deployer,
+                pipeline,
             ),
-            rules: Rules::new(services, &authoriser, deployer),
-            sync: Syncer::new(services, &projects, &authoriser, &stacks, &health, &watched, deployer),
-            discovery: Discovery::new(services, &projects, &authoriser, &health, deployer),
+            rules: Rules::new(services, &authoriser, pipeline),
+            sync: Syncer::new(services, &projects, &authoriser, &stacks, &health, &watched, pipeline),
+            discovery: Discovery::new(services, &projects, &authoriser, &health, pipeline),
             stack_policies: StackPolicies::new(
                 services,
                 &projects,
@@ -234,21 +234,21 @@ impl Control {
                 &formae,
                 &redeclarer,
             ),
-            reaper: Reaper::new(services, &projects, &authoriser, &stacks, &health, &redeclarer, deployer),
+            reaper: Reaper::new(services, &projects, &authoriser, &stacks, &health, &redeclarer, pipeline),
             job_leases: JobLeases::new(services, &instance),
             restored_work: RestoredWork::new(services, &authoriser),
-            inventory: Inventory::new(services, &formation_views, &stacks, &health, deployer),
+            inventory: Inventory::new(services, &formation_views, &stacks, &health, pipeline),
             drift_reports: DriftReports::new(
                 services,
                 &projects,
                 &formation_records,
                 &stacks,
                 &watched,
-                deployer,
+                pipeline,
             ),
             forma_graphs: FormaGraphs::new(services, &projects, &planner),
-            lookups: Lookups::new(&projects, &formation_views, &stacks, &planner, deployer),
-            extractor: Extractor::new(services, &projects, &authoriser, &formation_views, &stacks, deployer),
+            lookups: Lookups::new(&projects, &formation_views, &stacks, &planner, pipeline),
+            extractor: Extractor::new(services, &projects, &authoriser, &formation_views, &stacks, pipeline),
             monitoring: Monitoring::new(services, &projects, &stacks, &watched),
             projects: Projects::new(services, &projects, &authoriser),
             gatekeeper: Gatekeeper::new(

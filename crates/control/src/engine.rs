@@ -1,5 +1,5 @@
 //! The parts of the engine that use cases may call. Neither handle can start an operation: only
-//! [`Deployer::start`](crate::deploy::Deployer::start) can.
+//! [`Starter::start`](crate::deploy::Starter::start) can.
 
 use formwork_core_model::{Observation, OperationId, OwnerId, RowId};
 use formwork_engine::{CancelOutcome, Engine, ObserveRequest, OperationHandle};

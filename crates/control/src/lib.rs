@@ -7,7 +7,7 @@
 //! |---|---|---|
 //! | `access/` | [`Authentication`], [`Users`], [`Tokens`], [`AuditLog`] | `Authoriser`, `ProjectRecords` |
 //! | `access/sign_on/` | [`sign_on::IdentityProviders`], [`sign_on::SignOnRules`], [`sign_on::SignIn`] | |
-//! | `deploy/` | | `Deployer` |
+//! | `deploy/` | | `Pipeline` |
 //! | `operations/` | [`Operations`] | |
 //! | `formation/` | [`Templates`], [`Formations`], [`FormationViews`] | `FormationRecords` |
 //! | `forma/` | [`Formae`], [`State`] | `FormaPlanner`, `FormaStacks` |
@@ -26,7 +26,7 @@
 //! authorise → validate → observe → plan → authorise the plan → start → run → finish
 //! ```
 //!
-//! **Architecture invariant:** every operation starts in `Deployer::start` (`deploy/start.rs`): applies, destroys and
+//! **Architecture invariant:** every operation starts in `Starter::start` (`deploy/start.rs`): applies, destroys and
 //! rollbacks of both front ends, state edits, TTL, auto-reconcile and reaping. No use case holds the engine. They get
 //! the handles of `engine.rs`, which cannot start anything.
 //!

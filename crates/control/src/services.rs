@@ -16,7 +16,7 @@ use std::sync::Arc;
 /// The shared inputs of constructors, each of which clones the handles that its struct needs.
 ///
 /// It is only lent, is not `Clone`, and is dropped once `Control` is built, so no use case can keep it. It leaves out
-/// the engine itself, which only the `Deployer` receives.
+/// the engine itself, which only the `Pipeline` receives.
 pub(crate) struct Services {
     pub(crate) store: Arc<dyn Store>,
     pub(crate) reader: Arc<dyn Reader>,

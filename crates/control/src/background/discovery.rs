@@ -7,7 +7,7 @@ use crate::access::actors::system_principal;
 use crate::access::stacks::stack_request;
 use crate::access::{Authoriser, ProjectRecords};
 use crate::deploy::scopes::Scopes;
-use crate::deploy::{Deployer, Effect, Effects, Purpose};
+use crate::deploy::{Effect, Effects, Pipeline, Purpose};
 use crate::forma::reaped::ReapedTargets;
 use crate::forma::unmanaged::{UnmanagedDoc, records, withhold_content};
 use crate::services::Services;
@@ -70,7 +70,7 @@ pub struct Discovery {
     health: Arc<HealthMonitor>,
     store: Arc<dyn Store>,
     reader: Arc<dyn Reader>,
-    deployer: Arc<Deployer>,
+    pipeline: Arc<Pipeline>,
     catalog: Arc<TypeCatalog>,
     clock: Arc<dyn Clock>,
 }
@@ -81,7 +81,7 @@ impl Discovery {
         projects: &Arc<ProjectRecords>,
         authoriser: &Arc<Authoriser>,
         health: &Arc<HealthMonitor>,
-        deployer: &Arc<Deployer>,
+        pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
             projects: projects.clone(),
@@ -89,7 +89,7 @@ impl Discovery {
             health: health.clone(),
             store: services.store.clone(),
             reader: services.reader.clone(),
-            deployer: deployer.clone(),
+            pipeline: pipeline.clone(),
             catalog: services.catalog.clone(),
             clock: services.clock.clone(),
         }
@@ -111,7 +111,7 @@ impl Discovery {
             let project = self.authoriser.project_to_write(p, project, ACTION).await?;
             access::demand(p, &stack_request(ACTION, &project, "*"))?;
             let named: Effects = target.iter().map(|name| Effect::UseTarget((*name).to_owned())).collect();
-            let cleared = self.deployer.clear(p, &project, Purpose::Apply, named).await?;
+            let cleared = self.pipeline.authoriser.clear(p, &project, Purpose::Apply, named).await?;
             let closed = cleared.closed_targets(Purpose::Apply).await?;
             let mut rows = self.reader.rows(&target_stack(&project)).await?;
             rows.retain(|row| !closed.contains(row.label.as_str()));
@@ -186,8 +186,9 @@ impl Discovery {
         all: &mut DiscoveryReport,
     ) -> Result<(), ControlError> {
         let effect = Effect::UseTarget(target.label.to_string());
-        let p = &self.deployer.clear(p, project, Purpose::Apply, effect.into()).await?;
-        let discoveries = self.deployer.discover(p, self.discover_request(p, project, target).await?).await?;
+        let p = &self.pipeline.authoriser.clear(p, project, Purpose::Apply, effect.into()).await?;
+        let discoveries =
+            self.pipeline.observer.discover(p, self.discover_request(p, project, target).await?).await?;
         // If the target changed during the scan, the results may describe another location.
         let now = self.reader.row(&target.id).await?;
         if now.is_none_or(|now| now.generation != target.generation) {
@@ -202,7 +203,7 @@ impl Discovery {
             all.left_out.push((target.label.to_string(), left_out));
         }
         let mut docs = Vec::new();
-        let mut scopes = Scopes::of_request(&self.deployer, p);
+        let mut scopes = Scopes::of_request(&self.pipeline.locator, p);
         let nested = self.nested_roots(target).await?;
         for mut doc in discoveries.found.into_iter().map(|found| UnmanagedDoc::of(target, found)) {
             withhold_content(&mut doc);
@@ -243,7 +244,7 @@ impl Discovery {
         let mut labels: BTreeMap<_, _> =
             found.map(|doc| ((doc.type_name, doc.native_id), doc.label)).collect();
         let mut managed = BTreeSet::new();
-        for row in self.deployer.rows_at(project, target).await? {
+        for row in self.pipeline.locator.rows_at(project, target).await? {
             for (type_name, native_id) in row.objects() {
                 let object = (type_name.clone(), native_id.clone());
                 labels.insert(object.clone(), row.label.to_string());

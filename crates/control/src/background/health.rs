@@ -4,7 +4,7 @@
 //! target's row, so a change to the target resets it and a late sample is dropped.
 
 use crate::ControlError;
-use crate::deploy::Deployer;
+use crate::deploy::Pipeline;
 use crate::services::Services;
 use formwork_core_model::{Generation, Json, Path, ProjectId, Row, RowId, Timestamp};
 use formwork_engine::{Clock, Reachability};
@@ -171,16 +171,16 @@ pub(crate) async fn has_outage(reader: &dyn Reader, target: &RowId) -> Result<bo
 pub(crate) struct HealthMonitor {
     store: Arc<dyn Store>,
     reader: Arc<dyn Reader>,
-    deployer: Arc<Deployer>,
+    pipeline: Arc<Pipeline>,
     clock: Arc<dyn Clock>,
 }
 
 impl HealthMonitor {
-    pub(crate) fn new(services: &Services, deployer: &Arc<Deployer>) -> Self {
+    pub(crate) fn new(services: &Services, pipeline: &Arc<Pipeline>) -> Self {
         Self {
             store: services.store.clone(),
             reader: services.reader.clone(),
-            deployer: deployer.clone(),
+            pipeline: pipeline.clone(),
             clock: services.clock.clone(),
         }
     }
@@ -206,7 +206,7 @@ impl HealthMonitor {
     ) -> Result<(), ControlError> {
         let Some(sample) = Samples::one(target.generation, seen, self.clock.now()) else { return Ok(()) };
         if seen == Reachability::Reachable {
-            self.deployer.record_missing_scope(project, target).await?;
+            self.pipeline.locator.record_missing_scope(project, target).await?;
         }
         let id = record_id(&target.id);
         let project = project.clone();

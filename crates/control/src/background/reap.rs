@@ -8,7 +8,7 @@ use super::{HealthMonitor, Redeclarer};
 use crate::access::actors::{REAPER, system_principal};
 use crate::access::stacks::{DESTROY, stack_request};
 use crate::access::{Authoriser, ProjectRecords};
-use crate::deploy::{Clearance, Deployer, Effects, Purpose};
+use crate::deploy::{Clearance, Effects, Pipeline, Purpose};
 use crate::forma::FormaStacks;
 use crate::forma::cascade::RequestScope;
 use crate::services::Services;
@@ -47,7 +47,7 @@ pub struct Reaper {
     health: Arc<HealthMonitor>,
     redeclarer: Arc<Redeclarer>,
     reader: Arc<dyn Reader>,
-    deployer: Arc<Deployer>,
+    pipeline: Arc<Pipeline>,
 }
 
 impl Reaper {
@@ -58,7 +58,7 @@ impl Reaper {
         stacks: &Arc<FormaStacks>,
         health: &Arc<HealthMonitor>,
         redeclarer: &Arc<Redeclarer>,
-        deployer: &Arc<Deployer>,
+        pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
             projects: projects.clone(),
@@ -67,7 +67,7 @@ impl Reaper {
             health: health.clone(),
             redeclarer: redeclarer.clone(),
             reader: services.reader.clone(),
-            deployer: deployer.clone(),
+            pipeline: pipeline.clone(),
         }
     }
 
@@ -104,7 +104,8 @@ impl Reaper {
         Box::pin(async move {
             let project = self.authoriser.project_to_write(p, project, DESTROY).await?;
             access::demand(p, &stack_request(DESTROY, &project, "*"))?;
-            let p = &self.deployer.clear(p, &project, Purpose::Destroy, Effects::default()).await?;
+            let p =
+                &self.pipeline.authoriser.clear(p, &project, Purpose::Destroy, Effects::default()).await?;
             let closed = p.closed_targets(Purpose::Destroy).await?;
             let mut targets = self.reader.rows(&target_stack(&project)).await?;
             targets.retain(|row| !closed.contains(row.label.as_str()));
@@ -144,13 +145,15 @@ impl Reaper {
         ) {
             return Ok(false);
         }
-        let rows = self.deployer.rows_at(project, target).await?;
-        let readable = rows.iter().filter(|row| row.current.is_some() && self.deployer.can_be_read(row));
+        let rows = self.pipeline.locator.rows_at(project, target).await?;
+        let readable =
+            rows.iter().filter(|row| row.current.is_some() && self.pipeline.locator.can_be_read(row));
         // Probe several types, so that one failing service does not count as an outage of the target.
         let by_type: BTreeMap<_, _> = readable.map(|row| (&row.type_name, row)).collect();
         let probes: Vec<Row> = by_type.into_values().take(MAX_PROBES).cloned().collect();
         let seen = self
-            .deployer
+            .pipeline
+            .observer
             .observe_with(p, project, probes, std::slice::from_ref(target), Share::Spare)
             .await?;
         let reachability = seen.values().map(Reachability::from).max();

@@ -4,7 +4,7 @@ use super::policy_schedule::{PolicyTimers, interval};
 use crate::access::actors::{EXPIRER, RECONCILER, system_principal};
 use crate::access::stacks::{APPLY, DESTROY, stack_request};
 use crate::access::{Authoriser, ProjectRecords};
-use crate::deploy::{Clearance, Consent, Deployer, Effect, Purpose};
+use crate::deploy::{Clearance, Consent, Effect, Pipeline, Purpose};
 use crate::forma::cascade::{RequestScope, demand_asked_for};
 use crate::forma::expiry::end;
 use crate::forma::paused::demand_resumed;
@@ -246,7 +246,7 @@ impl StackPolicies {
     ) -> Result<Option<OperationId>, ControlError> {
         demand_resumed(stack)?;
         let effect = Effect::Stack(stack.doc.label.clone());
-        let p = &self.redeclarer.deployer.clear(p, project, Purpose::Apply, effect.into()).await?;
+        let p = &self.redeclarer.pipeline.authoriser.clear(p, project, Purpose::Apply, effect.into()).await?;
         self.stacks.confine_policy_run(p, project, &stack.doc.label).await?;
         let reaped = self.stacks.reaped(project).await?;
         let mut rows = self.reader.rows(&stack.id).await?;
@@ -266,12 +266,12 @@ impl StackPolicies {
 /// Applies a desired state that was rebuilt from stored rows, for auto-reconcile and reaping.
 pub(crate) struct Redeclarer {
     planner: Arc<FormaPlanner>,
-    deployer: Arc<Deployer>,
+    pipeline: Arc<Pipeline>,
 }
 
 impl Redeclarer {
-    pub(crate) fn new(planner: &Arc<FormaPlanner>, deployer: &Arc<Deployer>) -> Self {
-        Self { planner: planner.clone(), deployer: deployer.clone() }
+    pub(crate) fn new(planner: &Arc<FormaPlanner>, pipeline: &Arc<Pipeline>) -> Self {
+        Self { planner: planner.clone(), pipeline: pipeline.clone() }
     }
 
     /// Applies a desired state built from rows instead of from a forma. Changes nothing outside `own`.
@@ -302,18 +302,22 @@ impl Redeclarer {
         demand_unchanged(made_from, &input.rows)?;
         demand_asked_for(&self.planner.cascaded(&planning.plan, own).await?, false)?;
         let consent = Consent { skip_unread: true, ..Consent::default() };
-        let prepared = self.deployer.prepare(p, planning, input.rows, input.observed, &consent).await?;
-        let permitted =
-            self.deployer.permit_plan(p, p.permits(), "", project, &prepared, &Decisions::new()).await?;
+        let prepared =
+            self.pipeline.assessor.prepare(p, planning, input.rows, input.observed, &consent).await?;
+        let permitted = self
+            .pipeline
+            .assessor
+            .permit_plan(p, p.permits(), "", project, &prepared, &Decisions::new())
+            .await?;
         // Not reviewed: nobody reads the warnings, and one rejection must not keep the rest from being restored.
         let planned = self
             .planner
-            .with_changes(p, project, &prepared, Vec::new(), self.deployer.changes(&prepared))
+            .with_changes(p, project, &prepared, Vec::new(), self.pipeline.describer.changes(&prepared))
             .await?;
         let kind = OperationKind::Update;
         let records = Vec::new();
         let work = StartForma { project, kind, prepared, planned, records, permitted };
-        Ok(start_forma(&self.deployer, p, work, &Decisions::new()).await?.operation)
+        Ok(start_forma(&self.pipeline, p, work, &Decisions::new()).await?.operation)
     }
 }
 

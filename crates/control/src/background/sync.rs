@@ -8,7 +8,7 @@ use super::{HealthMonitor, new_drift};
 use crate::access::actors::system_principal;
 use crate::access::stacks::{PLAN, stack_request};
 use crate::access::{Authoriser, ProjectRecords};
-use crate::deploy::{Clearance, Deployer, Effects, Purpose};
+use crate::deploy::{Clearance, Effects, Pipeline, Purpose};
 use crate::engine::ProviderReads;
 use crate::forma::FormaStacks;
 use crate::forma::reaped::ReapedTargets;
@@ -91,7 +91,7 @@ pub struct Syncer {
     watched: Arc<WatchedStacks>,
     store: Arc<dyn Store>,
     reader: Arc<dyn Reader>,
-    deployer: Arc<Deployer>,
+    pipeline: Arc<Pipeline>,
     providers: ProviderReads,
     registry: Arc<Registry>,
     clock: Arc<dyn Clock>,
@@ -107,7 +107,7 @@ impl Syncer {
         stacks: &Arc<FormaStacks>,
         health: &Arc<HealthMonitor>,
         watched: &Arc<WatchedStacks>,
-        deployer: &Arc<Deployer>,
+        pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
             projects: projects.clone(),
@@ -117,7 +117,7 @@ impl Syncer {
             watched: watched.clone(),
             store: services.store.clone(),
             reader: services.reader.clone(),
-            deployer: deployer.clone(),
+            pipeline: pipeline.clone(),
             providers: services.providers.clone(),
             registry: services.registry.clone(),
             clock: services.clock.clone(),
@@ -219,7 +219,7 @@ impl Syncer {
 
     fn candidate(&self, row: &Row) -> Option<Candidate> {
         let object = row.current.as_ref()?;
-        if row.type_name.as_str() == TARGET_TYPE || !self.deployer.can_be_read(row) {
+        if row.type_name.as_str() == TARGET_TYPE || !self.pipeline.locator.can_be_read(row) {
             return None;
         }
         Some(Candidate {
@@ -237,7 +237,7 @@ impl Syncer {
         is_wanted: impl Fn(&str, &Row) -> bool + Sync,
     ) -> Result<Synchronized, ControlError> {
         let effects: Effects = stacks.iter().map(StackRef::effect).collect();
-        let p = &self.deployer.clear(p, project, Purpose::Plan, effects).await?;
+        let p = &self.pipeline.authoriser.clear(p, project, Purpose::Plan, effects).await?;
         let targets = self.reader.rows(&target_stack(project)).await?;
         let sync = SyncContext {
             p,
@@ -284,7 +284,8 @@ impl Syncer {
         };
         let mut groups: BTreeMap<GroupKey, Vec<Row>> = BTreeMap::new();
         for row in rows {
-            let Some(object) = row.current.as_ref().filter(|_| !self.deployer.is_data_source(&row)) else {
+            let Some(object) = row.current.as_ref().filter(|_| !self.pipeline.locator.is_data_source(&row))
+            else {
                 continue;
             };
             if sync.reaped.hides(&row) {
@@ -297,7 +298,7 @@ impl Syncer {
                 report.failed += 1;
                 report.looked.push((row.id.clone(), false));
                 report.unseen(SkipScope::Namespace(namespace), 1, "no plugin serves it");
-            } else if self.deployer.can_be_read(&row) {
+            } else if self.pipeline.locator.can_be_read(&row) {
                 let site = (owner.clone(), object.target.name.clone(), namespace(object.type_name.as_str()));
                 groups.entry(site).or_default().push(row);
             } else {
@@ -326,7 +327,8 @@ impl Syncer {
         group: Group<'_>,
         rows: Vec<Row>,
     ) -> Result<Synchronized, ControlError> {
-        let request = self.deployer.observing(sync.p, sync.project, rows, group.targets, Share::Spare);
+        let request =
+            self.pipeline.locator.observing(sync.p, sync.project, rows, group.targets, Share::Spare);
         let is_worth_it =
             sync.outage(&group.site).is_none() && self.reader.lease(&group.stack.id).await?.is_none();
         let confirmed = if is_worth_it { self.providers.confirm(&request).await } else { BTreeMap::new() };
@@ -371,7 +373,8 @@ impl Syncer {
             return Ok(report);
         }
         let observed = self
-            .deployer
+            .pipeline
+            .observer
             .observe_with(sync.p, sync.project, rows.to_vec(), group.targets, Share::Spare)
             .await?;
         self.store_seen(sync, group, rows, observed).await
@@ -392,7 +395,8 @@ impl Syncer {
             report.reached.insert((target.clone(), reachability));
         }
         let mut found = self
-            .deployer
+            .pipeline
+            .observer
             .drift_of_rows(sync.p, sync.project, (rows, group.targets), &observed, Share::Spare)
             .await?;
         let is_held = self.reader.lease(&stack.id).await?.is_some();

@@ -1,7 +1,7 @@
 //! Authorises a plan. Each step requires the action that the direct route would, so a deploy can do only what
 //! its caller could do directly. All missing actions are reported together.
 
-use super::{Clearance, Decisions, Deployer, PreparedPlan};
+use super::{Assessor, Clearance, Decisions, PreparedPlan};
 use crate::access::actions::{Access, PlannedProperties, Target, Verb, deleting, object_of, retagging};
 use crate::access::authorise::{AccessRequest, Permits};
 use crate::{ControlError, Principal, access};
@@ -38,7 +38,7 @@ pub(crate) struct PlanPermissions<'a> {
 /// Checks the steps of one plan. Most steps ask whether a type may be created in the project, so that is
 /// decided once per type.
 struct PermissionCheck<'a> {
-    deployer: &'a Deployer,
+    assessor: &'a Assessor,
     principal: &'a Principal,
     project: &'a ProjectId,
     rows: BTreeMap<&'a RowId, &'a Row>,
@@ -52,7 +52,7 @@ struct PermissionCheck<'a> {
     decided: HashMap<String, bool>,
 }
 
-impl Deployer {
+impl Assessor {
     /// The actions that a plan requires, and those that the principal lacks.
     ///
     /// # Errors
@@ -71,7 +71,7 @@ impl Deployer {
         };
         let steps = &prepared.plan.steps;
         let mut check = PermissionCheck {
-            deployer: self,
+            assessor: self,
             principal: p,
             project,
             rows: prepared.rows.iter().map(|row| (&row.id, row)).collect(),
@@ -191,7 +191,7 @@ impl<'a> PermissionCheck<'a> {
         }
         wanted.extend(adopted.iter().map(|adopted| (adopted.type_name, adopted.native_id)));
         for (type_name, id) in wanted {
-            if let Some(object) = object_of(&*self.deployer.reader, self.project, type_name, id).await? {
+            if let Some(object) = object_of(&*self.assessor.reader, self.project, type_name, id).await? {
                 self.stored.insert(id, object);
             }
         }
@@ -323,9 +323,9 @@ impl<'a> PermissionCheck<'a> {
             return Ok(());
         }
         let objects: Vec<_> = deleted.iter().map(|(_, object)| object.clone()).collect();
-        for (place, object) in self.deployer.platform.along(self.project, &objects).await? {
+        for (place, object) in self.assessor.platform.along(self.project, &objects).await? {
             let type_name = TypeName::from(object.type_name.as_str());
-            let Some(request) = deleting(&self.deployer.catalog, self.principal, &object) else { continue };
+            let Some(request) = deleting(&self.assessor.catalog, self.principal, &object) else { continue };
             let allowed = access::may(self.principal, &request);
             required.note(deleted[place].0, &type_name, &request.action, allowed);
         }
@@ -333,7 +333,7 @@ impl<'a> PermissionCheck<'a> {
     }
 
     fn access_of(&mut self, type_name: &'a TypeName) -> Option<Arc<Access>> {
-        let catalog = &self.deployer.catalog;
+        let catalog = &self.assessor.catalog;
         let found = self.access.entry(type_name).or_insert_with(|| {
             catalog.get(type_name)?.capabilities().iam.as_ref()?;
             Access::of(catalog, type_name).ok().map(Arc::new)

@@ -1,6 +1,6 @@
 //! Turns the steps of a plan into the changes that users see, one for each resource.
 
-use super::{ChangeDetails, Deployer, PreparedPlan, PropertyChange};
+use super::{ChangeDetails, Describer, PreparedPlan, PropertyChange};
 use formwork_core_model::{
     Action, Catalog as _, Cause, Condition, DeletionPolicy, InstanceKey, Json, NativeId, Observation, Place,
     Plan, Row, RowId, RowRef, StackId, Step, StepId, Stored, TARGET_TYPE, TypeName, Unabsorbed,
@@ -121,7 +121,7 @@ fn concealed(
     Some((row, observed))
 }
 
-impl Deployer {
+impl Describer {
     /// One change per resource, in the order of the plan.
     pub(crate) fn changes(&self, prepared: &PreparedPlan) -> Vec<PlanChange> {
         let PreparedPlan { plan, rows, observed, partial_texts, .. } = prepared;

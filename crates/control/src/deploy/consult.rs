@@ -3,7 +3,7 @@
 //! needs only one.
 
 use super::shown_reads::TargetRead;
-use super::{Clearance, Deployer};
+use super::{Clearance, Consultant};
 use crate::ControlError;
 use formwork_core_model::Diagnostics;
 use formwork_engine::{AskRequest, FreshPrivate};
@@ -19,7 +19,7 @@ pub(crate) struct Consultation {
     pub(super) target_reads: Vec<TargetRead>,
 }
 
-impl Deployer {
+impl Consultant {
     /// Plans until no question is open. The inner error is the planner's.
     ///
     /// # Errors
@@ -40,7 +40,9 @@ impl Deployer {
                 return Ok(result);
             }
             drop(result);
-            self.demand_host_for_questions(p, &request.desired.project, (&questions, request.rows)).await?;
+            self.host
+                .demand_host_for_questions(p, &request.desired.project, (&questions, request.rows))
+                .await?;
             let asked = AskRequest {
                 project: &request.desired.project,
                 actor: &p.actor,

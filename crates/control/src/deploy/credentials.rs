@@ -5,7 +5,7 @@
 
 use super::endpoints::{Endpoints, NewEndpoint};
 use super::places::Finding;
-use super::{Clearance, Deployer, Effect, Places};
+use super::{Clearance, Effect, Observer, Places};
 use crate::ControlError;
 use crate::access::host_config::Config;
 use formwork_core_model::{Desired, Observation, ProjectId, Row, SecretSlots, SlotId, Stored, StoredLeaf};
@@ -14,7 +14,7 @@ use formwork_engine::{Endpoint, ScopeRecord, Share};
 /// The most objects that are looked for with the declared credentials.
 const MAX_PROBED: usize = 16;
 
-impl Deployer {
+impl Observer {
     /// Finds the declared credentials that deleting the rows in `going` needs, and notes their targets in `places`.
     /// `desired` has the declared targets, and `rows` the stored ones with the rows that they refer to.
     ///
@@ -38,7 +38,7 @@ impl Deployer {
             let name = target.label.as_str();
             let is_there = |row: &Row| {
                 row.current.as_ref().is_some_and(|it| it.target.name.as_str() == name)
-                    && self.can_be_read(row)
+                    && self.locator.can_be_read(row)
             };
             let objects: Vec<Row> =
                 going.iter().copied().filter(|it| is_there(it)).take(MAX_PROBED).cloned().collect();
@@ -56,10 +56,10 @@ impl Deployer {
                     .iter()
                     .any(has_failed)
             {
-                self.demand_host(p, desired, (rows, &[]), true).await?;
+                self.host.demand_host(p, desired, (rows, &[]), true).await?;
                 let endpoint = Endpoint { row: target.clone(), secrets };
                 let record = ScopeRecord::of(&*self.reader, target).await?;
-                let finding = self.find(&desired.project, target, &record, Some(&endpoint)).await?;
+                let finding = self.locator.find(&desired.project, target, &record, Some(&endpoint)).await?;
                 if (record.scope.is_none() || matches!(finding, Finding::Same))
                     && self.read_at(p, &desired.project, &objects, &endpoint).await?.iter().any(is_present)
                 {
@@ -111,7 +111,7 @@ impl Deployer {
         objects: &[Row],
         endpoint: &Endpoint,
     ) -> Result<Vec<Observation>, ControlError> {
-        let request = self.observing(p, project, objects.to_vec(), &[], Share::Whole);
+        let request = self.locator.observing(p, project, objects.to_vec(), &[], Share::Whole);
         let slot = self.handler_limits.enter(&p.owner)?;
         let seen = slot.look(self.engine.observe_at(request, endpoint, None)).await;
         Ok(seen.into_values().collect())

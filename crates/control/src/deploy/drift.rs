@@ -1,6 +1,6 @@
 //! Compares an observed object with what was last applied.
 
-use super::Deployer;
+use super::Describer;
 use formwork_core_model::module_call::{RESOURCES, is_module};
 use formwork_core_model::{
     Action, Amend, Amendment, Catalog as _, DriftedProperty, Json, Lifecycle, NativeId, Observation, Patch,
@@ -51,7 +51,7 @@ pub struct DriftChange {
     pub is: Option<Json>,
 }
 
-impl Deployer {
+impl Describer {
     /// An observation of a row's object without some ignored changes.
     pub(crate) fn quietly<'o>(
         &self,

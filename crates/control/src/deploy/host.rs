@@ -1,7 +1,7 @@
 //! Applies [`HostAccess`] wherever a configuration that is not stored yet could reach a plugin: before planning connects
 //! to it, before an operation starts, and, for a value that is unknown until then, before the operation stores it.
 
-use super::Deployer;
+use super::HostChecker;
 use super::endpoints::{Endpoints, NewEndpoint};
 use super::import::is_stand_in;
 use super::scopes::is_target_named;
@@ -32,7 +32,7 @@ const REACH_HOST: &str = "targets:ReachHost";
 
 type Unchecked = BTreeMap<String, Option<Stored>>;
 
-impl Deployer {
+impl HostChecker {
     /// Checks the targets that a desired state declares. A caller who may not connect to them can still plan them.
     ///
     /// # Errors

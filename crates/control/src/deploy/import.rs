@@ -3,7 +3,7 @@
 use super::import_calls::{ImportResult, Instances, is_secret};
 use super::scopes::{Location, Scopes};
 use super::target_replacement::{changed_keys, is_target};
-use super::{Clearance, Deployer, HIDDEN_RESOURCE, Purpose};
+use super::{Clearance, HIDDEN_RESOURCE, Importer, Purpose};
 use crate::access::actions::{Access, object_of};
 use crate::access::stacks::stack_request;
 use crate::{ControlError, access};
@@ -38,7 +38,7 @@ impl ImportRequest<'_> {
     }
 }
 
-impl Deployer {
+impl Importer {
     /// Reads the objects that declarations import and that have no row yet. Each must be of the project and the
     /// declared type, visible to the caller, and not managed by another stack. `known` has the results of an earlier
     /// call, which are kept.
@@ -59,12 +59,12 @@ impl Deployer {
         p.cover_imports(desired, rows).await?;
         let mut targets = self.matching_shared_targets(p, desired).await?;
         targets.extend(rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned());
-        self.demand_host_to_import(p, &desired.project, &targets, &[]).await?;
+        self.host.demand_host_to_import(p, &desired.project, &targets, &[]).await?;
         let mut answers = self.call_imports(p, desired, (rows, &targets), (instances, &known), fresh).await?;
         let (desired, mut imports) = (&*desired, known);
         let mut free: BTreeMap<RowId, ImportRequest<'_>> = BTreeMap::new();
         let new_targets = targets.iter().filter(|row| is_stand_in(row)).map(|row| row.clone().into());
-        let mut scopes = Scopes::of_request(self, p).with_new_targets(new_targets);
+        let mut scopes = Scopes::of_request(&self.locator, p).with_new_targets(new_targets);
         let mut earlier: BTreeMap<_, Vec<ImportRequest<'_>>> = BTreeMap::new();
         for wanted in wanted(desired, rows).collect::<Vec<_>>() {
             if imports.contains_key(&key(&wanted)) {
@@ -101,8 +101,10 @@ impl Deployer {
             return Ok(imports);
         }
         let placeholders: Vec<Row> = free.iter().map(|(id, wanted)| self.placeholder(id, wanted)).collect();
-        for (id, observation) in
-            self.observe_into(p, &desired.project, (placeholders, &targets), Share::Whole, fresh).await?
+        for (id, observation) in self
+            .observer
+            .observe_into(p, &desired.project, (placeholders, &targets), Share::Whole, fresh)
+            .await?
         {
             let Some(wanted) = free.get(&id) else { continue };
             let import = match observation {

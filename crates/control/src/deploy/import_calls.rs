@@ -1,7 +1,7 @@
 //! Imports that a plugin performs itself: it turns the provider's id, or an instance of a Terraform state, into an
 //! object with a native id and private bytes.
 
-use super::Deployer;
+use super::Importer;
 use super::import::stand_in;
 use crate::{ControlError, Principal};
 use formwork_core_model::module_call::is_module;
@@ -28,7 +28,7 @@ pub(crate) struct Instance {
 /// The result of a plugin's import for one resource; `Ok(None)` if the object does not exist.
 pub(super) type ImportResult = Result<Option<ImportedObject>, String>;
 
-impl Deployer {
+impl Importer {
     /// Imports an object for each row, at that row's target. `targets` has the rows of those targets.
     ///
     /// # Errors
@@ -41,10 +41,10 @@ impl Deployer {
         targets: &[Row],
     ) -> Result<ImportAnswers, ControlError> {
         let types = asked.iter().filter_map(|(row, _)| Some((&row.type_name, row.target()?)));
-        self.demand_host_for_modules(p, project, types.collect()).await?;
+        self.host.demand_host_for_modules(p, project, types.collect()).await?;
         let (rows, questions): (Vec<_>, _) =
             asked.into_iter().map(|(row, it)| (row.clone(), (row.id, it))).unzip();
-        let request = self.observing(p, project, rows, targets, Share::Whole);
+        let request = self.locator.observing(p, project, rows, targets, Share::Whole);
         let slot = self.handler_limits.enter(&p.owner)?;
         Ok(slot.look(self.engine.import(request, questions)).await)
     }

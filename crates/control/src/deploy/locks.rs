@@ -1,6 +1,6 @@
 //! The error for a lock that another operation holds. It names the holder only to a caller who may see that operation.
 
-use super::Deployer;
+use super::LockChecker;
 use crate::access::operations::{is_of_formae, may_know};
 use crate::{ControlError, Principal};
 use formwork_core_model::{
@@ -21,7 +21,7 @@ pub(super) fn is_for_creation(error: &ControlError) -> bool {
     error.meta.as_ref().is_some_and(|meta| meta["lock"]["state"] == BEING_CREATED)
 }
 
-impl Deployer {
+impl LockChecker {
     /// Fails if an operation holds the stack. Callers use it to fail before they read anything from providers.
     ///
     /// # Errors

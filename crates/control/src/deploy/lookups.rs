@@ -2,7 +2,7 @@
 
 use super::places::Finding;
 use super::relocation::Relocations;
-use super::{Clearance, Deployer, Effect};
+use super::{Clearance, Effect, Observer};
 use crate::ControlError;
 use formwork_core_model::{Desired, Failure, Row};
 
@@ -17,7 +17,7 @@ pub(crate) enum LookupPlace {
     Replaced,
 }
 
-impl Deployer {
+impl Observer {
     /// Applies the host rules and the place check to the target of a lookup. Returns the failure if it is not known where
     /// the target leads.
     ///
@@ -30,13 +30,13 @@ impl Deployer {
         target: &str,
         place: LookupPlace,
     ) -> Result<Option<Failure>, ControlError> {
-        self.demand_host(p, desired, (rows, &[]), true).await?;
+        self.host.demand_host(p, desired, (rows, &[]), true).await?;
         if place == LookupPlace::Replaced {
             return Ok(None);
         }
         let take_over = place == LookupPlace::TakenOver;
         let mut state = Relocations { may_connect: true, take_over, ..Relocations::default() };
-        self.demand_places(p, desired, rows, &mut state).await?;
+        self.locator.demand_places(p, desired, rows, &mut state).await?;
         match state.places.found.remove(target) {
             Some(Finding::Unverified(failure)) => Ok(Some(failure)),
             Some(Finding::Arrived(arrival)) if arrival.reason == super::places::Reason::TakenOver => {

@@ -55,6 +55,7 @@ pub(crate) mod rules;
 mod safety;
 pub(crate) mod scopes;
 mod shown_reads;
+mod stages;
 mod start;
 pub(crate) mod target_replacement;
 
@@ -79,59 +80,8 @@ pub(crate) use safety::{
     Consent, FinishedPlan, Forecast, ModuleDecisions, Overwrite, PreparedPlan, ResourceKey, Run,
     check_declared_protection, key_of,
 };
+pub(crate) use stages::{
+    Approvals, Assessor, Consultant, Describer, EffectAuthoriser, HostChecker, Importer, Locator,
+    LockChecker, Observer, Pipeline, Starter,
+};
 pub(crate) use start::{StartOperation, outdated, retry_if_outdated};
-
-use crate::TypeCatalog;
-use crate::services::Services;
-use formwork_core_model::InstanceKey;
-use formwork_engine::{Clock, Engine, Registry};
-use formwork_identity::Authenticator;
-use formwork_platform::Platform;
-use formwork_store_core::{Reader, Store};
-use handler_limits::HandlerLimits;
-use std::sync::Arc;
-
-/// Runs the steps of a deploy that all front ends share.
-pub(crate) struct Deployer {
-    /// Only for audit records and the scopes of targets. Everything else is written by the engine.
-    store: Arc<dyn Store>,
-    reader: Arc<dyn Reader>,
-    /// Private to this folder, so that [`start`](Self::start) is the only way to start an operation.
-    engine: Arc<Engine>,
-    registry: Arc<Registry>,
-    platform: Arc<Platform>,
-    catalog: Arc<TypeCatalog>,
-    key: InstanceKey,
-    clock: Arc<dyn Clock>,
-    conventions: &'static dyn StackConventions,
-    authenticator: Arc<Authenticator>,
-    handler_limits: Arc<HandlerLimits>,
-    shown_reads: Arc<shown_reads::ShownReads>,
-    host: Option<Arc<crate::HostAccess>>,
-    rules: rules::RuleRunner,
-}
-
-impl Deployer {
-    pub(crate) fn new(
-        services: &Services,
-        engine: Arc<Engine>,
-        conventions: &'static dyn StackConventions,
-    ) -> Self {
-        Self {
-            store: services.store.clone(),
-            reader: services.reader.clone(),
-            engine,
-            registry: services.registry.clone(),
-            platform: services.platform.clone(),
-            catalog: services.catalog.clone(),
-            key: services.key.clone(),
-            clock: services.clock.clone(),
-            conventions,
-            authenticator: services.authenticator.clone(),
-            handler_limits: Arc::default(),
-            shown_reads: Arc::default(),
-            host: services.host.clone(),
-            rules: rules::RuleRunner::new(services.rules.clone()),
-        }
-    }
-}

@@ -1,7 +1,7 @@
 //! Imports of module calls. A Terraform state does not have a module's outputs, so its plugin computes them from the
 //! call's inputs. Those may refer to other imported objects, so the calls are imported after them.
 
-use super::Deployer;
+use super::Importer;
 use super::effects::each_ref;
 use super::import_calls::is_secret;
 use crate::{ControlError, Principal};
@@ -18,7 +18,7 @@ use std::convert::Infallible;
 /// The properties of the objects that are known so far.
 type Known = BTreeMap<(TypeName, Label), Stored>;
 
-impl Deployer {
+impl Importer {
     /// Imports an object for each row. `declarations` has, in the same order, the properties of those that are module calls.
     ///
     /// # Errors

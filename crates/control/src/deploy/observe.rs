@@ -2,7 +2,7 @@
 
 use super::endpoints::{Endpoints, NewEndpoint};
 use super::relocation::Relocations;
-use super::{Clearance, Deployer};
+use super::{Clearance, Locator, Observer};
 use crate::{ControlError, Principal};
 use formwork_core_model::{
     Catalog as _, Desired, NativeId, Observation, ProjectId, Row, RowId, TARGET_TYPE, TypeName,
@@ -12,7 +12,7 @@ use formwork_store_core::OwnedObject;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-impl Deployer {
+impl Observer {
     /// Reads the objects of `rows`, whose targets are among `all`. Reads from handlers and plugins count
     /// against the limits of the caller.
     ///
@@ -40,7 +40,7 @@ impl Deployer {
         all: &[Row],
         share: Share,
     ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
-        let mut request = self.observing(p, project, live, all, share);
+        let mut request = self.locator.observing(p, project, live, all, share);
         let unproven = self.keep_in_place(&mut request).await;
         let mut seen = self.observe_into(p, project, (request.rows, all), share, &Arc::default()).await?;
         unproven.mark(&mut seen);
@@ -67,7 +67,7 @@ impl Deployer {
         let is_outside =
             |row: &Row| row.current.as_ref().is_some_and(|object| self.catalog.is_outside(&object.type_name));
         let goes_outside = live.iter().any(is_outside);
-        let request = self.observing(p, project, live, all, share);
+        let request = self.locator.observing(p, project, live, all, share);
         if goes_outside {
             // Spare reads are slow by design, so they get their own quota and the caller's plans do not queue
             // behind them.
@@ -119,7 +119,7 @@ impl Deployer {
             rows.extend(others.into_iter().filter(|row| has_failed(as_stored.get(&row.id))));
             seen.extend(as_stored);
             if !rows.is_empty() {
-                let request = self.observing(p, project, rows, &[], Share::Whole);
+                let request = self.locator.observing(p, project, rows, &[], Share::Whole);
                 let reading = self.engine.observe_at(request, &endpoint, Some(Arc::clone(fresh)));
                 seen.extend(self.handler_limits.enter(&p.owner)?.look(reading).await);
             }
@@ -128,7 +128,9 @@ impl Deployer {
         unproven.mark(&mut seen);
         Ok(seen)
     }
+}
 
+impl Locator {
     /// Builds the request to read rows whose targets are among `all`.
     pub(crate) fn observing(
         &self,

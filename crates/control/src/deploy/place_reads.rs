@@ -3,7 +3,7 @@
 
 use super::places::{Finding, Places};
 use super::safety::demand_none_redirected;
-use super::{Clearance, Deployer};
+use super::{Clearance, Importer, Locator, Observer};
 use crate::ControlError;
 use formwork_core_model::{Failure, Observation, ProjectId, Row, RowId};
 use formwork_engine::{
@@ -49,14 +49,14 @@ impl Places {
     }
 }
 
-impl Deployer {
+impl Observer {
     /// Checks the targets of a request, and takes out the rows whose target leads elsewhere.
     pub(super) async fn keep_in_place(&self, request: &mut ObserveRequest) -> Unproven {
         let misplaced = self.engine.misplaced(request).await;
         let mut unproven = Unproven::default();
         request.rows.retain(|row| {
             let found = row.current.as_ref().and_then(|it| misplaced.get_key_value(&it.target.name));
-            match found.filter(|_| self.can_be_read(row)) {
+            match found.filter(|_| self.locator.can_be_read(row)) {
                 None => true,
                 Some((name, Misplaced::Unverified(failure))) => {
                     unproven.unverified.push((row.id.clone(), unverified_message(name.as_str(), failure)));
@@ -82,12 +82,12 @@ impl Deployer {
     ) -> Result<Discoveries, ControlError> {
         let Some(target) = request.target.clone() else { return Ok(self.engine.discover(request).await) };
         let name = target.label.as_str();
-        let (failure, reachability) = match self.find_recorded(&request.project, &target).await? {
+        let (failure, reachability) = match self.locator.find_recorded(&request.project, &target).await? {
             Finding::Same => return Ok(self.engine.discover(request).await),
             Finding::Arrived(arrival) => {
                 // The target has no resources. Lists of unmanaged objects take their place from its record.
                 let record = ScopeRecord::new(arrival.to.map(Scope::new));
-                self.store_scopes(&request.project, vec![(target.id.clone(), record)]).await?;
+                self.locator.store_scopes(&request.project, vec![(target.id.clone(), record)]).await?;
                 return Ok(self.engine.discover(request).await);
             }
             Finding::Redirected { now, .. } => {
@@ -102,7 +102,9 @@ impl Deployer {
         let left_out = vec![Undiscovered { type_name: "*".into(), failure }];
         Ok(Discoveries { found: Vec::new(), left_out, reachability })
     }
+}
 
+impl Importer {
     /// Imports objects outside a plan, which would have checked their targets. `targets` has the rows of those.
     ///
     /// # Errors
@@ -118,13 +120,15 @@ impl Deployer {
         for target in targets {
             let name = target.label.as_str();
             if asked.iter().any(|(row, _)| row.target().is_some_and(|it| it.as_str() == name)) {
-                places.found.insert(name.to_owned(), self.find_recorded(project, target).await?);
+                places.found.insert(name.to_owned(), self.locator.find_recorded(project, target).await?);
             }
         }
         demand_none_redirected(&places)?;
         self.import(p, project, asked, targets).await
     }
+}
 
+impl Locator {
     /// Checks a stored target, if it has a record to compare with.
     async fn find_recorded(&self, project: &ProjectId, target: &Row) -> Result<Finding, ControlError> {
         let record = ScopeRecord::of(&*self.reader, target).await?;

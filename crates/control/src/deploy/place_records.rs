@@ -4,7 +4,7 @@
 
 use super::places::{Arrival, Finding, Places, Reason, known};
 use super::scopes::is_target_named;
-use super::{Deployer, PreparedPlan};
+use super::{Locator, PreparedPlan, Starter};
 use crate::{ControlError, Principal};
 use formwork_core_model::{Action, Json, Plan, ProjectId, Row, RowId, RowRef, Step, TARGET_TYPE};
 use formwork_engine::{Ending, ScopeRecord};
@@ -12,7 +12,7 @@ use formwork_plugin::Scope;
 use formwork_store_core::{DomainTx, ObjectWrite, Reader, StoreError};
 use std::collections::BTreeSet;
 
-impl Deployer {
+impl Locator {
     /// The writes to scope records that begin with an operation. `minted` has the ids of the plan's new rows.
     pub(super) async fn place_writes(
         &self,
@@ -22,17 +22,6 @@ impl Deployer {
     ) -> Result<Vec<ObjectWrite>, ControlError> {
         let records = self.changed_records((plan, rows), places, minted).await?;
         Ok(records.iter().flat_map(|(target, record)| record.writes(&plan.project, target)).collect())
-    }
-
-    /// Records the places of a plan that needs no operation, so that a user has to accept a new one only once.
-    pub(crate) async fn record_places(
-        &self,
-        p: &Principal,
-        prepared: &PreparedPlan,
-    ) -> Result<(), ControlError> {
-        self.demand_unguarded_places(p, prepared).await?;
-        let records = self.changed_records((&prepared.plan, &prepared.rows), &prepared.places, &[]).await?;
-        self.store_scopes(&prepared.plan.project, records).await
     }
 
     pub(super) async fn store_scopes(
@@ -89,6 +78,20 @@ impl Deployer {
             }
         }
         Ok(records)
+    }
+}
+
+impl Starter {
+    /// Records the places of a plan that needs no operation, so that a user has to accept a new one only once.
+    pub(crate) async fn record_places(
+        &self,
+        p: &Principal,
+        prepared: &PreparedPlan,
+    ) -> Result<(), ControlError> {
+        self.approvals.demand_unguarded_places(p, prepared).await?;
+        let records =
+            self.locator.changed_records((&prepared.plan, &prepared.rows), &prepared.places, &[]).await?;
+        self.locator.store_scopes(&prepared.plan.project, records).await
     }
 }
 

@@ -3,7 +3,7 @@
 //! A request that reads does so before its first read, and hands the result to the safety check. The check covers the
 //! remaining targets. Each target costs one call, however many resources it has.
 
-use super::Deployer;
+use super::Locator;
 use super::endpoints::{Endpoints, NewEndpoint};
 use super::relocation::Relocations;
 use super::scopes::{ACTOR, is_target_named};
@@ -97,7 +97,7 @@ impl From<Arrivals> for Places {
     }
 }
 
-impl Deployer {
+impl Locator {
     /// Checks the targets that planning will read from or ask, each with the configuration that its calls will have.
     ///
     /// # Errors

@@ -1,6 +1,6 @@
 //! Completes the planner's output, and checks that a plan is the one that was approved.
 
-use super::{Clearance, Consent, Deployer, FinishedPlan, PreparedPlan};
+use super::{Assessor, Clearance, Consent, FinishedPlan, PreparedPlan};
 use crate::ControlError;
 use formwork_core_model::{
     InputLeaf, InputPart, Json, Observation, Plan, PlanHash, Row, RowId, Secret, SecretSlots, SlotId, Step,
@@ -9,7 +9,7 @@ use formwork_core_model::{
 use formwork_planner::PlanOutput;
 use std::collections::{BTreeMap, BTreeSet};
 
-impl Deployer {
+impl Assessor {
     /// Completes the output of the planner with the stored secrets that the plan sends again, and checks it.
     ///
     /// # Errors

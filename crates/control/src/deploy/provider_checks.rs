@@ -1,6 +1,6 @@
 //! Asks the handlers and plugins that support `validate` to check declarations before anything is changed.
 
-use super::Deployer;
+use super::Consultant;
 use super::handler_limits::RequestSlot;
 use crate::{ControlError, Principal};
 use formwork_core_model::{
@@ -21,7 +21,7 @@ pub(super) const PARALLEL: usize = 8;
 /// The maximum displayed length of a handler's message, in characters.
 const MAX_MESSAGE_CHARS: usize = 2048;
 
-impl Deployer {
+impl Consultant {
     /// Calls `validate` for each resource whose type supports it, within the limits of the caller. Call it only
     /// for valid declarations and an authorised caller. It stops at the first handler that fails.
     ///

@@ -1,6 +1,6 @@
 //! Has Terraform providers validate declarations. They are started for that, but get no target and read nothing.
 
-use super::Deployer;
+use super::Consultant;
 use super::provider_checks::{PARALLEL, display_message, failed, secrets_of};
 use super::target_replacement::is_target;
 use crate::{ControlError, Principal};
@@ -13,7 +13,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt as _};
 use std::convert::Infallible;
 
-impl Deployer {
+impl Consultant {
     /// The providers' objections to the resources, data sources and targets that they serve. Call it only for valid
     /// declarations and an authorised caller.
     ///
@@ -28,7 +28,7 @@ impl Deployer {
         let asked: Vec<_> =
             resources.filter_map(|it| Some((it, self.catalog.provider_of(&namespace_of(it)?)?))).collect();
         for (resource, plugin) in &asked {
-            self.demand_host_to_validate(p, resource, plugin.namespace()).await?;
+            self.host.demand_host_to_validate(p, resource, plugin.namespace()).await?;
         }
         let slot = self.handler_limits.enter(&p.owner)?;
         let mut answers: Vec<BoxFuture<'_, Result<Vec<Diagnostic>, ControlError>>> = Vec::new();

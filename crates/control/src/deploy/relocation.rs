@@ -6,7 +6,7 @@
 
 use super::endpoints::{Endpoints, NewEndpoint};
 use super::scopes::recorded;
-use super::{Clearance, Deployer, Places};
+use super::{Clearance, Observer, Places};
 use crate::ControlError;
 use formwork_core_model::{
     Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Observation,
@@ -54,7 +54,7 @@ enum ScopeMatch {
 
 /// One round of checks.
 struct RelocationCheck<'a> {
-    deployer: &'a Deployer,
+    observer: &'a Observer,
     principal: &'a Clearance,
     project: &'a ProjectId,
     endpoints: Endpoints<'a>,
@@ -63,7 +63,7 @@ struct RelocationCheck<'a> {
     fresh: &'a Arc<FreshPrivate>,
 }
 
-impl Deployer {
+impl Observer {
     /// Determines which rows move to another target and which targets only change their address; the latter lose
     /// their [`fixed`](formwork_core_model::PlanOverrides::fixed) paths. Objects that were read at their new address are
     /// added to `observed`, because the old one may no longer respond, and their private bytes to `fresh`, because a provider
@@ -79,7 +79,7 @@ impl Deployer {
         state: &mut Relocations,
         (observed, fresh): (&mut Observations, &Arc<FreshPrivate>),
     ) -> Result<(), ControlError> {
-        self.demand_host(principal, desired, (rows, &state.moves), state.may_connect).await?;
+        self.host.demand_host(principal, desired, (rows, &state.moves), state.may_connect).await?;
         let mut in_place = Vec::new();
         let mut is_open = state.may_matter(desired, rows);
         // Each round's results can change the possible moves, so repeat until none is unchecked.
@@ -98,7 +98,7 @@ impl Deployer {
                 incomplete: false,
             });
             // A move can give a reference in a target another value.
-            self.demand_host(principal, desired, (rows, &state.moves), state.may_connect).await?;
+            self.host.demand_host(principal, desired, (rows, &state.moves), state.may_connect).await?;
             let endpoints = Endpoints {
                 desired,
                 rows,
@@ -108,7 +108,7 @@ impl Deployer {
             };
             let (project, may_connect, take_over) = (&desired.project, state.may_connect, state.take_over);
             let check = RelocationCheck {
-                deployer: self,
+                observer: self,
                 principal,
                 project,
                 endpoints,
@@ -133,7 +133,7 @@ impl Deployer {
                 }
             }
         }
-        self.demand_places(principal, desired, rows, state).await
+        self.locator.demand_places(principal, desired, rows, state).await
     }
 }
 
@@ -204,7 +204,7 @@ impl RelocationCheck<'_> {
             configs.iter().filter_map(Json::as_object).flat_map(|it| it.keys()).collect();
         let is_address = |key: &&String| {
             !same(&configs[0][*key], &configs[1][*key])
-                && !self.deployer.catalog.config_may_change(namespace.as_str().unwrap_or_default(), key)
+                && !self.observer.catalog.config_may_change(namespace.as_str().unwrap_or_default(), key)
         };
         let keys: Vec<String> = keys.into_iter().filter(is_address).cloned().collect();
         if !keys.is_empty() {
@@ -281,7 +281,7 @@ impl RelocationCheck<'_> {
     ) -> Result<Option<Observations>, ControlError> {
         let name = old.label.as_str();
         let all = if is_target_stack(&old.stack) {
-            self.deployer.rows_at(self.project, old).await?
+            self.observer.locator.rows_at(self.project, old).await?
         } else {
             let is_there = |row: &&Row| row.target().is_some_and(|target| target.as_str() == name);
             self.endpoints.rows.iter().filter(is_there).cloned().collect()
@@ -345,18 +345,18 @@ impl RelocationCheck<'_> {
         new: &'e NewEndpoint,
         rows: &[&Row],
     ) -> Result<Option<(&'e Endpoint, ScopeMatch)>, ControlError> {
-        let (deployer, old_endpoint) = (self.deployer, Endpoint::from(old.clone()));
-        let recorded = recorded(&*deployer.reader, &old.id).await?;
+        let (observer, old_endpoint) = (self.observer, Endpoint::from(old.clone()));
+        let recorded = recorded(&*observer.reader, &old.id).await?;
         let first = match &recorded {
             Some(scope) => Ok(scope.clone()),
-            None => deployer.scope(self.project, &old_endpoint).await,
+            None => observer.locator.scope(self.project, &old_endpoint).await,
         };
         if first.as_ref().map_or(old.is_reaped(), Scope::is_empty) {
             let Some(sameness) = self.compare_configs(old, new, rows) else { return Ok(None) };
             return Ok(self.connect(new).await?.map(|endpoint| (endpoint, sameness)));
         }
         let Some(endpoint) = self.connect(new).await? else { return Ok(None) };
-        let sameness = match (first, deployer.scope(self.project, endpoint).await) {
+        let sameness = match (first, observer.locator.scope(self.project, endpoint).await) {
             (_, Ok(new)) if new.is_empty() => None,
             (_, Err(failure)) => {
                 Some(ScopeMatch::Unknown(format!("the new address failed: {}", failure.message)))
@@ -367,7 +367,8 @@ impl RelocationCheck<'_> {
             (Ok(old), Ok(new)) if old == new => Some(ScopeMatch::Same),
             // The user accepts that the server behind the old address was rebuilt since its scope was recorded.
             (Ok(_), Ok(new)) if self.take_over && recorded.is_some() && !old.is_reaped() => {
-                (deployer.scope(self.project, &old_endpoint).await == Ok(new)).then_some(ScopeMatch::Same)
+                (observer.locator.scope(self.project, &old_endpoint).await == Ok(new))
+                    .then_some(ScopeMatch::Same)
             }
             (Ok(_), Ok(_)) => None,
         };
@@ -382,10 +383,10 @@ impl RelocationCheck<'_> {
             config.map(|config| config.comparable()).unwrap_or_default()
         };
         let (before, after) = (config(old), config(&new.row));
-        let rules = |row: &&Row| self.deployer.catalog.get(&row.type_name);
+        let rules = |row: &&Row| self.observer.catalog.get(&row.type_name);
         let plans = rows.iter().filter_map(rules).any(|rules| rules.abilities().plans);
         // Without reads, a move could not be verified.
-        if old.is_reaped() || !rows.iter().any(|row| self.deployer.can_be_read(row)) {
+        if old.is_reaped() || !rows.iter().any(|row| self.observer.locator.can_be_read(row)) {
             None
         } else if same(&before, &after) {
             Some(ScopeMatch::Same)
@@ -408,8 +409,8 @@ impl RelocationCheck<'_> {
 
     async fn read(&self, endpoint: &Endpoint, rows: &[&Row]) -> Observations {
         let rows = rows.iter().map(|row| (*row).clone()).collect();
-        let request = self.deployer.observing(self.principal, self.project, rows, &[], Share::Whole);
-        self.deployer.engine.observe_at(request, endpoint, Some(Arc::clone(self.fresh))).await
+        let request = self.observer.locator.observing(self.principal, self.project, rows, &[], Share::Whole);
+        self.observer.engine.observe_at(request, endpoint, Some(Arc::clone(self.fresh))).await
     }
 
     fn error(

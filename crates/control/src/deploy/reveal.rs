@@ -1,10 +1,10 @@
 //! Reads a resource's secret for a caller who asked to see it.
 
-use super::{Clearance, Deployer};
+use super::{Clearance, Observer};
 use crate::ControlError;
 use formwork_core_model::{Json, ProjectId, Ref, Row, Secret, WireCode};
 
-impl Deployer {
+impl Observer {
     /// The value of a reference to a secret of `row`. The clearance must cover it, and have been audited.
     ///
     /// # Errors

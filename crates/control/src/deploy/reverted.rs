@@ -1,7 +1,7 @@
 //! Drift in what a declaration leaves out, for the types whose providers plan. Only the provider knows whether an apply
 //! would undo such a change.
 
-use super::{Clearance, Deployer, ResourceDrift};
+use super::{Clearance, Describer, Observer, ResourceDrift};
 use crate::{ControlError, DriftFound};
 use formwork_core_model::{
     Catalog as _, DriftedProperty, Observation, Patch, ProjectId, Row, RowId, Step, TARGET_TYPE,
@@ -11,7 +11,7 @@ use formwork_planner::{IgnoredChanges, UndeclaredChanges};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-impl Deployer {
+impl Observer {
     /// The drift of each observed row, including what the next apply would revert outside the declaration. `all` has the
     /// rows of their targets.
     ///
@@ -29,8 +29,8 @@ impl Deployer {
         let mut doubtful = Vec::new();
         for row in rows {
             let Some(seen) = observed.get(&row.id) else { continue };
-            found.extend(self.row_drift(row, seen, &[]).map(|drift| (row.id.clone(), drift)));
-            doubtful.extend(self.undeclared(row, seen, |_| row.clone()));
+            found.extend(self.describer.row_drift(row, seen, &[]).map(|drift| (row.id.clone(), drift)));
+            doubtful.extend(self.describer.undeclared(row, seen, |_| row.clone()));
         }
         if doubtful.is_empty() {
             return Ok(found);
@@ -42,10 +42,12 @@ impl Deployer {
         for row in &doubtful {
             let Some(seen) = again.get(&row.id) else { continue };
             let Observation::Present { properties, .. } = seen else {
-                found.extend(self.row_drift(row, seen, &[]).map(|drift| (row.id.clone(), drift)));
+                found.extend(self.describer.row_drift(row, seen, &[]).map(|drift| (row.id.clone(), drift)));
                 continue;
             };
-            if let Some(question) = self.undeclared(row, seen, |it| it.question(row, properties, &self.key)) {
+            if let Some(question) =
+                self.describer.undeclared(row, seen, |it| it.question(row, properties, &self.key))
+            {
                 asked.push((question.key, row, seen));
                 questions.push(question);
             }
@@ -65,20 +67,26 @@ impl Deployer {
         let answers: HashMap<_, _> = answers.into_iter().collect();
         for (key, row, seen) in asked {
             let Some(opinion) = answers.get(&key) else { continue };
-            let names = self.undeclared(row, seen, |it| it.reverted_in(opinion)).unwrap_or_default();
+            let names =
+                self.describer.undeclared(row, seen, |it| it.reverted_in(opinion)).unwrap_or_default();
             let failure = opinion.failure.as_ref().or(opinion.problems.first().map(|(_, text)| text));
             let unsure = || {
                 let why =
                     format!("its provider cannot say whether an apply would revert a change: {}", failure?);
-                self.describe_drift(row, DriftFound::Unreadable(why), &[])
+                self.describer.describe_drift(row, DriftFound::Unreadable(why), &[])
             };
             found.extend(
-                self.row_drift(row, seen, &names).or_else(unsure).map(|drift| (row.id.clone(), drift)),
+                self.describer
+                    .row_drift(row, seen, &names)
+                    .or_else(unsure)
+                    .map(|drift| (row.id.clone(), drift)),
             );
         }
         Ok(found)
     }
+}
 
+impl Describer {
     /// The properties outside the declaration that a step reverts, each with the edits that would keep it.
     pub(super) fn reverted(&self, step: &Step, row: &Row, seen: &Observation) -> Vec<DriftedProperty> {
         let (Patch::Final(patch), Some(declared)) = (&step.patch, &step.after) else { return Vec::new() };

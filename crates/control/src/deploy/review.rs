@@ -1,6 +1,6 @@
 //! Plugins' reviews of a plan: warnings are attached to changes, and rejections fail the plan.
 
-use super::{Deployer, PlanChange, PreparedPlan};
+use super::{Consultant, PlanChange, PreparedPlan};
 use crate::{ControlError, Principal};
 use formwork_core_model::{
     Action, Condition, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Observation, Path, RowRef,
@@ -9,7 +9,7 @@ use formwork_core_model::{
 use formwork_engine::ReviewPlan;
 use formwork_plugin::PropertyProblem;
 
-impl Deployer {
+impl Consultant {
     /// The changes of a plan, with the warnings of their plugins.
     ///
     /// # Errors
@@ -19,7 +19,7 @@ impl Deployer {
         p: &Principal,
         prepared: &PreparedPlan,
     ) -> Result<Vec<PlanChange>, ControlError> {
-        let mut changes = self.changes(prepared);
+        let mut changes = self.describer.changes(prepared);
         let steps: Vec<&Step> =
             prepared.plan.steps.iter().filter(|step| self.is_reviewed(prepared, step)).collect();
         if steps.is_empty() {

@@ -4,7 +4,7 @@
 //! when the address no longer answers. Objects count as different only if both scopes are known and apart.
 
 use super::import::{is_stand_in, target_stand_in};
-use super::{Clearance, Deployer};
+use super::{Clearance, Locator};
 use crate::ControlError;
 use formwork_core_model::{
     Action, Failure, InputLeaf, Json, NativeId, Path, Plan, ProjectId, Row, RowId, RowRef, SecretSlots,
@@ -38,7 +38,7 @@ pub(crate) enum ScopeSource {
 
 /// Compares the scopes of targets for one request, and looks each up only once.
 pub(crate) struct Scopes<'a> {
-    deployer: &'a Deployer,
+    locator: &'a Locator,
     source: ScopeSource,
     /// If set, plugins are asked only about the targets that this request may connect to.
     clearance: Option<&'a Clearance>,
@@ -52,10 +52,10 @@ pub(crate) struct Scopes<'a> {
 }
 
 impl<'a> Scopes<'a> {
-    pub(crate) fn new(deployer: &'a Deployer, source: ScopeSource) -> Self {
+    pub(crate) fn new(locator: &'a Locator, source: ScopeSource) -> Self {
         let (projects, targets, scopes) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
         Self {
-            deployer,
+            locator,
             source,
             clearance: None,
             projects,
@@ -67,8 +67,8 @@ impl<'a> Scopes<'a> {
     }
 
     /// Asks plugins about the request's own targets, and uses the records of the others.
-    pub(crate) fn of_request(deployer: &'a Deployer, p: &'a Clearance) -> Self {
-        Self { clearance: Some(p), ..Self::new(deployer, ScopeSource::Plugins) }
+    pub(crate) fn of_request(locator: &'a Locator, p: &'a Clearance) -> Self {
+        Self { clearance: Some(p), ..Self::new(locator, ScopeSource::Plugins) }
     }
 
     /// Also resolves the names of targets that do not exist yet. The caller must have been cleared to connect to them.
@@ -84,7 +84,7 @@ impl<'a> Scopes<'a> {
         native_id: &NativeId,
     ) -> Result<Vec<Row>, ControlError> {
         let mut owners = Vec::new();
-        for row in self.deployer.owners(type_name, native_id).await? {
+        for row in self.locator.owners(type_name, native_id).await? {
             if !self.is_elsewhere(location, &row, native_id).await? {
                 owners.push(row);
             }
@@ -151,13 +151,13 @@ impl<'a> Scopes<'a> {
         if let Some(known) = self.by_target.get(&target.id) {
             return Ok(known.clone());
         }
-        let mut scopes = BTreeSet::from_iter(recorded(&*self.deployer.reader, &target.id).await?);
+        let mut scopes = BTreeSet::from_iter(recorded(&*self.locator.reader, &target.id).await?);
         let new = self.new_targets.iter().find(|it| it.row.id == target.id).cloned();
         let is_stored = new.is_none();
         if self.source == ScopeSource::Plugins
             && self.clearance.is_none_or(|p| p.may_probe(target))
             && let Some(scope) =
-                reported(&self.deployer.engine, project, &new.unwrap_or_else(|| target.clone().into())).await
+                reported(&self.locator.engine, project, &new.unwrap_or_else(|| target.clone().into())).await
         {
             if is_stored && scopes.is_empty() {
                 self.unrecorded.push((project.clone(), target.clone(), scope.clone()));
@@ -171,7 +171,7 @@ impl<'a> Scopes<'a> {
     /// Keeps the plugin from being asked about a location's target.
     pub(crate) async fn use_only_record_of(&mut self, location: Location<'_>) -> Result<(), ControlError> {
         if let Some(target) = self.target(location).await? {
-            let scopes = BTreeSet::from_iter(recorded(&*self.deployer.reader, &target.id).await?);
+            let scopes = BTreeSet::from_iter(recorded(&*self.locator.reader, &target.id).await?);
             self.by_target.entry(target.id).or_insert(scopes);
         }
         Ok(())
@@ -191,7 +191,7 @@ impl<'a> Scopes<'a> {
             }
             Ok(Json::Null)
         });
-        self.deployer.store.domain(None, None, job).await?;
+        self.locator.store.domain(None, None, job).await?;
         Ok(())
     }
 
@@ -203,7 +203,7 @@ impl<'a> Scopes<'a> {
         native_id: &NativeId,
     ) -> Result<bool, ControlError> {
         if !self.projects.contains_key(&row.stack) {
-            let record = self.deployer.reader.object(row.stack.as_str()).await?;
+            let record = self.locator.reader.object(row.stack.as_str()).await?;
             self.projects.insert(row.stack.clone(), record.and_then(|record| record.project));
         }
         let Some(project) = self.projects[&row.stack].clone() else { return Ok(false) };
@@ -228,8 +228,8 @@ impl<'a> Scopes<'a> {
     ) -> Result<Option<Row>, ControlError> {
         let key = (stack.clone(), target.clone());
         if !target.as_str().is_empty() && !self.targets.contains_key(&key) {
-            let reader = &self.deployer.reader;
-            let shares_targets = self.deployer.conventions.shares_targets(stack);
+            let reader = &self.locator.reader;
+            let shares_targets = self.locator.conventions.shares_targets(stack);
             let mut rows = if shares_targets { Vec::new() } else { reader.rows(stack).await? };
             let shared = target_stack(project);
             rows.extend(reader.rows(&shared).await?);
@@ -242,7 +242,7 @@ impl<'a> Scopes<'a> {
     }
 }
 
-impl Deployer {
+impl Locator {
     /// The scope that a plugin reports for a target now.
     pub(crate) async fn scope(&self, project: &ProjectId, target: &Endpoint) -> Result<Scope, Failure> {
         self.engine.scope(project, &ACTOR.into(), target).await

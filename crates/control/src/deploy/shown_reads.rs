@@ -3,7 +3,7 @@
 //! Such a data source often gives a new token at each read. An approved plan is made again when it is applied, and would
 //! then never match. It is therefore made with the values that it was shown with; its operation renews the credentials.
 
-use super::{Clearance, Consultation, Deployer, each_ref};
+use super::{Clearance, Consultant, Consultation, each_ref};
 use formwork_core_model::{ActorId, Desired, NativeId, PlanHash, RefTarget, TARGET_TYPE, Timestamp};
 use formwork_engine::FreshPrivate;
 use formwork_planner::{Opinion, Question, data_id};
@@ -60,7 +60,7 @@ struct Shown {
 #[derive(Default)]
 pub(super) struct ShownReads(Mutex<VecDeque<Shown>>);
 
-impl Deployer {
+impl Consultant {
     /// Starts the consultation for a plan. If the caller was just shown the `approved` plan, it has that plan's reads.
     pub(crate) fn consultation(&self, p: &Clearance, approved: Option<PlanHash>) -> Consultation {
         let mut consultation = Consultation::default();

@@ -2,7 +2,7 @@
 
 use super::decisions::decided_steps;
 use super::effects::keeper_writes;
-use super::{Clearance, Decisions, Deployer, ModuleDecisions, PermittedPlan, PreparedPlan};
+use super::{Clearance, Decisions, LockChecker, ModuleDecisions, PermittedPlan, PreparedPlan, Starter};
 use crate::{ControlError, Principal, ids};
 use formwork_core_model::{
     ErrorCode, OperationId, OperationKind, Plan, PlanHash, ProjectId, RowRef, StackId, WireCode,
@@ -29,7 +29,7 @@ pub(crate) struct StartOperation<'a> {
     pub(crate) decisions: &'a Decisions,
 }
 
-impl Deployer {
+impl Starter {
     /// Starts an operation. Once this returns, the operation is durable and continues without the caller.
     /// Returns the warnings of rules.
     ///
@@ -53,15 +53,17 @@ impl Deployer {
         if let Some(refusal) = modules.refusals.into_iter().next() {
             return Err(refusal);
         }
-        if let Some(refusal) = self.deletes_in_use(&prepared.plan, &prepared.rows).await?.into_iter().next() {
+        if let Some(refusal) =
+            self.assessor.deletes_in_use(&prepared.plan, &prepared.rows).await?.into_iter().next()
+        {
             return Err(refusal);
         }
-        let judgement = self.judge_by_rules(principal, &prepared).await?;
+        let judgement = self.rules.judge_by_rules(principal, &prepared).await?;
         if let Some(rejection) = judgement.rejection() {
             return Err(rejection);
         }
         let warnings = judgement.warnings();
-        let review = self.demand_approval(principal, &prepared, &operation, &mut records).await?;
+        let review = self.approvals.demand_approval(principal, &prepared, &operation, &mut records).await?;
         let minted = mint_rows(&prepared.plan);
         let history = self.history_entries(principal, &prepared, &minted, review.as_ref()).await?;
         let (plan, mut secrets) = (prepared.plan, prepared.secrets);
@@ -74,7 +76,7 @@ impl Deployer {
         records.extend(principal.reach_write(&operation, &plan).await?);
         let decided = decided_steps(&plan, &prepared.rows, &modules.others)?;
         records.extend(
-            self.demand_host_to_start(principal, project, &operation, (&plan, &prepared.rows)).await?,
+            self.host.demand_host_to_start(principal, project, &operation, (&plan, &prepared.rows)).await?,
         );
         let mut detail = serde_json::json!({ "operation_id": operation, "plan_hash": prepared.hash });
         if !decisions.is_empty() {
@@ -83,8 +85,9 @@ impl Deployer {
         if !warnings.is_empty() {
             detail["rule_warnings"] = warnings.iter().map(|it| it.message.as_str()).collect();
         }
-        let elsewhere = self.owners_elsewhere(principal, (&plan, &secrets), &minted, &decided).await?;
-        records.extend(self.place_writes((&plan, &prepared.rows), &prepared.places, &minted).await?);
+        let elsewhere =
+            self.locator.owners_elsewhere(principal, (&plan, &secrets), &minted, &decided).await?;
+        records.extend(self.locator.place_writes((&plan, &prepared.rows), &prepared.places, &minted).await?);
         let request = BeginRequest {
             id: operation,
             kind,
@@ -119,14 +122,16 @@ impl Deployer {
             }
             // Another operation started between our read of a record and our write.
             Err(BeginError::Store(StoreError::Object(error @ DomainError::VersionConflict { .. }))) => {
-                self.demand_idle(principal, &stack).await?;
+                self.locks.demand_idle(principal, &stack).await?;
                 Err(on_conflict(error))
             }
             Err(BeginError::Store(StoreError::Object(error))) => Err(on_conflict(error)),
-            Err(error) => Err(self.not_begun(principal, error, &plan).await),
+            Err(error) => Err(self.locks.not_begun(principal, error, &plan).await),
         }
     }
+}
 
+impl LockChecker {
     /// The error for a plan that the engine does not begin.
     pub(super) async fn not_begun(&self, p: &Principal, error: BeginError, plan: &Plan) -> ControlError {
         match error {

@@ -1,6 +1,6 @@
 //! Target replacement: which configuration changes force it, and which resources prevent it.
 
-use super::Deployer;
+use super::Describer;
 use formwork_core_model::{
     Action, Catalog as _, Diagnostic, DiagnosticCode, Expr, ExprLeaf, InstanceKey, Json, Path, Place, Plan,
     ResourceDesired, Row, RowId, RowRef, Segment, Step, Stored, StoredLeaf, TARGET_TYPE, TargetRev,
@@ -9,7 +9,7 @@ use formwork_core_model::{
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-impl Deployer {
+impl Describer {
     /// Why a row prevents the replacement of its target: its type is not portable, or its state is unknown.
     /// `leaves` means that the plan deletes or moves its object first.
     pub(crate) fn why_stuck(&self, row: &Row, target: &str, leaves: bool) -> Option<&'static str> {

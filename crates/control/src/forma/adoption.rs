@@ -66,7 +66,7 @@ impl FormaPlanner {
                 }
             }
         }
-        let seen = self.deployer.observe(p, &input.desired.project, &probes, &input.rows).await?;
+        let seen = self.pipeline.observer.observe(p, &input.desired.project, &probes, &input.rows).await?;
         for (probe, import) in doubtful {
             if matches!(seen.get(&probe), Some(Observation::Gone { .. })) {
                 *import = None;

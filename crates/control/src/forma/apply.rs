@@ -89,12 +89,13 @@ impl Formae {
         let PreparedForma { mut prepared, mut records, drift, .. } = made;
         prepared.notes = self.planner.notes(&request.forma, &prepared.plan);
         self.stacks.sign_policies(p, &project, &mut records).await?;
-        let permitted = self.deployer.permit_plan(p, p.permits(), "", &project, &prepared, decisions).await?;
-        self.deployer.demand_hash(&prepared, request.plan_hash).await?;
+        let permitted =
+            self.pipeline.assessor.permit_plan(p, p.permits(), "", &project, &prepared, decisions).await?;
+        self.pipeline.assessor.demand_hash(&prepared, request.plan_hash).await?;
         let mut planned = self.planner.shown(p, &project, &prepared, drift).await?;
         planned.lookups.clone_from(&request.forma.lookups);
         let kind = OperationKind::Update;
         let work = StartForma { project: &project, kind, prepared, planned, records, permitted };
-        start_forma(&self.deployer, p, work, decisions).await
+        start_forma(&self.pipeline, p, work, decisions).await
     }
 }

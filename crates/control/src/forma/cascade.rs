@@ -196,7 +196,7 @@ impl FormaPlanner {
             for (referrer, _) in inbound.iter().filter(|(_, on)| on == id) {
                 let Some(row) = self.reader.row(referrer).await?.filter(Row::is_live) else { continue };
                 if let Some(why) =
-                    self.deployer.why_stuck(&row, target.label.as_str(), leaving.contains(referrer))
+                    self.pipeline.describer.why_stuck(&row, target.label.as_str(), leaving.contains(referrer))
                 {
                     let stack = self.stacks.name_of_stack(&row.stack).await?;
                     standing.push(if p.sees_row(&row).await? {

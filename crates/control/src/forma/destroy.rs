@@ -302,17 +302,20 @@ impl Formae {
                 super::settings::attach(Arc::make_mut(&mut prepared.plan), settings);
                 prepared.hash = prepared.plan.hash();
             }
-            let permitted =
-                self.deployer.permit_plan(p, p.permits(), "", &project, &prepared, decisions).await?;
+            let permitted = self
+                .pipeline
+                .assessor
+                .permit_plan(p, p.permits(), "", &project, &prepared, decisions)
+                .await?;
             let planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
-            self.deployer.demand_hash(&prepared, request.plan_hash).await?;
+            self.pipeline.assessor.demand_hash(&prepared, request.plan_hash).await?;
             if request.simulate {
-                let planned = preview_forma(&self.deployer, p, (&prepared, planned), Some(decisions)).await?;
+                let planned = preview_forma(&self.pipeline, p, (&prepared, planned), Some(decisions)).await?;
                 return Ok(AppliedForma { operation: None, planned });
             }
             let kind = OperationKind::Delete;
             start_forma(
-                &self.deployer,
+                &self.pipeline,
                 p,
                 StartForma { project: &project, kind, prepared, planned, records, permitted },
                 decisions,
@@ -341,7 +344,7 @@ impl Formae {
             stored().filter(|row| referred.contains(&row.id) && !is_target_stack(&row.stack)).cloned(),
         );
         let going: Vec<&Row> = stored().filter(|row| doomed.contains(&row.id)).collect();
-        self.deployer.declared_credentials(p, (&declared, &rows), &going, places).await
+        self.pipeline.observer.declared_credentials(p, (&declared, &rows), &going, places).await
     }
 
     /// Authorises a destroy of the rows in `going`, which are in `stacks` or are targets.
@@ -355,9 +358,10 @@ impl Formae {
     ) -> Result<Clearance, ControlError> {
         if let (DestroySelector::Stack(expired), EXPIRER) = (&request.what, p.actor.as_str()) {
             let others: Vec<String> = stacks.iter().filter(|it| *it != expired).cloned().collect();
-            self.stacks.cover_expiry(&self.deployer, (p, project), expired, &others).await?;
+            self.stacks.cover_expiry(&self.pipeline, (p, project), expired, &others).await?;
         }
-        let p = self.deployer.clear(p, project, Purpose::Destroy, Effects::on_stacks(stacks)).await?;
+        let p =
+            self.pipeline.authoriser.clear(p, project, Purpose::Destroy, Effects::on_stacks(stacks)).await?;
         if let DestroySelector::Stack(stack) = &request.what {
             self.stacks.confine_policy_run(&p, project, stack).await?;
         }
@@ -457,7 +461,7 @@ impl FormaPlanner {
             incomplete: false,
         });
         let output = planning.map_err(|found| super::safeguards::unplannable(&found))?;
-        self.deployer.prepare(p, output, rows, BTreeMap::new(), consent).await
+        self.pipeline.assessor.prepare(p, output, rows, BTreeMap::new(), consent).await
     }
 }
 

@@ -29,7 +29,7 @@ impl FormaPlanner {
         }
         let planned: BTreeMap<_, _> =
             made.prepared.rows.iter().map(|row| (&row.id, row.generation)).collect();
-        self.deployer.demand_unlocked(p, &made.prepared.plan, &made.prepared.rows).await?;
+        self.pipeline.locks.demand_unlocked(p, &made.prepared.plan, &made.prepared.rows).await?;
         for stack in made.prepared.plan.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
             let rows = self.reader.rows(&stack.id).await?;
             if rows.iter().any(|row| planned.get(&row.id).is_some_and(|before| *before != row.generation)) {

@@ -7,7 +7,7 @@ use super::settings::SettingChange;
 use super::stacks::StackDoc;
 use super::{FormaPlanner, FormaStacks};
 use crate::access::actors::{EXPIRER, RECONCILER};
-use crate::deploy::{Clearance, Deployer, Effect, Effects, Keeper, Purpose};
+use crate::deploy::{Clearance, Effect, Effects, Keeper, Pipeline, Purpose};
 use crate::query::Query;
 use crate::{ControlError, Principal, Role};
 use formwork_core_model::{Json, Mode, ProjectId, Row, StackId, is_target_stack, same};
@@ -66,7 +66,8 @@ impl FormaPlanner {
     ) -> Result<Clearance, ControlError> {
         let mut stacks = stack_labels(forma);
         stacks.extend(forma.all_outputs().filter_map(|output| output.stack).map(str::to_owned));
-        let clearance = self.deployer.clear(p, project, purpose, Effects::on_stacks(stacks)).await?;
+        let clearance =
+            self.pipeline.authoriser.clear(p, project, purpose, Effects::on_stacks(stacks)).await?;
         let outputs: Vec<_> =
             forma.all_outputs().map(|it| (it.stack.unwrap_or_default(), it.value)).collect();
         clearance.cover_outputs(&outputs).await?;
@@ -257,7 +258,7 @@ impl FormaStacks {
     /// `FORBIDDEN`, also if an author's credential is no longer valid.
     pub(super) async fn cover_expiry(
         &self,
-        deployer: &Arc<Deployer>,
+        pipeline: &Arc<Pipeline>,
         (expirer, project): (&Principal, &ProjectId),
         stack: &str,
         others: &[String],
@@ -274,7 +275,7 @@ impl FormaStacks {
                 found => found?,
             };
             let effects = others.iter().cloned().map(Effect::Expire).collect();
-            deployer.clear(&author, project, Purpose::Destroy, effects).await?;
+            pipeline.authoriser.clear(&author, project, Purpose::Destroy, effects).await?;
         }
         Ok(())
     }

@@ -68,7 +68,7 @@ impl Formae {
             let protected = lift_safeguards(&mut input);
             let Round { result, questions } = plan_with(&input.request(&self.planner), &Opinions::default());
             let plan = result.map_err(|found| super::safeguards::unplannable(&found))?.plan;
-            let changes = self.deployer.unchecked_changes(&plan, &input.rows, &input.observed);
+            let changes = self.pipeline.describer.unchecked_changes(&plan, &input.rows, &input.observed);
             let has_drifted =
                 |it: &&Step| matches!(&it.row, RowRef::Existing(id) if input.observed.contains_key(id));
             let drifted = plan.steps.iter().filter(has_drifted).collect();
@@ -176,6 +176,6 @@ impl Comparison<'_> {
             patch: Patch::None,
             ..step.clone()
         };
-        Some((declared.masked(), self.formae.deployer.unabsorbed(&update, row, seen)))
+        Some((declared.masked(), self.formae.pipeline.describer.unabsorbed(&update, row, seen)))
     }
 }

@@ -59,7 +59,7 @@ pub(crate) use stacks::{STACK, emptied};
 use crate::TypeCatalog;
 use crate::access::{Authoriser, ProjectRecords};
 use crate::conventions::FormationNames;
-use crate::deploy::Deployer;
+use crate::deploy::Pipeline;
 use crate::services::Services;
 use formwork_core_model::InstanceKey;
 use formwork_engine::{Clock, Registry};
@@ -92,7 +92,7 @@ impl FormaStacks {
 pub(crate) struct FormaPlanner {
     stacks: Arc<FormaStacks>,
     reader: Arc<dyn Reader>,
-    deployer: Arc<Deployer>,
+    pipeline: Arc<Pipeline>,
     registry: Arc<Registry>,
     catalog: Arc<TypeCatalog>,
     schemas: Option<Arc<dyn Schemas>>,
@@ -100,11 +100,11 @@ pub(crate) struct FormaPlanner {
 }
 
 impl FormaPlanner {
-    pub(crate) fn new(services: &Services, stacks: &Arc<FormaStacks>, deployer: &Arc<Deployer>) -> Self {
+    pub(crate) fn new(services: &Services, stacks: &Arc<FormaStacks>, pipeline: &Arc<Pipeline>) -> Self {
         Self {
             stacks: stacks.clone(),
             reader: services.reader.clone(),
-            deployer: deployer.clone(),
+            pipeline: pipeline.clone(),
             registry: services.registry.clone(),
             catalog: services.catalog.clone(),
             schemas: services.schemas.clone(),
@@ -120,7 +120,7 @@ pub struct Formae {
     stacks: Arc<FormaStacks>,
     planner: Arc<FormaPlanner>,
     reader: Arc<dyn Reader>,
-    deployer: Arc<Deployer>,
+    pipeline: Arc<Pipeline>,
     catalog: Arc<TypeCatalog>,
     key: InstanceKey,
     clock: Arc<dyn Clock>,
@@ -133,7 +133,7 @@ impl Formae {
         authoriser: &Arc<Authoriser>,
         stacks: &Arc<FormaStacks>,
         planner: &Arc<FormaPlanner>,
-        deployer: &Arc<Deployer>,
+        pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
             projects: projects.clone(),
@@ -141,7 +141,7 @@ impl Formae {
             stacks: stacks.clone(),
             planner: planner.clone(),
             reader: services.reader.clone(),
-            deployer: deployer.clone(),
+            pipeline: pipeline.clone(),
             catalog: services.catalog.clone(),
             key: services.key.clone(),
             clock: services.clock.clone(),
@@ -156,7 +156,7 @@ pub struct State {
     stacks: Arc<FormaStacks>,
     planner: Arc<FormaPlanner>,
     reader: Arc<dyn Reader>,
-    deployer: Arc<Deployer>,
+    pipeline: Arc<Pipeline>,
     catalog: Arc<TypeCatalog>,
 }
 
@@ -167,7 +167,7 @@ impl State {
         formation_names: &Arc<FormationNames>,
         stacks: &Arc<FormaStacks>,
         planner: &Arc<FormaPlanner>,
-        deployer: &Arc<Deployer>,
+        pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
             authoriser: authoriser.clone(),
@@ -175,7 +175,7 @@ impl State {
             stacks: stacks.clone(),
             planner: planner.clone(),
             reader: services.reader.clone(),
-            deployer: deployer.clone(),
+            pipeline: pipeline.clone(),
             catalog: services.catalog.clone(),
         }
     }

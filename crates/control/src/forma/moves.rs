@@ -70,7 +70,7 @@ impl FormaPlanner {
             creates.filter_map(|step| Some((step, chosen_id(plan, step)?))).take(MAX_CHECKED).collect();
         let mut warnings = Vec::new();
         for (step, native_id) in named {
-            for owner in self.deployer.owners(&step.type_name, &native_id).await? {
+            for owner in self.pipeline.locator.owners(&step.type_name, &native_id).await? {
                 let is_planned = plan.stacks.iter().any(|stack| stack.id == owner.stack);
                 if is_planned || owner.target() != Some(&step.target.name) {
                     continue;

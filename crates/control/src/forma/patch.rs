@@ -52,8 +52,9 @@ impl FormaPlanner {
                 lifecycle.depends_on.extend(own.depends_on);
                 lifecycle.ignore_changes.extend(own.ignore_changes);
                 let ignored = IgnoredChanges::of(lifecycle.put_into(None).as_ref());
-                let seen =
-                    observed.get(&row.id).map(|seen| self.deployer.quietly(ignored.as_ref(), row, seen));
+                let seen = observed
+                    .get(&row.id)
+                    .map(|seen| self.pipeline.describer.quietly(ignored.as_ref(), row, seen));
                 for name in self.fill_in(resource, row, &before, seen.as_deref()) {
                     warnings.push(
                         kept_drift_warning(resource, &name).at(desired.source_map.place(&resource.path)),

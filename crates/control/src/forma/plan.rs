@@ -169,11 +169,11 @@ impl Formae {
         Box::pin(async move {
             let (project, ref p, PreparedForma { mut prepared, drift, .. }) =
                 self.authorise_and_plan(p, request).await?;
-            self.deployer.demand_hash(&prepared, request.plan_hash).await?;
+            self.pipeline.assessor.demand_hash(&prepared, request.plan_hash).await?;
             prepared.notes = FormaPlanner::lines(&request.forma, &prepared.plan);
             let mut planned = self.planner.shown(p, &project, &prepared, drift).await?;
             planned.lookups.clone_from(&request.forma.lookups);
-            preview_forma(&self.deployer, p, (&prepared, planned), Some(decisions)).await
+            preview_forma(&self.pipeline, p, (&prepared, planned), Some(decisions)).await
         })
     }
 
@@ -200,7 +200,7 @@ impl FormaPlanner {
         prepared: &PreparedPlan,
         drift: Vec<ResourceDrift>,
     ) -> Result<PlannedForma, ControlError> {
-        let changes = self.deployer.reviewed_changes(p, prepared).await?;
+        let changes = self.pipeline.consultant.reviewed_changes(p, prepared).await?;
         self.with_changes(p, project, prepared, drift, changes).await
     }
 
@@ -215,7 +215,7 @@ impl FormaPlanner {
     ) -> Result<PlannedForma, ControlError> {
         let settings = SettingChange::of_plan(&prepared.plan);
         let unauthorized =
-            self.deployer.plan_permissions(p, project, prepared, &Decisions::new()).await?.denied;
+            self.pipeline.assessor.plan_permissions(p, project, prepared, &Decisions::new()).await?.denied;
         let PreparedPlan { plan, hash, warnings, .. } = prepared;
         let plan = Arc::clone(plan);
         let warnings = warnings.clone();
@@ -278,7 +278,7 @@ impl FormaPlanner {
             desired.stacks.retain(|stack| !is_target_stack(&stack.id));
         }
         let mut input = FormaPlanInput::new(desired);
-        input.consultation = self.deployer.consultation(p, request.plan_hash);
+        input.consultation = self.pipeline.consultant.consultation(p, request.plan_hash);
         self.allow_moves(p, request, &stacks, &mut input).await?;
         kept.extend(super::stack_alias::check_origins(request, &renames)?);
         self.stacks.add_renames(&renames, &mut stacks, &mut input).await?;
@@ -327,10 +327,10 @@ impl FormaPlanner {
         settings::attach(&mut planning.plan, settings);
         kept.extend(self.stacks.emptied_stacks(request, &stacks, &planning.plan).await?);
         kept.extend(self.stacks.left_by_apply(p, whole, &planning.plan).await?);
-        let mut prepared = self.deployer.prepare(p, planning, rows, observed, &consent).await?;
-        self.deployer.keep_reads(p, prepared.hash, consultation);
+        let mut prepared = self.pipeline.assessor.prepare(p, planning, rows, observed, &consent).await?;
+        self.pipeline.consultant.keep_reads(p, prepared.hash, consultation);
         kept.extend(self.managed_elsewhere(p, &prepared.plan).await?);
-        let overwrites = self.deployer.overwrites(&prepared).await?;
+        let overwrites = self.pipeline.assessor.overwrites(&prepared).await?;
         let unforced = forced.unforced(&prepared.plan, &overwrites, &mut kept);
         let drift = overwrites.into_iter().map(|it| it.drift).collect();
         let cascaded = self.cascaded(&prepared.plan, &named).await?;
@@ -380,7 +380,7 @@ impl FormaPlanner {
         input: &mut FormaPlanInput,
     ) -> Result<PlanOutput, ControlError> {
         let mut consultation = std::mem::take(&mut input.consultation);
-        let planned = self.deployer.consult(p, &input.request(self), &mut consultation).await;
+        let planned = self.pipeline.consultant.consult(p, &input.request(self), &mut consultation).await;
         input.consultation = consultation;
         let error = match planned? {
             Ok(planning) => return Ok(planning),
@@ -418,7 +418,10 @@ impl FormaPlanner {
         input.relocations.may_connect &= p.may_connect();
         input.consultation.opinions.restricted = !p.may_connect();
         let reads = (&mut input.observed, &input.consultation.fresh);
-        self.deployer.relocate(p, &mut input.desired, (&rows, &known), &mut input.relocations, reads).await?;
+        self.pipeline
+            .observer
+            .relocate(p, &mut input.desired, (&rows, &known), &mut input.relocations, reads)
+            .await?;
         let desired = &input.desired;
         let moved: BTreeSet<&RowId> = input.relocations.moves.iter().map(|it| &it.row).collect();
         let declares: BTreeSet<&StackId> = (desired.stacks.iter())
@@ -434,14 +437,15 @@ impl FormaPlanner {
             let may_change =
                 declares.contains(&row.stack) || input.cascade.has(&row.id) || moved.contains(&row.id);
             may_change
-                && self.deployer.can_be_read(row)
+                && self.pipeline.locator.can_be_read(row)
                 && !reaped.hides(row)
                 && !input.observed.contains_key(&row.id)
         };
         let to_see = rows.iter().filter(to_see).cloned().collect();
         let fresh = &input.consultation.fresh;
         let seen = self
-            .deployer
+            .pipeline
+            .observer
             .observe_as_declared(p, (desired, &input.relocations), (to_see, &rows), fresh)
             .await?;
         input.observed.extend(seen);

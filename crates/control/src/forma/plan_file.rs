@@ -117,7 +117,7 @@ impl Formae {
         Box::pin(async move {
             let (project, ref p, made) = self.authorise_and_plan(p, request).await?;
             demand_asked_for(&made.cascaded, request.cascade)?;
-            self.deployer.demand_hash(&made.prepared, request.plan_hash).await?;
+            self.pipeline.assessor.demand_hash(&made.prepared, request.plan_hash).await?;
             demand_no_drift(&request.forma, &made)?;
             let PreparedForma { mut prepared, records, drift, .. } = made;
             prepared.notes = self.planner.notes(&request.forma, &prepared.plan).saved(p);
@@ -126,7 +126,7 @@ impl Formae {
             let text = self.encode_plan_file(request, &project, &prepared, (records, p.effects()), owners)?;
             let mut planned = self.planner.shown(p, &project, &prepared, drift).await?;
             planned.lookups.clone_from(&request.forma.lookups);
-            Ok((preview_forma(&self.deployer, p, (&prepared, planned), None).await?, text))
+            Ok((preview_forma(&self.pipeline, p, (&prepared, planned), None).await?, text))
         })
     }
 
@@ -248,7 +248,11 @@ impl Formae {
             let project = self.authoriser.project_to_write(p, Some(&public.project_id), APPLY).await?;
             let labels = labels_of(&public.plan);
             let purpose = if request.simulate { Purpose::Plan } else { Purpose::Apply };
-            let p = &self.deployer.clear(p, &project, purpose, Effects::on_stacks(labels.clone())).await?;
+            let p = &self
+                .pipeline
+                .authoriser
+                .clear(p, &project, purpose, Effects::on_stacks(labels.clone()))
+                .await?;
             p.cover(rest.effects).await?;
             let mut records = rest.records;
             self.stacks.sign_policies(p, &project, &mut records).await?;
@@ -268,19 +272,22 @@ impl Formae {
             let finished =
                 FinishedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings: Vec::new() };
             let consent = Consent { places: rest.places.into(), ..Consent::default() };
-            let mut prepared = self.deployer.check(p, finished, &consent).await?;
+            let mut prepared = self.pipeline.assessor.check(p, finished, &consent).await?;
             (prepared.partial_texts, prepared.notes) = (rest.partial_texts, rest.notes);
             let mut planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
             planned.lookups = lookups;
             if request.simulate {
-                let planned = preview_forma(&self.deployer, p, (&prepared, planned), Some(decisions)).await?;
+                let planned = preview_forma(&self.pipeline, p, (&prepared, planned), Some(decisions)).await?;
                 return Ok(AppliedForma { operation: None, planned });
             }
-            let permitted =
-                self.deployer.permit_plan(p, p.permits(), "", &project, &prepared, decisions).await?;
+            let permitted = self
+                .pipeline
+                .assessor
+                .permit_plan(p, p.permits(), "", &project, &prepared, decisions)
+                .await?;
             let kind = OperationKind::Update;
             start_forma(
-                &self.deployer,
+                &self.pipeline,
                 p,
                 StartForma { project: &project, kind, prepared, planned, records, permitted },
                 decisions,
@@ -302,8 +309,13 @@ impl Formae {
             let PlanFile { public, rest, .. } = self.decode_plan_file(text)?;
             let project = crate::access::project_of(p, Some(&public.project_id))?;
             let stacks = Effects::on_stacks(labels_of(&public.plan));
-            self.deployer.clear(p, &project, Purpose::Plan, stacks).await?.cover(rest.effects).await?;
-            let changes = self.deployer.past_changes(&public.plan, &StoredSettings::default());
+            self.pipeline
+                .authoriser
+                .clear(p, &project, Purpose::Plan, stacks)
+                .await?
+                .cover(rest.effects)
+                .await?;
+            let changes = self.pipeline.describer.past_changes(&public.plan, &StoredSettings::default());
             let planned = PlannedForma::past(public.plan.into(), public.plan_hash, changes);
             Ok(PlannedForma { lookups: public.lookups, ..planned })
         })

@@ -103,7 +103,8 @@ impl FormaPlanner {
         let (new_targets, redactor) = self.new_targets(&input.desired, &input.rows);
         input.rows.extend(new_targets);
         let imports = self
-            .deployer
+            .pipeline
+            .importer
             .imports(
                 p,
                 &mut input.desired,

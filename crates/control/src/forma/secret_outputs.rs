@@ -120,7 +120,7 @@ impl State {
             let reading =
                 Effect::Secret { stack: stack.to_owned(), reference: format!("{stack}/outputs.{name}") };
             // The right to plan is not enough: a plan shows no secret.
-            let p = &self.deployer.clear(p, project, Purpose::Apply, reading.into()).await?;
+            let p = &self.pipeline.authoriser.clear(p, project, Purpose::Apply, reading.into()).await?;
             let named = self.stacks.known_stack(project, stack).await?;
             let doc = named.record.as_ref().map(StackDoc::read).transpose()?.unwrap_or_default();
             let not_found = || {
@@ -171,7 +171,7 @@ impl State {
             for reference in hidden {
                 let row = row_of(&rows, &reference)
                     .ok_or_else(|| unavailable(&format!("`{reference}` does not exist")))?;
-                fetched.push((self.deployer.reveal(p, project, row, &reference).await?, reference));
+                fetched.push((self.pipeline.observer.reveal(p, project, row, &reference).await?, reference));
             }
             let operand = |reference: &Ref| match fetched.iter().find(|(_, it)| it == reference) {
                 Some((value, _)) => Operand::Known(value.expose().clone()),

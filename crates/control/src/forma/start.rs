@@ -1,7 +1,7 @@
 //! Starts the plan of a forma, or previews that.
 
 use crate::deploy::{
-    Clearance, Deployer, ModuleDecisions, PermittedPlan, PreparedPlan, Run, StartOperation, check_decisions,
+    Clearance, ModuleDecisions, PermittedPlan, Pipeline, PreparedPlan, Run, StartOperation, check_decisions,
     outdated,
 };
 use crate::{AppliedForma, ControlError, Decisions, PlannedForma, Principal, ids};
@@ -27,7 +27,7 @@ pub(crate) struct StartForma<'a> {
 /// # Errors
 /// `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`.
 pub(crate) async fn start_forma(
-    deployer: &Deployer,
+    pipeline: &Pipeline,
     p: &Clearance,
     work: StartForma<'_>,
     decisions: &Decisions,
@@ -35,7 +35,7 @@ pub(crate) async fn start_forma(
     let StartForma { project, kind, prepared, mut planned, records, permitted } = work;
     check_decisions(&prepared.plan, &ModuleDecisions::of(&prepared, decisions)?.others)?;
     if is_idle(&prepared.plan) && records.is_empty() {
-        deployer.record_places(p, &prepared).await?;
+        pipeline.starter.record_places(p, &prepared).await?;
         return Ok(AppliedForma { operation: None, planned });
     }
     let operation = OperationId::from(ids::mint("op"));
@@ -51,7 +51,7 @@ pub(crate) async fn start_forma(
         permitted,
         decisions,
     };
-    planned.warnings.extend(deployer.start(prepared, start, record_conflict).await?);
+    planned.warnings.extend(pipeline.starter.start(prepared, start, record_conflict).await?);
     Ok(AppliedForma { operation: Some(operation), planned })
 }
 
@@ -61,13 +61,13 @@ pub(crate) async fn start_forma(
 /// # Errors
 /// `VALIDATION_FAILED` for a decision that does not name one create of unknown outcome.
 pub(crate) async fn preview_forma(
-    deployer: &Deployer,
+    pipeline: &Pipeline,
     p: &Principal,
     (prepared, mut planned): (&PreparedPlan, PlannedForma),
     decisions: Option<&Decisions>,
 ) -> Result<PlannedForma, ControlError> {
     let run = Run { decisions, starts: !is_idle(&prepared.plan) || planned.changes_anything() };
-    let forecast = deployer.forecast_prepared(p, prepared, run).await?;
+    let forecast = pipeline.assessor.forecast_prepared(p, prepared, run).await?;
     planned.warnings.extend(forecast.warnings);
     planned.refusals = forecast.refusals;
     Ok(planned)

@@ -231,7 +231,7 @@ impl State {
             }
             let stacks: BTreeSet<String> = chosen.iter().map(|(stack, _)| stack.clone()).collect();
             let effects = Effects::on_stacks(stacks.clone());
-            let p = &self.deployer.clear(p, &project, Purpose::Destroy, effects).await?;
+            let p = &self.pipeline.authoriser.clear(p, &project, Purpose::Destroy, effects).await?;
             let known = self.stacks.stacks_labelled(&project, &stacks).await?;
             let warnings = request.origin.check(Mode::Reconcile, &NamedStack::docs(&known)?, None)?;
             let going: BTreeSet<RowId> = chosen.iter().map(|(_, row)| row.id.clone()).collect();
@@ -263,20 +263,23 @@ impl State {
             prepared.hash = prepared.plan.hash();
 
             let decisions = Decisions::new();
-            let permitted =
-                self.deployer.permit_plan(p, p.permits(), "", &project, &prepared, &decisions).await?;
+            let permitted = self
+                .pipeline
+                .assessor
+                .permit_plan(p, p.permits(), "", &project, &prepared, &decisions)
+                .await?;
             let planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
-            self.deployer.demand_hash(&prepared, request.plan_hash).await?;
+            self.pipeline.assessor.demand_hash(&prepared, request.plan_hash).await?;
             if request.simulate {
                 let planned =
-                    preview_forma(&self.deployer, p, (&prepared, planned), Some(&decisions)).await?;
+                    preview_forma(&self.pipeline, p, (&prepared, planned), Some(&decisions)).await?;
                 return Ok(AppliedForma { operation: None, planned });
             }
             prepared.state_edit = Some(StateEdit::Remove);
             let kind = OperationKind::Delete;
             let records = Vec::new();
             let work = StartForma { project: &project, kind, prepared, planned, records, permitted };
-            start_forma(&self.deployer, p, work, &Decisions::new()).await
+            start_forma(&self.pipeline, p, work, &Decisions::new()).await
         })
     }
 }

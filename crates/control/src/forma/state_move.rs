@@ -60,34 +60,40 @@ impl State {
             let is_type = |name: &str| name.contains("::") || self.catalog.get(&name.into()).is_some();
             let to = destination(&request.destination, address(source), &stacks, is_type)?;
             let labels = BTreeSet::from([source.0.clone(), to.stack.to_owned()]);
-            let p =
-                &self.deployer.clear(p, &project, Purpose::Apply, Effects::on_stacks(labels.clone())).await?;
+            let p = &self
+                .pipeline
+                .authoriser
+                .clear(p, &project, Purpose::Apply, Effects::on_stacks(labels.clone()))
+                .await?;
 
             let known = self.stacks.stacks_labelled(&project, &labels).await?;
             for stack in &known {
                 if stack.record.is_none() {
                     self.demand_no_formation(p, &project, &format!("{}/", stack.label)).await?;
                 }
-                self.deployer.demand_idle(p, &stack.id).await?;
+                self.pipeline.locks.demand_idle(p, &stack.id).await?;
             }
             let warnings = request.origin.check(Mode::Reconcile, &NamedStack::docs(&known)?, None)?;
             let (mut prepared, records) = self.planned_move(p, &project, source, to, &request.origin).await?;
             prepared.warnings.extend(warnings);
 
             let decisions = Decisions::new();
-            let permitted =
-                self.deployer.permit_plan(p, p.permits(), "", &project, &prepared, &decisions).await?;
+            let permitted = self
+                .pipeline
+                .assessor
+                .permit_plan(p, p.permits(), "", &project, &prepared, &decisions)
+                .await?;
             let planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
-            self.deployer.demand_hash(&prepared, request.plan_hash).await?;
+            self.pipeline.assessor.demand_hash(&prepared, request.plan_hash).await?;
             if request.simulate {
                 let planned =
-                    preview_forma(&self.deployer, p, (&prepared, planned), Some(&decisions)).await?;
+                    preview_forma(&self.pipeline, p, (&prepared, planned), Some(&decisions)).await?;
                 return Ok(AppliedForma { operation: None, planned });
             }
             prepared.state_edit = Some(StateEdit::Move);
             let kind = OperationKind::Update;
             let work = StartForma { project: &project, kind, prepared, planned, records, permitted };
-            start_forma(&self.deployer, p, work, &decisions).await
+            start_forma(&self.pipeline, p, work, &decisions).await
         })
     }
 
@@ -131,7 +137,7 @@ impl State {
             observed: BTreeMap::new(),
             warnings: Vec::new(),
         };
-        Ok((self.deployer.check(p, finished, &origin.consent_to_edit()).await?, writes))
+        Ok((self.pipeline.assessor.check(p, finished, &origin.consent_to_edit()).await?, writes))
     }
 
     /// Creates the new stack if it does not exist, and points outputs at the new address. A stack that loses its last

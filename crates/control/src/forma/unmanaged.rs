@@ -77,7 +77,7 @@ impl FormaPlanner {
         if created.is_empty() || !self.stacks.has_discoveries(&project).await? {
             return Ok(false);
         }
-        let mut scopes = Scopes::of_request(&self.deployer, p);
+        let mut scopes = Scopes::of_request(&self.pipeline.locator, p);
         for stack in &mut desired.stacks {
             for resource in &mut stack.resources {
                 if created.contains(&(stack.id.clone(), resource.type_name.clone(), resource.label.clone())) {
@@ -88,7 +88,8 @@ impl FormaPlanner {
         }
         let known = std::mem::take(&mut input.imports);
         input.imports = self
-            .deployer
+            .pipeline
+            .importer
             .imports(p, desired, &input.rows, (&Instances::new(), known), &input.consultation.fresh)
             .await?;
         // An object that was deleted since discovery cannot be adopted, so it is created.

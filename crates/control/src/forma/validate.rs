@@ -46,7 +46,7 @@ impl Formae {
             if !with_providers {
                 return Ok(());
             }
-            let found = self.deployer.ask_providers(&p, &desired).await?;
+            let found = self.pipeline.consultant.ask_providers(&p, &desired).await?;
             if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
         })
     }
@@ -101,7 +101,7 @@ impl FormaPlanner {
             stack.resources.iter().filter(|it| it.handling.follows.is_none()).filter(is_sent)
         });
         let asked: Vec<&ResourceDesired> = asked.collect();
-        let found = self.deployer.ask_handlers_of(p, desired, asked.into_iter()).await?;
+        let found = self.pipeline.consultant.ask_handlers_of(p, desired, asked.into_iter()).await?;
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }
 }

@@ -103,9 +103,12 @@ impl Formations {
             let mut prepared = self.prepare_formation(&mut checked, &plan_input).await?;
             check_metadata(request.metadata.as_ref())?;
             let decisions = Decisions::new();
-            let permitted =
-                self.deployer.permit_plan(p, permit, &request.name, &project, &prepared, &decisions).await?;
-            self.deployer.demand_hash(&prepared, request.plan_hash).await?;
+            let permitted = self
+                .pipeline
+                .assessor
+                .permit_plan(p, permit, &request.name, &project, &prepared, &decisions)
+                .await?;
+            self.pipeline.assessor.demand_hash(&prepared, request.plan_hash).await?;
             self.demand_free_name(&project, &request.name).await?;
             let stack = StackId::from(ids::mint("form"));
             let operation = OperationId::from(ids::mint("form_op"));
@@ -168,7 +171,7 @@ impl Formations {
         let p = &self.clear(p, &existing.project, Purpose::Apply, Some(id)).await?;
         check_metadata(request.metadata.as_ref().and_then(Option::as_ref))?;
         let environment = self.claim(&existing.doc, request.take_over)?;
-        self.deployer.demand_idle(p, &existing.id).await?;
+        self.pipeline.locks.demand_idle(p, &existing.id).await?;
         let input =
             self.formation_records.template_of(request.template, request.revision, Some(&existing)).await?;
         let mut checked = self.templates.prepare(&input).await?;
@@ -188,10 +191,11 @@ impl Formations {
         let prepared = self.prepare_formation(&mut checked, &plan_input).await?;
         let decisions = &request.decisions;
         let permitted = self
-            .deployer
+            .pipeline
+            .assessor
             .permit_plan(p, permit, id.as_str(), &existing.project, &prepared, decisions)
             .await?;
-        self.deployer.demand_hash(&prepared, request.plan_hash).await?;
+        self.pipeline.assessor.demand_hash(&prepared, request.plan_hash).await?;
         let operation = OperationId::from(ids::mint("form_op"));
         let doc = FormationDoc {
             status: FormationStatus::Updating,
@@ -225,7 +229,7 @@ impl Formations {
         start: StartOperation<'_>,
     ) -> Result<Deploy, ControlError> {
         let deploy = Deploy { formation: start.stack.clone(), operation: start.operation.clone() };
-        self.deployer.start(prepared, start, record_conflict).await?;
+        self.pipeline.starter.start(prepared, start, record_conflict).await?;
         Ok(deploy)
     }
 

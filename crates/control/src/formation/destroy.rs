@@ -50,12 +50,16 @@ impl Formations {
             let existing = self.formation_records.get(p, id).await?;
             let p = &self.clear(p, &existing.project, Purpose::Plan, Some(id)).await?;
             let prepared = self.prepare_deletion(p, &existing, take_over).await?;
-            let changes = self.deployer.reviewed_changes(p, &prepared).await?;
-            let unauthorized =
-                self.deployer.plan_permissions(p, &existing.project, &prepared, decisions).await?.denied;
+            let changes = self.pipeline.consultant.reviewed_changes(p, &prepared).await?;
+            let unauthorized = self
+                .pipeline
+                .assessor
+                .plan_permissions(p, &existing.project, &prepared, decisions)
+                .await?
+                .denied;
             let run = Run { decisions: Some(decisions), starts: true };
             let Forecast { warnings: foreseen, mut refusals } =
-                self.deployer.forecast_prepared(p, &prepared, run).await?;
+                self.pipeline.assessor.forecast_prepared(p, &prepared, run).await?;
             match self.preflight(p, &existing, &prepared.rows).await {
                 Err(blocked) if blocked.code == WireCode::FormationDeleteFailed => {
                     // It names the objects that their history keeps too.
@@ -91,14 +95,15 @@ impl Formations {
                 .permit(p, &existing.question("formations:DeleteFormation"), id.as_str())
                 .await?;
             let p = &self.clear(p, &existing.project, Purpose::Destroy, Some(id)).await?;
-            self.deployer.demand_idle(p, &existing.id).await?;
+            self.pipeline.locks.demand_idle(p, &existing.id).await?;
             let prepared = self.prepare_deletion(p, &existing, take_over).await?;
             // Check permissions first, so that a denial is reported before a temporary blocker.
             let permitted = self
-                .deployer
+                .pipeline
+                .assessor
                 .permit_plan(p, permit, id.as_str(), &existing.project, &prepared, decisions)
                 .await?;
-            self.deployer.demand_hash(&prepared, approved).await?;
+            self.pipeline.assessor.demand_hash(&prepared, approved).await?;
             self.preflight(p, &existing, &prepared.rows).await?;
             let operation = OperationId::from(ids::mint("form_op"));
             let doc = FormationDoc {
@@ -148,7 +153,8 @@ impl Formations {
             incomplete: false,
         });
         let output = planning.map_err(|found| unplannable_deletion(existing, &rows, &found))?;
-        self.deployer
+        self.pipeline
+            .assessor
             .prepare(p, output, rows, BTreeMap::new(), &Consent { take_over, ..Consent::default() })
             .await
     }

@@ -54,7 +54,7 @@ impl Formations {
                     managed: managed.clone(),
                     labels: BTreeMap::new(),
                 };
-                let found = self.deployer.discover(p, request).await?;
+                let found = self.pipeline.observer.discover(p, request).await?;
                 all.found.extend(found.found);
                 all.left_out.extend(found.left_out);
             }

@@ -38,7 +38,7 @@ pub use view::FormationView;
 
 use crate::access::{Authoriser, ProjectRecords};
 use crate::blocking::BlockingPool;
-use crate::deploy::Deployer;
+use crate::deploy::Pipeline;
 use crate::services::Services;
 use crate::{EnvironmentName, TypeCatalog};
 use formwork_core_model::InstanceKey;
@@ -63,17 +63,17 @@ impl FormationRecords {
 /// Checks and lowers templates, independently of any formation.
 pub struct Templates {
     authoriser: Arc<Authoriser>,
-    deployer: Arc<Deployer>,
+    pipeline: Arc<Pipeline>,
     catalog: Arc<TypeCatalog>,
     limits: Limits,
     blocking: BlockingPool,
 }
 
 impl Templates {
-    pub(crate) fn new(services: &Services, authoriser: &Arc<Authoriser>, deployer: &Arc<Deployer>) -> Self {
+    pub(crate) fn new(services: &Services, authoriser: &Arc<Authoriser>, pipeline: &Arc<Pipeline>) -> Self {
         Self {
             authoriser: authoriser.clone(),
-            deployer: deployer.clone(),
+            pipeline: pipeline.clone(),
             catalog: services.catalog.clone(),
             limits: services.limits,
             blocking: BlockingPool::default(),
@@ -120,7 +120,7 @@ pub struct Formations {
     templates: Arc<Templates>,
     store: Arc<dyn Store>,
     reader: Arc<dyn Reader>,
-    deployer: Arc<Deployer>,
+    pipeline: Arc<Pipeline>,
     platform: Arc<Platform>,
     catalog: Arc<TypeCatalog>,
     key: InstanceKey,
@@ -136,7 +136,7 @@ impl Formations {
         authoriser: &Arc<Authoriser>,
         formation_records: &Arc<FormationRecords>,
         templates: &Arc<Templates>,
-        deployer: &Arc<Deployer>,
+        pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
             projects: projects.clone(),
@@ -145,7 +145,7 @@ impl Formations {
             templates: templates.clone(),
             store: services.store.clone(),
             reader: services.reader.clone(),
-            deployer: deployer.clone(),
+            pipeline: pipeline.clone(),
             platform: services.platform.clone(),
             catalog: services.catalog.clone(),
             key: services.key.clone(),

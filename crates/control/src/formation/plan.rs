@@ -186,13 +186,13 @@ impl Formations {
             approved: None,
         };
         let prepared = self.prepare_formation(&mut checked, &plan_input).await?;
-        let changes = self.deployer.reviewed_changes(p, &prepared).await?;
+        let changes = self.pipeline.consultant.reviewed_changes(p, &prepared).await?;
         let nothing_decided = Decisions::new();
         let unauthorized =
-            self.deployer.plan_permissions(p, &project, &prepared, &nothing_decided).await?.denied;
+            self.pipeline.assessor.plan_permissions(p, &project, &prepared, &nothing_decided).await?.denied;
         let run = Run { decisions: Some(decisions), starts: true };
         let Forecast { warnings: foreseen, mut refusals } =
-            self.deployer.forecast_prepared(p, &prepared, run).await?;
+            self.pipeline.assessor.forecast_prepared(p, &prepared, run).await?;
         let PreparedPlan { plan, hash, secrets, mut warnings, places, notes, .. } = prepared;
         let without_model = self.missing_model_warnings(&project, &plan).await?;
         refusals
@@ -224,7 +224,10 @@ impl Formations {
         purpose: Purpose,
         formation: Option<&StackId>,
     ) -> Result<Clearance, ControlError> {
-        self.deployer.clear(p, project, purpose, Effect::Formation(formation.cloned()).into()).await
+        self.pipeline
+            .authoriser
+            .clear(p, project, purpose, Effect::Formation(formation.cloned()).into())
+            .await
     }
 
     /// The access request for planning an existing formation, or a new one.
@@ -251,7 +254,7 @@ impl Formations {
             None => Vec::new(),
         };
         plan_input.principal.cover_declared(&desired, &rows).await?;
-        let found = self.deployer.ask_handlers(plan_input.principal, &desired).await?;
+        let found = self.pipeline.consultant.ask_handlers(plan_input.principal, &desired).await?;
         if found.has_errors() {
             return Err(ControlError::invalid_template(&found));
         }
@@ -260,12 +263,14 @@ impl Formations {
         }
         self.demand_configured(&desired, &rows)?;
         self.mark_target_replacements(&mut desired, &rows);
-        let mut consultation = self.deployer.consultation(plan_input.principal, plan_input.approved);
+        let mut consultation =
+            self.pipeline.consultant.consultation(plan_input.principal, plan_input.approved);
         consultation.opinions.restricted = !plan_input.principal.may_connect();
         let (relocations, observed) =
             self.observe_formation(plan_input, &mut desired, &rows, &consultation).await?;
         let imports = self
-            .deployer
+            .pipeline
+            .importer
             .imports(
                 plan_input.principal,
                 &mut desired,
@@ -293,15 +298,15 @@ impl Formations {
         let planning = if request.incomplete {
             plan(&request)
         } else {
-            self.deployer.consult(plan_input.principal, &request, &mut consultation).await?
+            self.pipeline.consultant.consult(plan_input.principal, &request, &mut consultation).await?
         };
         let output = planning.map_err(|found| ControlError::invalid_template(&found))?;
         self.demand_portable_from(&checked.template, &desired, &output.plan, &rows)?;
         let consent =
             Consent { take_over: plan_input.take_over, places: relocations.places, ..Consent::default() };
         let mut prepared =
-            self.deployer.prepare(plan_input.principal, output, rows, observed, &consent).await?;
-        self.deployer.keep_reads(plan_input.principal, prepared.hash, consultation);
+            self.pipeline.assessor.prepare(plan_input.principal, output, rows, observed, &consent).await?;
+        self.pipeline.consultant.keep_reads(plan_input.principal, prepared.hash, consultation);
         checked.warnings.extend(missing.into_iter().map(|error| {
             Diagnostic { severity: Severity::Warning, ..error }
                 .hint("give it a value: this plan leaves it out, and a deploy without it fails")

@@ -153,7 +153,7 @@ impl Formations {
         match unchanged.await {
             Ok(()) => {
                 let run = Run { decisions: Some(&Decisions::new()), starts: true };
-                Ok(self.deployer.forecast(p, (plan, &rows), run).await?.refusals)
+                Ok(self.pipeline.assessor.forecast(p, (plan, &rows), run).await?.refusals)
             }
             Err(error)
                 if matches!(
@@ -175,7 +175,7 @@ impl Formations {
         request: &ApplyInputs,
     ) -> Result<FormationRecord, ControlError> {
         let existing = self.formation_records.get(p, stack).await?;
-        self.deployer.demand_idle(p, &existing.id).await?;
+        self.pipeline.locks.demand_idle(p, &existing.id).await?;
         if let Some(base) = request.base
             && base != self.template_digest(&existing)?
         {
@@ -252,11 +252,12 @@ impl Formations {
                 observed: BTreeMap::new(),
                 warnings: Vec::new(),
             };
-            let mut prepared = self.deployer.check(p, finished, &consent).await?;
+            let mut prepared = self.pipeline.assessor.check(p, finished, &consent).await?;
             prepared.notes = notes;
             let decisions = Decisions::new();
             let permitted = self
-                .deployer
+                .pipeline
+                .assessor
                 .permit_plan(p, permit, stack.as_str(), &saved.project, &prepared, &decisions)
                 .await?;
             if let (OperationKind::Create, Some(name)) = (kind, name) {

@@ -81,7 +81,7 @@ impl Formations {
     /// Reads a formation's objects, each at its target's new address, and detects those that only change address.
     ///
     /// # Errors
-    /// As [`relocate`](crate::deploy::Deployer::relocate); `RATE_LIMITED`.
+    /// As [`relocate`](crate::deploy::Observer::relocate); `RATE_LIMITED`.
     pub(super) async fn observe_formation(
         &self,
         plan_input: &FormationPlanInput<'_>,
@@ -91,7 +91,7 @@ impl Formations {
     ) -> Result<(Relocations, BTreeMap<RowId, Observation>), ControlError> {
         let p = plan_input.principal;
         let mut observed = BTreeMap::new();
-        self.deployer.demand_host(p, desired, (rows, &[]), p.may_connect()).await?;
+        self.pipeline.host.demand_host(p, desired, (rows, &[]), p.may_connect()).await?;
         let (Some(_), ObservePolicy::Live) = (plan_input.existing, plan_input.observe) else {
             return Ok((Relocations::default(), observed));
         };
@@ -99,12 +99,16 @@ impl Formations {
         let mut relocations =
             Relocations { may_connect, take_over: plan_input.take_over, ..Relocations::default() };
         let fresh = &consultation.fresh;
-        self.deployer
+        self.pipeline
+            .observer
             .relocate(p, desired, (rows, &KnownStacks::new()), &mut relocations, (&mut observed, fresh))
             .await?;
         let unseen = rows.iter().filter(|row| !observed.contains_key(&row.id)).cloned().collect();
         observed.extend(
-            self.deployer.observe_as_declared(p, (desired, &relocations), (unseen, rows), fresh).await?,
+            self.pipeline
+                .observer
+                .observe_as_declared(p, (desired, &relocations), (unseen, rows), fresh)
+                .await?,
         );
         Ok((relocations, observed))
     }
@@ -127,7 +131,11 @@ impl Formations {
                 continue;
             }
             let standing = rows.iter().filter_map(|row| {
-                let why = self.deployer.why_stuck(row, target.label.as_str(), leaving.contains(&row.id))?;
+                let why = self.pipeline.describer.why_stuck(
+                    row,
+                    target.label.as_str(),
+                    leaving.contains(&row.id),
+                )?;
                 Some(format!("`{}` ({}) {why}", row.label, row.type_name))
             });
             let mut standing: Vec<String> = standing.collect();

@@ -156,9 +156,11 @@ impl Templates {
             found.push(Diagnostic::warning(DiagnosticCode::HandlerNotAsked, Path::root(), NOT_ASKED));
             return Ok(());
         }
-        found.extend(self.deployer.ask_handlers_of(p, &desired, asked.into_iter()).await?.iter().cloned());
+        found.extend(
+            self.pipeline.consultant.ask_handlers_of(p, &desired, asked.into_iter()).await?.iter().cloned(),
+        );
         if handlers == Handlers::OnlyProviders && !found.has_errors() {
-            found.extend(self.deployer.ask_providers(p, &desired).await?.iter().cloned());
+            found.extend(self.pipeline.consultant.ask_providers(p, &desired).await?.iter().cloned());
         }
         Ok(())
     }

@@ -154,7 +154,7 @@ impl History {
             let is_live = asked.live && effect.is_some();
             let drift = match effect {
                 Some(effect) if asked.live => self.live_drift(p, &project, effect, row, &rows).await?,
-                Some(_) => self.deployer.recorded_drift(row),
+                Some(_) => self.pipeline.describer.recorded_drift(row),
                 None => None,
             };
             Ok(Blame { resource: entry(listed), properties, operations: named, drift, is_live })
@@ -169,9 +169,10 @@ impl History {
         row: &Row,
         listed: &[(String, Row)],
     ) -> Result<Option<ResourceDrift>, ControlError> {
-        let p = &self.deployer.clear(p, project, Purpose::Plan, effect.into()).await?;
-        let unread =
-            |reason: &str| self.deployer.describe_drift(row, DriftFound::Unreadable(reason.to_owned()), &[]);
+        let p = &self.pipeline.authoriser.clear(p, project, Purpose::Plan, effect.into()).await?;
+        let unread = |reason: &str| {
+            self.pipeline.describer.describe_drift(row, DriftFound::Unreadable(reason.to_owned()), &[])
+        };
         if self.reader.lease(&row.stack).await?.is_some() {
             return Ok(unread("an operation is changing its stack"));
         }
@@ -184,9 +185,15 @@ impl History {
             all.extend(self.reader.rows(&target_stack(project)).await?);
         }
         let rows = std::slice::from_ref(row);
-        let observed: BTreeMap<_, Observation> = self.deployer.observe(p, project, rows, &all).await?;
+        let observed: BTreeMap<_, Observation> =
+            self.pipeline.observer.observe(p, project, rows, &all).await?;
         let share = formwork_engine::Share::Whole;
-        Ok(self.deployer.drift_of_rows(p, project, (rows, &all), &observed, share).await?.remove(&row.id))
+        Ok(self
+            .pipeline
+            .observer
+            .drift_of_rows(p, project, (rows, &all), &observed, share)
+            .await?
+            .remove(&row.id))
     }
 }
 

@@ -11,7 +11,7 @@ pub use filter::HistoryFilter;
 
 use crate::access::operations::may_see_values;
 use crate::deploy::history::{Subject, read_entry};
-use crate::deploy::{Deployer, StoredSettings};
+use crate::deploy::{Pipeline, StoredSettings};
 use crate::forma::FormaStacks;
 use crate::formation::FormationRecords;
 use crate::operations::Operations;
@@ -28,7 +28,7 @@ pub struct History {
     operations: Arc<Operations>,
     stacks: Arc<FormaStacks>,
     formation_records: Arc<FormationRecords>,
-    deployer: Arc<Deployer>,
+    pipeline: Arc<Pipeline>,
 }
 
 impl History {
@@ -36,14 +36,14 @@ impl History {
         services: &Services,
         operations: &Arc<Operations>,
         (stacks, formation_records): (&Arc<FormaStacks>, &Arc<FormationRecords>),
-        deployer: &Arc<Deployer>,
+        pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
             reader: services.reader.clone(),
             operations: operations.clone(),
             stacks: stacks.clone(),
             formation_records: formation_records.clone(),
-            deployer: deployer.clone(),
+            pipeline: pipeline.clone(),
         }
     }
 
@@ -87,7 +87,7 @@ impl History {
                 self.reader.plan(id).await?.ok_or_else(|| ControlError::not_found("Plan", id.as_str()))?;
             let settings = self.reader.history_of(id, &Subject::Settings(&record.project).key()).await?;
             let settings: StoredSettings = settings.map(read_entry).transpose()?.unwrap_or_default();
-            let mut changes = self.deployer.past_changes(&plan, &settings);
+            let mut changes = self.pipeline.describer.past_changes(&plan, &settings);
             // The plan does not have the properties of an unchanged resource.
             changes.iter_mut().filter(|it| it.action == "no-op").for_each(|it| it.diff = None);
             let mut planned = PlannedForma::past(plan, record.plan_hash, changes);

@@ -2,7 +2,7 @@
 
 use crate::access::ProjectRecords;
 use crate::background::{StackRef, WatchedStacks};
-use crate::deploy::{Clearance, Deployer, DriftFound, Effect, Effects, Purpose};
+use crate::deploy::{Clearance, DriftFound, Effect, Effects, Pipeline, Purpose};
 use crate::forma::reaped::ReapedTargets;
 use crate::forma::{FormaStacks, Formae};
 use crate::formation::FormationRecords;
@@ -91,7 +91,7 @@ pub struct DriftReports {
     stacks: Arc<FormaStacks>,
     watched: Arc<WatchedStacks>,
     reader: Arc<dyn Reader>,
-    deployer: Arc<Deployer>,
+    pipeline: Arc<Pipeline>,
 }
 
 impl DriftReports {
@@ -101,7 +101,7 @@ impl DriftReports {
         formation_records: &Arc<FormationRecords>,
         stacks: &Arc<FormaStacks>,
         watched: &Arc<WatchedStacks>,
-        deployer: &Arc<Deployer>,
+        pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
             projects: projects.clone(),
@@ -109,7 +109,7 @@ impl DriftReports {
             stacks: stacks.clone(),
             watched: watched.clone(),
             reader: services.reader.clone(),
-            deployer: deployer.clone(),
+            pipeline: pipeline.clone(),
         }
     }
 
@@ -127,7 +127,8 @@ impl DriftReports {
         Box::pin(async move {
             let project = access::project_of(p, project)?;
             let p = &self
-                .deployer
+                .pipeline
+                .authoriser
                 .clear(p, &project, Purpose::Plan, Effect::Stack(label.to_owned()).into())
                 .await?;
             let stack = self.stacks.known_stack(&project, label).await?;
@@ -151,8 +152,8 @@ impl DriftReports {
         Box::pin(async move {
             let record = self.formation_records.get(p, id).await?;
             let effect = Effect::Formation(Some(id.clone()));
-            let p = &self.deployer.clear(p, &record.project, Purpose::Plan, effect.into()).await?;
-            self.deployer.demand_idle(p, &record.id).await?;
+            let p = &self.pipeline.authoriser.clear(p, &record.project, Purpose::Plan, effect.into()).await?;
+            self.pipeline.locks.demand_idle(p, &record.id).await?;
             let found = self.drift_of(p, &record.project, id, &record.doc.name).await?;
             Ok(FormationDrift { formation: id.clone(), checked: found.checked, resources: found.resources })
         })
@@ -177,7 +178,7 @@ impl DriftReports {
             }
             stacks.sort_by(|left, right| (&left.name, &left.id).cmp(&(&right.name, &right.id)));
             let effects: Effects = stacks.iter().map(StackRef::effect).collect();
-            let p = &self.deployer.clear(p, &project, Purpose::Plan, effects).await?;
+            let p = &self.pipeline.authoriser.clear(p, &project, Purpose::Plan, effects).await?;
             let mut all = ProjectDrift::default();
             for stack in stacks {
                 match self.drift_of(p, &project, &stack.id, &stack.name).await {
@@ -207,8 +208,10 @@ impl DriftReports {
         if is_forma_stack(id) {
             all.extend(self.reader.rows(&target_stack(project)).await?);
         }
-        let mut observed = self.deployer.observe(p, project, &rows, &all).await?;
-        for row in hidden.into_iter().filter(|row| row.current.is_some() && self.deployer.can_be_read(row)) {
+        let mut observed = self.pipeline.observer.observe(p, project, &rows, &all).await?;
+        for row in
+            hidden.into_iter().filter(|row| row.current.is_some() && self.pipeline.locator.can_be_read(row))
+        {
             let message = ReapedTargets::REASON.to_owned();
             observed.insert(
                 row.id.clone(),
@@ -217,7 +220,7 @@ impl DriftReports {
             rows.push(row);
         }
         let mut drift =
-            self.deployer.drift_of_rows(p, project, (&rows, &all), &observed, Share::Whole).await?;
+            self.pipeline.observer.drift_of_rows(p, project, (&rows, &all), &observed, Share::Whole).await?;
         // Formwork's own changes are not drift. A concurrent sync does not raise revisions, so it passes.
         if !self.idle_rows(p, id).await?.iter().map(revision).eq(revisions) {
             let message = format!("'{name}' was changed during the drift check. Try again.");
@@ -233,7 +236,7 @@ impl DriftReports {
     }
 
     async fn idle_rows(&self, p: &Principal, stack: &StackId) -> Result<Vec<Row>, ControlError> {
-        self.deployer.demand_idle(p, stack).await?;
+        self.pipeline.locks.demand_idle(p, stack).await?;
         Ok(self.reader.rows(stack).await?)
     }
 

@@ -267,8 +267,8 @@ impl Inventory {
         if !query.allows("managed", "false") || !query.allows("stack", UNMANAGED) {
             return Ok(unmanaged);
         }
-        let mut scopes = Scopes::new(&self.deployer, ScopeSource::Records);
-        let closed = self.deployer.unlisted_targets(p, project).await?;
+        let mut scopes = Scopes::new(&self.pipeline.locator, ScopeSource::Records);
+        let closed = self.pipeline.authoriser.unlisted_targets(p, project).await?;
         for doc in self.stacks.found_docs(project).await? {
             if !closed.contains(doc.target.as_str())
                 && query.passes(&doc)
@@ -294,7 +294,7 @@ impl Inventory {
             let project = access::project_of(p, asked.project_id.as_ref())?;
             let query = Query::maybe(asked.query.as_deref(), &TARGETS)?;
             access::demand(p, &stack_request("stacks:ListStacks", &project, "*"))?;
-            let closed = self.deployer.unlisted_targets(p, &project).await?;
+            let closed = self.pipeline.authoriser.unlisted_targets(p, &project).await?;
             let mut targets = Vec::new();
             for row in self.reader.rows(&target_stack(&project)).await? {
                 let Some(object) = &row.current else { continue };

@@ -3,7 +3,7 @@
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
 use crate::access::{self, ProjectRecords};
-use crate::deploy::{Clearance, Deployer, Effect, Purpose};
+use crate::deploy::{Clearance, Effect, Pipeline, Purpose};
 use crate::forma::lookups::{LookUp, WantedOutputs, failed, too_early};
 use crate::forma::{FormaPlanner, FormaStacks};
 use crate::formation::{FormationStatus, FormationViews};
@@ -23,7 +23,7 @@ pub struct Lookups {
     formations: Arc<FormationViews>,
     stacks: Arc<FormaStacks>,
     planner: Arc<FormaPlanner>,
-    deployer: Arc<Deployer>,
+    pipeline: Arc<Pipeline>,
 }
 
 impl Lookups {
@@ -32,14 +32,14 @@ impl Lookups {
         formations: &Arc<FormationViews>,
         stacks: &Arc<FormaStacks>,
         planner: &Arc<FormaPlanner>,
-        deployer: &Arc<Deployer>,
+        pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
             projects: projects.clone(),
             formations: formations.clone(),
             stacks: stacks.clone(),
             planner: planner.clone(),
-            deployer: deployer.clone(),
+            pipeline: pipeline.clone(),
         }
     }
 
@@ -54,7 +54,7 @@ impl Lookups {
     ) -> BoxFuture<'a, Result<Lookup, ControlError>> {
         Box::pin(async move {
             let project = access::project_of(p, request.project_id.as_ref())?;
-            let p = &self.deployer.clear_lookup(p, &project, Purpose::Plan).await?;
+            let p = &self.pipeline.authoriser.clear_lookup(p, &project, Purpose::Plan).await?;
             self.projects.demand_project(&project).await?;
             match request.kind {
                 LookupKind::Data => self.planner.read_data(p, &project, request).await,
@@ -76,7 +76,7 @@ impl Lookups {
     ) -> BoxFuture<'a, Result<Vec<(String, Lookup)>, ControlError>> {
         Box::pin(async move {
             let project = access::project_of(p, request.project_id.as_ref())?;
-            let p = &self.deployer.clear_lookup(p, &project, Purpose::Destroy).await?;
+            let p = &self.pipeline.authoriser.clear_lookup(p, &project, Purpose::Destroy).await?;
             let question = match request.kind {
                 LookupKind::Data => self.planner.data_question(&project, request)?.asked,
                 LookupKind::Stack | LookupKind::Formation => WantedOutputs::of(request)?.asked,

@@ -20,7 +20,7 @@ pub use stats::Stats;
 pub use vitals::{Monitoring, Vitals};
 
 use crate::background::HealthMonitor;
-use crate::deploy::Deployer;
+use crate::deploy::Pipeline;
 use crate::forma::FormaStacks;
 use crate::formation::FormationViews;
 use crate::services::Services;
@@ -33,7 +33,7 @@ pub struct Inventory {
     stacks: Arc<FormaStacks>,
     health: Arc<HealthMonitor>,
     reader: Arc<dyn Reader>,
-    deployer: Arc<Deployer>,
+    pipeline: Arc<Pipeline>,
 }
 
 impl Inventory {
@@ -42,14 +42,14 @@ impl Inventory {
         formation_views: &Arc<FormationViews>,
         stacks: &Arc<FormaStacks>,
         health: &Arc<HealthMonitor>,
-        deployer: &Arc<Deployer>,
+        pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
             formation_views: formation_views.clone(),
             stacks: stacks.clone(),
             health: health.clone(),
             reader: services.reader.clone(),
-            deployer: deployer.clone(),
+            pipeline: pipeline.clone(),
         }
     }
 }

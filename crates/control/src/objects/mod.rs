@@ -12,7 +12,7 @@ pub(crate) use projects::default_project;
 
 use crate::TypeCatalog;
 use crate::access::{Authoriser, ProjectRecords};
-use crate::deploy::Deployer;
+use crate::deploy::Pipeline;
 use crate::services::Services;
 use formwork_platform::Platform;
 use formwork_store_core::{Reader, Store};
@@ -25,7 +25,7 @@ pub struct Resources {
     authoriser: Arc<Authoriser>,
     store: Arc<dyn Store>,
     reader: Arc<dyn Reader>,
-    deployer: Arc<Deployer>,
+    pipeline: Arc<Pipeline>,
     platform: Arc<Platform>,
     catalog: Arc<TypeCatalog>,
 }
@@ -35,7 +35,7 @@ impl Resources {
         services: &Services,
         projects: &Arc<ProjectRecords>,
         authoriser: &Arc<Authoriser>,
-        deployer: &Arc<Deployer>,
+        pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
             projects: projects.clone(),
@@ -43,7 +43,7 @@ impl Resources {
             authoriser: authoriser.clone(),
             store: services.store.clone(),
             reader: services.reader.clone(),
-            deployer: deployer.clone(),
+            pipeline: pipeline.clone(),
             platform: services.platform.clone(),
             catalog: services.catalog.clone(),
         }

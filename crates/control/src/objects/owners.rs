@@ -26,7 +26,7 @@ impl Resources {
         id: &'a str,
     ) -> BoxFuture<'a, Result<Option<Owner>, ControlError>> {
         Box::pin(async move {
-            let owners = self.deployer.owners(type_name, &id.into()).await?;
+            let owners = self.pipeline.locator.owners(type_name, &id.into()).await?;
             let first = owners.into_iter().next();
             Ok(first.map(|row| Owner { formation: row.stack, logical_id: row.label }))
         })

@@ -227,7 +227,10 @@ impl Resources {
         if let Some((type_name, id)) =
             route.and_then(|it| formwork_platform::reconfigured_by(action, it, &object))
         {
-            self.deployer.demand_unguarded(p, object.project.as_ref(), (&type_name.into(), id)).await?;
+            self.pipeline
+                .approvals
+                .demand_unguarded(p, object.project.as_ref(), (&type_name.into(), id))
+                .await?;
         }
         let accompanied = self.rechecking(permit, Json::Null, p, &object);
         let acted =
@@ -376,7 +379,7 @@ impl Resources {
         let question = access.writing(p, Verb::Update, object.project.as_ref(), Target::Stored(&object))?;
         let permit = self.authoriser.permit(p, &question, id).await?;
         self.demand_inline_tools(p, type_name, object.project.as_ref(), &body).await?;
-        self.deployer.demand_unguarded(p, object.project.as_ref(), (type_name, id)).await?;
+        self.pipeline.approvals.demand_unguarded(p, object.project.as_ref(), (type_name, id)).await?;
         let accompanied = self.rechecking(permit, Json::Null, p, &object);
         let caller = caller(p);
         let projects = within(&object);
@@ -420,7 +423,7 @@ impl Resources {
         let object = self.resource(p, type_name, id).await?;
         let question = access.writing(p, Verb::Delete, object.project.as_ref(), Target::Stored(&object))?;
         let permit = self.authoriser.permit(p, &question, id).await?;
-        self.deployer.demand_unguarded(p, object.project.as_ref(), (type_name, id)).await?;
+        self.pipeline.approvals.demand_unguarded(p, object.project.as_ref(), (type_name, id)).await?;
         let accompanied = self.rechecking(permit, serde_json::json!({ "force": force }), p, &object);
         let caller = caller(p);
         let within = within(&object);

@@ -8,7 +8,7 @@ pub use resources::ResourceFilter;
 
 use crate::access::operations::follows;
 use crate::access::stacks::{PLAN, stack_request};
-use crate::deploy::Deployer;
+use crate::deploy::Pipeline;
 use crate::deploy::approval::Requirements;
 use crate::deploy::known_drift::KnownDrift;
 use crate::forma::stacks::StackRecord;
@@ -68,7 +68,7 @@ pub struct Overview {
     reader: Arc<dyn Reader>,
     stacks: Arc<FormaStacks>,
     operations: Arc<Operations>,
-    deployer: Arc<Deployer>,
+    pipeline: Arc<Pipeline>,
 }
 
 impl Overview {
@@ -76,13 +76,13 @@ impl Overview {
         services: &Services,
         stacks: &Arc<FormaStacks>,
         operations: &Arc<Operations>,
-        deployer: &Arc<Deployer>,
+        pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
             reader: services.reader.clone(),
             stacks: stacks.clone(),
             operations: operations.clone(),
-            deployer: deployer.clone(),
+            pipeline: pipeline.clone(),
         }
     }
 
@@ -159,16 +159,16 @@ impl Overview {
     /// The drift that the last sync of a row found.
     fn drift_of(&self, row: &Row, known: &KnownDrift) -> Option<ResourceDrift> {
         if let Some(since) = known.gone_since(row) {
-            let drift = self.deployer.describe_drift(row, DriftFound::Gone, &[])?;
+            let drift = self.pipeline.describer.describe_drift(row, DriftFound::Gone, &[])?;
             return Some(ResourceDrift { first_seen: Some(since), ..drift });
         }
         let object = row.current.as_ref().filter(|object| object.drifted_since.is_some())?;
         if is_module(&object.type_name) {
             // Only the module can say which of the differences count.
-            let drift = self.deployer.describe_drift(row, DriftFound::Changed(Vec::new()), &[])?;
+            let drift = self.pipeline.describer.describe_drift(row, DriftFound::Changed(Vec::new()), &[])?;
             return Some(ResourceDrift { changed_after: None, ..drift });
         }
-        self.deployer.recorded_drift(row)
+        self.pipeline.describer.recorded_drift(row)
     }
 
     async fn last_operation(

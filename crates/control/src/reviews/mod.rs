@@ -13,7 +13,7 @@ pub use submit::{RenderPlan, Submission};
 
 use crate::access::Authoriser;
 use crate::access::stacks::{APPLY, APPROVE, PLAN, stack_request};
-use crate::deploy::Deployer;
+use crate::deploy::Pipeline;
 use crate::deploy::approval::{Decision, Participant, Requirements, ReviewRecord, ReviewStatus, may_name};
 use crate::forma::{Formae, State};
 use crate::formation::{FormationRecords, Formations};
@@ -74,7 +74,7 @@ pub struct Reviews {
     state: Arc<State>,
     formations: Arc<Formations>,
     formation_records: Arc<FormationRecords>,
-    deployer: Arc<Deployer>,
+    pipeline: Arc<Pipeline>,
     store: Arc<dyn Store>,
     reader: Arc<dyn Reader>,
     notifier: Arc<crate::Notifier>,
@@ -88,7 +88,7 @@ impl Reviews {
         authoriser: &Arc<Authoriser>,
         (formae, state): (&Arc<Formae>, &Arc<State>),
         (formations, formation_records): (&Arc<Formations>, &Arc<FormationRecords>),
-        deployer: &Arc<Deployer>,
+        pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
             authoriser: authoriser.clone(),
@@ -96,7 +96,7 @@ impl Reviews {
             state: state.clone(),
             formations: formations.clone(),
             formation_records: formation_records.clone(),
-            deployer: deployer.clone(),
+            pipeline: pipeline.clone(),
             store: services.store.clone(),
             reader: services.reader.clone(),
             notifier: services.notifier.clone(),

@@ -52,7 +52,7 @@ impl Reviews {
                     return Err(ControlError::of(ErrorCode::ApprovalRequired, message));
                 }
                 // A misspelled name would protect nothing.
-                None if !self.deployer.has_stack(&project, stack).await? => {
+                None if !self.pipeline.approvals.has_stack(&project, stack).await? => {
                     return Err(ControlError::not_found("Stack or formation", stack));
                 }
                 _ => {}

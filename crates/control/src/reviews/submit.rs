@@ -131,7 +131,7 @@ impl Reviews {
         required: &Requirements,
     ) -> Result<ReviewDoc, ControlError> {
         let plan = &*planned.plan;
-        let changed = self.deployer.changed_stacks(plan);
+        let changed = self.pipeline.approvals.changed_stacks(plan);
         let mut after = BTreeMap::new();
         for stack in &changed {
             after.insert(stack.clone(), self.last_operation(&plan.project, stack).await?);
@@ -139,7 +139,9 @@ impl Reviews {
         let shown = plan.stacks.iter().map(|stack| &*stack.key.name).filter(|name| *name != TARGET_STACK);
         let mut stacks: BTreeSet<String> = shown.map(str::to_owned).collect();
         let mut affected = changed;
-        affected.extend(self.deployer.guarded_stacks(required, plan, &BTreeSet::new()).await?.into_keys());
+        affected.extend(
+            self.pipeline.approvals.guarded_stacks(required, plan, &BTreeSet::new()).await?.into_keys(),
+        );
         if let Request::Lift { stack, .. } = request {
             stacks.insert(stack.clone());
             affected.insert(stack.clone());

@@ -6,7 +6,7 @@ pub use replay::{Replay, ReplayedOperation};
 
 use crate::access::Authoriser;
 use crate::access::authorise::AccessRequest;
-use crate::deploy::Deployer;
+use crate::deploy::Pipeline;
 use crate::deploy::rules::{MAX_RULES, StoredRule, StoredRules};
 use crate::services::Services;
 use crate::{Clock, ControlError, Principal, access};
@@ -28,17 +28,17 @@ pub struct Rules {
     reader: Arc<dyn Reader>,
     clock: Arc<dyn Clock>,
     authoriser: Arc<Authoriser>,
-    deployer: Arc<Deployer>,
+    pipeline: Arc<Pipeline>,
 }
 
 impl Rules {
-    pub(crate) fn new(services: &Services, authoriser: &Arc<Authoriser>, deployer: &Arc<Deployer>) -> Self {
+    pub(crate) fn new(services: &Services, authoriser: &Arc<Authoriser>, pipeline: &Arc<Pipeline>) -> Self {
         Self {
             store: services.store.clone(),
             reader: services.reader.clone(),
             clock: services.clock.clone(),
             authoriser: authoriser.clone(),
-            deployer: deployer.clone(),
+            pipeline: pipeline.clone(),
         }
     }
 
@@ -72,7 +72,7 @@ impl Rules {
             let project = self.authoriser.project_to_write(p, project, STORE).await?;
             let permit =
                 self.authoriser.permit(p, &request(STORE, &project, name).for_admins(), name).await?;
-            let settings = self.deployer.load_rule(name, &source).await?.settings().clone();
+            let settings = self.pipeline.rules.load_rule(name, &source).await?.settings().clone();
             let detail =
                 serde_json::json!({ "sha256": sha256_hex(source.as_bytes()), "rejects": settings.rejects });
             let rule = StoredRule {

@@ -72,7 +72,7 @@ impl Rules {
             if !(1..=MAX_REPLAYED).contains(&limit) {
                 return Err(ControlError::validation(format!("`limit` must be from 1 to {MAX_REPLAYED}")));
             }
-            let rule = self.deployer.load_rule(name, source).await?;
+            let rule = self.pipeline.rules.load_rule(name, source).await?;
             let (mut replay, mut before, mut spent) = (Replay::default(), None, Duration::ZERO);
             loop {
                 let batch = self.reader.latest_operations(&project, before, BATCH).await?;
@@ -87,7 +87,7 @@ impl Rules {
                     let began = Instant::now();
                     match self.reader.plan(&record.id).await? {
                         Some(plan) => {
-                            replay.add(&record, self.deployer.replay_rule((name, &*rule), &plan).await);
+                            replay.add(&record, self.pipeline.rules.replay_rule((name, &*rule), &plan).await);
                         }
                         None => replay.skipped += 1,
                     }

@@ -10,7 +10,7 @@ pub(crate) use requirements::Requirements;
 pub use review::{Decision, Participant, ReviewStatus};
 pub(crate) use review::{REVIEW, ReviewDoc, ReviewRecord};
 
-use super::{Deployer, PreparedPlan};
+use super::{Approvals, PreparedPlan};
 use crate::access::actors::RECONCILER;
 use crate::access::stacks::{APPROVE, LIST, PLAN, stack_request};
 use crate::{ControlError, Principal, access};
@@ -26,7 +26,7 @@ pub(crate) fn changes_state(step: &Step) -> bool {
     !matches!(step.action, Action::NoOp | Action::Read)
 }
 
-impl Deployer {
+impl Approvals {
     /// The stacks and formations whose resources or settings a plan changes, by name.
     pub(crate) fn changed_stacks(&self, plan: &Plan) -> BTreeSet<String> {
         let steps = || plan.steps.iter().filter(|step| changes_state(step));
@@ -181,7 +181,7 @@ impl Deployer {
             return Ok(());
         }
         let names = self.conventions.stack_names(&*self.reader, project).await?;
-        let owners = self.owners(type_name, &id.into()).await?;
+        let owners = self.locator.owners(type_name, &id.into()).await?;
         let guarded = owners
             .iter()
             .filter_map(|row| names.get(&row.stack))

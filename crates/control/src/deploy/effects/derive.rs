@@ -3,7 +3,7 @@
 use super::address::{Address, has_leaf};
 use super::list::{Effect, Effects, each_ref};
 use super::targets::configures;
-use crate::deploy::Deployer;
+use crate::deploy::EffectAuthoriser;
 use crate::deploy::import::is_stand_in;
 use crate::deploy::scopes::is_target_named;
 use crate::deploy::target_replacement::{changed_keys, is_target};
@@ -15,7 +15,7 @@ use formwork_core_model::{
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-impl Deployer {
+impl EffectAuthoriser {
     /// The effects of planning a desired state. `rows` has the stored targets, and the rows that references may name.
     pub(super) fn declared_effects(&self, desired: &Desired, rows: &[Row]) -> Effects {
         let mut effects = Effects::default();

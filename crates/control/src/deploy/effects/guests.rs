@@ -56,11 +56,11 @@ impl Clearance {
         rows: &[Row],
     ) -> Result<Vec<ObjectWrite>, ControlError> {
         let mut arrivals = arrivals(plan, rows);
-        arrivals.retain(|it| self.deployer.conventions.shares_targets(it.stack));
+        arrivals.retain(|it| self.authoriser.conventions.shares_targets(it.stack));
         if arrivals.is_empty() {
             return Ok(Vec::new());
         }
-        let before = guests(&*self.deployer.reader, &self.project).await?;
+        let before = guests(&*self.authoriser.reader, &self.project).await?;
         let mut are_guests: BTreeMap<(&StackId, &str), bool> = BTreeMap::new();
         for arrival in &arrivals {
             let is_guest = self.is_guest(arrival, &before).await?;
@@ -93,7 +93,7 @@ impl Clearance {
     async fn is_guest(&self, arrival: &Arrival<'_>, guests: &Guests) -> Result<bool, ControlError> {
         let target = arrival.target;
         if let Some(label) = arrival.from {
-            let source = self.deployer.conventions.stack_id(&self.project, label);
+            let source = self.authoriser.conventions.stack_id(&self.project, label);
             return Ok(guests.get(&source).is_some_and(|targets| targets.contains(target)));
         }
         if !may_all(self, &self.project, &[APPLY]) {
@@ -103,7 +103,7 @@ impl Clearance {
         if !guests.values().any(|targets| targets.contains(target)) {
             return Ok(false);
         }
-        let usage = self.usage.get_or_try_init(|| self.deployer.usage(&self.project)).await?;
+        let usage = self.usage.get_or_try_init(|| self.authoriser.usage(&self.project)).await?;
         Ok(usage.guests.contains_key(target) && !usage.users.contains_key(target))
     }
 }

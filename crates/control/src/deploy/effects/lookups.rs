@@ -3,13 +3,13 @@
 use super::rules::Lack;
 use super::{Clearance, Effect, Effects, Purpose};
 use crate::access::stacks::{PLAN, STACK_SRN_TYPE};
-use crate::deploy::Deployer;
+use crate::deploy::EffectAuthoriser;
 use crate::{ControlError, Principal};
 use formwork_core_model::{Desired, ProjectId, Row};
 use formwork_iam::{Context, Srn};
 use std::sync::Arc;
 
-impl Deployer {
+impl EffectAuthoriser {
     /// Authorises a caller who has this purpose for some stack. The permission to apply stands in for that to plan, since
     /// an apply evaluates its forma too.
     ///
@@ -32,7 +32,7 @@ impl Deployer {
 impl Clearance {
     /// Authorises reading the data source that `desired` declares in a stack that is never stored.
     pub(crate) async fn cover_lookup(&self, desired: &Desired, rows: &[Row]) -> Result<(), ControlError> {
-        let Effects(mut effects) = self.deployer.declared_effects(desired, rows);
+        let Effects(mut effects) = self.authoriser.declared_effects(desired, rows);
         effects.retain(|effect| !matches!(effect, Effect::Stack(_)));
         self.cover(Effects(effects)).await
     }
@@ -50,7 +50,7 @@ impl Clearance {
     /// Audits the secrets of stacks that a lookup sends to a provider.
     pub(crate) async fn audit_lookup(&self) -> Result<(), ControlError> {
         for record in self.secret_records() {
-            self.deployer.store.audit(record).await?;
+            self.authoriser.store.audit(record).await?;
         }
         Ok(())
     }

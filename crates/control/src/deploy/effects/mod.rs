@@ -3,8 +3,8 @@
 //! `list.rs` names the effects, `derive.rs` finds them in a desired state and in a plan, and `rules.rs` says which
 //! permission each needs. [`Clearance::cover`] is the one place that checks them.
 //!
-//! **Architecture invariant:** the functions of [`Deployer`] that connect to a target, finish a plan or start one take a
-//! [`Clearance`], which only [`Deployer::clear`] creates. [`Deployer::check`] derives the effects from the plan itself, so
+//! **Architecture invariant:** the functions of the pipeline that connect to a target, finish a plan or start one take a
+//! [`Clearance`], which only [`EffectAuthoriser::clear`] creates. [`Assessor::check`](super::Assessor::check) derives the effects from the plan itself, so
 //! a front end that forgets one still cannot show or start that plan.
 
 mod address;
@@ -29,7 +29,7 @@ pub(crate) use visibility::HIDDEN_RESOURCE;
 
 use super::import::is_stand_in;
 use super::places::{Finding, Places, Reason};
-use super::{DeniedAction, Deployer};
+use super::{DeniedAction, EffectAuthoriser};
 use crate::access::authorise::{Permit, Permits, audit_record, forbidden_all};
 use crate::access::stacks::{
     APPLY, CHANGE_TARGET, DESTROY, READ_SECRETS, STACK_SRN_TYPE, TARGET_SRN_TYPE, stack_request,
@@ -54,7 +54,7 @@ pub(crate) struct Clearance {
     principal: Principal,
     project: ProjectId,
     purpose: Purpose,
-    deployer: Arc<Deployer>,
+    authoriser: Arc<EffectAuthoriser>,
     usage: OnceCell<Usage>,
     covered: Mutex<Covered>,
 }
@@ -90,7 +90,7 @@ impl std::ops::Deref for Clearance {
     }
 }
 
-impl Deployer {
+impl EffectAuthoriser {
     /// Authorises the effects that a request is known to have from the start.
     ///
     /// # Errors
@@ -106,7 +106,7 @@ impl Deployer {
             principal: p.clone(),
             project: project.clone(),
             purpose,
-            deployer: Arc::clone(self),
+            authoriser: Arc::clone(self),
             usage: OnceCell::new(),
             covered: Mutex::default(),
         };
@@ -155,50 +155,50 @@ impl Clearance {
         if self.is_unlimited() {
             return Ok(());
         }
-        self.cover(self.deployer.declared_effects(desired, rows)).await
+        self.cover(self.authoriser.declared_effects(desired, rows)).await
     }
 
     /// Authorises declaring outputs, each with the label of its stack. They need what a resource with the same references
     /// needs. The stacks that they refer to are read only once that is allowed.
     pub(crate) async fn cover_outputs(&self, outputs: &[(&str, &Expr)]) -> Result<(), ControlError> {
-        let Self { deployer, project, .. } = self;
-        let marked = deployer.output_effects(project, outputs, &[]);
+        let Self { authoriser, project, .. } = self;
+        let marked = authoriser.output_effects(project, outputs, &[]);
         self.cover(marked.clone()).await?;
         let mut rows = Vec::new();
         for effect in &marked.0 {
             if let Effect::Refer(stack) = effect {
-                let id = deployer.conventions.stack_id(project, stack);
-                rows.extend(deployer.reader.rows(&id).await?);
+                let id = authoriser.conventions.stack_id(project, stack);
+                rows.extend(authoriser.reader.rows(&id).await?);
             }
         }
         if rows.is_empty() {
             return Ok(());
         }
-        self.cover(deployer.output_effects(project, outputs, &rows)).await
+        self.cover(authoriser.output_effects(project, outputs, &rows)).await
     }
 
     /// Authorises reading the objects that a desired state imports.
     pub(super) async fn cover_imports(&self, desired: &Desired, rows: &[Row]) -> Result<(), ControlError> {
-        let effects = self.deployer.import_effects(desired, rows);
+        let effects = self.authoriser.import_effects(desired, rows);
         let connects = !effects.0.is_empty();
         self.cover(effects).await?;
         if connects && !self.may_connect() {
             // So far the declared targets have passed as ones that nothing connects to.
             let stored: Vec<Row> = rows.iter().filter(|row| !is_stand_in(row)).cloned().collect();
-            self.deployer.demand_host(self, desired, (&stored, &[]), true).await?;
+            self.authoriser.host.demand_host(self, desired, (&stored, &[]), true).await?;
         }
         Ok(())
     }
 
     /// Authorises a finished plan.
     pub(super) async fn cover_plan(&self, plan: &Plan, rows: &[Row]) -> Result<(), ControlError> {
-        let effects = self.deployer.planned_effects(plan, rows, &self.covered().effects);
+        let effects = self.authoriser.planned_effects(plan, rows, &self.covered().effects);
         self.cover(effects).await
     }
 
     /// Authorises recording another place for a target, which then holds for all of its stacks.
     pub(super) async fn cover_places(&self, plan: &Plan, places: &Places) -> Result<(), ControlError> {
-        if !plan.stacks.iter().any(|stack| self.deployer.conventions.shares_targets(&stack.id)) {
+        if !plan.stacks.iter().any(|stack| self.authoriser.conventions.shares_targets(&stack.id)) {
             return Ok(());
         }
         let moved = places.found.iter().filter(|(_, finding)| {
@@ -277,7 +277,7 @@ impl Clearance {
     pub(crate) async fn audit_secrets(&self) -> Result<(), ControlError> {
         if self.may_connect() {
             for record in self.secret_records() {
-                self.deployer.store.audit(record).await?;
+                self.authoriser.store.audit(record).await?;
             }
         }
         Ok(())
@@ -315,7 +315,7 @@ impl Clearance {
     }
 
     fn record(&self, action: &str, stack: &str) -> AuditRecord {
-        audit_record(self, &stack_request(action, &self.project, stack), stack, self.deployer.clock.now())
+        audit_record(self, &stack_request(action, &self.project, stack), stack, self.authoriser.clock.now())
     }
 
     async fn verdict(&self, purpose: Purpose, effects: &Effects) -> Result<Verdict, ControlError> {
@@ -330,11 +330,11 @@ impl Clearance {
         let (mut targets, unused) = (BTreeMap::new(), Usage::default());
         let mut usage = &unused;
         if effects.iter().any(|it| is_about_target(it)) && !may_all(self, &self.project, &[APPLY]) {
-            usage = self.usage.get_or_try_init(|| self.deployer.usage(&self.project)).await?;
+            usage = self.usage.get_or_try_init(|| self.authoriser.usage(&self.project)).await?;
             // The targets are read each time, so one that appeared meanwhile counts as somebody else's.
             let matters =
                 |label: &str, address: &Address| effects.iter().any(|it| concerns(it, label, address));
-            targets = self.deployer.shared_targets(&self.project, usage, &matters).await?;
+            targets = self.authoriser.shared_targets(&self.project, usage, &matters).await?;
         }
         let now = Judge { p: self, project: &self.project, purpose, usage, targets: &targets };
         let later = Judge { purpose: purpose.carried_out(), ..now };
@@ -359,12 +359,12 @@ impl Clearance {
         let mut missing = Vec::new();
         for lack in listed {
             let question = lack.question(&self.project);
-            let mut record = audit_record(self, &question, &lack.name, self.deployer.clock.now());
+            let mut record = audit_record(self, &question, &lack.name, self.authoriser.clock.now());
             record.allowed = false;
             if !lack.is_basic() {
                 record.detail["reason"] = lack.reason.as_str().into();
             }
-            self.deployer.store.audit(record).await?;
+            self.authoriser.store.audit(record).await?;
             missing.push((question, lack.reason.as_str()));
         }
         Ok(forbidden_all(&missing))

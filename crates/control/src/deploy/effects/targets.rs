@@ -4,7 +4,7 @@
 use super::address::Address;
 use super::guests::guests;
 use super::keeper::Keeper;
-use crate::deploy::Deployer;
+use crate::deploy::EffectAuthoriser;
 use crate::deploy::scopes::is_target_named;
 use crate::{ControlError, Principal};
 use formwork_core_model::{
@@ -38,7 +38,7 @@ pub(super) struct SharedTarget {
     pub(super) keeper: Option<Keeper>,
 }
 
-impl Deployer {
+impl EffectAuthoriser {
     pub(super) async fn usage(&self, project: &ProjectId) -> Result<Usage, ControlError> {
         let mut usage = Usage::default();
         let guests = guests(&*self.reader, project).await?;

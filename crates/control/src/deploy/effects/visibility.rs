@@ -4,7 +4,7 @@ use super::rules::may_all;
 use super::{Clearance, Effect, Effects, Purpose};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::{APPLY, DESTROY, FORMATION_SRN_TYPE, LIST, PLAN, stack_request};
-use crate::deploy::Deployer;
+use crate::deploy::EffectAuthoriser;
 use crate::{ControlError, Principal, access};
 use formwork_core_model::{ProjectId, Row, StackId, is_target_stack, target_stack};
 use formwork_engine_core::OtherOwner;
@@ -16,7 +16,7 @@ use std::sync::Arc;
 /// Stands in a message for a resource that the caller may not see.
 pub(crate) const HIDDEN_RESOURCE: &str = "a resource of a stack that you may not list";
 
-impl Deployer {
+impl EffectAuthoriser {
     /// The labels of the shared targets that lists leave out for a caller, with their unmanaged objects.
     pub(crate) async fn unlisted_targets(
         self: &Arc<Self>,
@@ -44,11 +44,11 @@ impl Clearance {
         if is_target_stack(&row.stack) {
             return Ok(row.stack == target_stack(&self.project));
         }
-        let record = self.deployer.reader.object(row.stack.as_str()).await?;
+        let record = self.authoriser.reader.object(row.stack.as_str()).await?;
         let Some(record) = record.filter(|it| it.project.as_ref() == Some(&self.project)) else {
             return Ok(false);
         };
-        Ok(if self.deployer.conventions.shares_targets(&row.stack) {
+        Ok(if self.authoriser.conventions.shares_targets(&row.stack) {
             record.doc["label"].as_str().is_some_and(|label| self.sees_stack(label))
         } else {
             self.sees_formation(&row.stack)
@@ -60,8 +60,8 @@ impl Clearance {
         if self.is_unlimited() || !Law::Effects.is_enforced() {
             return Ok(BTreeSet::new());
         }
-        let conventions = self.deployer.conventions;
-        let mut names = conventions.stack_names(&*self.deployer.reader, &self.project).await?;
+        let conventions = self.authoriser.conventions;
+        let mut names = conventions.stack_names(&*self.authoriser.reader, &self.project).await?;
         names.retain(|id, name| {
             !if conventions.shares_targets(id) { self.sees_stack(name) } else { self.sees_formation(id) }
         });
@@ -93,7 +93,8 @@ impl Clearance {
         }
         for owners in owners {
             for owner in owners {
-                if self.deployer.reader.row(&owner.row).await?.is_none_or(|row| hidden.contains(&row.stack)) {
+                if self.authoriser.reader.row(&owner.row).await?.is_none_or(|row| hidden.contains(&row.stack))
+                {
                     HIDDEN_RESOURCE.clone_into(&mut owner.name);
                 }
             }
@@ -106,7 +107,7 @@ impl Clearance {
         if self.is_unlimited() {
             return Ok(BTreeSet::new());
         }
-        let rows = self.deployer.reader.rows(&target_stack(&self.project)).await?;
+        let rows = self.authoriser.reader.rows(&target_stack(&self.project)).await?;
         let effects: Effects = rows.iter().map(|row| Effect::UseTarget(row.label.to_string())).collect();
         let labels =
             self.verdict(purpose, &effects).await?.refused.into_iter().filter_map(|effect| match effect {

@@ -17,7 +17,7 @@ pub(crate) use properties::{Creation, PropertyEntry, leaves, member};
 pub(crate) use variables::{Literals, shown_variables};
 
 use super::changes::StoredSettings;
-use super::{Deployer, PreparedPlan};
+use super::{PreparedPlan, Starter};
 use crate::{ControlError, Principal};
 use formwork_core_model::{Json, Path, ProjectId, Row, RowId, RowRef, StackId, Step, WireCode};
 use formwork_store_core::{HistoryEntry, HistoryKey};
@@ -88,7 +88,7 @@ fn touched<'a>(prepared: &'a PreparedPlan, minted: &'a [RowId]) -> Vec<Touched<'
     all.into_values().collect()
 }
 
-impl Deployer {
+impl Starter {
     /// The entries of an operation that is about to begin. `minted` has the ids of its new rows.
     pub(super) async fn history_entries(
         &self,

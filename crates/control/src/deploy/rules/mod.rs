@@ -1,7 +1,7 @@
 //! Rules judge the changes of a plan: those that an admin has stored, and those that a request brings from its project.
 //!
-//! [`Deployer::start`] enforces them, and a preview reports the same verdict. Neither can be left to
-//! [`Deployer::check`]: a new formation gets its name, and a plan the lines of its properties, only after that.
+//! [`Starter::start`] enforces them, and a preview reports the same verdict. Neither can be left to
+//! [`Assessor::check`]: a new formation gets its name, and a plan the lines of its properties, only after that.
 
 mod stored;
 mod subjects;
@@ -11,11 +11,13 @@ pub use stored::StoredRule;
 pub(crate) use stored::{MAX_RULES, StoredRules, check_rule};
 
 use super::history::Notes;
-use super::{Deployer, PreparedPlan};
+use super::{PreparedPlan, StackConventions};
 use crate::blocking::BlockingPool;
 use crate::rule_engine::{LoadedRule, RuleEngine};
+use crate::services::Services;
 use crate::{ControlError, Principal};
 use formwork_core_model::{Diagnostic, Diagnostics, Failure, Path, Plan, WireCode};
+use formwork_store_core::Reader;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -26,8 +28,9 @@ const TIME_FOR_ALL: Duration = Duration::from_secs(60);
 pub const REFUSAL_DIAGNOSTICS: &str = "diagnostics";
 
 /// The evaluator of rules, and the processors that it may use.
-#[derive(Default)]
 pub(crate) struct RuleRunner {
+    reader: Arc<dyn Reader>,
+    conventions: &'static dyn StackConventions,
     engine: Option<Arc<dyn RuleEngine>>,
     for_stored: BlockingPool,
     /// Apart from the other, so that a caller's slow rules do not delay the operations of others.
@@ -35,8 +38,14 @@ pub(crate) struct RuleRunner {
 }
 
 impl RuleRunner {
-    pub(crate) fn new(engine: Option<Arc<dyn RuleEngine>>) -> Self {
-        Self { engine, ..Self::default() }
+    pub(crate) fn new(services: &Services, conventions: &'static dyn StackConventions) -> Self {
+        Self {
+            reader: services.reader.clone(),
+            conventions,
+            engine: services.rules.clone(),
+            for_stored: BlockingPool::default(),
+            for_sent: BlockingPool::default(),
+        }
     }
 
     fn load(&self, source: &str) -> Result<Box<dyn LoadedRule>, String> {
@@ -84,7 +93,7 @@ pub(crate) fn demand_none_rejects(refusals: &[Failure]) -> Result<(), ControlErr
     Ok(())
 }
 
-impl Deployer {
+impl RuleRunner {
     /// Runs the stored rules and the request's own over a plan.
     ///
     /// # Errors
@@ -117,13 +126,13 @@ impl Deployer {
         }
         let stored: Vec<(&str, &str)> = stored.iter().map(|(name, it)| (&**name, &*it.source)).collect();
         for (rules, is_stored) in [(stored, true), (sent, false)] {
-            let pool = if is_stored { &self.rules.for_stored } else { &self.rules.for_sent };
+            let pool = if is_stored { &self.for_stored } else { &self.for_sent };
             let mut spent = Duration::ZERO;
             for (name, source) in rules {
                 let run = || {
                     let began = Instant::now();
                     let loaded = if spent < TIME_FOR_ALL {
-                        self.rules.load(source)
+                        self.load(source)
                     } else {
                         Err(format!("the rules before it took over {} s", TIME_FOR_ALL.as_secs()))
                     };
@@ -155,7 +164,7 @@ impl Deployer {
         source: &str,
     ) -> Result<Box<dyn LoadedRule>, ControlError> {
         check_rule(name, source)?;
-        let loaded = self.rules.for_sent.run(|| self.rules.load(source)).await;
+        let loaded = self.for_sent.run(|| self.load(source)).await;
         loaded.map_err(|error| {
             ControlError::validation(format!("The rule `{name}` cannot be evaluated: {error}"))
         })
@@ -168,7 +177,7 @@ impl Deployer {
         plan: &Plan,
     ) -> (usize, Vec<Diagnostic>) {
         let run = || verdict::verdict(rule, &subjects::subjects(self.conventions, plan), &Notes::default());
-        self.rules.for_sent.run(run).await
+        self.for_sent.run(run).await
     }
 }
 

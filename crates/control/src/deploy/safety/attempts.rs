@@ -4,7 +4,7 @@
 //! change from one that was made by hand afterwards.
 
 use crate::ControlError;
-use crate::deploy::{Deployer, PreparedPlan};
+use crate::deploy::{Assessor, PreparedPlan};
 use formwork_core_model::{
     Action, Condition, Observation, OperationStatus, Planned, Row, RowId, RowRef, Step,
 };
@@ -16,7 +16,7 @@ const MAX_OPERATIONS: usize = 200;
 /// By unready row, the declarations that were sent for it.
 pub(super) type Attempts = BTreeMap<RowId, Vec<Planned>>;
 
-impl Deployer {
+impl Assessor {
     /// The attempts for the plan's unready rows. A row has no entry if its operations are no longer found, or if its
     /// create never ended: without a response, the provider's own spellings look like changes.
     pub(super) async fn attempts(&self, prepared: &PreparedPlan) -> Result<Attempts, ControlError> {

@@ -11,7 +11,7 @@ mod parents;
 
 use crate::ControlError;
 use crate::deploy::scopes::{Location, ScopeSource, Scopes};
-use crate::deploy::{Clearance, Deployer, PreparedPlan};
+use crate::deploy::{Assessor, Clearance, PreparedPlan};
 use formwork_core_model::{Catalog as _, Diagnostics, ProjectId, Row, RowId, StackId, TargetName};
 use formwork_rules::Law;
 use inventory::{Deletion, Resident};
@@ -35,7 +35,7 @@ struct Site<'a> {
 /// A target: its name, and the stack in which that is resolved unless the stack uses the shared targets.
 type TargetKey<'a> = (Option<&'a StackId>, &'a TargetName);
 
-impl Deployer {
+impl Assessor {
     /// Adds a warning for each delete that takes unmanaged objects along.
     ///
     /// # Errors
@@ -74,8 +74,8 @@ impl Deployer {
                 .or_default()
                 .push(deletion);
         }
-        let mut scopes = Scopes::new(self, ScopeSource::Records);
-        let mut reported = Scopes::new(self, ScopeSource::Plugins);
+        let mut scopes = Scopes::new(&self.locator, ScopeSource::Records);
+        let mut reported = Scopes::new(&self.locator, ScopeSource::Plugins);
         for deletions in by_target.into_values() {
             let site = self.site(&mut scopes, project, deletions, &residents).await?;
             let mut facts = self.ask_for_contents(prepared, &site).await;

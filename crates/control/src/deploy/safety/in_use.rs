@@ -5,7 +5,7 @@
 //! any of its steps has changed something.
 
 use crate::ControlError;
-use crate::deploy::{Deployer, PreparedPlan};
+use crate::deploy::{Assessor, PreparedPlan};
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, NativeId, Path, Plan, Row,
     RowId, RowRef, Step, WireCode,
@@ -22,7 +22,7 @@ struct Touched<'p> {
     updated: Vec<NativeId>,
 }
 
-impl Deployer {
+impl Assessor {
     /// A refusal for each such object.
     pub(in crate::deploy) async fn deletes_in_use(
         &self,

@@ -3,7 +3,7 @@
 //! Each law is a file. It first gathers its facts from the store and the plugins, and then judges the plan with a pure
 //! function. A preview and its run pass the same check, so they are refused for the same reasons.
 //!
-//! **Architecture invariant:** only [`Deployer::check`] creates a [`PreparedPlan`], and only a `PreparedPlan` can be
+//! **Architecture invariant:** only [`Assessor::check`] creates a [`PreparedPlan`], and only a `PreparedPlan` can be
 //! started. No front end, saved plan, state edit or stack policy can therefore bypass a law.
 
 mod attempts;
@@ -24,7 +24,7 @@ pub(super) use place::demand_none_redirected;
 pub(crate) use preview::{Forecast, Run};
 pub(super) use relabelled::recreated;
 
-use super::{Clearance, Deployer, Places};
+use super::{Assessor, Clearance, Places};
 use crate::ControlError;
 use crate::state_edit::StateEdit;
 use formwork_core_model::{Diagnostic, Observation, Plan, PlanHash, Row, RowId, SecretSlots};
@@ -93,7 +93,7 @@ impl Drop for Timer {
     }
 }
 
-impl Deployer {
+impl Assessor {
     /// Authorises a plan's effects, checks it against every law, and adds their warnings to it. Nothing is changed.
     ///
     /// # Errors

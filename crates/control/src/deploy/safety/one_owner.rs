@@ -4,7 +4,7 @@
 //! user what is already known, and refuses the plans that the engine could stop only halfway.
 
 use crate::ControlError;
-use crate::deploy::{Clearance, Deployer, PreparedPlan};
+use crate::deploy::{Assessor, Clearance, PreparedPlan};
 use formwork_core_model::{
     Action, Catalog, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json,
     Object, Path, Plan, Row, RowId, RowRef, Step, TargetName, TypeName,
@@ -28,7 +28,7 @@ struct Deletion<'p> {
     object: &'p Object,
 }
 
-impl Deployer {
+impl Assessor {
     /// Adds a warning for each object that is only forgotten, because another resource has it.
     ///
     /// # Errors

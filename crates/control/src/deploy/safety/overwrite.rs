@@ -5,7 +5,7 @@
 //! that starts the plan rejects it.
 
 use super::attempts::Attempts;
-use crate::deploy::{Consent, Deployer, PreparedPlan};
+use crate::deploy::{Assessor, Consent, PreparedPlan};
 use crate::{ControlError, DriftChange, DriftFound, ResourceDrift};
 use formwork_core_model::{
     Action, Catalog as _, Certainty, DeletionPolicy, Diagnostic, DiagnosticCode, IntentKind, Json, Label,
@@ -78,7 +78,7 @@ fn changed_adoption(step: &Step, native_id: &NativeId) -> Diagnostic {
     Diagnostic::error(DiagnosticCode::ImportRefused, path, message).at(step.place.clone()).hint(hint)
 }
 
-impl Deployer {
+impl Assessor {
     /// The drift that a plan would overwrite. Drift is left out if nothing of it would be lost: the plan leaves the
     /// object alone, the declaration agrees with the live value, or the change is Formwork's own.
     pub(crate) async fn overwrites(&self, prepared: &PreparedPlan) -> Result<Vec<Overwrite>, ControlError> {
@@ -112,9 +112,10 @@ impl Deployer {
         let replacing = steps.iter().position(|step| step.action == Action::Replace);
         let steps = replacing.map_or(steps, |at| &steps[at..=at]);
         let first = steps.first()?;
-        let seen = &*self.quietly_for(first, row, seen);
-        let undeclared: Vec<_> = self.reverted(first, row, seen).into_iter().map(|it| it.name).collect();
-        let mut drift = self.row_drift(row, seen, &undeclared)?;
+        let seen = &*self.describer.quietly_for(first, row, seen);
+        let undeclared: Vec<_> =
+            self.describer.reverted(first, row, seen).into_iter().map(|it| it.name).collect();
+        let mut drift = self.describer.row_drift(row, seen, &undeclared)?;
         let mut is_undeclared = false;
         match &mut drift.found {
             DriftFound::Gone if is_expected_to_be_gone(row) => return None,
@@ -177,7 +178,7 @@ impl Deployer {
         {
             return digest == digest_of(&self.key, declared);
         }
-        let Some(Unabsorbed::Changed(open)) = self.unabsorbed(step, row, seen) else { return true };
+        let Some(Unabsorbed::Changed(open)) = self.describer.unabsorbed(step, row, seen) else { return true };
         open.iter().all(|property| Path::of([&property.name]) != change.path)
     }
 }

@@ -9,7 +9,7 @@
 use crate::ControlError;
 use crate::deploy::places::{Finding, Places, Reason};
 use crate::deploy::scopes::is_target_named;
-use crate::deploy::{Consent, Deployer, PreparedPlan};
+use crate::deploy::{Assessor, Consent, PreparedPlan};
 use formwork_core_model::{
     Action, Condition, Diagnostic, DiagnosticCode, ErrorCode, Failure, Path, Plan, Row, Step, TARGET_TYPE,
     WireCode,
@@ -18,7 +18,7 @@ use formwork_engine::Misplaced;
 use formwork_plugin::Scope;
 use formwork_rules::Law;
 
-impl Deployer {
+impl Assessor {
     /// Adds the places of a plan's targets to it, with a warning for each that is taken over.
     ///
     /// # Errors
@@ -32,7 +32,9 @@ impl Deployer {
             return Ok(());
         }
         let mut places = consent.places.clone();
-        self.complete_places((&prepared.plan, &prepared.rows), consent.take_over, &mut places).await?;
+        self.locator
+            .complete_places((&prepared.plan, &prepared.rows), consent.take_over, &mut places)
+            .await?;
         demand_none_redirected(&places)?;
         if !consent.take_over {
             reject(unverified_forgets(&places, &prepared.plan, &prepared.rows))?;

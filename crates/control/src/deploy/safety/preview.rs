@@ -13,7 +13,7 @@
 //! in other stacks: the plan is how a user decides whether to allow them, and it says which flag does.
 
 use crate::deploy::decisions::decided_steps;
-use crate::deploy::{Decisions, Deployer, ModuleDecisions, PreparedPlan};
+use crate::deploy::{Assessor, Decisions, ModuleDecisions, PreparedPlan};
 use crate::{ControlError, Principal};
 use formwork_core_model::{
     Action, Condition, Diagnostic, DiagnosticCode, ErrorCode, Failure, ImmutableRule, Patch, Path, Plan, Row,
@@ -41,7 +41,7 @@ pub(crate) struct Forecast {
     pub(crate) refusals: Vec<Failure>,
 }
 
-impl Deployer {
+impl Assessor {
     /// Finds the reasons why a plan would not run. Nothing is written.
     ///
     /// # Errors
@@ -66,8 +66,8 @@ impl Deployer {
             }
         }
         forecast.refusals.extend(super::place::unverified_calls(prepared));
-        forecast.warnings.extend(self.approval_warning(p, prepared).await?);
-        let judgement = self.judge_by_rules(p, prepared).await?;
+        forecast.warnings.extend(self.approvals.approval_warning(p, prepared).await?);
+        let judgement = self.rules.judge_by_rules(p, prepared).await?;
         forecast.warnings.extend(judgement.warnings());
         forecast.refusals.extend(judgement.refusal());
         Ok(forecast)
@@ -86,8 +86,8 @@ impl Deployer {
         let none = Decisions::new();
         let decided = decided_steps(plan, rows, run.decisions.unwrap_or(&none))?;
         let mut forecast = Forecast::default();
-        if let Some(holder) = self.blocker(plan, rows).await? {
-            forecast.note_holder(self.held(p, &holder).await, self.engine.is_alive(&holder), run);
+        if let Some(holder) = self.locks.blocker(plan, rows).await? {
+            forecast.note_holder(self.locks.held(p, &holder).await, self.engine.is_alive(&holder), run);
             // The rest would judge the calls that this operation has yet to finish.
             return Ok(forecast);
         }
@@ -95,7 +95,7 @@ impl Deployer {
             forecast.note_unknown_create(plan, step, row, run);
         }
         if let Err(error) = self.engine.check_decisions(plan, rows, &p.actor, decided).await {
-            forecast.refusals.push(self.not_begun(p, error, plan).await.into());
+            forecast.refusals.push(self.locks.not_begun(p, error, plan).await.into());
         }
         let of_platform =
             |step: &&Step| step.action == Action::Update && !self.catalog.is_outside(&step.type_name);

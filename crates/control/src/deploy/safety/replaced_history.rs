@@ -1,13 +1,13 @@
 //! A replacement deletes no history: a change of one property may not cost a session its messages.
 
 use crate::ControlError;
-use crate::deploy::{Deployer, PreparedPlan};
+use crate::deploy::{Assessor, PreparedPlan};
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Path, RowRef, Step,
 };
 use formwork_platform::Platform;
 
-impl Deployer {
+impl Assessor {
     /// Rejects a plan that replaces one of the platform's objects and so deletes its history.
     ///
     /// # Errors

@@ -140,7 +140,8 @@ impl FormaPlanner {
             (true, false) => LookupPlace::Recorded,
         };
         p.audit_lookup().await?;
-        let checked = self.deployer.check_lookup_target(p, (&input.desired, &input.rows), &target, place);
+        let checked =
+            self.pipeline.observer.check_lookup_target(p, (&input.desired, &input.rows), &target, place);
         if let Some(failure) = checked.await? {
             let why = format!("it is not known where the target `{target}` leads: {}", failure.message);
             return Err(failed(&asked, &why, "make the target reachable, and try again"));

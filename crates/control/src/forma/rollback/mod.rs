@@ -74,8 +74,11 @@ impl Formae {
     ) -> Result<AppliedForma, ControlError> {
         let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
         let purpose = if request.simulate { Purpose::Plan } else { Purpose::Apply };
-        let p =
-            &self.deployer.clear(p, &project, purpose, Effect::Stack(request.stack.clone()).into()).await?;
+        let p = &self
+            .pipeline
+            .authoriser
+            .clear(p, &project, purpose, Effect::Stack(request.stack.clone()).into())
+            .await?;
         self.projects.demand_project(&project).await?;
         let made = self.prepare_rollback(p, &project, request).await?;
         if !request.simulate {
@@ -84,16 +87,17 @@ impl Formae {
             demand_no_drift(&Forma::default(), &made)?;
         }
         let PreparedForma { prepared, records, drift, .. } = made;
-        self.deployer.demand_hash(&prepared, request.plan_hash).await?;
+        self.pipeline.assessor.demand_hash(&prepared, request.plan_hash).await?;
         let planned = self.planner.shown(p, &project, &prepared, drift).await?;
         if request.simulate {
-            let planned = preview_forma(&self.deployer, p, (&prepared, planned), Some(decisions)).await?;
+            let planned = preview_forma(&self.pipeline, p, (&prepared, planned), Some(decisions)).await?;
             return Ok(AppliedForma { operation: None, planned });
         }
-        let permitted = self.deployer.permit_plan(p, p.permits(), "", &project, &prepared, decisions).await?;
+        let permitted =
+            self.pipeline.assessor.permit_plan(p, p.permits(), "", &project, &prepared, decisions).await?;
         let kind = OperationKind::Update;
         let work = StartForma { project: &project, kind, prepared, planned, records, permitted };
-        start_forma(&self.deployer, p, work, decisions).await
+        start_forma(&self.pipeline, p, work, decisions).await
     }
 
     async fn prepare_rollback(
@@ -122,15 +126,16 @@ impl Formae {
         let stacks = vec![StackDesired { resources, ..empty }];
         let mut input =
             FormaPlanInput::new(Desired { project: project.clone(), stacks, source_map: Arc::default() });
-        input.consultation = self.deployer.consultation(p, request.plan_hash);
+        input.consultation = self.pipeline.consultant.consultation(p, request.plan_hash);
         self.planner.load(p, &mut input).await?;
         demand_unchanged(&now, &input.rows, &stack)?;
         let planning = self.planner.consulted_plan(p, &mut input).await?;
         let planning = self.planner.with_cascade(p, &mut input, planning, OnFailure::Continue).await?;
         self.planner.demand_accepted(p, &input.desired, &planning.plan).await?;
         let consent = crate::deploy::Consent { places: input.relocations.places, ..request.origin.consent() };
-        let mut prepared = self.deployer.prepare(p, planning, input.rows, input.observed, &consent).await?;
-        self.deployer.keep_reads(p, prepared.hash, input.consultation);
+        let mut prepared =
+            self.pipeline.assessor.prepare(p, planning, input.rows, input.observed, &consent).await?;
+        self.pipeline.consultant.keep_reads(p, prepared.hash, input.consultation);
         prepared.notes.rollback_to = Some(request.to.clone());
 
         let scope = RequestScope { stacks: BTreeSet::from([stack.id.clone()]), targets: BTreeSet::new() };
@@ -144,7 +149,7 @@ impl Formae {
         warnings.extend((!prepared.plan.is_no_op()).then(|| source_differs(request)));
         prepared.warnings.extend(warnings);
         let drift: Vec<_> =
-            self.deployer.overwrites(&prepared).await?.into_iter().map(|it| it.drift).collect();
+            self.pipeline.assessor.overwrites(&prepared).await?.into_iter().map(|it| it.drift).collect();
         let unforced = drift.iter().filter(|_| !request.force);
         let unforced =
             unforced.map(|it| Unforced { drift: it.clone(), flag: "--force".to_owned() }).collect();

@@ -40,9 +40,12 @@ impl Extractor {
         for target in asked.iter().filter_map(|(row, _)| row.target()) {
             effects.add_use(target.as_str());
         }
-        let p = &self.deployer.clear(p, project, Purpose::List, effects).await?;
-        let mut answers =
-            self.deployer.import_in_place(p, project, asked, &self.reader.rows(&stack).await?).await?;
+        let p = &self.pipeline.authoriser.clear(p, project, Purpose::List, effects).await?;
+        let mut answers = self
+            .pipeline
+            .importer
+            .import_in_place(p, project, asked, &self.reader.rows(&stack).await?)
+            .await?;
         let mut by_target = BTreeMap::<_, (Vec<_>, Vec<_>)>::new();
         for (position, resource) in std::mem::take(&mut material.resources).into_iter().enumerate() {
             let report = |loss, message: &str| resource.report(String::new(), loss, message);

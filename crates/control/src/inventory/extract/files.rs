@@ -24,7 +24,7 @@ impl Extractor {
         if !material.resources.iter().any(lacks_content) {
             return Ok(());
         }
-        let p = &self.deployer.clear(p, project, Purpose::Apply, Effects::default()).await?;
+        let p = &self.pipeline.authoriser.clear(p, project, Purpose::Apply, Effects::default()).await?;
         let closed = p.closed_targets(Purpose::Apply).await?;
         let stack = target_stack(project);
         let id = |position: usize| RowId::from(position.to_string());
@@ -38,7 +38,8 @@ impl Extractor {
             }
         }
         p.cover(effects).await?;
-        let mut seen = self.deployer.observe(p, project, &probes, &self.reader.rows(&stack).await?).await?;
+        let mut seen =
+            self.pipeline.observer.observe(p, project, &probes, &self.reader.rows(&stack).await?).await?;
 
         for (position, mut file) in std::mem::take(&mut material.resources).into_iter().enumerate() {
             let (loss, reason) = match seen.remove(&id(position)) {

@@ -11,7 +11,7 @@ pub use terraform::{ExtractTerraform, TerraformObject};
 
 use crate::access::stacks::stack_request;
 use crate::access::{Authoriser, ProjectRecords};
-use crate::deploy::Deployer;
+use crate::deploy::Pipeline;
 use crate::deploy::scopes::{ScopeSource, Scopes};
 use crate::forma::FormaStacks;
 use crate::forma::api_versions::of_row;
@@ -116,7 +116,7 @@ pub struct Extractor {
     formation_views: Arc<FormationViews>,
     stacks: Arc<FormaStacks>,
     reader: Arc<dyn Reader>,
-    deployer: Arc<Deployer>,
+    pipeline: Arc<Pipeline>,
     catalog: Arc<TypeCatalog>,
     schemas: Option<Arc<dyn Schemas>>,
     writer: Option<Arc<dyn ExtractWriter>>,
@@ -130,7 +130,7 @@ impl Extractor {
         authoriser: &Arc<Authoriser>,
         formation_views: &Arc<FormationViews>,
         stacks: &Arc<FormaStacks>,
-        deployer: &Arc<Deployer>,
+        pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
             projects: projects.clone(),
@@ -138,7 +138,7 @@ impl Extractor {
             formation_views: formation_views.clone(),
             stacks: stacks.clone(),
             reader: services.reader.clone(),
-            deployer: deployer.clone(),
+            pipeline: pipeline.clone(),
             catalog: services.catalog.clone(),
             schemas: services.schemas.clone(),
             writer: services.writer.clone(),
@@ -167,7 +167,7 @@ impl Extractor {
             let sees_all = access::may(p, &stack_request("stacks:ListStacks", &project, "*"));
             let mut closed = BTreeSet::new();
             if sees_all {
-                closed = self.deployer.unlisted_targets(p, &project).await?;
+                closed = self.pipeline.authoriser.unlisted_targets(p, &project).await?;
                 self.add_found(&project, (&query, &closed), &mut material).await?;
             }
             if material.resources.is_empty() {
@@ -265,7 +265,7 @@ impl Extractor {
         (query, closed): (&Query, &BTreeSet<String>),
         material: &mut ExtractInput,
     ) -> Result<(), ControlError> {
-        let mut scopes = Scopes::new(&self.deployer, ScopeSource::Records);
+        let mut scopes = Scopes::new(&self.pipeline.locator, ScopeSource::Records);
         for doc in self.stacks.found_docs(project).await? {
             if !closed.contains(doc.target.as_str())
                 && query.passes(&doc)

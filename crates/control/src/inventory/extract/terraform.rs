@@ -75,7 +75,7 @@ impl Extractor {
         Box::pin(async move {
             let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
             let effect = Effect::Stack(request.stack.clone());
-            let p = &self.deployer.clear(p, &project, Purpose::Apply, effect.into()).await?;
+            let p = &self.pipeline.authoriser.clear(p, &project, Purpose::Apply, effect.into()).await?;
             self.projects.demand_project(&project).await?;
             let options = ExtractForma {
                 project_id: None,
@@ -158,9 +158,9 @@ impl Extractor {
             }
             targets.push(new_target(project, target));
         }
-        p.cover(self.deployer.new_target_effects(&targets[stored..])).await?;
+        p.cover(self.pipeline.authoriser.new_target_effects(&targets[stored..])).await?;
         let uses: Vec<_> = request.objects.iter().map(|it| (&it.target, &it.type_name)).collect();
-        self.deployer.demand_host_to_import(p, project, &targets, &uses).await?;
+        self.pipeline.host.demand_host_to_import(p, project, &targets, &uses).await?;
         let stack = stack_id(project, &request.stack);
         let id = |position: usize| RowId::from(position.to_string());
         let asked = request.objects.iter().enumerate().map(|(position, object)| {
@@ -169,7 +169,8 @@ impl Extractor {
                 stand_in(id(position), &stack, (&object.type_name, &object.label), &object.target, "".into());
             (row, ImportQuestion { source, wants_declaration: true, secret_paths: Vec::new() })
         });
-        let mut answers = self.deployer.import_in_place(p, project, asked.collect(), &targets).await?;
+        let mut answers =
+            self.pipeline.importer.import_in_place(p, project, asked.collect(), &targets).await?;
         let mut imported = Vec::new();
         let mut problems = BTreeMap::<_, Vec<_>>::new();
         let mut has_any = BTreeMap::new();
@@ -205,7 +206,7 @@ impl Extractor {
     ) -> Result<(), ControlError> {
         let stack = stack_id(project, &request.stack);
         let new_targets = request.targets.iter().map(|target| new_target(project, target).into());
-        let mut scopes = Scopes::of_request(&self.deployer, p).with_new_targets(new_targets);
+        let mut scopes = Scopes::of_request(&self.pipeline.locator, p).with_new_targets(new_targets);
         let mut problems = Vec::new();
         for (object, found) in request.objects.iter().zip(imported) {
             let Some(found) = found else { continue };

@@ -4,7 +4,7 @@ use super::inventory::{Deletion, Resident, Tenure};
 use super::judge::{self, Inside};
 use super::{SameScope, Site};
 use crate::deploy::scopes::is_target_named;
-use crate::deploy::{Deployer, PreparedPlan};
+use crate::deploy::{Assessor, PreparedPlan};
 use formwork_core_model::{ActorId, Diagnostic, Json, Plan, Row, is_target_stack};
 use formwork_engine::{Endpoint, Transition};
 use formwork_plugin::{Fate, ManagedObject};
@@ -28,7 +28,7 @@ pub(super) struct Facts {
     pub(super) diagnostics: Vec<Diagnostic>,
 }
 
-impl Deployer {
+impl Assessor {
     pub(super) async fn ask_for_contents(&self, prepared: &PreparedPlan, site: &Site<'_>) -> Facts {
         let mut facts = Facts::default();
         let plan = &*prepared.plan;

@@ -12,11 +12,11 @@ pub(crate) use safeguards::check_declared_protection;
 pub(crate) use unsaved::ModuleDecisions;
 
 use crate::ControlError;
-use crate::deploy::{Clearance, Deployer, PreparedPlan};
+use crate::deploy::{Assessor, Clearance, PreparedPlan};
 use formwork_core_model::module_call::is_module;
 use formwork_core_model::{Action, Certainty, Diagnostics, Row, RowRef, Step};
 
-impl Deployer {
+impl Assessor {
     /// Checks what a plan does to the objects of modules, and adds the observations that this takes.
     ///
     /// # Errors
@@ -28,7 +28,7 @@ impl Deployer {
     ) -> Result<(), ControlError> {
         let unsettled = unsettled(prepared);
         if !unsettled.is_empty() {
-            let seen = self.observe(p, &prepared.plan.project, &unsettled, &prepared.rows).await?;
+            let seen = self.observer.observe(p, &prepared.plan.project, &unsettled, &prepared.rows).await?;
             prepared.observed.extend(seen);
         }
         let mut found = Diagnostics::default();

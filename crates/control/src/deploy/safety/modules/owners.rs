@@ -4,7 +4,7 @@
 use super::things::{Thing, created, existing};
 use crate::ControlError;
 use crate::deploy::scopes::{Location, ScopeSource, Scopes, is_target_named};
-use crate::deploy::{Clearance, Deployer, HIDDEN_RESOURCE, PreparedPlan};
+use crate::deploy::{Assessor, Clearance, HIDDEN_RESOURCE, PreparedPlan};
 use formwork_core_model::module_call::{self, MODULE_TYPE, is_module};
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Json, Path, Plan, ProjectId,
@@ -38,7 +38,7 @@ enum Relation {
     Inside,
 }
 
-impl Deployer {
+impl Assessor {
     /// The errors for objects that one resource deletes while another has or creates them, or has their contents, if
     /// either is a module.
     pub(super) async fn shared_with_modules(
@@ -68,7 +68,8 @@ impl Deployer {
         }
         let shared_targets = self.reader.rows(&target_stack(project)).await?;
         let targets: Vec<&Row> = rows.iter().copied().chain(&shared_targets).collect();
-        let (hidden, mut scopes) = (p.hidden_stacks().await?, Scopes::new(self, ScopeSource::Records));
+        let (hidden, mut scopes) =
+            (p.hidden_stacks().await?, Scopes::new(&self.locator, ScopeSource::Records));
         let (mut found, mut reported) = (Vec::new(), BTreeSet::new());
         for pair in pairs(plan, &deletes, &things) {
             if reported.contains(&pair.step.id) {

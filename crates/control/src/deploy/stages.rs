@@ -1,0 +1,271 @@
+//! The stages of the deploy pipeline, each with the parts that it needs. A stage uses only those above it.
+
+use super::StackConventions;
+use super::handler_limits::HandlerLimits;
+use super::rules::RuleRunner;
+use super::shown_reads::ShownReads;
+use crate::services::Services;
+use crate::{HostAccess, TypeCatalog};
+use formwork_core_model::InstanceKey;
+use formwork_engine::{Clock, Engine, Registry};
+use formwork_identity::Authenticator;
+use formwork_platform::Platform;
+use formwork_store_core::{Reader, Store};
+use std::sync::Arc;
+
+/// Keeps targets away from the files, sockets and credentials of the server's own machine.
+pub(crate) struct HostChecker {
+    pub(super) store: Arc<dyn Store>,
+    pub(super) clock: Arc<dyn Clock>,
+    pub(super) conventions: &'static dyn StackConventions,
+    pub(super) key: InstanceKey,
+    pub(super) host: Option<Arc<HostAccess>>,
+}
+
+/// Finds the operation that holds a lock, and describes it.
+pub(crate) struct LockChecker {
+    pub(super) reader: Arc<dyn Reader>,
+    pub(super) engine: Arc<Engine>,
+    pub(super) clock: Arc<dyn Clock>,
+}
+
+/// Authorises the effects of a request, and gives it the [`Clearance`](super::Clearance) that the other stages need.
+pub(crate) struct EffectAuthoriser {
+    pub(super) host: Arc<HostChecker>,
+    pub(super) store: Arc<dyn Store>,
+    pub(super) reader: Arc<dyn Reader>,
+    pub(super) catalog: Arc<TypeCatalog>,
+    pub(super) conventions: &'static dyn StackConventions,
+    pub(super) key: InstanceKey,
+    pub(super) clock: Arc<dyn Clock>,
+    pub(super) authenticator: Arc<Authenticator>,
+}
+
+/// Finds the rows of an object or a target, and the cluster, server or account that a target leads to.
+pub(crate) struct Locator {
+    pub(super) store: Arc<dyn Store>,
+    pub(super) reader: Arc<dyn Reader>,
+    pub(super) engine: Arc<Engine>,
+    pub(super) catalog: Arc<TypeCatalog>,
+    pub(super) conventions: &'static dyn StackConventions,
+    pub(super) key: InstanceKey,
+}
+
+/// Turns a plan and its observations into the changes and the drift that users see. It does no I/O.
+pub(crate) struct Describer {
+    pub(super) catalog: Arc<TypeCatalog>,
+    pub(super) conventions: &'static dyn StackConventions,
+    pub(super) key: InstanceKey,
+}
+
+/// Reads the live state of objects from their providers.
+pub(crate) struct Observer {
+    pub(super) host: Arc<HostChecker>,
+    pub(super) locator: Arc<Locator>,
+    pub(super) describer: Arc<Describer>,
+    pub(super) reader: Arc<dyn Reader>,
+    pub(super) engine: Arc<Engine>,
+    pub(super) catalog: Arc<TypeCatalog>,
+    pub(super) conventions: &'static dyn StackConventions,
+    pub(super) key: InstanceKey,
+    pub(super) handler_limits: Arc<HandlerLimits>,
+}
+
+/// Reads the existing objects that a request imports.
+pub(crate) struct Importer {
+    pub(super) host: Arc<HostChecker>,
+    pub(super) locator: Arc<Locator>,
+    pub(super) observer: Arc<Observer>,
+    pub(super) reader: Arc<dyn Reader>,
+    pub(super) engine: Arc<Engine>,
+    pub(super) catalog: Arc<TypeCatalog>,
+    pub(super) conventions: &'static dyn StackConventions,
+    pub(super) key: InstanceKey,
+    pub(super) handler_limits: Arc<HandlerLimits>,
+}
+
+/// Asks plugins to validate declarations, to take part in planning, and to review changes.
+pub(crate) struct Consultant {
+    pub(super) host: Arc<HostChecker>,
+    pub(super) describer: Arc<Describer>,
+    pub(super) engine: Arc<Engine>,
+    pub(super) registry: Arc<Registry>,
+    pub(super) catalog: Arc<TypeCatalog>,
+    pub(super) clock: Arc<dyn Clock>,
+    pub(super) handler_limits: Arc<HandlerLimits>,
+    pub(super) shown_reads: ShownReads,
+}
+
+/// Finds the stacks that a change affects, and the approvals that they require.
+pub(crate) struct Approvals {
+    pub(super) locator: Arc<Locator>,
+    pub(super) reader: Arc<dyn Reader>,
+    pub(super) conventions: &'static dyn StackConventions,
+}
+
+/// Judges finished plans.
+pub(crate) struct Assessor {
+    pub(super) locks: Arc<LockChecker>,
+    pub(super) locator: Arc<Locator>,
+    pub(super) describer: Arc<Describer>,
+    pub(super) observer: Arc<Observer>,
+    pub(super) rules: Arc<RuleRunner>,
+    pub(super) approvals: Arc<Approvals>,
+    pub(super) store: Arc<dyn Store>,
+    pub(super) reader: Arc<dyn Reader>,
+    pub(super) engine: Arc<Engine>,
+    pub(super) registry: Arc<Registry>,
+    pub(super) platform: Arc<Platform>,
+    pub(super) catalog: Arc<TypeCatalog>,
+    pub(super) conventions: &'static dyn StackConventions,
+    pub(super) key: InstanceKey,
+}
+
+/// Starts the operation of an assessed plan.
+pub(crate) struct Starter {
+    pub(super) host: Arc<HostChecker>,
+    pub(super) locks: Arc<LockChecker>,
+    pub(super) locator: Arc<Locator>,
+    pub(super) rules: Arc<RuleRunner>,
+    pub(super) approvals: Arc<Approvals>,
+    pub(super) assessor: Arc<Assessor>,
+    pub(super) reader: Arc<dyn Reader>,
+    pub(super) engine: Arc<Engine>,
+    pub(super) conventions: &'static dyn StackConventions,
+}
+
+/// The stages that all front ends share. It has no behaviour of its own.
+pub(crate) struct Pipeline {
+    pub(crate) host: Arc<HostChecker>,
+    pub(crate) locks: Arc<LockChecker>,
+    pub(crate) authoriser: Arc<EffectAuthoriser>,
+    pub(crate) locator: Arc<Locator>,
+    pub(crate) describer: Arc<Describer>,
+    pub(crate) observer: Arc<Observer>,
+    pub(crate) importer: Arc<Importer>,
+    pub(crate) consultant: Arc<Consultant>,
+    pub(crate) rules: Arc<RuleRunner>,
+    pub(crate) approvals: Arc<Approvals>,
+    pub(crate) assessor: Arc<Assessor>,
+    pub(crate) starter: Arc<Starter>,
+}
+
+impl Pipeline {
+    /// Builds the stages. The engine stays private to them, so [`Starter::start`] is the only way to start an operation.
+    #[expect(clippy::too_many_lines, reason = "it only lists the parts of each stage")]
+    pub(crate) fn new(
+        services: &Services,
+        engine: &Arc<Engine>,
+        conventions: &'static dyn StackConventions,
+    ) -> Self {
+        let handler_limits = Arc::<HandlerLimits>::default();
+        let host = Arc::new(HostChecker {
+            store: services.store.clone(),
+            clock: services.clock.clone(),
+            conventions,
+            key: services.key.clone(),
+            host: services.host.clone(),
+        });
+        let locks = Arc::new(LockChecker {
+            reader: services.reader.clone(),
+            engine: engine.clone(),
+            clock: services.clock.clone(),
+        });
+        let authoriser = Arc::new(EffectAuthoriser {
+            host: host.clone(),
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            catalog: services.catalog.clone(),
+            conventions,
+            key: services.key.clone(),
+            clock: services.clock.clone(),
+            authenticator: services.authenticator.clone(),
+        });
+        let locator = Arc::new(Locator {
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            engine: engine.clone(),
+            catalog: services.catalog.clone(),
+            conventions,
+            key: services.key.clone(),
+        });
+        let describer =
+            Arc::new(Describer { catalog: services.catalog.clone(), conventions, key: services.key.clone() });
+        let observer = Arc::new(Observer {
+            host: host.clone(),
+            locator: locator.clone(),
+            describer: describer.clone(),
+            reader: services.reader.clone(),
+            engine: engine.clone(),
+            catalog: services.catalog.clone(),
+            conventions,
+            key: services.key.clone(),
+            handler_limits: handler_limits.clone(),
+        });
+        let importer = Arc::new(Importer {
+            host: host.clone(),
+            locator: locator.clone(),
+            observer: observer.clone(),
+            reader: services.reader.clone(),
+            engine: engine.clone(),
+            catalog: services.catalog.clone(),
+            conventions,
+            key: services.key.clone(),
+            handler_limits: handler_limits.clone(),
+        });
+        let consultant = Arc::new(Consultant {
+            host: host.clone(),
+            describer: describer.clone(),
+            engine: engine.clone(),
+            registry: services.registry.clone(),
+            catalog: services.catalog.clone(),
+            clock: services.clock.clone(),
+            handler_limits: handler_limits.clone(),
+            shown_reads: ShownReads::default(),
+        });
+        let rules = Arc::new(RuleRunner::new(services, conventions));
+        let approvals =
+            Arc::new(Approvals { locator: locator.clone(), reader: services.reader.clone(), conventions });
+        let assessor = Arc::new(Assessor {
+            locks: locks.clone(),
+            locator: locator.clone(),
+            describer: describer.clone(),
+            observer: observer.clone(),
+            rules: rules.clone(),
+            approvals: approvals.clone(),
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            engine: engine.clone(),
+            registry: services.registry.clone(),
+            platform: services.platform.clone(),
+            catalog: services.catalog.clone(),
+            conventions,
+            key: services.key.clone(),
+        });
+        let starter = Arc::new(Starter {
+            host: host.clone(),
+            locks: locks.clone(),
+            locator: locator.clone(),
+            rules: rules.clone(),
+            approvals: approvals.clone(),
+            assessor: assessor.clone(),
+            reader: services.reader.clone(),
+            engine: engine.clone(),
+            conventions,
+        });
+        Self {
+            host,
+            locks,
+            authoriser,
+            locator,
+            describer,
+            observer,
+            importer,
+            consultant,
+            rules,
+            approvals,
+            assessor,
+            starter,
+        }
+    }
+}
