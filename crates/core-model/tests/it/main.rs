@@ -1,0 +1,3 @@
+//! Tests that the core's types are stored as the releases stored them.
+
+mod released;
