@@ -6,4 +6,16 @@
 //! **Architecture invariant:** no I/O, no clock and no randomness. Each type is stored as the same JSON as its released
 //! counterpart.
 
+mod abilities;
+pub mod module_call;
+mod moves;
+mod plan;
+mod step_inputs;
+
+pub use moves::MoveSource;
+pub use plan::{
+    Action, BaseRow, Cause, CauseLink, Condition, Guard, PLAN_FORMAT, Patch, PatchOp, PinnedType, Plan,
+    PlannedStack, RowState, Step, Undo, fingerprint,
+};
+
 pub use formwork_model::*;
