@@ -7,11 +7,13 @@
 //! counterpart.
 
 mod abilities;
+mod journal;
 pub mod module_call;
 mod moves;
 mod plan;
 mod step_inputs;
 
+pub use journal::{Attempt, Entry, JOURNAL_VERSION, JournalEntry, Outcome};
 pub use moves::MoveSource;
 pub use plan::{
     Action, BaseRow, Cause, CauseLink, Condition, Guard, PLAN_FORMAT, Patch, PatchOp, PinnedType, Plan,
