@@ -5,8 +5,8 @@
 //! journal may never disagree.
 
 use crate::{
-    ActorId, Failure, IntentKind, NativeId, Object, OpenIntent, OperationId, OperationStatus, PlanHash,
-    RowId, StepId, Timestamp,
+    ActorId, Failure, NativeId, Object, OpenIntent, OperationId, OperationStatus, PlanHash, RowId, StepId,
+    Timestamp,
 };
 use serde::{Deserialize, Serialize};
 
@@ -37,6 +37,22 @@ pub struct Attempt {
     pub kind: IntentKind,
     /// From 1.
     pub number: u32,
+}
+
+/// What kind of effect an intent is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum IntentKind {
+    /// Makes an object.
+    Create,
+    /// Changes the current object.
+    Update,
+    /// Deletes the current object.
+    Delete,
+    /// Deletes a deposed object.
+    Cleanup,
+    /// Deletes what a create of the same operation made.
+    Undo,
 }
 
 /// A fact.

@@ -11,13 +11,15 @@ mod journal;
 pub mod module_call;
 mod moves;
 mod plan;
+mod row;
 mod step_inputs;
 
-pub use journal::{Attempt, Entry, JOURNAL_VERSION, JournalEntry, Outcome};
+pub use journal::{Attempt, Entry, IntentKind, JOURNAL_VERSION, JournalEntry, Outcome};
 pub use moves::MoveSource;
 pub use plan::{
     Action, BaseRow, Cause, CauseLink, Condition, Guard, PLAN_FORMAT, Patch, PatchOp, PinnedType, Plan,
     PlannedStack, RowState, Step, Undo, fingerprint,
 };
+pub use row::{Certainty, Lookup, Object, OpenIntent, Row, TargetRev, UniqueValue};
 
 pub use formwork_model::*;

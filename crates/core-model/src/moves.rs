@@ -3,10 +3,16 @@
 //! A move is a step with [`Action::Rename`] whose patch names the old stack or target. The step's own stack, label and
 //! target are the new ones.
 
-use crate::{Action, Patch, PatchOp, Path, Planned, Step, Stored};
+use crate::{
+    Action, Digest, InstanceKey, Json, Patch, PatchOp, Path, Planned, Row, Step, Stored, TargetName,
+    TargetRev,
+};
 
 const STACK: &str = "stack";
 const TARGET: &str = "target";
+
+/// The key in a row's metadata for the target that the row had before its first move.
+const FIRST_TARGET: &str = "$first_target";
 
 /// Where a moved row comes from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -42,5 +48,96 @@ impl Step {
             operation.before.as_ref()?.as_plain()?.as_str()
         };
         Some(MoveSource { stack: old(STACK), target: old(TARGET) })
+    }
+}
+
+impl Row {
+    /// Points all objects of the row that are on the target `from` at the target `to`.
+    pub fn retarget(&mut self, from: &str, to: &TargetRev) {
+        let objects = self.current.iter_mut().chain(&mut self.deposed).map(|object| &mut object.target);
+        for target in objects.chain(self.intent.iter_mut().map(|intent| &mut intent.target)) {
+            if target.name.as_str() == from {
+                target.clone_from(to);
+            }
+        }
+        let metadata = self.metadata.get_or_insert_with(|| Json::Object(serde_json::Map::new()));
+        if let Some(members) = metadata.as_object_mut() {
+            members.entry(FIRST_TARGET).or_insert_with(|| from.into());
+        }
+    }
+
+    /// [`Object::secret_mark`](crate::Object::secret_mark) of the current object. It stays the same when the row moves
+    /// to another target, so resources that use the secret see no change.
+    pub fn secret_mark(&self, key: &InstanceKey, path: &Path) -> Option<Digest> {
+        let object = self.current.as_ref()?;
+        let Some(first) = self.first_target() else { return Some(object.secret_mark(key, path)) };
+        let mut before = object.clone();
+        before.target.name = TargetName::from(first);
+        Some(before.secret_mark(key, path))
+    }
+
+    /// The metadata as it was declared, without what a move added.
+    pub fn declared_metadata(&self) -> Option<Json> {
+        let mut metadata = self.metadata.clone()?;
+        let Some(members) = metadata.as_object_mut().filter(|members| members.contains_key(FIRST_TARGET))
+        else {
+            return Some(metadata);
+        };
+        members.retain(|key, _| key != FIRST_TARGET);
+        (!members.is_empty()).then_some(metadata)
+    }
+
+    /// Replaces the declared metadata, and keeps what a move added.
+    pub fn declare_metadata(&mut self, declared: Option<Json>) {
+        let first = self.first_target().map(Json::from);
+        self.metadata = declared;
+        let Some(first) = first else { return };
+        let metadata = self.metadata.get_or_insert_with(|| Json::Object(serde_json::Map::new()));
+        if let Some(members) = metadata.as_object_mut() {
+            members.insert(FIRST_TARGET.to_owned(), first);
+        }
+    }
+
+    fn first_target(&self) -> Option<&str> {
+        self.metadata.as_ref()?.get(FIRST_TARGET)?.as_str()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Certainty, DeletionPolicy, Object};
+    use serde_json::json;
+
+    fn target(name: &str) -> TargetRev {
+        TargetRev { name: name.into(), revision: 0 }
+    }
+
+    #[test]
+    fn moves_keep_the_secret_mark_and_the_declared_metadata() {
+        let object = Object {
+            native_id: "id".into(),
+            type_name: "thing".into(),
+            target: target("old"),
+            deletion_policy: DeletionPolicy::Delete,
+            sent: Stored::empty_object(),
+            echo: Stored::empty_object(),
+            observed: None,
+            drifted_since: None,
+            certainty: Certainty::Certain,
+        };
+        let (key, path) = (InstanceKey::from_bytes([7; 32]), Path::of(["secret"]));
+        let mark = Some(object.secret_mark(&key, &path));
+        let mut row = Row::new("row".into(), "stack".into(), "a".into(), "thing".into(), 0);
+        row.current = Some(object);
+
+        row.retarget("old", &target("new"));
+        assert_eq!(row.target(), Some(&"new".into()));
+        assert_eq!((row.secret_mark(&key, &path), row.declared_metadata()), (mark, None));
+
+        let declared = Some(json!({ "Group": "g" }));
+        row.declare_metadata(declared.clone());
+        row.retarget("new", &target("newer"));
+        assert_eq!((row.secret_mark(&key, &path), row.declared_metadata()), (mark, declared));
     }
 }
