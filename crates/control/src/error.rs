@@ -6,7 +6,9 @@ use formwork_core_model::{
 use formwork_forma_model::is_forma_stack;
 use formwork_identity::IdentityError;
 use formwork_platform::PlatformError;
-use formwork_store_core::{AuditRecord, DomainError, DomainFailure, StoreError, Unavailable};
+use formwork_store_core::{
+    AuditRecord, DomainError, DomainFailure, StoreError, Unavailable, UnreadableRecord,
+};
 
 /// A rejected request or an internal failure, as the API reports it.
 #[derive(Debug)]
@@ -180,8 +182,15 @@ impl From<DomainError> for ControlError {
                 meta,
                 ..Self::new(WireCode::parse(&code).unwrap_or(WireCode::ValidationFailed), message)
             },
+            DomainError::Unreadable(error) => error.into(),
             error @ DomainError::Fault(_) => Self::internal("the store failed", error),
         }
+    }
+}
+
+impl From<UnreadableRecord> for ControlError {
+    fn from(error: UnreadableRecord) -> Self {
+        Self::new(WireCode::InternalError, error.to_string())
     }
 }
 

@@ -6,13 +6,14 @@ use crate::engine::RunningOperations;
 use crate::services::Services;
 use formwork_core_model::{InstanceKey, Json, OperationId, OwnerId, WireCode};
 use formwork_secret::KeyId;
-use formwork_store_core::{DomainTx, InstanceRecord, NewObject, Reader, Store};
+use formwork_store_core::{
+    DomainTx, InstanceRecord, Reader, Record as _, Store, StoredObject, UnreadableRecord,
+};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
 
 const ID: &str = InstanceRecord::ID;
-const KEY_ID: &str = "key_id";
 
 /// Checks the store's instance key, recovers unfinished operations and shuts the engine down.
 pub struct Instance {
@@ -82,10 +83,7 @@ impl Instance {
 /// # Errors
 /// The store fails.
 pub fn key_of_store(reader: &dyn Reader) -> BoxFuture<'_, Result<Option<KeyId>, ControlError>> {
-    Box::pin(async move {
-        let found = reader.object(ID).await?.filter(|object| object.type_name == ID);
-        Ok(found.and_then(|object| named(&object.doc)))
-    })
+    Box::pin(async move { Ok(reader.object(ID).await?.as_ref().map(key_id_in).transpose()?) })
 }
 
 /// Adds to a store's key the material inherited from the keys that it replaced. Without that, the key can neither
@@ -98,12 +96,9 @@ pub fn with_inheritance(
     key: InstanceKey,
 ) -> BoxFuture<'_, Result<InstanceKey, ControlError>> {
     Box::pin(async move {
-        let Some(object) = reader.object(ID).await? else { return Ok(key) };
-        let inherited = InstanceRecord::of(&object).and_then(|record| match record.inheritance {
-            Some(inheritance) => key.inherit(&inheritance).ok(),
-            None => Some(key),
-        });
-        inherited.ok_or_else(|| {
+        let record = InstanceRecord::load(reader, ID).await?;
+        let Some(inheritance) = record.and_then(|record| record.doc.inheritance) else { return Ok(key) };
+        key.inherit(&inheritance).map_err(|_| {
             let message = "The store's record of its instance key cannot be decrypted. Restore a backup.";
             ControlError::new(WireCode::SecretNotDecryptable, message)
         })
@@ -131,24 +126,16 @@ pub(crate) async fn claim(store: &dyn Store, key: &InstanceKey) -> Result<(), Co
 /// Stores `id` unless another process has stored its own first. Returns the id that won.
 async fn first_to_claim(store: &dyn Store, id: KeyId) -> Result<KeyId, ControlError> {
     let job = Box::new(move |tx: &mut dyn DomainTx| {
-        if let Some(found) = tx.get(ID)? {
-            return Ok(found.doc);
+        if tx.get(ID)?.is_none() {
+            InstanceRecord { key_id: id.to_string(), inheritance: None }.insert(tx, ID, None)?;
         }
-        let doc = serde_json::json!({ KEY_ID: id });
-        tx.insert(NewObject {
-            id: ID.to_owned(),
-            type_name: ID.to_owned(),
-            project: None,
-            doc: doc.clone(),
-            keys: Vec::new(),
-            links: Vec::new(),
-        })?;
-        Ok(doc)
+        Ok(Json::Null)
     });
-    let doc = store.domain(None, None, job).await?;
-    Ok(named(&doc).unwrap_or(id))
+    store.domain(None, None, job).await?;
+    Ok(key_of_store(&*store.reader()).await?.unwrap_or(id))
 }
 
-fn named(doc: &Json) -> Option<KeyId> {
-    doc[KEY_ID].as_str()?.parse().ok()
+fn key_id_in(object: &StoredObject) -> Result<KeyId, UnreadableRecord> {
+    let record = InstanceRecord::from_document(ID, &object.doc)?;
+    record.key_id.parse().map_err(|_| UnreadableRecord::at(object, "key_id"))
 }

@@ -4,9 +4,5 @@ use formwork_store_core::{DomainError, DomainTx, ObjectWrite};
 
 /// Carries out the writes in order, and stops at the first that fails.
 pub(crate) fn write_all(tx: &mut dyn DomainTx, writes: Vec<ObjectWrite>) -> Result<(), DomainError> {
-    writes.into_iter().try_for_each(|write| match write {
-        ObjectWrite::Insert(object) => tx.insert(object).map(drop),
-        ObjectWrite::Update(change) => tx.update(change).map(drop),
-        ObjectWrite::Delete { id } => tx.delete(&id).map(drop),
-    })
+    writes.into_iter().try_for_each(|write| write.apply(tx))
 }

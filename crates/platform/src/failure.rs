@@ -55,7 +55,9 @@ impl Failed {
                 let code = WireCode::parse(&code).unwrap_or(WireCode::Unknown);
                 Self::Refused(Refusal { code, message, meta })
             }
-            fault @ DomainError::Fault(_) => Self::Store(StoreError::Object(fault)),
+            fault @ (DomainError::Unreadable(_) | DomainError::Fault(_)) => {
+                Self::Store(StoreError::Object(fault))
+            }
         }
     }
 }

@@ -14,6 +14,7 @@ mod credentials;
 mod cron;
 mod definition;
 mod deletion;
+mod deletion_rules;
 mod document;
 mod draft;
 mod failure;
@@ -30,6 +31,7 @@ mod permissions;
 mod plugin;
 mod policy_document;
 mod project;
+pub mod pruning;
 pub mod records;
 mod redaction;
 mod references;
@@ -46,7 +48,7 @@ pub mod work;
 
 pub use catalog::PlatformCatalog;
 pub use credentials::{policy_document, shown_properties};
-pub use in_use::InUse;
+pub use deletion_rules::PlatformDeletionRules;
 pub use project::{ProjectChange, ProjectSettings, TraceContentMode};
 pub use rest::{
     ActionBody, ActionField, ActionMethod, Caller, CallerKind, Companion, DeleteStatus, FileBytes, Listed,

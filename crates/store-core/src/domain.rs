@@ -101,6 +101,17 @@ pub enum ObjectWrite {
     },
 }
 
+impl ObjectWrite {
+    /// Carries it out in a transaction.
+    pub fn apply(self, tx: &mut dyn DomainTx) -> Result<(), DomainError> {
+        match self {
+            Self::Insert(object) => tx.insert(object).map(drop),
+            Self::Update(change) => tx.update(change).map(drop),
+            Self::Delete { id } => tx.delete(&id).map(drop),
+        }
+    }
+}
+
 /// One transaction over the objects.
 pub trait DomainTx {
     /// The store's clock.

@@ -1,5 +1,6 @@
 //! The errors of a store.
 
+use crate::UnreadableRecord;
 use formwork_core_model::{Label, NativeId, OperationId, RowId, StackId};
 
 /// A failure of the store.
@@ -142,6 +143,9 @@ pub enum DomainError {
         /// Facts.
         meta: Option<formwork_core_model::Json>,
     },
+    /// A record cannot be decoded.
+    #[error(transparent)]
+    Unreadable(#[from] UnreadableRecord),
     /// The store failed.
     #[error("the store failed in a transaction on objects")]
     Fault(#[source] Box<dyn std::error::Error + Send + Sync>),

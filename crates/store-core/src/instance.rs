@@ -1,6 +1,6 @@
 //! The record of the instance key that a store belongs to.
 
-use crate::StoredObject;
+use crate::Record;
 use formwork_core_model::Sealed;
 use serde::{Deserialize, Serialize};
 
@@ -17,9 +17,8 @@ pub struct InstanceRecord {
 impl InstanceRecord {
     /// The id of the object, which is also its type.
     pub const ID: &str = "instance";
+}
 
-    /// The record in an object; `None` if the object is something else.
-    pub fn of(object: &StoredObject) -> Option<Self> {
-        Self::deserialize(&object.doc).ok().filter(|_| object.type_name == Self::ID)
-    }
+impl Record for InstanceRecord {
+    const TYPE: &'static str = Self::ID;
 }

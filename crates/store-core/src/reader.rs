@@ -27,6 +27,37 @@ pub struct ListQuery {
     pub offset: usize,
 }
 
+impl ListQuery {
+    /// The query for all objects of a type, in all projects.
+    pub fn of_type(type_name: &str) -> Self {
+        Self {
+            type_name: type_name.to_owned(),
+            projects: Vec::new(),
+            linked: None,
+            limit: usize::MAX,
+            offset: 0,
+        }
+    }
+
+    /// Selects only the objects of one project.
+    #[must_use]
+    pub fn in_project(self, project: &ProjectId) -> Self {
+        Self { projects: vec![project.clone()], ..self }
+    }
+
+    /// Selects only the objects with this link, if one is given.
+    #[must_use]
+    pub fn linked(self, link: impl Into<Option<Link>>) -> Self {
+        Self { linked: link.into(), ..self }
+    }
+
+    /// Selects one page.
+    #[must_use]
+    pub fn page(self, limit: usize, offset: usize) -> Self {
+        Self { limit, offset, ..self }
+    }
+}
+
 /// An operation that is not finished.
 #[derive(Debug)]
 pub struct OpenOperation {
@@ -45,6 +76,13 @@ pub struct Page<T> {
     pub items: Vec<T>,
     /// The number of items on all pages.
     pub total: usize,
+}
+
+impl<T> Page<T> {
+    /// The same page with each item converted.
+    pub fn map<U>(self, convert: impl FnMut(T) -> U) -> Page<U> {
+        Page { items: self.items.into_iter().map(convert).collect(), total: self.total }
+    }
 }
 
 /// The reading side of a store. Each call sees one consistent state.

@@ -3,7 +3,7 @@
 //! Such an operation may have gone on after the backup, so the restored copy must not continue it. The mark is the
 //! failure of its record, which a running operation otherwise lacks, and so lasts until the operation is closed.
 
-use crate::StoredObject;
+use crate::Record;
 use formwork_core_model::{Failure, OperationRecord, Timestamp, WireCode};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -36,11 +36,10 @@ pub enum RestoreStage {
 impl RestoreRecord {
     /// The id of the object, which is also its type.
     pub const ID: &str = "restore";
+}
 
-    /// The record in an object; `None` if the object is something else.
-    pub fn of(object: &StoredObject) -> Option<Self> {
-        Self::deserialize(&object.doc).ok().filter(|_| object.type_name == Self::ID)
-    }
+impl Record for RestoreRecord {
+    const TYPE: &'static str = Self::ID;
 }
 
 /// Marks the record of an unfinished operation as restored from a backup.

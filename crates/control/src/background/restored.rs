@@ -14,7 +14,7 @@ use formwork_core_model::{ActorId, InstanceKey, Json, ProjectId, WireCode};
 use formwork_iam::Srn;
 use formwork_platform::work::restored as records;
 use formwork_store_core::{
-    DomainError, DomainTx, ObjectChange, RestoreRecord, RestoreStage, Store, StoredObject,
+    DomainError, DomainTx, Record as _, RestoreRecord, RestoreStage, Store, StoredObject,
 };
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
@@ -154,8 +154,8 @@ pub fn pause_restored<'a>(
     key: &'a InstanceKey,
 ) -> BoxFuture<'a, Result<Vec<PausedWork>, ControlError>> {
     Box::pin(async move {
-        let record = store.reader().object(RestoreRecord::ID).await?.as_ref().and_then(RestoreRecord::of);
-        if record.is_none_or(|record| record.stage == RestoreStage::Settled) {
+        let record = RestoreRecord::load(&*store.reader(), RestoreRecord::ID).await?;
+        if record.is_none_or(|record| record.doc.stage == RestoreStage::Settled) {
             return Ok(Vec::new());
         }
         let key = key.clone();
@@ -179,15 +179,10 @@ pub fn pause_restored<'a>(
 
 /// Moves the store's restore from one stage to the next. Returns whether it was at the first.
 fn advance(tx: &mut dyn DomainTx, from: RestoreStage, to: RestoreStage) -> Result<bool, DomainError> {
-    let record = tx.get(RestoreRecord::ID)?.as_ref().and_then(RestoreRecord::of);
-    let Some(record) = record.filter(|record| record.stage == from) else { return Ok(false) };
-    tx.update(ObjectChange {
-        id: RestoreRecord::ID.to_owned(),
-        expected_version: None,
-        doc: json!(RestoreRecord { stage: to, ..record }),
-        keys: Vec::new(),
-        links: Vec::new(),
-    })?;
+    let record = RestoreRecord::load_in(tx, RestoreRecord::ID)?;
+    let Some(mut record) = record.filter(|record| record.doc.stage == from) else { return Ok(false) };
+    record.doc.stage = to;
+    record.update(tx)?;
     Ok(true)
 }
 

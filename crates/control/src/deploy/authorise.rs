@@ -323,7 +323,8 @@ impl<'a> PermissionCheck<'a> {
             return Ok(());
         }
         let objects: Vec<_> = deleted.iter().map(|(_, object)| object.clone()).collect();
-        for (place, object) in self.assessor.platform.along(self.project, &objects).await? {
+        let cascade = self.assessor.deletion_rules.cascade(&*self.assessor.store, self.project, &objects);
+        for (place, object) in cascade.await? {
             let type_name = TypeName::from(object.type_name.as_str());
             let Some(request) = deleting(&self.assessor.catalog, self.principal, &object) else { continue };
             let allowed = access::may(self.principal, &request);

@@ -9,8 +9,7 @@ use crate::{HostAccess, TypeCatalog};
 use formwork_core_model::InstanceKey;
 use formwork_engine::{Clock, Engine, Registry};
 use formwork_identity::Authenticator;
-use formwork_platform::Platform;
-use formwork_store_core::{Reader, Store};
+use formwork_store_core::{DeletionRules, Reader, Store};
 use std::sync::Arc;
 
 /// Keeps targets away from the files, sockets and credentials of the server's own machine.
@@ -115,7 +114,7 @@ pub(crate) struct Assessor {
     pub(super) reader: Arc<dyn Reader>,
     pub(super) engine: Arc<Engine>,
     pub(super) registry: Arc<Registry>,
-    pub(super) platform: Arc<Platform>,
+    pub(super) deletion_rules: &'static dyn DeletionRules,
     pub(super) catalog: Arc<TypeCatalog>,
     pub(super) conventions: &'static dyn StackConventions,
     pub(super) key: InstanceKey,
@@ -237,7 +236,7 @@ impl Pipeline {
             reader: services.reader.clone(),
             engine: engine.clone(),
             registry: services.registry.clone(),
-            platform: services.platform.clone(),
+            deletion_rules: &formwork_platform::PlatformDeletionRules,
             catalog: services.catalog.clone(),
             conventions,
             key: services.key.clone(),

@@ -5,11 +5,10 @@ mod unfinished;
 
 pub(crate) use unfinished::{UNFINISHED, index};
 
-use crate::{Platform, PlatformCatalog, PlatformError, Refusal, failure::Failed};
+use crate::{PlatformCatalog, Refusal};
 use formwork_core_model::{NativeId, ProjectId, WireCode};
-use formwork_store_core::{DomainError, DomainJob, DomainTx, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, InUse, StoredObject};
 use needs::Needs;
-use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeSet;
 
@@ -30,37 +29,28 @@ const NEEDED: [&str; 11] = [
 /// How many records a refusal names.
 const MOST_NAMED: usize = 10;
 
-/// Why an object cannot be deleted yet.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct InUse {
-    /// The object.
-    pub id: String,
-    /// The ids of the first records that need it.
-    pub needed_by: Vec<String>,
-    /// The same in words, with what to do.
-    pub message: String,
-}
-
-impl InUse {
-    fn new(object: &StoredObject, work: &[&StoredObject]) -> Self {
-        let definition =
-            |it: &StoredObject| PlatformCatalog::shared().entry(&it.type_name).map(|it| it.definition());
-        let named = &work[..work.len().min(MOST_NAMED)];
-        let name = |it: &&StoredObject| format!("{} '{}'", definition(it).map_or("", |it| it.title), it.id);
-        let mut names: Vec<String> = named.iter().map(name).collect();
-        if work.len() > named.len() {
-            names.push(format!("{} more", work.len() - named.len()));
-        }
-        let remedies: BTreeSet<&str> = work.iter().filter_map(|it| remedy(&it.type_name)).collect();
-        let remedies: String = remedies.into_iter().flat_map(|remedy| [", or ", remedy]).collect();
-        let message = format!(
-            "{} '{}' cannot be deleted, because unfinished work needs it: {}. Try again when that has ended{remedies}.",
-            definition(object).map_or("Object", |it| it.noun),
-            object.id,
-            names.join(", "),
-        );
-        Self { id: object.id.clone(), needed_by: named.iter().map(|it| it.id.clone()).collect(), message }
+/// The refusal to delete an object that this work needs.
+fn needed_by(object: &StoredObject, work: &[&StoredObject]) -> InUse {
+    let definition =
+        |it: &StoredObject| PlatformCatalog::shared().entry(&it.type_name).map(|it| it.definition());
+    let named = &work[..work.len().min(MOST_NAMED)];
+    let name = |it: &&StoredObject| format!("{} '{}'", definition(it).map_or("", |it| it.title), it.id);
+    let mut names: Vec<String> = named.iter().map(name).collect();
+    if work.len() > named.len() {
+        names.push(format!("{} more", work.len() - named.len()));
+    }
+    let remedies: BTreeSet<&str> = work.iter().filter_map(|it| remedy(&it.type_name)).collect();
+    let remedies: String = remedies.into_iter().flat_map(|remedy| [", or ", remedy]).collect();
+    let message = format!(
+        "{} '{}' cannot be deleted, because unfinished work needs it: {}. Try again when that has ended{remedies}.",
+        definition(object).map_or("Object", |it| it.noun),
+        object.id,
+        names.join(", "),
+    );
+    InUse {
+        id: object.id.clone(),
+        needed_by: named.iter().map(|record| record.id.clone()).collect(),
+        message,
     }
 }
 
@@ -97,7 +87,7 @@ fn find(
         }
     }
     let used = doomed.iter().zip(users).filter(|(_, users)| !users.is_empty());
-    Ok(used.map(|(object, users)| InUse::new(object, &users)).collect())
+    Ok(used.map(|(object, users)| needed_by(object, &users)).collect())
 }
 
 /// Refuses the delete of an object that work needs.
@@ -111,29 +101,17 @@ pub(crate) fn demand_unused(tx: &mut dyn DomainTx, object: &StoredObject) -> Res
         .into())
 }
 
-impl Platform {
-    /// Those of the objects that a plan deletes which unfinished work needs. `changing` are the objects that the plan
-    /// updates first: what they refer to now does not count. Nothing is written.
-    ///
-    /// # Errors
-    /// [`PlatformError`].
-    pub async fn in_use(
-        &self,
-        project: &ProjectId,
-        deleted: &[NativeId],
-        changing: &[NativeId],
-    ) -> Result<Vec<InUse>, PlatformError> {
-        let (project, deleted) = (project.clone(), deleted.to_vec());
-        let changing: BTreeSet<String> = changing.iter().map(|id| id.as_str().to_owned()).collect();
-        let job: DomainJob = Box::new(move |tx| {
-            let mut doomed = Vec::new();
-            for id in &deleted {
-                let found = tx.get(id.as_str())?.filter(|it| it.project.as_ref() == Some(&project));
-                doomed.extend(found.filter(|it| can_be_needed(&it.type_name)));
-            }
-            Ok(json!(if doomed.is_empty() { Vec::new() } else { find(tx, &project, &doomed, &changing)? }))
-        });
-        let answer = self.store.domain(None, None, job).await.map_err(|failure| Failed::of(failure, None))?;
-        Ok(Vec::deserialize(answer).map_err(|error| DomainError::Fault(Box::new(error)))?)
+/// Those of the objects that a plan deletes which work needs. The present references of `changing` ones do not count.
+pub(crate) fn among(
+    tx: &mut dyn DomainTx,
+    project: &ProjectId,
+    deleted: &[NativeId],
+    changing: &BTreeSet<String>,
+) -> Result<Vec<InUse>, DomainError> {
+    let mut doomed = Vec::new();
+    for id in deleted {
+        let found = tx.get(id.as_str())?.filter(|object| object.project.as_ref() == Some(project));
+        doomed.extend(found.filter(|object| can_be_needed(&object.type_name)));
     }
+    if doomed.is_empty() { Ok(Vec::new()) } else { find(tx, project, &doomed, changing) }
 }

@@ -9,13 +9,13 @@ use crate::{
     scene::Revealed,
     view::representation,
 };
-use formwork_core_model::{ActorId, ClientToken, Json, NativeId, ProjectId, TypeName, WireCode};
+use formwork_core_model::{ActorId, ClientToken, Json, ProjectId, TypeName, WireCode};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainJob, StoredObject};
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use std::collections::BTreeSet;
+
 use std::sync::{Arc, OnceLock};
 
 /// Who calls. Authorisation has happened by then; this is who the change is by.
@@ -209,39 +209,6 @@ impl Platform {
             });
             self.rest_run(&entry, None, job).await.map(drop)
         })
-    }
-
-    /// What would go along if these objects of a project were deleted without force, each with the
-    /// place of the one it goes with; those that are named themselves are left out.
-    ///
-    /// # Errors
-    /// [`PlatformError`].
-    pub async fn along(
-        &self,
-        project: &ProjectId,
-        objects: &[(TypeName, NativeId)],
-    ) -> Result<Vec<(usize, StoredObject)>, PlatformError> {
-        let (asked, project) = (objects.to_vec(), project.clone());
-        // Objects are no JSON, so they go past the job's outcome.
-        let told = Arc::new(OnceLock::new());
-        let tell = Arc::clone(&told);
-        let job: DomainJob = Box::new(move |tx| {
-            let mut found = Vec::new();
-            for (place, (type_name, id)) in asked.iter().enumerate() {
-                let Some(entry) = Self::declarable(type_name) else { continue };
-                let Some(object) = tx.get(id.as_str())?.filter(|object| entry.owns(object, &project)) else {
-                    continue;
-                };
-                let along = deletion::along(tx, &object, false)?;
-                found.extend(along.into_iter().map(|object| (place, object)));
-            }
-            let named: BTreeSet<&str> = asked.iter().map(|(_, id)| id.as_str()).collect();
-            found.retain(|(_, object)| !named.contains(object.id.as_str()));
-            tell.get_or_init(|| found);
-            Ok(Json::Null)
-        });
-        self.store.domain(None, None, job).await.map_err(|failure| Failed::of(failure, None))?;
-        Ok(Arc::into_inner(told).and_then(OnceLock::into_inner).unwrap_or_default())
     }
 
     pub(super) async fn rest_run(

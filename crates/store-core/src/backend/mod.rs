@@ -8,7 +8,7 @@ mod snapshots;
 mod tables;
 mod writer;
 
-pub use crate::rules::objects_of;
+pub use crate::rules::{domain_tx, objects_of};
 pub use snapshots::Snapshots;
 pub use tables::{
     DUMPED, Holder, Lease, LeaseTables, ObjectTables, OperationTables, RecordTables, RowHead, RowTables,

@@ -1,11 +1,20 @@
 //! Requests to cancel an operation. They are stored, so that any process can make one and the owner can act on it.
 
 use crate::backend::{Stored, Tables};
-use crate::{NewObject, ObjectWrite};
+use crate::{ObjectWrite, Record};
 use formwork_core_model::OperationId;
+use serde::{Deserialize, Serialize};
 
-/// The object type of the requests.
-const TYPE: &str = "cancel_request";
+/// The record of a request.
+#[derive(Serialize, Deserialize)]
+struct CancelRequest {
+    force: bool,
+}
+
+impl Record for CancelRequest {
+    const TYPE: &'static str = "cancel_request";
+    const REMEDY: &'static str = "cancel the operation again";
+}
 
 fn id_of(operation: &OperationId) -> String {
     format!("cancel_{operation}")
@@ -13,25 +22,22 @@ fn id_of(operation: &OperationId) -> String {
 
 /// [`Store::request_cancel`](crate::Store::request_cancel).
 pub(crate) fn request_cancel(tables: &mut dyn Tables, operation: &OperationId, force: bool) -> Stored<()> {
-    let is_finished = tables.leases_of(operation)?.is_empty();
-    if is_finished || cancel_request(tables, operation)?.is_some_and(|forced| forced || !force) {
+    if tables.leases_of(operation)?.is_empty() {
         return Ok(());
     }
-    let request = NewObject {
-        id: id_of(operation),
-        type_name: TYPE.to_owned(),
-        project: None,
-        doc: serde_json::json!({ "force": force }),
-        keys: Vec::new(),
-        links: Vec::new(),
-    };
+    // A damaged request is replaced.
+    let earlier = CancelRequest::decode_found(tables.object(&id_of(operation))?);
+    if matches!(earlier, Ok(Some(earlier)) if earlier.doc.force || !force) {
+        return Ok(());
+    }
+    let request = CancelRequest { force }.new_object(&id_of(operation), None);
     let writes = vec![ObjectWrite::Delete { id: id_of(operation) }, ObjectWrite::Insert(request)];
     super::objects::write_all(tables, writes)
 }
 
 /// [`Reader::cancel_request`](crate::Reader::cancel_request).
 pub(crate) fn cancel_request(tables: &mut dyn Tables, operation: &OperationId) -> Stored<Option<bool>> {
-    Ok(tables.object(&id_of(operation))?.map(|request| request.doc["force"] == true))
+    Ok(CancelRequest::decode_found(tables.object(&id_of(operation))?)?.map(|request| request.doc.force))
 }
 
 /// Deletes the request of an operation that ends.

@@ -17,6 +17,7 @@ pub(crate) use commit::{commit, compact};
 pub(crate) use digest::logical_digest;
 pub(crate) use domain::domain;
 pub(crate) use lease::{blocker, holder_of, renew, take_over};
+pub use objects::domain_tx;
 pub(crate) use objects::find as find_object;
 pub(crate) use plans::save_plan;
 pub use rows::objects_of;

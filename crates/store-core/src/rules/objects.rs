@@ -95,6 +95,11 @@ pub(crate) fn find(
 /// The tables as a job over objects sees them.
 pub(super) struct Objects<'a>(pub(super) &'a mut dyn Tables);
 
+/// The objects of a transaction on the tables.
+pub fn domain_tx(tables: &mut dyn Tables) -> impl DomainTx + '_ {
+    Objects(tables)
+}
+
 /// A job learns of a fault of the store as an error of its own kind.
 fn for_job(error: StoreError) -> DomainError {
     match error {

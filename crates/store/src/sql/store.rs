@@ -3,6 +3,7 @@
 use super::worker::{Connection, Lost, Ran, Readers, Writer};
 use super::{Control, SqlTables};
 use crate::{InstanceRecord, StoreError};
+use formwork_store_core::Record as _;
 use formwork_store_core::backend::{Backend, Snapshots, Stored, Tables, Write};
 use std::fmt;
 use std::marker::PhantomData;
@@ -58,8 +59,8 @@ struct KeyRotated;
 /// Fails if the store belongs to another key than the expected one.
 fn require_key(tables: &mut dyn Tables, expected: Option<&str>, doing: &'static str) -> Stored<()> {
     let Some(expected) = expected else { return Ok(()) };
-    let record = tables.object(InstanceRecord::ID)?.as_ref().and_then(InstanceRecord::of);
-    if record.is_some_and(|record| record.key_id != expected) {
+    let record = InstanceRecord::decode_found(tables.object(InstanceRecord::ID)?)?;
+    if record.is_some_and(|record| record.doc.key_id != expected) {
         return Err(StoreError::Fault { doing, source: Box::new(KeyRotated) });
     }
     Ok(())

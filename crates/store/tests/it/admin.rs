@@ -4,12 +4,15 @@
 use crate::migration;
 use crate::packing::{apply, used_bytes};
 use formwork_core_model::{InstanceKey, Json, PlanHash};
+use formwork_platform::PlatformDeletionRules;
+use formwork_platform::pruning::{DELIVERY, FIRING, USAGE_EVENT};
 use formwork_store::admin::{Access, AdminError, LaterAccess, Ledger, Prune, Pruned, verify};
 use formwork_store::contract::given;
 use formwork_store::testing::TestPostgres;
 use formwork_store::{
-    Begin, DomainTx, Incomplete, InstanceRecord, NewObject, PostgresOptions, PostgresStore, RestoreRecord,
-    RestoreStage, RowSlot, SavedPlan, SqliteOptions, SqliteStore, Store, TakenOver, Unit, is_restored,
+    Begin, DomainTx, Incomplete, InstanceRecord, NewObject, PostgresOptions, PostgresStore, Record as _,
+    RestoreRecord, RestoreStage, RowSlot, SavedPlan, SqliteOptions, SqliteStore, Store, TakenOver, Unit,
+    is_restored,
 };
 use rusqlite::types::Value;
 use serde_json::json;
@@ -140,7 +143,7 @@ fn every_table_survives_a_trip_through_postgresql() {
         let id = given::id("running");
         assert!(is_restored(&store.reader().operation(&id).await.unwrap().unwrap()));
         let record = store.reader().object(RestoreRecord::ID).await.unwrap().unwrap();
-        assert_eq!(RestoreRecord::of(&record).unwrap().stage, RestoreStage::Unpaused);
+        assert_eq!(RestoreRecord::decode(record).unwrap().doc.stage, RestoreStage::Unpaused);
         let taken = store.take_over(&id, &"next".into(), None, given::LONG).await.unwrap();
         assert!(matches!(taken, TakenOver::Taken(_)), "{taken:?}");
     });
@@ -324,11 +327,14 @@ fn pruning_deletes_history_with_its_blobs_and_no_state() {
     let kept = state();
     let prune = |older_than_millis, dry_run| Prune { older_than_millis, dry_run, ..Prune::default() };
     let expected = Pruned { operations: 1, saved_plans: 1, ..Pruned::default() };
-    assert_eq!(place.ledger("store").prune(prune(u64::MAX, false)).unwrap(), Pruned::default());
-    assert_eq!(place.ledger("store").prune(prune(0, true)).unwrap(), expected);
+    assert_eq!(
+        place.ledger("store").prune(prune(u64::MAX, false), &PlatformDeletionRules).unwrap(),
+        Pruned::default()
+    );
+    assert_eq!(place.ledger("store").prune(prune(0, true), &PlatformDeletionRules).unwrap(), expected);
     assert_eq!(contents(&path), before);
     let bytes = place.backup("store");
-    assert_eq!(place.ledger("store").prune(prune(0, false)).unwrap(), expected);
+    assert_eq!(place.ledger("store").prune(prune(0, false), &PlatformDeletionRules).unwrap(), expected);
 
     let after = contents(&path);
     assert!(!format!("{after:?}").contains("oldold") && !format!("{after:?}").contains("\"old\""));
@@ -343,7 +349,8 @@ fn pruning_deletes_history_with_its_blobs_and_no_state() {
     if let Some(server) = TestPostgres::shared() {
         let mut ledger = Ledger::postgres(&server.fresh_database(), Access::Write).unwrap();
         ledger.restore(bytes.as_slice()).unwrap();
-        let pruned = ledger.prune(Prune { audit: true, ..prune(3_600_000, false) }).unwrap();
+        let pruned =
+            ledger.prune(Prune { audit: true, ..prune(3_600_000, false) }, &PlatformDeletionRules).unwrap();
         assert_eq!(pruned, Pruned { audit_records: 1, ..expected });
     }
 }
@@ -361,12 +368,22 @@ fn pruning_usage_and_deliveries_keeps_what_is_pending_or_still_read() {
             json!({ "properties": { "guard": { "var": "runtime.usage.tokens_24h" } } }),
         ),
         ("summed_usage", "usage_event", "guarded", json!({})),
-        ("run", "orchestration_run", "p", json!({ "system": { "status": "sleeping" } })),
+        ("run", "orchestration_run", "p", json!({ "properties": {}, "system": { "status": "sleeping" } })),
         ("usage_of_run", "usage_event", "p", json!({ "orchestration_run_id": "run" })),
         ("total", "usage_total", "p", json!({})),
-        ("gone_delivery", "webhook_delivery", "p", json!({ "system": { "status": "failed" } })),
-        ("queued_delivery", "webhook_delivery", "p", json!({ "system": { "status": "pending" } })),
-        ("entry", "queue_entry", "", json!({})),
+        (
+            "gone_delivery",
+            "webhook_delivery",
+            "p",
+            json!({ "properties": {}, "system": { "status": "failed" } }),
+        ),
+        (
+            "queued_delivery",
+            "webhook_delivery",
+            "p",
+            json!({ "properties": {}, "system": { "status": "pending" } }),
+        ),
+        ("entry", "queue_entry", "", json!({ "kind": "delivery", "record": "queued_delivery", "due": 0 })),
         ("gone_firing", "trigger_firing", "p", json!({ "properties": { "status": "succeeded" } })),
         ("pending_firing", "trigger_firing", "p", json!({ "properties": { "status": "pending" } })),
         (
@@ -397,7 +414,7 @@ fn pruning_usage_and_deliveries_keeps_what_is_pending_or_still_read() {
     place.runtime.block_on(write).unwrap();
     std::thread::sleep(std::time::Duration::from_millis(5));
     let check = |mut ledger: Ledger| {
-        let all = Prune { usage: true, deliveries: true, ..Prune::default() };
+        let all = Prune { object_types: &[USAGE_EVENT, DELIVERY, FIRING], ..Prune::default() };
         let steps = [
             (Prune { older_than_millis: 3_600_000, ..all }, 0),
             (Prune::default(), 0),
@@ -406,8 +423,12 @@ fn pruning_usage_and_deliveries_keeps_what_is_pending_or_still_read() {
             (all, 0),
         ];
         for (prune, count) in steps {
-            let Pruned { usage_events, deliveries, firings, .. } = ledger.prune(prune).unwrap();
-            assert_eq!([usage_events, deliveries, firings], [count; 3], "{prune:?}");
+            let pruned = ledger.prune(prune, &PlatformDeletionRules).unwrap();
+            assert_eq!(
+                [USAGE_EVENT, DELIVERY, FIRING].map(|type_name| pruned.objects_of(type_name)),
+                [count; 3],
+                "{prune:?}"
+            );
         }
     };
     if let Some(server) = TestPostgres::shared() {

@@ -6,6 +6,8 @@ use crate::context::context;
 use crate::error::OperatorError;
 use formwork_client::session::stores;
 use formwork_config::{Database, Settings};
+use formwork_platform::PlatformDeletionRules;
+use formwork_platform::pruning::{DELIVERY, FIRING, USAGE_EVENT};
 use formwork_store::SqliteStore;
 use formwork_store::admin::{Access, Prune, Pruned};
 
@@ -13,21 +15,30 @@ pub(super) fn prune(settings: &Settings, arguments: &PruneHistory) -> Result<(),
     let PruneHistory { older_than, audit, usage, deliveries, dry_run } = *arguments;
     let failed = OperatorError::ledger(format!("prune {}", place(settings)));
     stores::check_files(&context(), settings)?;
+    let mut object_types = Vec::new();
+    if usage {
+        object_types.push(USAGE_EVENT);
+    }
+    if deliveries {
+        object_types.extend([DELIVERY, FIRING]);
+    }
     let run = |access, dry_run| {
-        let prune = Prune { older_than_millis: older_than, audit, usage, deliveries, dry_run };
-        open(settings, access).and_then(|mut ledger| ledger.prune(prune)).map_err(&failed)
+        let prune = Prune { older_than_millis: older_than, audit, object_types: &object_types, dry_run };
+        open(settings, access)
+            .and_then(|mut ledger| ledger.prune(prune, &PlatformDeletionRules))
+            .map_err(&failed)
     };
     // Reading first reports a missing ledger without creating one.
     let found = run(Access::Read, true)?;
     let pruned = if dry_run { found } else { run(Access::Write, false)? };
     let mut parts = vec![counted(pruned.operations, "operation"), counted(pruned.saved_plans, "saved plan")];
     parts.extend(audit.then(|| counted(pruned.audit_records, "audit record")));
-    parts.extend(usage.then(|| counted(pruned.usage_events, "usage event")));
+    parts.extend(usage.then(|| counted(pruned.objects_of(USAGE_EVENT), "usage event")));
     if deliveries {
-        let noun = if pruned.deliveries == 1 { "delivery" } else { "deliveries" };
+        let noun = if pruned.objects_of(DELIVERY) == 1 { "delivery" } else { "deliveries" };
         parts.extend([
-            format!("{} webhook {noun}", pruned.deliveries),
-            counted(pruned.firings, "trigger firing"),
+            format!("{} webhook {noun}", pruned.objects_of(DELIVERY)),
+            counted(pruned.objects_of(FIRING), "trigger firing"),
         ]);
     }
     print(&format!("{} {}.", if dry_run { "Would delete" } else { "Deleted" }, parts.join(", ")));

@@ -10,6 +10,7 @@ use formwork_core_model::{
     Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, NativeId, Path, Plan, Row,
     RowId, RowRef, Step, WireCode,
 };
+use formwork_store_core::KeptByHistory;
 use serde_json::json;
 use std::collections::HashMap;
 
@@ -34,8 +35,8 @@ impl Assessor {
             return Ok(Vec::new());
         }
         let (found, mut refusals) =
-            (self.platform.in_use(&plan.project, &deleted, &updated).await?, Vec::new());
-        let mut kept = self.platform.kept_by_history(&plan.project, &deleted).await?;
+            (self.deletion_rules.in_use(&*self.store, &plan.project, &deleted, &updated).await?, Vec::new());
+        let mut kept = self.deletion_rules.kept_by_history(&*self.store, &plan.project, &deleted).await?;
         for used in found {
             kept.remove(&used.id);
             let Some(step) = deleted.iter().position(|id| id.as_str() == used.id).map(|at| deletes[at])
@@ -47,7 +48,7 @@ impl Assessor {
             refusals.push(ControlError::new(WireCode::StillReferenced, message).with_meta(meta));
         }
         for (step, id) in deletes.iter().zip(&deleted).filter(|(step, _)| !is_leftover(step)) {
-            refusals.extend(kept.get(id.as_str()).map(|why| kept_by_history(step, id, why)));
+            refusals.extend(kept.get(id.as_str()).map(|kept| kept_by_history(step, id, kept)));
         }
         Ok(refusals)
     }
@@ -61,7 +62,7 @@ impl Assessor {
         if deleted.is_empty() {
             return Ok(());
         }
-        let histories = self.platform.histories(&prepared.plan.project, &deleted).await?;
+        let histories = self.deletion_rules.histories(&*self.store, &prepared.plan.project, &deleted).await?;
         for (step, id) in deletes.iter().zip(&deleted) {
             let Some(history) = histories.get(id.as_str()) else { continue };
             let message =
@@ -119,18 +120,11 @@ fn how_to_keep(step: &Step) -> String {
     )
 }
 
-fn kept_by_history(step: &Step, id: &NativeId, why: &str) -> ControlError {
-    let (code, remedy) = match step.type_name.as_str() {
-        "agent" => (WireCode::AgentHasDependents, format!("run `formwork delete-agent {id} --force`")),
-        "actor" => (WireCode::ActorHasMessages, "first delete its conversations and sessions".to_owned()),
-        _ => (
-            WireCode::WorkflowHasOpenTasks,
-            "first close its tasks with `formwork transition-task`".to_owned(),
-        ),
-    };
+fn kept_by_history(step: &Step, id: &NativeId, kept: &KeptByHistory) -> ControlError {
+    let KeptByHistory { code, reason, remedy } = kept;
     let message =
-        format!("`{}`: {why} {} To delete it with its history, {remedy}.", step.label, how_to_keep(step));
+        format!("`{}`: {reason} {} To delete it with its history, {remedy}.", step.label, how_to_keep(step));
     let meta =
         json!({ "logical_id": step.label, "resource_type": step.type_name, "physical_resource_id": id });
-    ControlError::new(code, message).with_meta(meta)
+    ControlError::new(*code, message).with_meta(meta)
 }

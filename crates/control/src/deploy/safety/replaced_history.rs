@@ -5,7 +5,6 @@ use crate::deploy::{Assessor, PreparedPlan};
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Path, RowRef, Step,
 };
-use formwork_platform::Platform;
 
 impl Assessor {
     /// Rejects a plan that replaces one of the platform's objects and so deletes its history.
@@ -20,7 +19,9 @@ impl Assessor {
             let row = prepared.rows.iter().find(|row| row.id == *id);
             let Some(object) = row.and_then(|row| row.current.as_ref()) else { continue };
             let (project, id) = (&prepared.plan.project, object.native_id.as_str());
-            if let Some(history) = self.platform.history_of(project, &object.type_name, id).await? {
+            if let Some(history) =
+                self.deletion_rules.history_of(&*self.store, project, &object.type_name, id).await?
+            {
                 let (label, type_name) = (&step.label, &object.type_name);
                 let message = format!(
                     "Replacing `{label}` would delete the {type_name} '{id}' with {history}. Undo the change. To \
@@ -44,8 +45,5 @@ fn deletes_replaced(step: &Step) -> bool {
         Action::Cleanup { .. } => step.when != Condition::Always,
         _ => false,
     };
-    deletes
-        && step.deletion_policy != DeletionPolicy::Retain
-        && !matches!(step.when, Condition::Collided(_))
-        && Platform::srn_type(&step.type_name).is_some()
+    deletes && step.deletion_policy != DeletionPolicy::Retain && !matches!(step.when, Condition::Collided(_))
 }

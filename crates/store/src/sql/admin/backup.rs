@@ -5,7 +5,7 @@ use super::layout::tables_of;
 use super::{AdminError, BackupHeader, BackupSummary, LaterAccess, Ledger, Revocations};
 use crate::sql::schema::creation;
 use crate::sql::{SqlTables, migrate};
-use crate::{RestoreRecord, RestoreStage, StoredObject, mark_restored};
+use crate::{InstanceRecord, Record as _, RestoreRecord, RestoreStage, StoredObject, mark_restored};
 use formwork_core_model::{OperationId, Timestamp};
 use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, OperationTables as _, Stored};
 use serde_json::json;
@@ -37,12 +37,15 @@ impl Ledger {
             if format == 0 {
                 return Err(AdminError::NoLedger);
             }
+            // A backup copies damaged records too, and one is taken before a restore replaces the ledger.
+            let instance =
+                InstanceRecord::decode_found(tables.object(InstanceRecord::ID)?).unwrap_or_default();
             let header = BackupHeader {
                 formwork_backup: LAYOUT,
                 version: env!("CARGO_PKG_VERSION").to_owned(),
                 format,
                 created_at: tables.now()?,
-                key_id: tables.instance()?.map(|record| record.key_id),
+                key_id: instance.map(|record| record.doc.key_id),
                 running: tables.count("SELECT COUNT(*) FROM operations WHERE finished_at IS NULL", &[])?,
             };
             let (mut writer, mut counts) = (Writer::new(out), BTreeMap::new());

@@ -4,7 +4,7 @@ use super::file::Reader;
 use super::layout::{Record, Table};
 use super::{AdminError, Ledger};
 use crate::sql::SqlTables;
-use crate::{InstanceRecord, RestoreRecord};
+use crate::{InstanceRecord, Record as _, RestoreRecord};
 use formwork_core_model::{Json, Timestamp};
 use formwork_store_core::backend::{ObjectTables as _, Stored};
 use std::io::Read;
@@ -31,9 +31,11 @@ pub(super) struct Lineage {
 impl Lineage {
     pub(super) fn of_ledger(tables: &mut SqlTables<'_>) -> Stored<Self> {
         let newest = "SELECT COALESCE(MAX(number), 0) FROM operations";
+        // Replacing the ledger with a backup is the remedy for a damaged record, so one must not prevent that.
+        let restore = RestoreRecord::decode_found(tables.object(RestoreRecord::ID)?).unwrap_or_default();
         Ok(Self {
             founded: tables.object(InstanceRecord::ID)?.map(|object| object.created_at),
-            restore: tables.object(RestoreRecord::ID)?.as_ref().and_then(RestoreRecord::of),
+            restore: restore.map(|record| record.doc),
             operations: tables.one(newest, &[], |row| row.number(0))?.unwrap_or_default(),
         })
     }

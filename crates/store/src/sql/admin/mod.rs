@@ -8,7 +8,7 @@ mod file;
 mod layout;
 mod lineage;
 mod prune;
-mod prune_records;
+
 mod revocations;
 mod rotate;
 mod sweep;
@@ -21,7 +21,7 @@ pub use revocations::{LaterAccess, Revocations};
 
 use super::schema::require_known_format;
 use super::{Connection, Control, Dialect, SqlTables};
-use crate::{AuditRecord, InstanceRecord, StoreError};
+use crate::{AuditRecord, InstanceRecord, Record as _, StoreError};
 use formwork_core_model::{Json, OperationId};
 use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, RecordTables as _, Stored};
 use std::fmt;
@@ -172,7 +172,7 @@ impl Ledger {
 
 impl SqlTables<'_> {
     fn instance(&mut self) -> Stored<Option<InstanceRecord>> {
-        Ok(self.object(InstanceRecord::ID)?.as_ref().and_then(InstanceRecord::of))
+        Ok(InstanceRecord::decode_found(self.object(InstanceRecord::ID)?)?.map(|record| record.doc))
     }
 
     /// Notes an operator's command in the audit log.

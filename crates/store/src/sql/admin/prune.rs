@@ -1,18 +1,20 @@
-//! Deletes history: finished operations, saved plans and, on request, audit records, usage events and deliveries.
+//! Deletes history: finished operations, saved plans and, on request, audit records and old objects.
 
-use super::prune_records::{DELIVERY, FIRING, USAGE_EVENT};
 use super::{AdminError, Ledger};
+use crate::DeletionRules;
 use crate::sql::schema::KNOWN_FORMAT;
 use crate::sql::{SqlTables, params};
 use formwork_core_model::Timestamp;
-use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, Stored};
-use serde::Serialize;
+use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, Stored, domain_tx};
 use serde_json::json;
+use std::collections::BTreeMap;
 use std::time::Instant;
 
 /// How many operations, and how many other records, one transaction deletes.
 const OPERATIONS: usize = 20;
 const RECORDS: usize = 2_000;
+/// How many objects one transaction reads.
+const OBJECTS: usize = 500;
 
 /// The operations that may go. The last one of each stack that has resources stays, since policies count from it. So do
 /// those with the highest number and the newest event: the next numbers are derived from them.
@@ -24,22 +26,19 @@ const PRUNABLE: &str = "FROM operations WHERE finished_at < $1 \
 
 /// What to prune.
 #[derive(Clone, Copy, Debug, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
-pub struct Prune {
+pub struct Prune<'a> {
     /// The age in milliseconds, by the store's clock, beyond which history is deleted.
     pub older_than_millis: u64,
     /// Whether audit records are deleted too.
     pub audit: bool,
-    /// Whether usage events are deleted too.
-    pub usage: bool,
-    /// Whether finished webhook deliveries and trigger firings are deleted too.
-    pub deliveries: bool,
+    /// Those of the rules' prunable types whose objects are deleted too.
+    pub object_types: &'a [&'a str],
     /// Whether to count only.
     pub dry_run: bool,
 }
 
 /// What was pruned, or would be.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Pruned {
     /// Operations, each with its plan, journal and events.
     pub operations: usize,
@@ -47,12 +46,15 @@ pub struct Pruned {
     pub saved_plans: usize,
     /// Audit records.
     pub audit_records: usize,
-    /// Usage events.
-    pub usage_events: usize,
-    /// Webhook deliveries.
-    pub deliveries: usize,
-    /// Trigger firings.
-    pub firings: usize,
+    /// Objects, by type. A type without any is left out.
+    pub objects: BTreeMap<&'static str, usize>,
+}
+
+impl Pruned {
+    /// The number of objects of a type.
+    pub fn objects_of(&self, type_name: &str) -> usize {
+        self.objects.get(type_name).copied().unwrap_or(0)
+    }
 }
 
 impl Ledger {
@@ -61,8 +63,8 @@ impl Ledger {
     ///
     /// # Errors
     /// There is no ledger of the current format, a record is damaged, or the store fails.
-    pub fn prune(&mut self, prune: Prune) -> Result<Pruned, AdminError> {
-        let (before, found) = self.snapshot(|tables, format| match format {
+    pub fn prune(&mut self, prune: Prune<'_>, rules: &dyn DeletionRules) -> Result<Pruned, AdminError> {
+        let (before, mut found) = self.snapshot(|tables, format| match format {
             0 => Err(AdminError::NoLedger),
             KNOWN_FORMAT => {
                 let age = i64::try_from(prune.older_than_millis).unwrap_or(i64::MAX);
@@ -71,15 +73,14 @@ impl Ledger {
             }
             older => Err(AdminError::Outdated(older)),
         })?;
-        let mut records = |is_asked: bool, type_name: &str| {
-            if is_asked { self.prune_records(type_name, before, prune.dry_run) } else { Ok(0) }
-        };
-        let found = Pruned {
-            usage_events: records(prune.usage, USAGE_EVENT)?,
-            deliveries: records(prune.deliveries, DELIVERY)?,
-            firings: records(prune.deliveries, FIRING)?,
-            ..found
-        };
+        for prunable in rules.prunable_types() {
+            if prune.object_types.contains(&prunable.type_name) {
+                let count = self.prune_objects(rules, prunable.type_name, before, prune.dry_run)?;
+                if count > 0 {
+                    found.objects.insert(prunable.type_name, count);
+                }
+            }
+        }
         if prune.dry_run {
             return Ok(found);
         }
@@ -93,16 +94,21 @@ impl Ledger {
         };
         let pruned = Pruned { operations, saved_plans, audit_records, ..found };
         if pruned != Pruned::default() {
-            let detail = json!({ "before": before, "deleted": pruned });
+            let mut deleted = json!({ "operations": operations, "saved_plans": saved_plans, "audit_records": audit_records });
+            for prunable in rules.prunable_types() {
+                deleted[prunable.counted_as] = pruned.objects_of(prunable.type_name).into();
+            }
+            let detail = json!({ "before": before, "deleted": deleted });
             self.taking_turns(|tables| tables.audit_admin("Prune", detail))?;
         }
         self.sweep_blobs()?;
         Ok(pruned)
     }
 
-    /// Deletes the old records of a type that nothing needs, or only counts them.
-    fn prune_records(
+    /// Deletes the old objects of a type that nothing needs, or only counts them.
+    fn prune_objects(
         &mut self,
+        rules: &dyn DeletionRules,
         type_name: &str,
         before: Timestamp,
         dry_run: bool,
@@ -110,10 +116,10 @@ impl Ledger {
         let (mut next, mut total) = (Some(0), 0);
         while let Some(after) = next {
             let (following, ids) = if dry_run {
-                self.snapshot(|tables, _| Ok(tables.finished_records(type_name, before, after)?))?
+                self.snapshot(|tables, _| Ok(tables.prunable_objects(rules, type_name, before, after)?))?
             } else {
                 self.taking_turns(|tables| {
-                    let (following, ids) = tables.finished_records(type_name, before, after)?;
+                    let (following, ids) = tables.prunable_objects(rules, type_name, before, after)?;
                     ids.iter().try_for_each(|id| tables.delete_object(id).map(drop))?;
                     Ok((following, ids))
                 })?
@@ -163,6 +169,28 @@ impl SqlTables<'_> {
             audit_records: if audit { count("FROM audit WHERE at < $1")? } else { 0 },
             ..Pruned::default()
         })
+    }
+
+    /// Reads the next objects of a type that were last changed before a time, from the number `after`. Returns the
+    /// number to go on from, unless none is left, and the ids of those that nothing needs.
+    fn prunable_objects(
+        &mut self,
+        rules: &dyn DeletionRules,
+        type_name: &str,
+        before: Timestamp,
+        after: u64,
+    ) -> Stored<(Option<u64>, Vec<String>)> {
+        let sql = "SELECT id, number FROM objects WHERE type = $1 AND updated_at < $2 AND number > $3 \
+                   ORDER BY number LIMIT $4";
+        let found: Vec<(String, u64)> = self.all(sql, params![type_name, before, after, OBJECTS], |row| {
+            Ok((row.text(0)?.to_owned(), row.number(1)?))
+        })?;
+        let mut old = Vec::new();
+        for (id, _) in &found {
+            old.extend(self.object(id)?);
+        }
+        let next = found.last().map(|(_, number)| *number);
+        Ok((next, rules.prunable(&mut domain_tx(self), old)?))
     }
 
     fn prune_operations(&mut self, before: Timestamp) -> Stored<usize> {

@@ -2,11 +2,11 @@
 
 use super::layout::{Record, Table, param, places, tables_of};
 use super::{AdminError, Ledger};
-use crate::InstanceRecord;
 use crate::sql::schema::KNOWN_FORMAT;
 use crate::sql::{Param, SqlTables, encode, migrate, params};
+use crate::{InstanceRecord, encode_over};
 use formwork_core_model::{InstanceKey, Sealed};
-use formwork_store_core::backend::{LeaseTables as _, Stored};
+use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, Stored};
 use serde_json::json;
 
 /// The tables that hold users' values and no sealed ones. Text in them that looks sealed is data, and must stay.
@@ -54,6 +54,8 @@ impl Ledger {
             }
             let record =
                 InstanceRecord { key_id: new.id().to_string(), inheritance: Some(old.bequeath(new)) };
+            let stored = tables.object(InstanceRecord::ID)?.map(|object| object.doc).unwrap_or_default();
+            let record = encode_over(&record, &stored);
             tables.execute(
                 "UPDATE objects SET doc = $1, version = version + 1, updated_at = $2 WHERE id = $3",
                 params![&encode("object", InstanceRecord::ID, &record)?, now, InstanceRecord::ID],

@@ -1,0 +1,77 @@
+//! The usage events, webhook deliveries and trigger firings that may be pruned once they are old.
+
+use crate::document::Document;
+use crate::work::queue;
+use formwork_core_model::ProjectId;
+use formwork_store_core::{DomainError, DomainTx, ListQuery, PrunableType, StoredObject};
+use serde::Deserialize;
+use std::collections::BTreeSet;
+
+/// The longest window over which a guardrail sums usage events.
+const GUARDRAIL_WINDOW: u64 = 30 * 24 * 3_600_000;
+/// For so long a signed request can be replayed, which its firing prevents.
+const REPLAY_WINDOW: u64 = 10 * 60_000;
+/// The start of the variables with which a guardrail reads usage.
+const USAGE_VARIABLES: &str = "runtime.usage";
+
+/// The type of usage events.
+pub const USAGE_EVENT: &str = "usage_event";
+/// The type of webhook deliveries.
+pub const DELIVERY: &str = "webhook_delivery";
+/// The type of trigger firings.
+pub const FIRING: &str = "trigger_firing";
+
+pub(crate) const TYPES: [PrunableType; 3] = [
+    PrunableType { type_name: USAGE_EVENT, counted_as: "usage_events" },
+    PrunableType { type_name: DELIVERY, counted_as: "deliveries" },
+    PrunableType { type_name: FIRING, counted_as: "firings" },
+];
+
+/// The part of a usage event that pruning reads.
+#[derive(Deserialize)]
+struct UsageEvent {
+    orchestration_run_id: Option<String>,
+}
+
+/// The ids of those of these old objects that nothing needs.
+pub(crate) fn prunable(tx: &mut dyn DomainTx, old: Vec<StoredObject>) -> Result<Vec<String>, DomainError> {
+    let now = tx.now()?;
+    let has_usage = old.iter().any(|object| object.type_name == USAGE_EVENT);
+    let guarded = if has_usage { guarded_by_usage(tx)? } else { BTreeSet::new() };
+    let mut prunable = Vec::new();
+    for object in old {
+        let age = now.since(object.created_at);
+        let is_needed = if object.type_name == USAGE_EVENT {
+            let is_summed = object.project.as_ref().is_some_and(|project| guarded.contains(project));
+            (is_summed && age <= GUARDRAIL_WINDOW) || is_of_open_run(tx, &object)?
+        } else {
+            let properties = Document::of(&object)?.properties;
+            queue::get(tx, &object.id)?.is_some()
+                || matches!(properties["status"].as_str(), Some("pending" | "running"))
+                || (properties["source"] == "webhook" && age <= REPLAY_WINDOW)
+        };
+        if !is_needed {
+            prunable.push(object.id);
+        }
+    }
+    Ok(prunable)
+}
+
+/// The projects with a guardrail that may read usage. Quotas and thresholds have totals of their own.
+fn guarded_by_usage(tx: &mut dyn DomainTx) -> Result<BTreeSet<ProjectId>, DomainError> {
+    let mut projects = BTreeSet::new();
+    for guardrail in tx.list(&ListQuery::of_type("guardrail"))?.items {
+        let document = Document::of(&guardrail)?;
+        // Pruning has no key, so an encrypted expression may read anything.
+        if !document.sealed.is_empty() || document.properties.to_string().contains(USAGE_VARIABLES) {
+            projects.extend(guardrail.project);
+        }
+    }
+    Ok(projects)
+}
+
+fn is_of_open_run(tx: &mut dyn DomainTx, event: &StoredObject) -> Result<bool, DomainError> {
+    let Some(id) = event.decode::<UsageEvent>()?.orchestration_run_id else { return Ok(false) };
+    let Some(run) = tx.get(&id)? else { return Ok(false) };
+    Ok(Document::of(&run)?.system.get("completed_at").is_none_or(serde_json::Value::is_null))
+}
