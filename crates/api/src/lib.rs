@@ -20,11 +20,13 @@ pub mod json;
 mod large_answer;
 mod lookup;
 mod managed;
+pub mod older_plans;
 mod operation;
 mod overview;
 mod page;
 mod plan;
 mod plan_details;
+mod plan_effect;
 mod project;
 mod purge;
 mod requests;
@@ -81,6 +83,7 @@ pub use plan::{
     CauseLink, Graph, GraphEdge, GraphNode, PlanChange, PlanDiff, PlanResult, UnauthorizedAction,
 };
 pub use plan_details::{ChangeDetails, InnerChange, PlanDetails, PropertyChange, SettingChange};
+pub use plan_effect::{CauseDetails, CauseKind, ChangeEffect, ShownAction};
 pub use project::{Project, TraceContentMode};
 pub use purge::{PurgedFormation, SecretOutputPurge};
 pub use requests::{

@@ -26,7 +26,7 @@ pub struct PlanDetails {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct ChangeDetails {
-    /// The target of the object that is created, changed, replaced or deleted.
+    /// The target of the object; of the old one, if it is replaced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target: Option<String>,
     /// The top-level properties that differ. A create has this only if `diff.desired` holds a secret or an unknown value.
@@ -68,6 +68,9 @@ pub struct InnerChange {
     /// The attributes that differ.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub properties: Vec<PropertyChange>,
+    /// Whether the object is deleted, replaced or dropped from the state.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub destroys: bool,
 }
 
 /// The old and the new value of a property. In both, `{"$secret": N}` is a secret (equal numbers within one property

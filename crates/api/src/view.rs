@@ -7,10 +7,11 @@
 //!
 //! A view cannot be serialized. To pass a response on, pass on the JSON that it was decoded from.
 
+use crate::older_plans::{self, OlderChange};
 use crate::plan_details::present;
 use crate::{
-    CauseLink, ChangeDetails, Detail, ErrorDetail, PlanDiff, SettingChange, SourcePlace, Time,
-    TransportError, UnauthorizedAction, Unseen,
+    CauseDetails, CauseKind, CauseLink, ChangeDetails, ChangeEffect, Detail, ErrorDetail, PlanDiff,
+    SettingChange, SourcePlace, Time, TransportError, UnauthorizedAction, Unseen,
 };
 use formwork_model::Json;
 use serde::de::DeserializeOwned;
@@ -49,8 +50,9 @@ pub struct Plan {
     pub warnings: Vec<Detail>,
 }
 
-/// A [`PlanChange`](crate::PlanChange) with its [`ChangeDetails`].
+/// A [`PlanChange`](crate::PlanChange) with its [`ChangeDetails`] and its [`ChangeEffect`].
 #[derive(Clone, Debug, Deserialize)]
+#[serde(from = "ReceivedChange")]
 #[non_exhaustive]
 pub struct Change {
     /// The stack, if the plan may have several.
@@ -66,13 +68,67 @@ pub struct Change {
     /// The declared and the current properties.
     pub diff: Option<PlanDiff>,
     /// The reasons for the change.
-    #[serde(default)]
     pub cause: Vec<CauseLink>,
+    /// The kind of each link of `cause`; derived if the agent is older.
+    pub cause_kinds: Vec<CauseKind>,
     /// The location of the declaration.
     pub place: Option<SourcePlace>,
     /// The members that an older agent does not send.
-    #[serde(flatten)]
     pub details: ChangeDetails,
+    /// The action to show, and whether it destroys data; derived if the agent is older.
+    pub effect: ChangeEffect,
+}
+
+/// A change as an agent of any release sends it.
+#[derive(Deserialize)]
+struct ReceivedChange {
+    stack: Option<String>,
+    logical_id: String,
+    resource_type: String,
+    action: String,
+    physical_resource_id: Option<String>,
+    diff: Option<PlanDiff>,
+    #[serde(default)]
+    cause: Vec<ReceivedLink>,
+    place: Option<SourcePlace>,
+    #[serde(flatten)]
+    details: ChangeDetails,
+    #[serde(flatten)]
+    effect: Option<ChangeEffect>,
+}
+
+#[derive(Deserialize)]
+struct ReceivedLink {
+    #[serde(flatten)]
+    link: CauseLink,
+    #[serde(flatten)]
+    details: CauseDetails,
+}
+
+impl From<ReceivedChange> for Change {
+    fn from(mut received: ReceivedChange) -> Self {
+        let kinds: Option<Vec<CauseKind>> = received.cause.iter().map(|link| link.details.kind).collect();
+        let cause: Vec<CauseLink> = received.cause.into_iter().map(|received| received.link).collect();
+        let older = OlderChange {
+            action: &received.action,
+            resource_type: &received.resource_type,
+            has_cause: !cause.is_empty(),
+            details: &mut received.details,
+        };
+        Self {
+            effect: received.effect.unwrap_or_else(|| older.describe()),
+            cause_kinds: kinds.unwrap_or_else(|| older_plans::cause_kinds(&received.logical_id, &cause)),
+            cause,
+            stack: received.stack,
+            logical_id: received.logical_id,
+            resource_type: received.resource_type,
+            action: received.action,
+            physical_resource_id: received.physical_resource_id,
+            diff: received.diff,
+            place: received.place,
+            details: received.details,
+        }
+    }
 }
 
 /// A [`FormaAnswer`](crate::FormaAnswer).

@@ -13,6 +13,9 @@ import { DRIFT_LEGEND, driftValues, members, rows } from "./values.js";
 /** The most entries of a list in a notice. */
 const LISTED = 8;
 
+/** The verbs of the destructive actions that are not deletions. @type {Record<string, string>} */
+const LOSSES = { replace: "replaces", overwrite: "overwrites", forget: "forgets", "replace-retained": "forgets" };
+
 /** @template T @param {T[]} all @param {(item: T) => unknown} view */
 function shortList(all, view) {
   const item = (/** @type {T} */ it) => html`<li>${view(it)}</li>`;
@@ -70,18 +73,20 @@ export class PlanView {
   destruction() {
     const { destroyed } = this.model;
     if (destroyed.length === 0) return nothing;
-    const replaced = destroyed.filter((it) => it.action === "replace").length;
-    const deleted = destroyed.length - replaced;
-    const parts = [
-      deleted && `deletes ${plural(deleted, "resource")}`,
-      replaced && `replaces ${plural(replaced, "resource")}`,
-    ];
+    const groups = Map.groupBy(destroyed, (object) => LOSSES[object.action] ?? "deletes");
+    const parts = [...groups].map(([verb, objects]) => `${verb} ${plural(objects.length, "resource")}`);
     return html`
       <div class="notice red destruction">
-        <strong>This plan ${parts.filter(Boolean).join(" and ")}</strong>
+        <strong>This plan ${parts.join(" and ")}</strong>
         <ul>${destroyed.slice(0, LISTED).map(destroyedView)}</ul>
         ${destroyed.length > LISTED ? html`<p>The other ${number(destroyed.length - LISTED)} are at the top of the changes.</p>` : nothing}
       </div>`;
+  }
+
+  /** The label of the button that confirms the destruction. */
+  confirmation() {
+    const onlyForgets = this.model.destroyed.every((object) => LOSSES[object.action] === "forgets");
+    return onlyForgets ? "Apply and forget" : "Apply and destroy";
   }
 
   notices() {

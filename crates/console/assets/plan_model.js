@@ -25,6 +25,7 @@ export const ACTIONS = {
   delete: { symbol: "−", verb: "delete", tone: "red" },
   replace: { symbol: "±", verb: "replace", tone: "orange" },
   "replace-cleanup": { symbol: "−", verb: "clean up", tone: "red" },
+  overwrite: { symbol: "«", verb: "overwrite", tone: "orange" },
   forget: { symbol: "−", verb: "forget", tone: "violet" },
   "replace-retained": { symbol: "−", verb: "let go", tone: "violet" },
   update: { symbol: "~", verb: "update", tone: "blue" },
@@ -34,21 +35,12 @@ export const ACTIONS = {
   setting: { symbol: "~", verb: "configure", tone: "grey" },
 };
 const ORDER = Object.keys(ACTIONS);
-/** The actions that destroy an object. */
-export const DESTRUCTIVE = ["delete", "replace", "replace-cleanup"];
 
 /** @param {string} action */
 export const styleOf = (action) => ACTIONS[action] ?? { symbol: "?", verb: action, tone: "grey" };
 
 /** Sorts actions; those of a newer agent come first. @param {string} one @param {string} other */
 export const byDanger = (one, other) => ORDER.indexOf(one) - ORDER.indexOf(other);
-
-/** @param {Change} change */
-function actionOf({ action, settings, moved_from, keeps_object }) {
-  if (action === "no-op" && settings?.length) return "update";
-  if (action === "update" && Object.keys(moved_from ?? {}).length) return "move";
-  return action === "delete" && keeps_object ? "forget" : action;
-}
 
 /** @param {Json} value @param {Json} part @returns {boolean} */
 const has = (value, part) =>
@@ -87,16 +79,12 @@ function propertiesOf({ properties, diff, action }) {
 
 /** The reasons for a change that its properties do not give. @param {Change} change @param {Property[]} properties */
 function causes(change, properties) {
-  const prefix = `\`${change.logical_id}`;
-  const isShown = (/** @type {string} */ text) => {
-    if (!text.startsWith(prefix)) return change.action === "no-op";
-    const rest = text.slice(prefix.length);
-    if (rest === "` must be replaced") return properties.some((it) => it.forces_replacement?.length);
-    return (
-      rest === "` is new" || (properties.length > 0 && /^\..*` (changed|is new|is no longer declared)$/s.test(rest))
-    );
+  const isShown = (/** @type {string} */ kind) => {
+    if (kind === "replacement") return properties.some((property) => property.forces_replacement?.length);
+    if (kind === "property") return properties.length > 0;
+    return kind === "new" || kind === "setting";
   };
-  return (change.cause ?? []).map((link) => link.text).filter((text) => !isShown(text));
+  return (change.cause ?? []).filter((link) => !isShown(link.kind)).map((link) => link.text);
 }
 
 /** @param {Property} property @param {string} action @returns {Row} */
@@ -170,12 +158,12 @@ export function readPlan(plan) {
   const items = [];
   /** @type {Record<string, number>} */
   const counts = {};
-  /** The objects that are destroyed. @type {{action: string, type: string, label: string}[]} */
+  /** The objects whose data can be lost. @type {{action: string, type: string, label: string}[]} */
   const destroyed = [];
   let unchanged = 0;
   for (const change of plan.changes) {
-    const action = actionOf(change);
-    if (action === "no-op") {
+    const action = change.shown_action;
+    if (action === "no-op" || action === "record") {
       unchanged++;
       continue;
     }
@@ -184,11 +172,13 @@ export function readPlan(plan) {
       action: it.action,
       type: `in module ${label}`,
       label: it.address,
+      destroys: it.destroys,
     }));
-    const all = [{ action, type, label }, ...inner];
+    // An update destroys only objects of its module, and those are listed themselves.
+    const all = [{ action, type, label, destroys: change.destroys && action !== "update" }, ...inner];
     for (const it of all) {
       counts[it.action] = (counts[it.action] ?? 0) + 1;
-      if (DESTRUCTIVE.includes(it.action)) destroyed.push(it);
+      if (it.destroys) destroyed.push(it);
     }
     const stack = change.stack === "$targets" ? undefined : change.stack;
     const target = ["create", "update", "move"].includes(action) ? undefined : change.target;

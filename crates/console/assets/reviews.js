@@ -93,7 +93,7 @@ export async function reviewScreen(visit) {
   }
 
   async function apply() {
-    if (plan?.model.destroyed.length && !(await confirmed("Apply this plan?", plan.destruction(), "Apply and destroy")))
+    if (plan?.model.destroyed.length && !(await confirmed("Apply this plan?", plan.destruction(), plan.confirmation())))
       return;
     await action.run(async () => {
       await send("apply");

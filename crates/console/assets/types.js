@@ -43,11 +43,14 @@
  * @typedef {{name: string, before?: Json, after?: Json, partial_texts?: Record<string, Json[]>,
  *   forces_replacement?: string[], unordered?: boolean, place?: Place}} Property
  */
-/** @typedef {{address: string, action: string, moved_from?: string, properties?: Property[]}} InnerChange */
+/**
+ * @typedef {{address: string, action: string, destroys?: boolean, moved_from?: string,
+ *   properties?: Property[]}} InnerChange
+ */
 /**
  * @typedef {{stack?: string, logical_id: string, resource_type: string, action: string, physical_resource_id?: string,
- *   diff?: {desired: Json, current?: Json}, cause?: {text: string}[], place?: Place, target?: string,
- *   properties?: Property[], settings?: Property[], outputs?: string[], keeps_object?: boolean,
+ *   shown_action: string, destroys: boolean, diff?: {desired: Json, current?: Json}, place?: Place, target?: string,
+ *   cause?: {text: string, kind: string}[], properties?: Property[], settings?: Property[], outputs?: string[],
  *   moved_from?: Record<string, string>, warnings?: string[], inner_changes?: InnerChange[]}} Change
  */
 /** @typedef {Property & {kind: string, stack?: string, effect?: string}} Setting */

@@ -8,7 +8,7 @@ import { file } from "./world.mjs";
 
 const SNAPSHOTS = new URL("../../cli/src/ui/snapshots/", import.meta.url);
 /** @type {Record<string, string>} */
-const SYMBOLS = { create: "+", adopt: "«", update: "~", replace: "±", move: ">" };
+const SYMBOLS = { create: "+", adopt: "«", overwrite: "«", update: "~", replace: "±", move: ">" };
 /** The words that only one of the two uses for its layout. */
 const LAYOUT = new Set([
   "of",
@@ -29,8 +29,15 @@ const LAYOUT = new Set([
 const at = (/** @type {number} */ line) => ({ file: "main.pkl", line });
 const column = (/** @type {string} */ name) => ({ name, type: "text" });
 /** @param {string} logical_id @param {string} resource_type @param {string} action @param {object} [more] */
-const change = (logical_id, resource_type, action, more) => ({ logical_id, resource_type, action, ...more });
-const because = (/** @type {string} */ text) => ({ cause: [{ text }] });
+const change = (logical_id, resource_type, action, more) => ({
+  logical_id,
+  resource_type,
+  action,
+  shown_action: action,
+  destroys: !["create", "update", "no-op"].includes(action),
+  ...more,
+});
+const because = (/** @type {string} */ text, kind = "other") => ({ cause: [{ text, kind }] });
 const [arn, unknown] = [{ unknown: "s/bucket.arn" }, { $unknown: ["s/bucket.arn"] }];
 const url = [{ text: "pg://app:" }, { secret: "s/db.password" }, { text: "@db" }];
 const policy = [
@@ -65,7 +72,7 @@ const PLANS = {
       }),
       change("customers", "Table", "update", {
         place: at(40),
-        ...because("`customers.columns` changed"),
+        ...because("`customers.columns` changed", "property"),
         properties: [
           {
             name: "columns",
@@ -80,14 +87,16 @@ const PLANS = {
       change("config", "File", "replace", {
         target: "here",
         place: at(30),
-        ...because("`config` must be replaced"),
+        ...because("`config` must be replaced", "replacement"),
         properties: [{ name: "path", before: "a.cfg", after: "b.cfg", forces_replacement: ["path"] }],
       }),
       change("orders", "Database", "no-op", {
+        shown_action: "update",
         settings: [{ name: "deletion policy", before: "protect", after: "delete" }],
       }),
-      change("old", "webhook", "delete", { keeps_object: true, ...because("`old` is retained") }),
+      change("old", "webhook", "delete", { shown_action: "forget", ...because("`old` is retained") }),
       change("kept", "memory", "adopt", {
+        shown_action: "overwrite",
         ...because("`kept` takes over `mem_1`"),
         diff: { desired: { name: "new" }, current: { name: "old" } },
       }),
@@ -204,7 +213,11 @@ export const TESTS = {
     for (const [name, plan] of Object.entries(PLANS)) {
       await showPlan(page, JSON.stringify(plan));
       await assertSame(page, fs.readFileSync(new URL(`formwork__ui__plan__tests__${name}.snap`, SNAPSHOTS), "utf8"));
-      if (name.includes("counts")) await browser.inspect(page, "review-all-actions");
+      if (name.includes("counts")) {
+        await browser.inspect(page, "review-all-actions");
+        const destruction = await page.locator(".destruction").innerText();
+        assert.match(destruction, /replaces 1 .* deletes 1 .* overwrites 1 .* forgets 1 .*config.*kb.*kept.*old/s);
+      }
     }
 
     const properties = [
@@ -213,9 +226,12 @@ export const TESTS = {
       { name: "host", before: "bank", after: "b\u0430nk" },
       { name: "long", after: "line\n".repeat(60) },
     ];
-    const inner_changes = [{ address: "aws_db_instance.main", action: "delete" }];
+    const inner_changes = [{ address: "aws_db_instance.main", action: "delete", destroys: true }];
     const plan = {
-      changes: [change("one", "t", "replace"), change("network", "module", "update", { properties, inner_changes })],
+      changes: [
+        change("one", "t", "replace"),
+        change("network", "module", "update", { properties, inner_changes, destroys: true }),
+      ],
     };
     await showPlan(page, JSON.stringify(plan).replace(/"BIG(\d)"/g, "900719925474099$1"));
     assert.match(await page.locator(".destruction").innerText(), /deletes 1 resource.*aws_db_instance\.main/s);

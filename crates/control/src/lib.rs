@@ -86,7 +86,7 @@ pub use deploy::history::Provenance;
 pub use deploy::rules::{REFUSAL_DIAGNOSTICS, StoredRule};
 pub use deploy::{
     ChangeDetails, Decisions, DeniedAction, DriftChange, DriftFound, InnerChange, PlanChange, PlanDiff,
-    PropertyChange, ResourceDrift,
+    PropertyChange, ResourceDrift, ShownAction,
 };
 pub use environment::EnvironmentName;
 pub use error::{ControlError, Refusal};

@@ -17,8 +17,8 @@ mod step_inputs;
 pub use journal::{Attempt, Entry, IntentKind, JOURNAL_VERSION, JournalEntry, Outcome};
 pub use moves::MoveSource;
 pub use plan::{
-    Action, BaseRow, Cause, CauseLink, Condition, Guard, PLAN_FORMAT, Patch, PatchOp, PinnedType, Plan,
-    PlannedStack, RowState, Step, Undo, fingerprint,
+    Action, BaseRow, Cause, CauseKind, CauseLink, Condition, Guard, PLAN_FORMAT, Patch, PatchOp, PinnedType,
+    Plan, PlannedStack, RowState, Step, Undo, fingerprint,
 };
 pub use row::{Certainty, Lookup, Object, OpenIntent, Row, TargetRev, UniqueValue};
 

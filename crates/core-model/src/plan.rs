@@ -352,19 +352,69 @@ pub enum Undo {
 pub struct Cause(pub Vec<CauseLink>);
 
 /// One link of a [`Cause`].
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct CauseLink {
-    /// What a person reads: "`vpc.cidr` changed".
+    /// The sentence for people: "`vpc.cidr` changed".
     pub text: String,
-    /// Where.
+    /// Its source location.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub place: Option<Place>,
+    /// The kind of reason. It is neither hashed nor stored, so a plan that was read back has none.
+    #[serde(skip)]
+    pub kind: Option<CauseKind>,
+}
+
+/// The kind of reason that a [`CauseLink`] gives.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CauseKind {
+    /// The resource is declared for the first time.
+    New,
+    /// The resource's differences cannot be applied in place.
+    Replacement,
+    /// The declaration adds, changes or removes a property.
+    Property,
+    /// The declaration changes something that only the state records.
+    Setting,
+    /// The object was changed or deleted outside Formwork.
+    Drift,
+    /// A property follows a reference whose value may change.
+    Reference,
+    /// A reason of the resource that the reference leads to.
+    Upstream,
+    /// Any other reason.
+    Other,
+}
+
+impl CauseLink {
+    /// A link of the kind [`CauseKind::Other`].
+    pub fn new(text: impl Into<String>, place: Option<Place>) -> Self {
+        Self { text: text.into(), place, kind: Some(CauseKind::Other) }
+    }
+
+    /// The same link, of another kind.
+    #[must_use]
+    pub fn with_kind(self, kind: CauseKind) -> Self {
+        Self { kind: Some(kind), ..self }
+    }
+}
+
+/// The kind is left out, so that a plan equals its stored copy.
+impl PartialEq for CauseLink {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text && self.place == other.place
+    }
 }
 
 impl Cause {
-    /// A cause of one link.
+    /// A cause of one link, of the kind [`CauseKind::Other`].
     pub fn of(text: impl Into<String>, place: Option<Place>) -> Self {
-        Self(vec![CauseLink { text: text.into(), place }])
+        Self(vec![CauseLink::new(text, place)])
+    }
+
+    /// The same cause, with every link of this kind.
+    #[must_use]
+    pub fn with_kind(self, kind: CauseKind) -> Self {
+        Self(self.0.into_iter().map(|link| link.with_kind(kind)).collect())
     }
 }
 

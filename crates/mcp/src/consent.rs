@@ -6,8 +6,8 @@
 use crate::Failure;
 use crate::limit::cut;
 use crate::plans::{self, KeptPlan, Stage};
-use formwork_api::SettingChange;
 use formwork_api::view::{Change, FormaResult};
+use formwork_api::{SettingChange, ShownAction};
 use formwork_model::{TARGET_STACK, WireCode};
 use rmcp::RoleServer;
 use rmcp::model::{
@@ -117,14 +117,14 @@ impl Question {
     fn of(KeptPlan { result, command, .. }: &KeptPlan) -> Self {
         let changes = plans::changes(result);
         let settings = &result.plan.settings;
-        let is_grave = |it: &Change| {
-            plans::destroys(it)
-                || plans::overwrites_drift(result, it)
-                || it.details.settings.iter().any(|setting| setting.name == "deletion policy")
+        let is_grave = |change: &Change| {
+            change.effect.destroys
+                || plans::overwrites_drift(result, change)
+                || change.effect.new_deletion_policy.is_some()
         };
         let (grave, mild): (Vec<&Change>, Vec<&Change>) = changes.into_iter().partition(|it| is_grave(it));
         let (created, updated): (Vec<&Change>, Vec<&Change>) =
-            mild.into_iter().partition(|it| plans::action(it) == "create");
+            mild.into_iter().partition(|change| plans::is_create(change));
         let grave_settings: Vec<_> = settings.iter().filter(|it| plans::is_grave(it)).collect();
 
         // Settings come first, since the counts do not include them.
@@ -178,9 +178,9 @@ impl Question {
             names.filter(|_| !grave.is_empty() || !grave_settings.is_empty() || !result.drift.is_empty());
         if let Some(names) = &names {
             let is_dangerous = !result.drift.is_empty()
-                || grave
-                    .iter()
-                    .any(|it| plans::destroys(it) || protection(it).is_some_and(|(_, is_lost)| is_lost))
+                || grave.iter().any(|change| {
+                    change.effect.destroys || protection(change).is_some_and(|(_, is_lost)| is_lost)
+                })
                 || grave_settings.iter().any(|it| endangers(it));
             let warning =
                 if is_dangerous { "This plan can destroy data. To apply it" } else { "To apply this plan" };
@@ -219,7 +219,7 @@ impl Question {
 
 fn line(result: &FormaResult, change: &Change) -> String {
     let names = [change.stack.as_deref().unwrap_or_default(), &change.resource_type, &change.logical_id];
-    let mut line = format!("{} {}", word(plans::action(change)), names.map(word).join("/"));
+    let mut line = format!("{} {}", word(change.effect.shown_action.as_str()), names.map(word).join("/"));
     if let Some(stack) = change.details.moved_from.get("stack") {
         let _ = write!(line, ", out of the stack {}", word(stack));
     }
@@ -228,7 +228,7 @@ fn line(result: &FormaResult, change: &Change) -> String {
             let _ = write!(line, ", from the {what} {}", word(old));
         }
     }
-    if plans::action(change) == "overwrite" {
+    if change.effect.shown_action == ShownAction::Overwrite {
         line.push_str(", adopting an existing object and changing it");
     }
     let is_gone = |it: &&formwork_api::InnerChange| matches!(it.action.as_str(), "delete" | "replace");
@@ -247,10 +247,9 @@ fn line(result: &FormaResult, change: &Change) -> String {
 
 /// The change of a resource's deletion policy, and whether it loses a safeguard.
 fn protection(change: &Change) -> Option<(&'static str, bool)> {
-    let setting = change.details.settings.iter().find(|it| it.name == "deletion policy")?;
-    Some(match setting.after.as_ref().and_then(Value::as_str) {
-        Some("protect") => ("protecting it from deletion", false),
-        Some("retain") => ("keeping its object if it is removed", false),
+    Some(match change.effect.new_deletion_policy.as_deref()? {
+        "protect" => ("protecting it from deletion", false),
+        "retain" => ("keeping its object if it is removed", false),
         _ => ("removing its protection", true),
     })
 }

@@ -1,8 +1,8 @@
 //! The plans that a server keeps, and what each would change.
 
 use crate::{Failure, SavedPlan};
-use formwork_api::SettingChange;
 use formwork_api::view::{Change, FormaResult};
+use formwork_api::{SettingChange, ShownAction};
 use formwork_model::TARGET_STACK;
 use formwork_secret::Secret;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -71,20 +71,6 @@ impl Plans {
     }
 }
 
-/// The action as the CLI shows it, or `record` for drift that the source has absorbed and the state has not. The CLI
-/// records that without asking, which an assistant may not. A `no-op` has a cause only if it writes to the state.
-/// An adoption that also changes the object is an `overwrite`: no record has the values that it loses.
-pub(crate) fn action(change: &Change) -> &str {
-    match change.action.as_str() {
-        "no-op" if !change.details.settings.is_empty() => "update",
-        "no-op" if !change.cause.is_empty() && !change.resource_type.contains("::DataSource::") => "record",
-        "adopt" if change.details.properties.as_ref().is_none_or(|it| !it.is_empty()) => "overwrite",
-        "update" if !change.details.moved_from.is_empty() => "move",
-        "delete" if change.details.keeps_object => "forget",
-        action => action,
-    }
-}
-
 /// `STACK/TYPE/LABEL`.
 pub(crate) fn address(change: &Change) -> String {
     let stack = change.stack.as_ref().map(|it| format!("{it}/")).unwrap_or_default();
@@ -99,13 +85,6 @@ pub(crate) fn overwrites_drift(result: &FormaResult, change: &Change) -> bool {
         .any(|it| it.logical_id == change.logical_id && it.resource_type == change.resource_type)
 }
 
-/// Whether a change deletes, replaces or overwrites anything. An action of a newer server counts.
-pub(crate) fn destroys(change: &Change) -> bool {
-    let is_harmless =
-        |action: &str| matches!(action, "create" | "update" | "adopt" | "move" | "record" | "no-op");
-    !is_harmless(action(change)) || change.details.inner_changes.iter().any(|it| !is_harmless(&it.action))
-}
-
 /// Whether a setting can lead to a deletion or an overwrite later: a TTL, auto-reconcile, or a change of protection.
 pub(crate) fn is_grave(setting: &SettingChange) -> bool {
     !matches!(
@@ -114,11 +93,18 @@ pub(crate) fn is_grave(setting: &SettingChange) -> bool {
     )
 }
 
-/// The changes that do something, with those that destroy first.
+/// The changes that do something, with those that destroy first. A `record` counts: the CLI writes it to the state
+/// without asking, which an assistant may not.
 pub(crate) fn changes(result: &FormaResult) -> Vec<&Change> {
-    let mut all: Vec<&Change> = result.plan.changes.iter().filter(|it| action(it) != "no-op").collect();
-    all.sort_by_key(|it| (!destroys(it), action(it) == "create"));
+    let changes = result.plan.changes.iter();
+    let mut all: Vec<&Change> =
+        changes.filter(|change| change.effect.shown_action != ShownAction::NoOp).collect();
+    all.sort_by_key(|change| (!change.effect.destroys, is_create(change)));
     all
+}
+
+pub(crate) fn is_create(change: &Change) -> bool {
+    change.effect.shown_action == ShownAction::Create
 }
 
 /// Whether applying a plan would do anything.
@@ -130,7 +116,7 @@ pub(crate) fn has_work(result: &FormaResult) -> bool {
 pub(crate) fn counts(result: &FormaResult) -> BTreeMap<&str, usize> {
     let mut counts = BTreeMap::new();
     for change in changes(result) {
-        *counts.entry(action(change)).or_insert(0) += 1;
+        *counts.entry(change.effect.shown_action.as_str()).or_insert(0) += 1;
     }
     counts
 }
@@ -155,7 +141,7 @@ pub(crate) fn stacks(result: &FormaResult) -> BTreeSet<&str> {
 pub(crate) fn beyond(result: &FormaResult, allowed: &[String]) -> Option<String> {
     let stack = stacks(result).into_iter().find(|stack| !allowed.iter().any(|it| it == stack));
     let is_shared = |it: &&Change| match it.stack.as_deref() {
-        Some(TARGET_STACK) => action(it) != "create",
+        Some(TARGET_STACK) => !is_create(it),
         stack => stack.is_none(),
     };
     let target = || changes(result).into_iter().find(is_shared);

@@ -303,15 +303,12 @@ fn schemas() -> Map<String, Json> {
     add_sign_on(&mut all);
     add_history(&mut all);
     // Last, because adding a type adds the schemas that it refers to again.
-    extend::<wire::PlanDetails>(&mut all, "PlanResult");
-    extend::<wire::ChangeDetails>(&mut all, "PlanChange");
+    extend_plans(&mut all);
     extend::<wire::UserDetails>(&mut all, "User");
     extend::<wire::TokenDetails>(&mut all, "Token");
     extend::<wire::IssueToken>(&mut all, "CreateToken");
     extend::<wire::CommandDetails>(&mut all, "CommandStatus");
     extend::<wire::LastSync>(&mut all, "Graph");
-    let refusals = all["PlanResult"]["properties"]["refusals"].clone();
-    all["SavedPlan"]["properties"]["refusals"] = refusals;
     for report in ["ProjectDrift", "StackDrift", "FormationDrift", "Synchronized", "DiscoverAnswer"] {
         extend::<wire::Coverage>(&mut all, report);
     }
@@ -338,6 +335,16 @@ fn schemas() -> Map<String, Json> {
     close_bodies(&mut all);
     all.sort_keys();
     all
+}
+
+/// Gives the schemas of plans the members that their published types do not have.
+fn extend_plans(all: &mut Map<String, Json>) {
+    extend::<wire::PlanDetails>(all, "PlanResult");
+    extend::<wire::ChangeDetails>(all, "PlanChange");
+    extend::<wire::ChangeEffect>(all, "PlanChange");
+    extend::<wire::CauseDetails>(all, "CauseLink");
+    let refusals = all["PlanResult"]["properties"]["refusals"].clone();
+    all["SavedPlan"]["properties"]["refusals"] = refusals;
 }
 
 /// The schema of the member `source_lines` of a `Detail`.

@@ -3,12 +3,12 @@
 use crate::views;
 use formwork_api as wire;
 use formwork_control as control;
-use formwork_core_model::{Failure, Json};
+use formwork_core_model::{CauseKind, Failure, Json};
 use serde::Serialize;
 
 /// The plan of a formation.
 pub(crate) fn formation(planned: control::PlannedFormation) -> Json {
-    let details = planned.changes.iter().map(change_details).collect();
+    let details = planned.changes.iter().map(AddedMembers::of).collect();
     let further = refusing(&planned.refusals);
     let mut plan = detailed(&views::planned(planned), details);
     merge(&mut plan, &further);
@@ -45,7 +45,7 @@ pub(crate) fn forma(
     planned: control::PlannedForma,
     answer: impl FnOnce(wire::PlanResult) -> wire::FormaAnswer,
 ) -> Json {
-    let details = planned.changes.iter().map(change_details).collect();
+    let details = planned.changes.iter().map(AddedMembers::of).collect();
     let mut further = refusing(&planned.refusals);
     further.settings = planned.settings.iter().map(setting).collect();
     further.lookups = planned.lookups.iter().map(crate::routes::lookups::view).collect();
@@ -65,15 +65,43 @@ pub(crate) fn forma(
     answer
 }
 
-fn detailed(plan: &wire::PlanResult, details: Vec<wire::ChangeDetails>) -> Json {
+fn detailed(plan: &wire::PlanResult, details: Vec<AddedMembers>) -> Json {
     let mut plan = serde_json::json!(plan);
     add_details(&mut plan, details);
     plan
 }
 
-fn add_details(plan: &mut Json, details: Vec<wire::ChangeDetails>) {
+fn add_details(plan: &mut Json, details: Vec<AddedMembers>) {
     for (change, details) in plan["changes"].as_array_mut().into_iter().flatten().zip(details) {
-        merge(change, &details);
+        details.add_to(change);
+    }
+}
+
+/// The members of one change that [`wire::PlanChange`] does not have.
+struct AddedMembers {
+    details: wire::ChangeDetails,
+    effect: wire::ChangeEffect,
+    cause_kinds: Vec<wire::CauseKind>,
+}
+
+impl AddedMembers {
+    fn of(change: &control::PlanChange) -> Self {
+        Self {
+            details: change_details(change),
+            effect: effect(&change.details),
+            cause_kinds: cause_kinds(change),
+        }
+    }
+
+    fn add_to(self, change: &mut Json) {
+        merge(change, &self.details);
+        merge(change, &self.effect);
+        let links = change.get_mut("cause").and_then(Json::as_array_mut);
+        for (link, kind) in links.into_iter().flatten().zip(self.cause_kinds) {
+            let mut details = wire::CauseDetails::default();
+            details.kind = Some(kind);
+            merge(link, &details);
+        }
     }
 }
 
@@ -101,9 +129,51 @@ fn change_details(change: &control::PlanChange) -> wire::ChangeDetails {
         change.action = formwork_core_model::as_text(&serde_json::json!(inner.action));
         change.moved_from.clone_from(&inner.moved_from);
         change.properties = inner.properties.iter().map(property).collect();
+        change.destroys = inner.destroys();
         view.inner_changes.push(change);
     }
     view
+}
+
+fn effect(details: &control::ChangeDetails) -> wire::ChangeEffect {
+    let shown_action = match details.shown_action {
+        control::ShownAction::Create => wire::ShownAction::Create,
+        control::ShownAction::Adopt => wire::ShownAction::Adopt,
+        control::ShownAction::Overwrite => wire::ShownAction::Overwrite,
+        control::ShownAction::Update => wire::ShownAction::Update,
+        control::ShownAction::Replace => wire::ShownAction::Replace,
+        control::ShownAction::Move => wire::ShownAction::Move,
+        control::ShownAction::Delete => wire::ShownAction::Delete,
+        control::ShownAction::Forget => wire::ShownAction::Forget,
+        control::ShownAction::ReplaceCleanup => wire::ShownAction::ReplaceCleanup,
+        control::ShownAction::ReplaceRetained => wire::ShownAction::ReplaceRetained,
+        control::ShownAction::Record => wire::ShownAction::Record,
+        control::ShownAction::NoOp => wire::ShownAction::NoOp,
+    };
+    let mut view = wire::ChangeEffect::new(shown_action, details.destroys());
+    view.new_deletion_policy =
+        details.new_deletion_policy().map(|policy| formwork_core_model::as_text(&serde_json::json!(policy)));
+    view
+}
+
+/// The planner's kinds. A plan that was read from the store or a file has only the sentences.
+fn cause_kinds(change: &control::PlanChange) -> Vec<wire::CauseKind> {
+    let Some(cause) = &change.cause else { return Vec::new() };
+    let kinds: Option<Vec<_>> = cause.0.iter().map(|link| link.kind.map(cause_kind)).collect();
+    kinds.unwrap_or_else(|| wire::older_plans::cause_kinds(&change.logical_id, &views::cause(cause)))
+}
+
+fn cause_kind(kind: CauseKind) -> wire::CauseKind {
+    match kind {
+        CauseKind::New => wire::CauseKind::New,
+        CauseKind::Replacement => wire::CauseKind::Replacement,
+        CauseKind::Property => wire::CauseKind::Property,
+        CauseKind::Setting => wire::CauseKind::Setting,
+        CauseKind::Drift => wire::CauseKind::Drift,
+        CauseKind::Reference => wire::CauseKind::Reference,
+        CauseKind::Upstream => wire::CauseKind::Upstream,
+        CauseKind::Other => wire::CauseKind::Other,
+    }
 }
 
 fn property(change: &control::PropertyChange) -> wire::PropertyChange {

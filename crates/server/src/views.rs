@@ -209,7 +209,7 @@ fn plan_change(change: control::PlanChange, stack: Option<String>) -> wire::Plan
     }
 }
 
-fn cause(cause: &Cause) -> Vec<wire::CauseLink> {
+pub(crate) fn cause(cause: &Cause) -> Vec<wire::CauseLink> {
     let link = |link: &formwork_core_model::CauseLink| wire::CauseLink {
         text: link.text.clone(),
         place: link.place.as_ref().map(Into::into),

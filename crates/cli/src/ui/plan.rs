@@ -8,7 +8,9 @@ use crate::error::SourceText;
 use crate::ui::style::Styles;
 use crate::ui::text::columns;
 use formwork_api::view::{self, Plan};
-use formwork_api::{InnerChange, PlanDiff, PropertyChange, SettingChange, SourcePlace};
+use formwork_api::{
+    CauseKind, InnerChange, PlanDiff, PropertyChange, SettingChange, ShownAction, SourcePlace,
+};
 use formwork_core_model::TARGET_STACK;
 use formwork_diagnostics::clean;
 use owo_colors::{OwoColorize as _, Style};
@@ -26,17 +28,17 @@ const PLACE_COLUMN: usize = 61;
 const INDENT: usize = 6;
 
 /// Each action with its symbol and its words in the summary.
-const ACTIONS: [(&str, &str, &str); 10] = [
-    ("create", "+", "to create"),
-    ("adopt", "«", "to adopt"),
-    ("update", "~", "to update"),
-    ("replace", "±", "to replace"),
-    ("move", ">", "to move"),
-    ("delete", "-", "to delete"),
-    ("forget", "-", "to forget"),
-    ("replace-cleanup", "-", "to clean up"),
-    ("replace-retained", "-", "to let go"),
-    ("no-op", " ", "unchanged"),
+static ACTIONS: [(ShownAction, &str, &str); 10] = [
+    (ShownAction::Create, "+", "to create"),
+    (ShownAction::Adopt, "«", "to adopt"),
+    (ShownAction::Update, "~", "to update"),
+    (ShownAction::Replace, "±", "to replace"),
+    (ShownAction::Move, ">", "to move"),
+    (ShownAction::Delete, "-", "to delete"),
+    (ShownAction::Forget, "-", "to forget"),
+    (ShownAction::ReplaceCleanup, "-", "to clean up"),
+    (ShownAction::ReplaceRetained, "-", "to let go"),
+    (ShownAction::NoOp, " ", "unchanged"),
 ];
 
 /// How to show a plan.
@@ -74,7 +76,7 @@ struct Brief<'a> {
 impl Change<'_> {
     /// The short form, if it is an update of a Kubernetes object.
     fn brief(&self) -> Option<Brief<'_>> {
-        if self.action() != "update" || !self.0.resource_type.starts_with("K8S::") {
+        if self.action() != ShownAction::Update || !self.0.resource_type.starts_with("K8S::") {
             return None;
         }
         let mut properties = self.properties();
@@ -83,13 +85,12 @@ impl Change<'_> {
         Some(Brief { causes, fields: condensed::fields(&properties, INDENT), summary })
     }
 
-    /// The action as it is shown to the user.
-    fn action(&self) -> &str {
-        match self.0.action.as_str() {
-            "no-op" if !self.0.details.settings.is_empty() => "update",
-            "update" if !self.0.details.moved_from.is_empty() => "move",
-            "delete" if self.0.details.keeps_object => "forget",
-            action => action,
+    /// The action that it is listed under. An overwrite needs no symbol, since its properties follow its title.
+    fn action(&self) -> ShownAction {
+        match &self.0.effect.shown_action {
+            ShownAction::Overwrite => ShownAction::Adopt,
+            ShownAction::Record => ShownAction::NoOp,
+            action => action.clone(),
         }
     }
 
@@ -133,18 +134,16 @@ impl Change<'_> {
 
     /// The reasons for the change that its other lines do not give.
     fn causes(&self, properties: &[PropertyChange]) -> Vec<&str> {
-        let label = self.0.logical_id.as_str();
-        let is_forced = properties.iter().any(|it| !it.forces_replacement.is_empty());
-        let is_shown = |text: &str| match text.strip_prefix('`').and_then(|rest| rest.strip_prefix(label)) {
-            Some("` is new") => true,
-            Some("` must be replaced") => is_forced,
-            Some(rest) => {
-                let endings = ["` changed", "` is new", "` is no longer declared"];
-                rest.starts_with('.') && !properties.is_empty() && endings.iter().any(|it| rest.ends_with(it))
+        let is_shown = |kind: CauseKind| match kind {
+            CauseKind::New | CauseKind::Setting => true,
+            CauseKind::Replacement => {
+                properties.iter().any(|property| !property.forces_replacement.is_empty())
             }
-            None => self.0.action == "no-op",
+            CauseKind::Property => !properties.is_empty(),
+            _ => false,
         };
-        self.0.cause.iter().map(|link| link.text.as_str()).filter(|text| !is_shown(text)).collect()
+        let links = self.0.cause.iter().zip(&self.0.cause_kinds);
+        links.filter(|(_, kind)| !is_shown(**kind)).map(|(link, _)| link.text.as_str()).collect()
     }
 }
 
@@ -162,7 +161,7 @@ fn render_in_parts(
 ) -> (String, bool) {
     let all: Vec<Change<'_>> = planned.changes.iter().map(Change).collect();
     let settings = &planned.settings;
-    let shown: Vec<&Change<'_>> = all.iter().filter(|change| change.action() != "no-op").collect();
+    let shown: Vec<&Change<'_>> = all.iter().filter(|change| change.action() != ShownAction::NoOp).collect();
     // One stack is named in the heading, several at each change.
     let stacks: BTreeSet<&str> = shown
         .iter()
@@ -173,7 +172,7 @@ fn render_in_parts(
         Some(stack) if stacks.len() == 1 => format!("Plan for stack {}", clean(stack)),
         _ => "Plan".to_owned(),
     };
-    let creates = shown.iter().filter(|change| change.action() == "create").count();
+    let creates = shown.iter().filter(|change| change.action() == ShownAction::Create).count();
     let mut page = Page {
         text: format!("{}   {}\n", heading.style(style.strong), summary(&all, settings.len())),
         source: options.source,
@@ -227,16 +226,16 @@ pub(super) fn counts(planned: &Plan) -> String {
 
 fn summary(changes: &[Change<'_>], settings: usize) -> String {
     let mut parts = Vec::new();
-    for (action, _, words) in ACTIONS {
-        if action == "no-op" && settings > 0 {
+    for (action, _, words) in &ACTIONS {
+        if *action == ShownAction::NoOp && settings > 0 {
             parts.push(format!("{settings} setting{} to change", if settings == 1 { "" } else { "s" }));
         }
-        let count = changes.iter().filter(|change| change.action() == action).count();
+        let count = changes.iter().filter(|change| change.action() == *action).count();
         parts.extend((count > 0).then(|| format!("{count} {words}")));
     }
     let inner = ACTIONS.iter().filter_map(|(action, _, words)| {
         let all = changes.iter().flat_map(|change| &change.0.details.inner_changes);
-        let count = all.filter(|inner| inner.action == *action).count();
+        let count = all.filter(|inner| inner.action == action.as_str()).count();
         (count > 0).then(|| format!("{count} {words}"))
     });
     let inner: Vec<String> = inner.collect();
@@ -272,7 +271,7 @@ impl Page<'_> {
     fn condensed(&mut self, change: &Change<'_>, brief: &Brief<'_>, shared: &Shared) {
         let (marks, lines) = shared.split(&brief.fields, INDENT);
         let title = format!("{}   {marks}", self.name_of(change));
-        self.title("update", title.trim_end(), change.0.place.as_ref());
+        self.title(&ShownAction::Update, title.trim_end(), change.0.place.as_ref());
         for cause in &brief.causes {
             self.note(cause, self.style.quiet);
         }
@@ -294,25 +293,25 @@ impl Page<'_> {
     fn change(&mut self, change: &Change<'_>) {
         let action = change.action();
         let mut title = self.name_of(change);
-        if action == "move" {
+        if action == ShownAction::Move {
             let _ = write!(title, "   from {}; nothing changes at the provider", change.origin());
-            self.title(action, &title, None);
+            self.title(&action, &title, None);
             self.is_spaced = false;
             return;
         }
-        if let Some(target) =
-            change.0.details.target.as_ref().filter(|_| !matches!(action, "create" | "update"))
+        if let Some(target) = &change.0.details.target
+            && !matches!(action, ShownAction::Create | ShownAction::Update)
         {
             let _ = write!(title, "   at target {target}");
         }
-        self.title(action, &title, change.0.place.as_ref());
+        self.title(&action, &title, change.0.place.as_ref());
         let length = self.text.len();
-        if action.starts_with("replace-") {
+        if matches!(action, ShownAction::ReplaceCleanup | ShownAction::ReplaceRetained) {
             // The label refers to the replacement, so the old object is identified by its id.
             self.note(change.0.physical_resource_id.as_deref().unwrap_or_default(), self.style.quiet);
         }
         let mut properties = Vec::new();
-        if action != "create" || self.lists_creates {
+        if action != ShownAction::Create || self.lists_creates {
             properties = change.properties();
             properties.extend(change.outputs());
         }
@@ -324,7 +323,7 @@ impl Page<'_> {
             is_short.then(|| super::crd::summarise(&change.0.resource_type, &mut properties)).flatten();
         let named = properties.iter().map(|it| (literal::name(&it.name), it));
         let settings = change.0.details.settings.iter().map(|it| (format!("({})", clean(&it.name)), it));
-        self.properties(&named.chain(settings).collect::<Vec<_>>(), action == "create");
+        self.properties(&named.chain(settings).collect::<Vec<_>>(), action == ShownAction::Create);
         if let Some(summary) = summary {
             self.note(&summary, Style::new());
             self.is_cut = true;
@@ -346,8 +345,9 @@ impl Page<'_> {
         }
         let outer = std::mem::take(&mut self.text);
         self.is_spaced = false;
-        self.title(&change.action, &title, None);
-        let is_new = change.action == "create";
+        let action = ShownAction::from(change.action.as_str());
+        self.title(&action, &title, None);
+        let is_new = action == ShownAction::Create;
         if !is_new || self.lists_creates {
             let named = change.properties.iter().map(|it| (literal::name(&it.name), it));
             self.properties(&named.collect::<Vec<_>>(), is_new);
@@ -360,9 +360,9 @@ impl Page<'_> {
 
     fn setting(&mut self, SettingChange { kind, stack, effect, change, .. }: &SettingChange) {
         let action = match (&change.before, &change.after) {
-            (None, _) => "create",
-            (_, None) => "delete",
-            _ => "update",
+            (None, _) => ShownAction::Create,
+            (_, None) => ShownAction::Delete,
+            _ => ShownAction::Update,
         };
         let mut title = format!("{kind} {}", change.name).trim_end().to_owned();
         let _ = match (effect, stack) {
@@ -373,19 +373,18 @@ impl Page<'_> {
             (None, Some(stack)) => write!(title, "   of stack {stack}"),
             (None, None) => Ok(()),
         };
-        self.title(action, &title, change.place.as_ref());
+        self.title(&action, &title, change.place.as_ref());
         // For a policy that is added or removed, the effect makes the value redundant.
-        self.is_spaced = effect.is_none() || action == "update";
+        self.is_spaced = effect.is_none() || action == ShownAction::Update;
         if self.is_spaced {
             let mut change = change.clone();
             change.place = None;
-            self.properties(&[("value".to_owned(), &change)], action == "create");
+            self.properties(&[("value".to_owned(), &change)], action == ShownAction::Create);
         }
     }
 
-    fn title(&mut self, action: &str, title: &str, place: Option<&SourcePlace>) {
-        let symbol =
-            ACTIONS.iter().find(|(known, ..)| *known == action).map_or("?", |(_, symbol, _)| *symbol);
+    fn title(&mut self, action: &ShownAction, title: &str, place: Option<&SourcePlace>) {
+        let symbol = ACTIONS.iter().find(|(known, ..)| known == action).map_or("?", |(_, symbol, _)| *symbol);
         let tone = match symbol {
             "+" => self.style.done,
             "-" => self.style.error,

@@ -1,9 +1,9 @@
 //! Turns the steps of a plan into the changes that users see, one for each resource.
 
-use super::{ChangeDetails, Describer, PreparedPlan, PropertyChange};
+use super::{ChangeDetails, Describer, PreparedPlan, PropertyChange, ShownAction};
 use formwork_core_model::{
-    Action, Catalog as _, Cause, Condition, DeletionPolicy, InstanceKey, Json, NativeId, Observation, Place,
-    Plan, Row, RowId, RowRef, StackId, Step, StepId, Stored, TARGET_TYPE, TypeName, Unabsorbed,
+    Action, Catalog as _, Cause, Condition, DeletionPolicy, Guard, InstanceKey, Json, NativeId, Observation,
+    Place, Plan, Row, RowId, RowRef, StackId, Step, StepId, Stored, TARGET_TYPE, TypeName, Unabsorbed,
     WriteOnlyRule,
 };
 use serde::{Deserialize, Serialize};
@@ -187,10 +187,19 @@ impl Describer {
                     last.details.settings.clear();
                 }
                 let mut change = PlanChange { details, ..self.change(step, action, row, observed) };
+                if row.is_none() && change.physical_resource_id.is_none() {
+                    change.physical_resource_id = guarded_object(basis.plan, step).cloned();
+                }
                 if recreated.contains(&step.id) {
                     change.drift = Some(Unabsorbed::Gone);
                 }
                 changes.push(change);
+            }
+        }
+        // A later step can add properties to a change or take its settings, so the actions are decided last.
+        for details in changes.iter_mut().map(|change| &mut change.details) {
+            if let Some(step) = details.steps.first().and_then(|id| basis.plan.step(*id)) {
+                details.shown_action = ShownAction::of(basis.plan, step, details);
             }
         }
         changes
@@ -274,6 +283,16 @@ impl Describer {
         }
         Some(shown)
     }
+}
+
+/// The object that a step was planned against. If a replacement deletes first, only its delete names the object.
+fn guarded_object<'a>(plan: &'a Plan, step: &'a Step) -> Option<&'a NativeId> {
+    let earlier = step.after_steps.iter().filter_map(|id| plan.step(*id));
+    let deletes = earlier.filter(|earlier| step.action == Action::Replace && earlier.row == step.row);
+    std::iter::once(step).chain(deletes).find_map(|step| match &step.guard {
+        Guard::Unchanged { native_id, .. } => Some(native_id),
+        Guard::None | Guard::Absent { .. } => None,
+    })
 }
 
 /// Whether a step follows its row's move. If it changes nothing more, the move is the resource's one change.

@@ -67,7 +67,7 @@ pub(crate) use consult::Consultation;
 pub(crate) use conventions::StackConventions;
 pub use decisions::Decisions;
 pub(crate) use decisions::check_decisions;
-pub use details::{ChangeDetails, InnerChange, PropertyChange};
+pub use details::{ChangeDetails, InnerChange, PropertyChange, ShownAction};
 pub use drift::{DriftChange, DriftFound, ResourceDrift};
 pub(crate) use effects::{
     Clearance, Effect, Effects, HIDDEN_RESOURCE, Keeper, Purpose, each_ref, forgotten_guest,

@@ -71,7 +71,7 @@ impl PlannedForma {
 
     /// Whether applying the plan changes a resource or a setting.
     pub fn changes_anything(&self) -> bool {
-        let counts = |change: &PlanChange| change.action != "no-op" || !change.details.settings.is_empty();
+        let counts = |change: &PlanChange| !change.details.shown_action.is_unchanged();
         !self.settings.is_empty() || self.changes.iter().any(counts)
     }
 }

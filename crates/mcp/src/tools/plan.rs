@@ -6,7 +6,7 @@ use crate::failure::{all_problems, flag_note, problems, reworded, tool_hint};
 use crate::plans::{self, KeptPlan};
 use crate::{Failure, Get, Job, PlanJob, limit};
 use formwork_api::view::{Change, FormaResult};
-use formwork_api::{Client, ErrorDetail, SettingChange};
+use formwork_api::{Client, ErrorDetail, SettingChange, ShownAction};
 use formwork_model::ErrorCode;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -105,7 +105,7 @@ fn refusal(error: &ErrorDetail) -> Value {
 /// The lines of a plan: the changes that destroy, the settings, the other changes, and the warnings if there are many.
 fn entries(result: &FormaResult) -> Vec<Value> {
     let changes = plans::changes(result);
-    let (destroying, others) = changes.split_at(changes.partition_point(|it| plans::destroys(it)));
+    let (destroying, others) = changes.split_at(changes.partition_point(|change| change.effect.destroys));
     let mut entries: Vec<Value> = destroying.iter().map(|it| summary(result, it)).collect();
     entries.extend(result.plan.settings.iter().map(setting));
     entries.extend(others.iter().map(|it| summary(result, it)));
@@ -123,15 +123,17 @@ fn causes(change: &Change) -> Vec<String> {
 }
 
 fn summary(result: &FormaResult, change: &Change) -> Value {
-    let (action, details) = (plans::action(change), &change.details);
-    let changed = details.properties.iter().flatten().chain(&details.settings).filter(|_| action != "create");
+    let action = &change.effect.shown_action;
+    let details = &change.details;
+    let changed =
+        details.properties.iter().flatten().chain(&details.settings).filter(|_| !plans::is_create(change));
     let inner = details.inner_changes.iter().map(|it| format!("{} {}", it.action, it.address));
     limit::without_empty(json!({
         "action": action,
         "address": plans::address(change),
         "at": at(change.place.as_ref()),
-        "cause": plans::destroys(change).then(|| causes(change)),
-        "effect": (action == "overwrite").then_some("adopts an existing object, and changes it"),
+        "cause": change.effect.destroys.then(|| causes(change)),
+        "effect": (*action == ShownAction::Overwrite).then_some("adopts an existing object, and changes it"),
         "moved_from": (!details.moved_from.is_empty()).then_some(&details.moved_from),
         "changed": changed.map(|it| &it.name).collect::<Vec<_>>(),
         "objects": inner.collect::<Vec<_>>(),
@@ -189,7 +191,7 @@ fn show(result: &FormaResult, Show { address, offset, .. }: &Show) -> Result<Val
     // The server lists the properties of a create only if one of them is secret or unknown.
     let diff = change.diff.as_ref().filter(|_| details.properties.is_none());
     let document = json!({
-        "action": plans::action(change),
+        "action": change.effect.shown_action,
         "address": plans::address(change),
         "id": change.physical_resource_id,
         "target": details.target,

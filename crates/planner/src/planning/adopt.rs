@@ -12,8 +12,8 @@ use super::resolve::SecretSource;
 use super::tiers::text_at;
 use crate::{Import, ImportKey};
 use formwork_core_model::{
-    Action, Certainty, Diagnostic, DiagnosticCode, Guard, NativeId, Object, OnFailure, PatchOp, Row, Step,
-    Undo, fingerprint,
+    Action, CauseKind, Certainty, Diagnostic, DiagnosticCode, Guard, NativeId, Object, OnFailure, PatchOp,
+    Row, Step, Undo, fingerprint,
 };
 
 /// The metadata key that marks an adopted object as tainted. The next step replaces the metadata.
@@ -56,7 +56,7 @@ impl<'a> Draft<'_, 'a> {
             None if (case.is_resolving() || matches!(found, Some(Import::Gone(_))))
                 && self.declares_id(case, native_id) =>
             {
-                self.create(case, "has no object to adopt", None);
+                self.create(case, CauseKind::Other, "has no object to adopt", None);
             }
             None => match self.importable(case, native_id) {
                 Ok(row) => self.adopt(case, native_id, row),

@@ -6,8 +6,8 @@ use super::request_index::{Referent, RequestIndex};
 use crate::change::{hint, is_always_sent};
 use formwork_core_model::module_call::{OUTPUTS, RESOURCES, UNSAVED};
 use formwork_core_model::{
-    Cause, CauseLink, Certainty, PatchOp, Path, Place, Planned, PlannedLeaf, REAPED, Ref, ResourceDesired,
-    Row,
+    Cause, CauseKind, CauseLink, Certainty, PatchOp, Path, Place, Planned, PlannedLeaf, REAPED, Ref,
+    ResourceDesired, Row,
 };
 
 /// The most links that a cause copies from another step's cause. This keeps causes readable, and keeps the
@@ -16,7 +16,7 @@ const MAX_INHERITED: usize = 4;
 
 /// One link of a cause.
 pub(crate) fn link(text: impl Into<String>, place: Option<Place>) -> CauseLink {
-    CauseLink { text: text.into(), place }
+    CauseLink::new(text, place)
 }
 
 /// The source location of a resource's declaration.
@@ -36,6 +36,11 @@ pub(crate) fn property_place(
 /// A one-link cause at a resource's declaration. `what` continues a sentence that begins with the label.
 pub(crate) fn about(world: &RequestIndex<'_>, resource: &ResourceDesired, what: &str) -> Cause {
     Cause::of(format!("`{}` {what}", resource.label), declaration_place(world, resource))
+}
+
+/// The links of the changes that only the ledger records.
+pub(crate) fn setting_links(amendments: Vec<String>, place: Option<&Place>) -> Vec<CauseLink> {
+    amendments.into_iter().map(|text| link(text, place.cloned()).with_kind(CauseKind::Setting)).collect()
 }
 
 impl Draft<'_, '_> {
@@ -63,28 +68,28 @@ impl Draft<'_, '_> {
             }
             let name = operation.path.to_string();
             let waits = unknown_refs(operation);
-            let text = if operation.after.is_none() && name == REAPED && case.row.is_some_and(Row::is_reaped)
-            {
-                format!("`{label}` was reaped: its resources are managed again")
-            } else if operation.after.is_none() {
-                format!("`{label}.{name}` is no longer declared")
-            } else if is_always_sent(hint(case.schema, &name), case.capabilities) {
-                format!("`{label}.{name}` must always be sent")
-            } else if let Some(first) = waits.first() {
-                if inherited.is_empty() {
-                    inherited = self.inherited(case, first);
-                }
-                format!("`{label}.{name}` follows `{first}`")
-            } else if operation.drift && case.certainty() == Certainty::Certain {
-                format!("`{label}.{name}` changed outside")
-            } else if operation.drift {
-                continue;
-            } else if operation.before.is_none() {
-                format!("`{label}.{name}` is new")
-            } else {
-                format!("`{label}.{name}` changed")
-            };
-            links.push(link(text, operation.place.clone()));
+            let (kind, text) =
+                if operation.after.is_none() && name == REAPED && case.row.is_some_and(Row::is_reaped) {
+                    (CauseKind::Other, format!("`{label}` was reaped: its resources are managed again"))
+                } else if operation.after.is_none() {
+                    (CauseKind::Property, format!("`{label}.{name}` is no longer declared"))
+                } else if is_always_sent(hint(case.schema, &name), case.capabilities) {
+                    (CauseKind::Other, format!("`{label}.{name}` must always be sent"))
+                } else if let Some(first) = waits.first() {
+                    if inherited.is_empty() {
+                        inherited = self.inherited(case, first);
+                    }
+                    (CauseKind::Reference, format!("`{label}.{name}` follows `{first}`"))
+                } else if operation.drift && case.certainty() == Certainty::Certain {
+                    (CauseKind::Drift, format!("`{label}.{name}` changed outside"))
+                } else if operation.drift {
+                    continue;
+                } else if operation.before.is_none() {
+                    (CauseKind::Property, format!("`{label}.{name}` is new"))
+                } else {
+                    (CauseKind::Property, format!("`{label}.{name}` changed"))
+                };
+            links.push(link(text, operation.place.clone()).with_kind(kind));
         }
         links.extend(inherited);
         links
@@ -97,7 +102,7 @@ impl Draft<'_, '_> {
         let links = &self.steps[planned_outcome.step.index()].cause.0;
         let Some((root, rest)) = links.split_last() else { return Vec::new() };
         let shown = rest.iter().take(MAX_INHERITED - 1);
-        shown.chain(std::iter::once(root)).cloned().collect()
+        shown.chain(std::iter::once(root)).map(|link| link.clone().with_kind(CauseKind::Upstream)).collect()
     }
 
     /// Fills in where each change was declared.

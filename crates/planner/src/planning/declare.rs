@@ -1,7 +1,7 @@
 //! Plans one declared resource: a create, update, replacement, record or no-op.
 
 use super::case::Case;
-use super::cause::{about, declaration_place, link, unknown_refs};
+use super::cause::{about, declaration_place, setting_links, unknown_refs};
 use super::consult::Values;
 use super::draft::{CleanupDraft, Draft, Identity, PlannedOutcome, blank};
 use super::in_place::{can_rename, renames};
@@ -10,9 +10,9 @@ use super::request_index::{Seen, is_tombstone};
 use super::resolve::{Resolver, SecretSource};
 use crate::change::{Bag, Growth, Subject, Verdict, grow, grown, growth_base};
 use formwork_core_model::{
-    Action, Cause, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard, ImmutableRule, Inputs, Json,
-    Object, OnFailure, Ownership, Patch, PatchOp, Path, Ref, Replacement, Row, RowId, RowRef, Step, StepId,
-    Stored, TargetRev, Tree, Undo,
+    Action, Cause, CauseKind, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard, ImmutableRule,
+    Inputs, Json, Object, OnFailure, Ownership, Patch, PatchOp, Path, Ref, Replacement, Row, RowId, RowRef,
+    Step, StepId, Stored, TargetRev, Tree, Undo,
 };
 use formwork_core_model::{Planned, TargetName};
 
@@ -42,7 +42,7 @@ impl<'a> Draft<'_, 'a> {
         }
         match (row, case.object()) {
             (Some(row), Some(object)) => match seen {
-                Seen::Gone => self.create(&case, "was deleted outside", Some(&object.sent)),
+                Seen::Gone => self.create(&case, CauseKind::Drift, "was deleted outside", Some(&object.sent)),
                 // The new target reaches the same object, so it is not replaced.
                 _ if node.row.is_some_and(|at| world.new_target(at).is_some()) => {
                     self.compare(&case, row, object);
@@ -63,8 +63,10 @@ impl<'a> Draft<'_, 'a> {
                     None => self.compare(&case, row, object),
                 },
             },
-            (Some(row), None) if is_tombstone(row) => self.create(&case, "is declared again", None),
-            _ => self.create(&case, "is new", None),
+            (Some(row), None) if is_tombstone(row) => {
+                self.create(&case, CauseKind::Other, "is declared again", None);
+            }
+            _ => self.create(&case, CauseKind::New, "is new", None),
         }
     }
 
@@ -86,7 +88,13 @@ impl<'a> Draft<'_, 'a> {
         }
     }
 
-    pub(super) fn create(&mut self, case: &Case<'_, 'a>, why: &str, before: Option<&'a Stored>) {
+    pub(super) fn create(
+        &mut self,
+        case: &Case<'_, 'a>,
+        kind: CauseKind,
+        why: &str,
+        before: Option<&'a Stored>,
+    ) {
         self.refuse_missing_previous(case, before);
         self.refuse_incomplete(case);
         let (bag, inputs) = self.resolved(case, before, SecretSource::MustSend);
@@ -105,7 +113,7 @@ impl<'a> Draft<'_, 'a> {
         step.inputs = Some(inputs);
         step.omit_repeated_inputs();
         step.undo = self.undo_of_create(case);
-        step.cause = about(self.world, case.resource(), why);
+        step.cause = about(self.world, case.resource(), why).with_kind(kind);
         self.push_with_outcome(case, step, Identity::Changes, false);
     }
 
@@ -213,8 +221,7 @@ impl<'a> Draft<'_, 'a> {
                 step.references.push(row);
             }
         }
-        let place = step.place.clone();
-        step.cause = Cause(amendments.into_iter().map(|text| link(text, place.clone())).collect());
+        step.cause = Cause(setting_links(amendments, step.place.as_ref()));
         self.push_with_outcome(case, step, Identity::Stays, true);
     }
 
@@ -223,9 +230,8 @@ impl<'a> Draft<'_, 'a> {
     fn record(&mut self, case: &Case<'_, 'a>, change: Change<'a>, amendments: Vec<String>) {
         let mut step = self.step(case, Action::Record);
         let text = format!("`{}` is already as declared", case.resource().label);
-        let place = step.place.clone();
-        step.cause =
-            Cause(std::iter::once(text).chain(amendments).map(|text| link(text, place.clone())).collect());
+        step.cause = Cause::of(text, step.place.clone());
+        step.cause.0.extend(setting_links(amendments, step.place.as_ref()));
         step.guard = case.unchanged(change.row, change.object);
         change.fill(case, &mut step);
         self.push_with_outcome(case, step, Identity::Stays, true);

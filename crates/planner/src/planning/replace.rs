@@ -11,7 +11,7 @@ use super::request_index::Referent;
 use super::resolve::{SecretSource, unavailable};
 use crate::change::Verdict;
 use formwork_core_model::{
-    Action, Cause, CauseLink, Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard,
+    Action, Cause, CauseKind, Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard,
     ImmutableRule, LookupRule, NativeId, Object, Patch, PatchOp, Planned, ReplaceOrder, Row, RowId, Step,
     StepId, Stored,
 };
@@ -258,11 +258,12 @@ impl<'a> Draft<'_, 'a> {
         if let Some(text) = why {
             return Cause::of(text, place);
         }
-        let text = match when {
-            Condition::Always => format!("`{label}` must be replaced"),
-            _ => format!("`{label}` must be replaced if what it refers to changes"),
+        let first = if *when == Condition::Always {
+            link(format!("`{label}` must be replaced"), place.clone()).with_kind(CauseKind::Replacement)
+        } else {
+            link(format!("`{label}` must be replaced if what it refers to changes"), place.clone())
         };
-        let mut links: Vec<CauseLink> = vec![link(text, place.clone())];
+        let mut links = vec![first];
         if case.certainty() == Certainty::Tainted {
             links.push(link(format!("creating `{label}` failed half-way"), place));
         } else {

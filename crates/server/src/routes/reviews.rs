@@ -224,9 +224,11 @@ async fn require(State(app): State<App>, Caller(principal): Caller, request: Req
 
 fn answer(app: &App, status: StatusCode, mut review: control::Review) -> Answer {
     // The plan may be large, and converting would copy it.
-    let plan = review.plan.take();
+    let mut plan = review.plan.take().unwrap_or_default();
+    // A review keeps its plan as it was sent at submission, perhaps by an earlier release.
+    wire::older_plans::complete(&mut plan);
     let mut answer = serde_json::json!(view(app, review));
-    answer["answer"] = plan.unwrap_or_default();
+    answer["answer"] = plan;
     large_answer::of(status, answer)
 }
 

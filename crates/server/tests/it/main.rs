@@ -24,6 +24,7 @@ mod openapi;
 mod owners;
 mod people;
 mod pitfalls;
+mod plan_effects;
 mod probes;
 mod projects;
 mod purge;

@@ -4,6 +4,7 @@ use super::selection::FORCED;
 use super::template::Deploy;
 use crate::commands::template_values;
 use crate::error::CommandError;
+use formwork_api::view::{Change, decode};
 use formwork_api::{Client, PropertyChange};
 use formwork_client::error::FileError;
 use formwork_core_model::sha256_hex;
@@ -149,7 +150,8 @@ fn answer(mut plan: Value, name: &str, mut settings: Vec<Value>) -> Value {
 
 fn changes_resources(plan: &Value) -> bool {
     let mut changes = plan["changes"].as_array().into_iter().flatten();
-    changes.any(|change| change["action"] != "no-op" || change["settings"].get(0).is_some())
+    !changes
+        .all(|change| decode::<Change>(change).is_ok_and(|change| change.effect.shown_action.is_unchanged()))
 }
 
 /// The members that differ between two versions of a section of the template.

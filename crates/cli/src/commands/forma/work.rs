@@ -460,7 +460,7 @@ fn changes_only_descriptions(planned: &FormaResult) -> bool {
     let (settings, changes) = (&planned.plan.settings, &planned.plan.changes);
     !settings.is_empty()
         && settings.iter().all(|setting| setting.kind == "description")
-        && changes.iter().all(|change| change.action == "no-op" && change.details.settings.is_empty())
+        && changes.iter().all(|change| change.effect.shown_action.is_unchanged())
 }
 
 fn has_only(request: &FormaCommand) -> bool {

@@ -1,9 +1,11 @@
 //! The details of a change: the properties and settings that differ, the target, and plugin warnings.
 
+mod effect;
 mod inner;
 mod properties;
 pub(super) mod provider;
 
+pub use effect::ShownAction;
 pub use inner::InnerChange;
 pub use properties::PropertyChange;
 
@@ -16,12 +18,17 @@ use formwork_planner::PartialText;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+/// The name of the setting, as it is shown and as the history stores it.
+const DELETION_POLICY: &str = "deletion policy";
+
 /// The details of one change.
 #[derive(Clone, Debug, Default)]
 pub struct ChangeDetails {
     /// The steps that the change consists of.
     pub steps: Vec<StepId>,
-    /// The target of the object that is created, changed, replaced or deleted.
+    /// The action that clients show.
+    pub shown_action: ShownAction,
+    /// The target of the object; of the old one, if it is replaced.
     pub target: Option<TargetName>,
     /// The properties that differ. `None` for a create whose properties are all known and public, for a delete and
     /// for a no-op.
@@ -49,14 +56,16 @@ impl ChangeDetails {
         (row, observed): (Option<&Row>, Option<&Observation>),
         label_of: &dyn Fn(&RowRef) -> String,
     ) -> Self {
-        if step.action == Action::NoOp {
-            return Self::default();
-        }
         let object = row.and_then(|row| row.current.as_ref());
         let target = object.filter(|_| step.action == Action::Replace).map_or(&step.target, |it| &it.target);
+        let target = Some(target.name.clone()).filter(|name| !name.as_str().is_empty());
+        if step.action == Action::NoOp {
+            return Self { target, ..Self::default() };
+        }
         Self {
             steps: vec![step.id],
-            target: Some(target.name.clone()).filter(|name| !name.as_str().is_empty()),
+            shown_action: ShownAction::default(),
+            target,
             properties: properties::changes(plan, step, object, observed),
             settings: settings(conventions, (plan, step), row, label_of),
             outputs: Vec::new(),
@@ -128,11 +137,11 @@ pub(super) fn settings(
     let Some((row, object)) = row.and_then(|row| Some((row, row.current.as_ref()?))) else {
         let policy =
             (step.deletion_policy != DeletionPolicy::Delete).then(|| serde_json::json!(step.deletion_policy));
-        return PropertyChange::between("deletion policy", None, policy).into_iter().collect();
+        return PropertyChange::between(DELETION_POLICY, None, policy).into_iter().collect();
     };
     let [before, after] =
         [object.deletion_policy, step.deletion_policy].map(|it| Some(serde_json::json!(it)));
-    changes.extend(PropertyChange::between("deletion policy", before, after));
+    changes.extend(PropertyChange::between(DELETION_POLICY, before, after));
     let stored = row.declared_metadata();
     let metadata = [stored.as_ref(), step.metadata.as_ref()];
     let [before, after] =

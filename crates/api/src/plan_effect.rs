@@ -1,0 +1,157 @@
+//! The members with which a change describes itself. Like [`ChangeDetails`](crate::ChangeDetails), they are sent in the
+//! object of a [`PlanChange`](crate::PlanChange).
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// The effect of a change, as the server has judged it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct ChangeEffect {
+    /// The action to show: `create`, `adopt`, `overwrite` (an adoption that changes the object), `update`, `replace`,
+    /// `move`, `delete`, `forget`, `replace-cleanup`, `replace-retained`, `record` (only the state is brought up to date)
+    /// or `no-op`. A newer server may have others.
+    #[schema(value_type = String)]
+    pub shown_action: ShownAction,
+    /// Whether data can be lost: the object, or one of its `inner_changes`, is deleted, replaced, overwritten by an
+    /// adoption, or dropped from the state.
+    pub destroys: bool,
+    /// The resource's deletion policy, if the change sets another: `protect`, `retain` or `delete`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub new_deletion_policy: Option<String>,
+}
+
+impl ChangeEffect {
+    /// The effect of a change that keeps the deletion policy.
+    pub fn new(shown_action: ShownAction, destroys: bool) -> Self {
+        Self { shown_action, destroys, new_deletion_policy: None }
+    }
+}
+
+/// The action that a client shows for a change.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "String", into = "String")]
+#[non_exhaustive]
+pub enum ShownAction {
+    /// An object is created.
+    Create,
+    /// An existing object is imported as it is.
+    Adopt,
+    /// An existing object is imported and changed. No record has the values that it loses.
+    Overwrite,
+    /// The object is changed in place, or a setting of the resource changes.
+    Update,
+    /// A new object takes the place of the old one.
+    Replace,
+    /// The resource gets another stack, label or target in the state.
+    Move,
+    /// The object is deleted.
+    Delete,
+    /// The resource leaves the state, and its object stays.
+    Forget,
+    /// An object that an earlier operation replaced is deleted.
+    ReplaceCleanup,
+    /// An object that an earlier operation replaced leaves the state.
+    ReplaceRetained,
+    /// The object is already as declared, and the state records that.
+    Record,
+    /// Nothing is done.
+    NoOp,
+    /// An action of a newer server.
+    Other(String),
+}
+
+impl ShownAction {
+    const KNOWN: [Self; 12] = [
+        Self::Create,
+        Self::Adopt,
+        Self::Overwrite,
+        Self::Update,
+        Self::Replace,
+        Self::Move,
+        Self::Delete,
+        Self::Forget,
+        Self::ReplaceCleanup,
+        Self::ReplaceRetained,
+        Self::Record,
+        Self::NoOp,
+    ];
+
+    /// The action's name on the wire.
+    pub fn as_str(&self) -> &str {
+        match self {
+            Self::Create => "create",
+            Self::Adopt => "adopt",
+            Self::Overwrite => "overwrite",
+            Self::Update => "update",
+            Self::Replace => "replace",
+            Self::Move => "move",
+            Self::Delete => "delete",
+            Self::Forget => "forget",
+            Self::ReplaceCleanup => "replace-cleanup",
+            Self::ReplaceRetained => "replace-retained",
+            Self::Record => "record",
+            Self::NoOp => "no-op",
+            Self::Other(name) => name,
+        }
+    }
+
+    /// Whether the object and the resource's settings stay as they are.
+    pub fn is_unchanged(&self) -> bool {
+        matches!(self, Self::Record | Self::NoOp)
+    }
+}
+
+impl From<&str> for ShownAction {
+    fn from(name: &str) -> Self {
+        let known = Self::KNOWN.into_iter().find(|action| action.as_str() == name);
+        known.unwrap_or_else(|| Self::Other(name.to_owned()))
+    }
+}
+
+impl From<String> for ShownAction {
+    fn from(name: String) -> Self {
+        name.as_str().into()
+    }
+}
+
+impl From<ShownAction> for String {
+    fn from(action: ShownAction) -> Self {
+        action.as_str().to_owned()
+    }
+}
+
+/// Further members of a link of a change's cause.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct CauseDetails {
+    /// In a change, the kind of reason: `new`, `replacement`, `property`, `setting`, `drift`, `reference`, `upstream` (a
+    /// reason of the resource that the reference leads to) or `other`. A newer server may have others.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub kind: Option<CauseKind>,
+}
+
+/// The kind of reason that a link of a cause gives.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum CauseKind {
+    /// The resource is declared for the first time.
+    New,
+    /// The resource's differences cannot be applied in place.
+    Replacement,
+    /// The declaration adds, changes or removes a property.
+    Property,
+    /// The declaration changes something that only the state records.
+    Setting,
+    /// The object was changed or deleted outside Formwork.
+    Drift,
+    /// A property follows a reference whose value may change.
+    Reference,
+    /// A reason of the resource that the reference leads to.
+    Upstream,
+    /// Any other reason, or a kind of a newer server.
+    #[serde(other)]
+    Other,
+}

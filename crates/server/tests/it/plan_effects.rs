@@ -1,0 +1,160 @@
+//! A plan describes itself, in the same way when it is new, in the history, in a review, and to a client of an older
+//! server.
+
+use crate::world::{World, memories};
+use formwork_api::view;
+use formwork_store::{DomainTx, ObjectChange, Store as _};
+use serde_json::{Value, json};
+
+fn memory(name: &str) -> Value {
+    json!({ "type": "memory", "properties": { "name": name } })
+}
+
+fn with(mut resource: Value, key: &str, value: &str) -> Value {
+    resource[key] = value.into();
+    resource
+}
+
+fn entry(source_type: &str) -> Value {
+    let properties = json!({ "memory_id": { "ref": "Same" }, "content": "c", "source_type": source_type });
+    json!({ "type": "memory_entry", "properties": properties })
+}
+
+fn follower() -> Value {
+    json!({ "type": "memory", "properties": { "name": "follower", "description": { "ref": "Replaced" } } })
+}
+
+fn changes(plan: &Value) -> &[Value] {
+    plan["changes"].as_array().unwrap_or_else(|| panic!("{plan}"))
+}
+
+/// One line for each change, as a client reads it, in the order of the labels.
+fn described(plan: &Value) -> Vec<String> {
+    let plan: view::Plan = view::decode(plan).expect("a plan");
+    let line = |change: &view::Change| {
+        let effect = &change.effect;
+        format!(
+            "{}: {}{}{} {}",
+            change.logical_id,
+            effect.shown_action.as_str(),
+            if effect.destroys { ", destroys" } else { "" },
+            effect.new_deletion_policy.as_ref().map(|policy| format!(", to {policy}")).unwrap_or_default(),
+            json!(change.cause_kinds),
+        )
+    };
+    let mut lines: Vec<String> = plan.changes.iter().map(line).collect();
+    lines.sort();
+    lines
+}
+
+/// A plan without the members that describe its changes, each of which must have them.
+fn as_of_an_older_server(plan: &Value) -> Value {
+    let mut plan = plan.clone();
+    for change in plan["changes"].as_array_mut().expect("changes").iter_mut().filter_map(Value::as_object_mut)
+    {
+        assert!(change.shift_remove("shown_action").and(change.shift_remove("destroys")).is_some());
+        change.shift_remove("new_deletion_policy");
+        for link in change.get_mut("cause").and_then(Value::as_array_mut).into_iter().flatten() {
+            assert!(link.as_object_mut().and_then(|link| link.shift_remove("kind")).is_some());
+        }
+    }
+    plan
+}
+
+#[tokio::test]
+async fn a_change_has_one_description_in_a_preview_in_the_history_and_from_an_older_server() {
+    let world = World::new().await;
+    let first = json!({ "resources": {
+        "Same": memory("same"),
+        "Updated": memory("old"),
+        "Drifted": memory("drifted"),
+        "Recorded": memory("recorded"),
+        "Unprotected": with(memory("unprotected"), "deletion_policy", "protect"),
+        "Replaced": entry("manual"),
+        "Follower": follower(),
+        "Deleted": memory("deleted"),
+        "Forgotten": with(memory("forgotten"), "deletion_policy", "retain"),
+    } });
+    let formation = world.deployed(&first).await;
+    let path = format!("/formations/{formation}");
+    let rows = world.get(&path).await.body["resources"].take();
+    let id_of = |label: &str| {
+        let row = rows.as_array().expect("rows").iter().find(|row| row["logical_id"] == label);
+        row.expect("a row")["physical_resource_id"].as_str().expect("an id").to_owned()
+    };
+    for (label, name) in [("Drifted", "by hand"), ("Recorded", "absorbed")] {
+        let edited =
+            world.send("PUT", &format!("/memories/{}", id_of(label)), Some(&json!({ "name": name }))).await;
+        assert_eq!(edited.status, 200, "{}", edited.text);
+    }
+    let adopted = world.made("/memories", json!({ "name": "adopted" })).await;
+    let overwritten = world.made("/memories", json!({ "name": "precious" })).await;
+    let second = json!({ "resources": {
+        "Same": memory("same"),
+        "Updated": memory("new"),
+        "Drifted": memory("drifted"),
+        "Recorded": memory("absorbed"),
+        "Unprotected": memory("unprotected"),
+        "Replaced": entry("agent"),
+        "Follower": follower(),
+        "Created": memory("created"),
+        "Adopted": with(memory("adopted"), "import", &adopted),
+        "Overwritten": with(memory("overwritten"), "import", &overwritten),
+    } });
+    let expected = [
+        r#"Adopted: adopt ["other"]"#,
+        r#"Created: create ["new"]"#,
+        r#"Deleted: delete, destroys ["other"]"#,
+        r#"Drifted: update ["drift"]"#,
+        r#"Follower: update ["reference","upstream","upstream"]"#,
+        r#"Forgotten: forget, destroys ["other","other"]"#,
+        r#"Overwritten: overwrite, destroys ["other","property"]"#,
+        r#"Recorded: record ["other"]"#,
+        r#"Replaced: replace, destroys ["replacement","property"]"#,
+        "Same: no-op []",
+        r#"Unprotected: update, to delete ["setting"]"#,
+        r#"Updated: update ["property"]"#,
+    ];
+    let preview =
+        world.post("/formations/plan", json!({ "formation_id": formation, "template": second })).await.body;
+    assert_eq!(described(&preview), expected);
+    assert_eq!(described(&as_of_an_older_server(&preview)), expected);
+
+    assert_eq!(world.redeploy(&formation, &second).await["status"], "active");
+    let operation = world.get("/overview").await.body["stacks"][0]["last_operation"]["id"].take();
+    let past =
+        world.get(&format!("/commands/{}/plan", operation.as_str().expect("an id"))).await.body["plan"]
+            .take();
+    assert_eq!(described(&past), expected);
+    assert_eq!(described(&as_of_an_older_server(&past)), expected);
+    for label in ["Updated", "Replaced", "Deleted"] {
+        let change = changes(&past).iter().find(|change| change["logical_id"] == label).expect("a change");
+        assert_eq!(change["physical_resource_id"], id_of(label), "{label}");
+    }
+}
+
+#[tokio::test]
+async fn the_plan_of_an_older_review_is_completed() {
+    let world = World::new().await;
+    let formation = world.deployed(&memories(2)).await;
+    let submitted = world.post("/reviews", json!({ "delete_formation": formation })).await;
+    assert_eq!(submitted.status, 201, "{}", submitted.text);
+    let answer = &submitted.body["answer"];
+    assert_eq!(described(&answer["plan"])[0], r#"M0: delete, destroys ["other"]"#);
+
+    let id = format!("{}_plan", submitted.id());
+    let job = move |tx: &mut dyn DomainTx| {
+        let mut doc = tx.get(&id)?.expect("the review's plan").doc;
+        doc["plan"] = as_of_an_older_server(&doc["plan"]);
+        tx.update(ObjectChange {
+            id: id.clone(),
+            expected_version: None,
+            doc,
+            keys: Vec::new(),
+            links: Vec::new(),
+        })?;
+        Ok(Value::Null)
+    };
+    world.store.domain(None, None, Box::new(job)).await.expect("changed");
+    assert_eq!(world.get(&format!("/reviews/{}", submitted.id())).await.body["answer"], *answer);
+}
