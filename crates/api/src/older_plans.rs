@@ -4,7 +4,7 @@
 //! **Architecture invariant:** no other code reads a plan's sentences or labels. These rules describe plans that exist
 //! already, so a new action or kind of cause does not belong here.
 
-use crate::view::{self, Change};
+use crate::view::{self, Change, DriftedResource};
 use crate::{CauseKind, CauseLink, ChangeDetails, ChangeEffect, ShownAction};
 use formwork_model::Json;
 use serde_json::json;
@@ -93,6 +93,17 @@ fn property_kind(text: &str) -> CauseKind {
         CauseKind::Reference
     } else {
         CauseKind::Other
+    }
+}
+
+/// Marks the changes that overwrite drift, unless the server has. The drift does not name its stack, so a namesake in
+/// another stack is told apart by its object's id, and counts if that is not known.
+pub(crate) fn mark_overwritten_drift(changes: &mut [Change], drift: &[DriftedResource]) {
+    if changes.iter().any(|change| change.details.overwrites_drift) {
+        return;
+    }
+    for change in changes {
+        change.details.overwrites_drift = drift.iter().any(|drifted| change.may_be_about(drifted));
     }
 }
 

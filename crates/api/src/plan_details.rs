@@ -52,6 +52,9 @@ pub struct ChangeDetails {
     /// Of the call of a Terraform module: the changes of its objects.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub inner_changes: Vec<InnerChange>,
+    /// In the plan of a forma: whether an entry of the answer's `drift` is about this change.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub overwrites_drift: bool,
 }
 
 /// The change of one object of a Terraform module.

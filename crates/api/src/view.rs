@@ -79,6 +79,15 @@ pub struct Change {
     pub effect: ChangeEffect,
 }
 
+impl Change {
+    /// Whether it has the type and label of a drifted resource, and no other object.
+    pub fn may_be_about(&self, drifted: &DriftedResource) -> bool {
+        self.logical_id == drifted.logical_id
+            && self.resource_type == drifted.resource_type
+            && self.physical_resource_id.as_ref().is_none_or(|id| *id == drifted.physical_resource_id)
+    }
+}
+
 /// A change as an agent of any release sends it.
 #[derive(Deserialize)]
 struct ReceivedChange {
@@ -133,6 +142,7 @@ impl From<ReceivedChange> for Change {
 
 /// A [`FormaAnswer`](crate::FormaAnswer).
 #[derive(Clone, Debug, Deserialize)]
+#[serde(from = "ReceivedResult")]
 #[non_exhaustive]
 pub struct FormaResult {
     /// The operation to follow, if one was started.
@@ -142,10 +152,28 @@ pub struct FormaResult {
     /// The plan.
     pub plan: Plan,
     /// The drift that the plan would overwrite.
-    #[serde(default)]
     pub drift: Vec<DriftedResource>,
     /// The text of a plan file, if one was requested.
     pub plan_file: Option<String>,
+}
+
+/// A result as an agent of any release sends it.
+#[derive(Deserialize)]
+struct ReceivedResult {
+    command_id: Option<String>,
+    changes_required: bool,
+    plan: Plan,
+    #[serde(default)]
+    drift: Vec<DriftedResource>,
+    plan_file: Option<String>,
+}
+
+impl From<ReceivedResult> for FormaResult {
+    fn from(received: ReceivedResult) -> Self {
+        let ReceivedResult { command_id, changes_required, mut plan, drift, plan_file } = received;
+        older_plans::mark_overwritten_drift(&mut plan.changes, &drift);
+        Self { command_id, changes_required, plan, drift, plan_file }
+    }
 }
 
 /// A [`ProjectDrift`](crate::ProjectDrift), [`StackDrift`](crate::StackDrift) or

@@ -6,7 +6,7 @@
 use crate::Failure;
 use crate::limit::cut;
 use crate::plans::{self, KeptPlan, Stage};
-use formwork_api::view::{Change, FormaResult};
+use formwork_api::view::Change;
 use formwork_api::{SettingChange, ShownAction};
 use formwork_model::{TARGET_STACK, WireCode};
 use rmcp::RoleServer;
@@ -119,7 +119,7 @@ impl Question {
         let settings = &result.plan.settings;
         let is_grave = |change: &Change| {
             change.effect.destroys
-                || plans::overwrites_drift(result, change)
+                || change.details.overwrites_drift
                 || change.effect.new_deletion_policy.is_some()
         };
         let (grave, mild): (Vec<&Change>, Vec<&Change>) = changes.into_iter().partition(|it| is_grave(it));
@@ -129,8 +129,8 @@ impl Question {
 
         // Settings come first, since the counts do not include them.
         let mut lines: Vec<String> = grave_settings.iter().map(|it| setting_line(it)).collect();
-        lines.extend(grave.iter().map(|it| line(result, it)));
-        lines.extend(updated.iter().map(|it| line(result, it)));
+        lines.extend(grave.iter().map(|change| line(change)));
+        lines.extend(updated.iter().map(|change| line(change)));
         let mut types = BTreeMap::new();
         for change in created {
             *types.entry(word(&change.resource_type)).or_insert(0_usize) += 1;
@@ -217,7 +217,7 @@ impl Question {
     }
 }
 
-fn line(result: &FormaResult, change: &Change) -> String {
+fn line(change: &Change) -> String {
     let names = [change.stack.as_deref().unwrap_or_default(), &change.resource_type, &change.logical_id];
     let mut line = format!("{} {}", word(change.effect.shown_action.as_str()), names.map(word).join("/"));
     if let Some(stack) = change.details.moved_from.get("stack") {
@@ -239,7 +239,7 @@ fn line(result: &FormaResult, change: &Change) -> String {
     if let Some((effect, _)) = protection(change) {
         let _ = write!(line, ", {effect}");
     }
-    if plans::overwrites_drift(result, change) {
+    if change.details.overwrites_drift {
         line.push_str(", overwriting changes made outside Formwork");
     }
     line

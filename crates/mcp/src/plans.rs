@@ -77,14 +77,6 @@ pub(crate) fn address(change: &Change) -> String {
     format!("{stack}{}/{}", change.resource_type, change.logical_id)
 }
 
-/// Whether a change overwrites one that was made outside Formwork.
-pub(crate) fn overwrites_drift(result: &FormaResult, change: &Change) -> bool {
-    result
-        .drift
-        .iter()
-        .any(|it| it.logical_id == change.logical_id && it.resource_type == change.resource_type)
-}
-
 /// Whether a setting can lead to a deletion or an overwrite later: a TTL, auto-reconcile, or a change of protection.
 pub(crate) fn is_grave(setting: &SettingChange) -> bool {
     !matches!(

@@ -119,6 +119,7 @@ fn change_details(change: &control::PlanChange) -> wire::ChangeDetails {
     view.properties = details.properties.as_ref().map(|all| all.iter().map(property).collect());
     view.settings = details.settings.iter().map(property).collect();
     view.outputs = details.outputs.iter().map(ToString::to_string).collect();
+    view.overwrites_drift = details.overwrites_drift;
     view.keeps_object = details.keeps_object;
     view.moved_from =
         details.moved_from.iter().map(|(what, old)| ((*what).to_owned(), old.clone())).collect();

@@ -1,6 +1,6 @@
 //! Turns the steps of a plan into the changes that users see, one for each resource.
 
-use super::{ChangeDetails, Describer, PreparedPlan, PropertyChange, ShownAction};
+use super::{ChangeDetails, Describer, PreparedPlan, PropertyChange, ResourceDrift, ShownAction};
 use formwork_core_model::{
     Action, Catalog as _, Cause, Condition, DeletionPolicy, Guard, InstanceKey, Json, NativeId, Observation,
     Place, Plan, Row, RowId, RowRef, StackId, Step, StepId, Stored, TARGET_TYPE, TypeName, Unabsorbed,
@@ -282,6 +282,20 @@ impl Describer {
             members.retain(|name, _| properties.contains_key(name.as_str()) && !is_hidden(name));
         }
         Some(shown)
+    }
+}
+
+/// Marks the changes that overwrite this drift. They are found by row, since the drift has no stack, and has the old
+/// label of a resource that the plan renames.
+pub(crate) fn mark_overwritten_drift(changes: &mut [PlanChange], plan: &Plan, drift: &[ResourceDrift]) {
+    let drifted: BTreeSet<&RowId> = drift.iter().map(|drifted| &drifted.row).collect();
+    let overwrites = |step: &Step| {
+        // A row's move, record and cleanup are changes of their own, which leave its current object alone.
+        !matches!(step.action, Action::Rename { .. } | Action::Record | Action::Cleanup { .. })
+            && matches!(&step.row, RowRef::Existing(row) if drifted.contains(row))
+    };
+    for details in changes.iter_mut().map(|change| &mut change.details) {
+        details.overwrites_drift = details.steps.iter().filter_map(|id| plan.step(*id)).any(overwrites);
     }
 }
 

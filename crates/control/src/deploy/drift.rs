@@ -4,7 +4,7 @@ use super::Describer;
 use formwork_core_model::module_call::{RESOURCES, is_module};
 use formwork_core_model::{
     Action, Amend, Amendment, Catalog as _, DriftedProperty, Json, Lifecycle, NativeId, Observation, Patch,
-    PatchOp, Path, Place, Planned, Row, Segment, Step, Stored, Timestamp, TypeName, Unabsorbed, mask,
+    PatchOp, Path, Place, Planned, Row, RowId, Segment, Step, Stored, Timestamp, TypeName, Unabsorbed, mask,
 };
 use formwork_planner::{IgnoredChanges, changed_secrets, drift, observed_as_declared, unabsorbed};
 use std::borrow::Cow;
@@ -13,6 +13,8 @@ use std::sync::Arc;
 /// An object that drifted, or could not be read.
 #[derive(Clone, Debug)]
 pub struct ResourceDrift {
+    /// Its row.
+    pub row: RowId,
     /// The resource's logical id.
     pub logical_id: String,
     /// Its type.
@@ -164,6 +166,7 @@ impl Describer {
         let as_applied =
             object.observed.as_ref().filter(|(seen, _)| self.changed(row, seen, reverted).is_none());
         Some(ResourceDrift {
+            row: row.id.clone(),
             logical_id: row.label.to_string(),
             resource_type: object.type_name.clone(),
             physical_resource_id: object.native_id.clone(),

@@ -62,6 +62,7 @@ pub(crate) mod target_replacement;
 pub use authorise::DeniedAction;
 pub(crate) use authorise::PermittedPlan;
 pub(crate) use changes::StoredSettings;
+pub(crate) use changes::mark_overwritten_drift;
 pub use changes::{PlanChange, PlanDiff};
 pub(crate) use consult::Consultation;
 pub(crate) use conventions::StackConventions;

@@ -200,7 +200,8 @@ impl FormaPlanner {
         prepared: &PreparedPlan,
         drift: Vec<ResourceDrift>,
     ) -> Result<PlannedForma, ControlError> {
-        let changes = self.pipeline.consultant.reviewed_changes(p, prepared).await?;
+        let mut changes = self.pipeline.consultant.reviewed_changes(p, prepared).await?;
+        crate::deploy::mark_overwritten_drift(&mut changes, &prepared.plan, &drift);
         self.with_changes(p, project, prepared, drift, changes).await
     }
 

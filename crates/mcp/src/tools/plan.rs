@@ -106,9 +106,9 @@ fn refusal(error: &ErrorDetail) -> Value {
 fn entries(result: &FormaResult) -> Vec<Value> {
     let changes = plans::changes(result);
     let (destroying, others) = changes.split_at(changes.partition_point(|change| change.effect.destroys));
-    let mut entries: Vec<Value> = destroying.iter().map(|it| summary(result, it)).collect();
+    let mut entries: Vec<Value> = destroying.iter().map(|change| summary(change)).collect();
     entries.extend(result.plan.settings.iter().map(setting));
-    entries.extend(others.iter().map(|it| summary(result, it)));
+    entries.extend(others.iter().map(|change| summary(change)));
     let more = all_problems(result.plan.warnings.iter().skip(SHOWN_WARNINGS));
     entries.extend(more.into_iter().map(|it| json!({ "warning": it })));
     entries
@@ -122,7 +122,7 @@ fn causes(change: &Change) -> Vec<String> {
     change.cause.iter().map(link).collect()
 }
 
-fn summary(result: &FormaResult, change: &Change) -> Value {
+fn summary(change: &Change) -> Value {
     let action = &change.effect.shown_action;
     let details = &change.details;
     let changed =
@@ -137,7 +137,7 @@ fn summary(result: &FormaResult, change: &Change) -> Value {
         "moved_from": (!details.moved_from.is_empty()).then_some(&details.moved_from),
         "changed": changed.map(|it| &it.name).collect::<Vec<_>>(),
         "objects": inner.collect::<Vec<_>>(),
-        "overwrites_drift": plans::overwrites_drift(result, change).then_some(true),
+        "overwrites_drift": details.overwrites_drift.then_some(true),
         "provider_warnings": details.warnings,
     }))
 }

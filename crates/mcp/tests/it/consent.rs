@@ -103,6 +103,26 @@ fn the_question_warns_of_a_loss_and_only_of_that() {
 }
 
 #[test]
+fn drift_in_one_stack_is_not_that_of_a_namesake_in_another() {
+    let mut peer = Peer::modern(applying(&[]));
+    let update = |stack, id: &str| with(change(stack, "update", "db"), "physical_resource_id", id.into());
+    let drift = json!([{ "logical_id": "db", "resource_type": "A::B::C", "physical_resource_id": "1", "status": "changed" }]);
+    // Objects at two targets can have one id. An older server does not mark the change.
+    let marked = [update("dev", "1"), with(update("prod", "1"), "overwrites_drift", true.into())];
+    for changes in [marked, [update("dev", "2"), update("prod", "1")]] {
+        let id = plan(&mut peer, &json!({ "changes": changes }), &drift);
+        let listed = peer.call("get_plan", &id)["changes"].take();
+        assert_eq!(
+            [&listed[0]["overwrites_drift"], &listed[1]["overwrites_drift"]],
+            [&Value::Null, &json!(true)]
+        );
+        let asked = ask(&mut peer, &id);
+        let message = asked["inputRequests"]["consent"]["params"]["message"].as_str().unwrap();
+        assert!(message.contains("update dev/A::B::C/db\n") && message.ends_with("type: prod"), "{message}");
+    }
+}
+
+#[test]
 fn a_no_op_is_work_only_if_it_records_a_resource() {
     let mut peer = Peer::modern(applying(&[]));
     let recorded = with(change("s", "no-op", "a"), "cause", json!([{ "text": "in any words" }]));

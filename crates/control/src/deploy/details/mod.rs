@@ -45,6 +45,8 @@ pub struct ChangeDetails {
     pub warnings: Vec<String>,
     /// The changes of a module's objects.
     pub inner_changes: Vec<InnerChange>,
+    /// Whether it overwrites drift that the plan of a forma reports.
+    pub overwrites_drift: bool,
 }
 
 impl ChangeDetails {
@@ -73,6 +75,7 @@ impl ChangeDetails {
             moved_from: moved_from(step),
             warnings: inner::warning(step).into_iter().collect(),
             inner_changes: inner::changes(step, row, observed),
+            overwrites_drift: false,
         }
     }
 
