@@ -15,7 +15,7 @@ use formwork_core_model::TARGET_STACK;
 use formwork_diagnostics::clean;
 use owo_colors::{OwoColorize as _, Style};
 use serde_json::Value;
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::fmt::Write as _;
 
 /// With more creates than this, their properties are left out.
@@ -217,6 +217,41 @@ fn render_in_parts(
         let _ = writeln!(text, "not permitted: {} ({})", clean(&denied.logical_id), clean(&denied.action));
     }
     (text, !shown.is_empty() || !settings.is_empty())
+}
+
+/// The name that `--force` takes for each entry of a plan's drift: its label, or its address if another resource of the
+/// plan has that label.
+pub(crate) fn drift_names(planned: &view::FormaResult) -> Vec<String> {
+    let mut by_label: HashMap<&str, Vec<&view::Change>> = HashMap::new();
+    for change in planned.plan.changes.iter().filter(|change| Change(change).stack().is_some()) {
+        // The object of a cleanup may have had another type, but it is no resource of its own.
+        if !matches!(change.effect.shown_action, ShownAction::ReplaceCleanup | ShownAction::ReplaceRetained) {
+            by_label.entry(&change.logical_id).or_default().push(change);
+        }
+    }
+    let address = |change: &view::Change| {
+        format!(
+            "{}/{}/{}",
+            change.stack.as_deref().unwrap_or_default(),
+            change.resource_type,
+            change.logical_id
+        )
+    };
+    let mut names: Vec<String> = Vec::new();
+    for drifted in &planned.drift {
+        let namesakes = by_label.get(drifted.logical_id.as_str()).map_or(&[][..], Vec::as_slice);
+        let is_ambiguous = namesakes.iter().any(|change| address(change) != address(namesakes[0]));
+        let own =
+            namesakes.iter().filter(|change| change.details.overwrites_drift && change.may_be_about(drifted));
+        // Objects at two targets can have one id, and then each entry takes the next address.
+        names.push(
+            match own.map(|change| address(change)).find(|address| is_ambiguous && !names.contains(address)) {
+                Some(address) => address,
+                None => drifted.logical_id.clone(),
+            },
+        );
+    }
+    names
 }
 
 /// The counts of a plan's first line.

@@ -42,13 +42,13 @@ fn markdown(planned: &FormaResult, text: &str) -> String {
     comment += &code_block("diff", &lines, PLAN_BYTES);
     let refusals =
         planned.plan.refusals.iter().map(|it| format!("apply would fail: {}: {}", it.code, it.message));
-    let drift = planned.drift.iter().map(|it| {
+    let drift = planned.drift.iter().zip(plan::drift_names(planned)).map(|(drifted, name)| {
         format!(
             "drift: {} {} ({}); apply overwrites it only with --force={}",
-            it.resource_type,
-            it.logical_id,
-            it.status,
-            super::text::shell_word(&it.logical_id)
+            drifted.resource_type,
+            drifted.logical_id,
+            drifted.status,
+            super::text::shell_word(&name)
         )
     });
     let warnings: Vec<String> =

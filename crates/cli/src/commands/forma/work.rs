@@ -305,7 +305,8 @@ impl Work<'_> {
             ));
         }
         if self.simulate && self.verb == "apply" && selection::is_stopped_by_drift(request, planned) {
-            let labels: Vec<&str> = planned.drift.iter().map(|it| it.logical_id.as_str()).collect();
+            let names = plan::drift_names(planned);
+            let labels: Vec<&str> = names.iter().map(String::as_str).collect();
             say(format_args!(
                 "apply: would fail with exit code 3 because of drift: update the source, or pass {} to overwrite the changes",
                 selection::force_flags(&labels)

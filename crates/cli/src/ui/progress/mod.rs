@@ -43,6 +43,7 @@ pub(crate) struct Progress {
     screen: Screen,
     started: Instant,
     last_printed: Instant,
+    /// The running steps, by [`active_key`].
     active: IndexMap<String, Active>,
     counts: Counts,
     bar: Bar,
@@ -158,11 +159,7 @@ impl Progress {
             steps.map(|step| (step.resource_type.clone(), step.logical_id.clone())).collect()
         };
         self.forgets = &named("forget") - &named("delete");
-        let place = |step: PlannedStep| {
-            let place = step.place?;
-            Some(((step.resource_type, step.logical_id), format!("  ({}:{})", place.file?, place.line)))
-        };
-        self.places = Some(steps.into_iter().filter_map(place).collect());
+        self.places = Some(places(steps));
     }
 
     /// Waits for the next tick, then redraws or prints a heartbeat if one is due. It never returns in the JSON and
@@ -198,7 +195,10 @@ impl Progress {
             EventStatus::Started => self.step_started(event, planned),
             EventStatus::Waiting => self.step_waiting(event, &planned),
             EventStatus::Succeeded | EventStatus::Failed | EventStatus::Skipped => {
-                let age = self.active.shift_remove(&planned).map(|active| active.since.elapsed());
+                let age = self
+                    .active
+                    .shift_remove(&active_key(event, &planned))
+                    .map(|active| active.since.elapsed());
                 self.bar.finish(event);
                 let forgets = event.is_forget()
                     || event.action == EventAction::Delete
@@ -214,8 +214,8 @@ impl Progress {
         if self.mode == Mode::Plain && attempt <= 1 {
             self.marked("…", self.style.active, &subject);
         }
-        let active = Active { line: subject.clone(), since: Instant::now(), attempt, note: None };
-        self.active.insert(subject, active);
+        let key = active_key(event, &subject);
+        self.active.insert(key, Active { line: subject, since: Instant::now(), attempt, note: None });
     }
 
     fn step_waiting(&mut self, event: &OperationEvent, subject: &str) {
@@ -223,7 +223,7 @@ impl Progress {
         if self.mode == Mode::Plain {
             self.marked("…", self.style.active, &format!("{subject}: {note}"));
         }
-        if let Some(active) = self.active.get_mut(subject) {
+        if let Some(active) = self.active.get_mut(&active_key(event, subject)) {
             active.note = Some(note);
         }
     }
@@ -454,9 +454,34 @@ fn seconds(duration: Duration) -> String {
     format!("{:.1}s", duration.as_secs_f64())
 }
 
+/// The key of a running step. Two stacks can have the same subject.
+fn active_key(event: &OperationEvent, subject: &str) -> String {
+    format!("{} {subject}", event.formation_id)
+}
+
+/// The source locations to show with failures, by type and label. A step does not name its stack, so namesakes that are
+/// declared in different places have none.
+fn places(steps: Vec<PlannedStep>) -> HashMap<(String, String), String> {
+    let mut found: HashMap<_, Option<String>> = HashMap::new();
+    for step in steps.into_iter().filter(|step| step.action != "no-op") {
+        let place = step.place.and_then(|place| Some(format!("  ({}:{})", place.file?, place.line)));
+        // A removal without a location is of an undeclared resource. Other such steps belong to a declared one.
+        if place.is_none() && !matches!(step.action.as_str(), "delete" | "forget") {
+            continue;
+        }
+        let known = found.entry((step.resource_type, step.logical_id)).or_insert_with(|| place.clone());
+        if *known != place {
+            *known = None;
+        }
+    }
+    found.into_iter().filter_map(|(resource, place)| Some((resource, place?))).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use formwork_api::view::decode;
+    use serde_json::json;
 
     fn active(names: &[&str]) -> IndexMap<String, Active> {
         let step = |name: &&str| {
@@ -474,6 +499,41 @@ mod tests {
             still_running(&active(&["A", "B", "C", "D", "E"]), elapsed),
             "… still running: create tool A, create tool B, create tool C and 2 more, 31.2s in all"
         );
+    }
+
+    #[tokio::test]
+    async fn namesakes_in_two_stacks_are_two_active_steps() {
+        let event = |stack: &str, status: &str| {
+            let event = json!({
+                "sequence": 1, "timestamp": "2026-01-01T00:00:00.000Z", "operation_id": "op_1", "formation_id": stack,
+                "logical_id": "db", "resource_type": "tool", "action": "create", "status": status,
+            });
+            decode::<OperationEvent>(&event).expect("an event")
+        };
+        let mut progress = Progress::new(args::Progress::None);
+        progress.event(&event("dev", "started"));
+        progress.event(&event("prod", "started"));
+        progress.event(&event("dev", "succeeded"));
+        assert_eq!(progress.active.len(), 1);
+    }
+
+    #[test]
+    fn a_failure_is_never_located_at_a_namesake() {
+        let place_of = |steps: &[(&str, Option<u32>)]| {
+            let step = |(action, line): &(&str, Option<u32>)| {
+                let place = line.map(|line| {
+                    json!({ "file": "main.pkl", "line": line, "column": 1, "end_line": line, "end_column": 2 })
+                });
+                let step = json!({ "id": 0, "logical_id": "db", "resource_type": "tool", "action": action, "place": place });
+                decode(&step).expect("a step")
+            };
+            places(steps.iter().map(step).collect()).into_values().next()
+        };
+        let located = Some("  (main.pkl:3)".to_owned());
+        assert_eq!(place_of(&[("delete", Some(3)), ("replace", Some(3)), ("cleanup", None)]), located);
+        assert_eq!(place_of(&[("update", Some(3)), ("no-op", Some(9))]), located);
+        assert_eq!(place_of(&[("update", Some(3)), ("update", Some(9))]), None);
+        assert_eq!(place_of(&[("update", Some(3)), ("delete", None)]), None);
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! `--force=LABEL`, `--exclude` and adoption by label, through the binary.
 
 use crate::plugins::formae::{apply, bucket, forma, names, project};
+use crate::plugins::processes::BUCKET;
 use formwork_plugin_fake_cloud::FakeCloud;
 use serde_json::{Value, json};
 
@@ -37,4 +38,34 @@ fn drift_is_overwritten_or_left_out_resource_by_resource() {
     assert_eq!(sizes(&cloud), json!({ "one": 1, "two": 7 }));
     home.run(&["apply", "--yes", "--force", "main.pkl"]).ok();
     assert_eq!(sizes(&cloud), json!({ "one": 1, "two": 1 }));
+}
+
+#[test]
+fn a_plan_names_the_drifted_one_of_two_namesakes() {
+    let (home, cloud) = project();
+    let declare = |size: u32| {
+        let in_stack = |stack: &str| {
+            format!(
+                "  new storage.Bucket {{ label = \"db\"; name = \"{stack}\"; stack = \"{stack}\"; size = {size} }}\n"
+            )
+        };
+        let other = "  new formae.Stack { label = \"prod\" }\n";
+        home.write("main.pkl", forma(&[other, &in_stack("site"), &in_stack("prod")].concat()));
+    };
+    declare(1);
+    apply(&home, &[]).ok();
+    for (id, _) in cloud.snapshot().objects.iter().filter(|(_, object)| object.properties["name"] == "prod") {
+        cloud.edit(id, |properties| drop(properties.insert("size".into(), json!(7))));
+    }
+    declare(2);
+    let planned = home.json(&["plan", "--output-consumer", "machine"]);
+    let changes = planned["plan"]["changes"].as_array().expect("changes");
+    let marked = changes.iter().filter(|change| change["overwrites_drift"] == true);
+    assert_eq!(marked.map(|change| &change["stack"]).collect::<Vec<_>>(), ["prod"]);
+
+    let flag = format!("--force=prod/{BUCKET}/db");
+    let shown = home.run(&["plan"]).ok().stderr;
+    assert!(shown.contains(&format!("pass `{flag}`")), "{shown}");
+    apply(&home, &[&flag]).ok();
+    assert_eq!(sizes(&cloud), json!({ "site": 2, "prod": 2 }));
 }
