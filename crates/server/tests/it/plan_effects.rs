@@ -137,6 +137,7 @@ async fn a_change_has_one_description_in_a_preview_in_the_history_and_from_an_ol
 async fn the_plan_of_an_older_review_is_completed() {
     let world = World::new().await;
     let formation = world.deployed(&memories(2)).await;
+    assert_eq!(world.post("/approval-requirements", json!({ "stack": "s" })).await.status, 204);
     let submitted = world.post("/reviews", json!({ "delete_formation": formation })).await;
     assert_eq!(submitted.status, 201, "{}", submitted.text);
     let answer = &submitted.body["answer"];

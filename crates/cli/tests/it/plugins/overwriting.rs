@@ -46,7 +46,8 @@ fn a_plan_names_the_drifted_one_of_two_namesakes() {
     let declare = |size: u32| {
         let in_stack = |stack: &str| {
             format!(
-                "  new storage.Bucket {{ label = \"db\"; name = \"{stack}\"; stack = \"{stack}\"; size = {size} }}\n"
+                "  new storage.Bucket {{ label = \"db\"; name = \"{stack}\"; size = {size}; \
+                 stack = new formae.StackResolvable {{ label = \"{stack}\" }} }}\n"
             )
         };
         let other = "  new formae.Stack { label = \"prod\" }\n";
