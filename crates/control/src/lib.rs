@@ -23,7 +23,7 @@
 //! A deploy has these steps:
 //!
 //! ```text
-//! authorise → validate → observe → plan → authorise the plan → start → run → finish
+//! authorise → validate → observe → plan → assess → start → run → finish
 //! ```
 //!
 //! **Architecture invariant:** every operation starts in `Starter::start` (`deploy/start.rs`): applies, destroys and
@@ -83,10 +83,10 @@ pub use background::{
 pub use control::{Control, ControlOptions};
 pub use deploy::approval::{Decision, Participant, Requirement, ReviewStatus};
 pub use deploy::history::Provenance;
-pub use deploy::rules::{REFUSAL_DIAGNOSTICS, StoredRule};
+pub use deploy::rules::StoredRule;
 pub use deploy::{
-    ChangeDetails, Decisions, DeniedAction, DriftChange, DriftFound, InnerChange, PlanChange, PlanDiff,
-    PropertyChange, ResourceDrift, ShownAction,
+    AffectedStacks, ChangeDetails, Decisions, DeniedAction, DriftChange, DriftFound, InnerChange, PlanChange,
+    PlanDiff, PropertyChange, REFUSAL_DIAGNOSTICS, RequestOptions, RequestSource, ResourceDrift, ShownAction,
 };
 pub use environment::EnvironmentName;
 pub use error::{ControlError, Refusal};
@@ -97,8 +97,8 @@ pub use forma::settings::SettingChange;
 pub use forma::state::{ForgetResources, StateEntry};
 pub use forma::state_move::MoveResource;
 pub use forma::{
-    AppliedForma, ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, Formae, Origin, PlannedForma,
-    RollBack, State,
+    AppliedForma, ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, Formae, PlannedForma, RollBack,
+    State,
 };
 pub use formation::{
     CreateFormation, Deploy, DiscoveryScope, FormationStatus, FormationView, FormationViews, Formations,

@@ -67,10 +67,6 @@ pub struct Via {
     pub cutoff: Cutoff,
     /// The client's own account of the request, for the history.
     pub report: Option<Arc<ClientReport>>,
-    /// The review that the request applies. It is checked when the operation starts.
-    pub review_id: Option<String>,
-    /// The texts of the rules that the request brings from its project, by name. They add to the stored ones.
-    pub project_rules: Option<Arc<std::collections::BTreeMap<String, String>>>,
 }
 
 /// Where a request comes from, according to its client. None of it is verified, so no decision may depend on it.

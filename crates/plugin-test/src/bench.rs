@@ -4,8 +4,9 @@ use crate::calls;
 use crate::served::Served;
 use async_trait::async_trait;
 use formwork_control::{
-    Control, ControlError, ControlOptions, CreateFormation, Decisions, Deploy, DiscoveryScope, DriftFound,
-    ObservePolicy, OutsideTypes, PlanFormation, PluginTypes, Principal, Role, TemplateInput, UpdateFormation,
+    Control, ControlError, ControlOptions, CreateFormation, Deploy, DiscoveryScope, DriftFound,
+    ObservePolicy, OutsideTypes, PlanFormation, PluginTypes, Principal, RequestOptions, Role, TemplateInput,
+    UpdateFormation,
 };
 use formwork_core_model::{
     Catalog, Cause, InstanceKey, Json, NativeId, Object, OnFailure, OperationErrorCode, OperationStatus, Row,
@@ -167,8 +168,8 @@ impl Deployer for Bench {
                 template,
                 metadata: None,
                 parameters: None,
-                plan_hash: None,
                 on_failure,
+                options: RequestOptions::default(),
             };
             self.control.formations().create(&self.principal, request).await
         };
@@ -186,7 +187,7 @@ impl Deployer for Bench {
             parameters: None,
             observe: ObservePolicy::Live,
             on_failure: OnFailure::Continue,
-            take_over: false,
+            options: RequestOptions::default(),
         };
         let planned =
             self.control.formations().plan(&self.principal, request).await.map_err(|error| told(&error))?;
@@ -286,7 +287,7 @@ impl Deployer for Bench {
 
     async fn destroy(&self) -> Result<(), String> {
         let Some(id) = self.state().formation.take() else { return Ok(()) };
-        let deploy = self.control.formations().delete(&self.principal, &id, &Decisions::new()).await;
+        let deploy = self.control.formations().delete(&self.principal, &id, &RequestOptions::default()).await;
         self.over(&deploy.map_err(|error| told(&error))?).await
     }
 }

@@ -26,6 +26,7 @@ mod project_rules;
 mod protocol_errors;
 mod query;
 mod refusals;
+mod request_options;
 mod router;
 mod routes;
 mod serve;

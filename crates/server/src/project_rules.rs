@@ -1,9 +1,9 @@
-//! Moves the rules that a request brings from its body to its principal, for all routes that plan or start operations.
+//! Moves the rules that a request brings from its body to its query, for all routes that plan or start operations.
 
 use crate::body;
 use crate::endpoint::Parameter;
 use crate::failure::ApiFailure;
-use crate::guard::Caller;
+
 use crate::query::Query;
 use crate::router::App;
 use axum::extract::{Request, State};
@@ -34,9 +34,8 @@ pub(crate) async fn take(
     let rules = sent.as_object_mut().and_then(|members| members.shift_remove(PROJECT_RULES));
     let rules: BTreeMap<String, String> = serde_json::from_value(rules.unwrap_or_default())
         .map_err(|_| ApiFailure::validation("The body's `project_rules` must be an object of strings"))?;
-    let caller = parts.extensions.get_mut::<Caller>();
-    caller.ok_or_else(|| ApiFailure::internal("a route without authentication"))?.0.via.project_rules =
-        Some(rules.into());
+    let query = parts.extensions.get_mut::<Query>();
+    query.ok_or_else(|| ApiFailure::internal("a route without a query"))?.project_rules = rules.into();
     parts.headers.remove(CONTENT_LENGTH);
     let rest = sent.to_string();
     drop(sent);

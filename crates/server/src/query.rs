@@ -7,10 +7,15 @@ use axum::http::request::Parts;
 use formwork_api::Page;
 use std::collections::BTreeMap;
 use std::str::FromStr;
+use std::sync::Arc;
 
 /// The query parameters of a request.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Query(BTreeMap<String, String>);
+pub(crate) struct Query {
+    values: BTreeMap<String, String>,
+    /// The rules that the parameter `project_rules` announces, once they are taken out of the body.
+    pub(crate) project_rules: Arc<BTreeMap<String, String>>,
+}
 
 /// Which part of a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,19 +54,19 @@ impl Query {
             }
         }
         if unknown.is_empty() {
-            return Ok(Self(values));
+            return Ok(Self { values, project_rules: Arc::default() });
         }
         Err(ApiFailure::unknown_fields(&unknown.iter().map(String::as_str).collect::<Vec<_>>()))
     }
 
     /// A text; an empty one counts as absent.
     pub(crate) fn text(&self, name: &str) -> Option<&str> {
-        self.0.get(name).map(String::as_str).filter(|text| !text.is_empty())
+        self.values.get(name).map(String::as_str).filter(|text| !text.is_empty())
     }
 
     /// A truth value.
     pub(crate) fn flag(&self, name: &str, default: bool) -> Result<bool, ApiFailure> {
-        match self.0.get(name).map(String::as_str) {
+        match self.values.get(name).map(String::as_str) {
             None => Ok(default),
             Some("true") => Ok(true),
             Some("false") => Ok(false),
@@ -72,7 +77,7 @@ impl Query {
     /// A whole number.
     pub(crate) fn number<T: FromStr>(&self, name: &str) -> Result<Option<T>, ApiFailure> {
         let malformed = |_| ApiFailure::validation(format!("`{name}` must be a whole number, 0 or more"));
-        self.0.get(name).map(|text| text.parse().map_err(malformed)).transpose()
+        self.values.get(name).map(|text| text.parse().map_err(malformed)).transpose()
     }
 
     /// The requested page of a list: 50 items by default. A larger limit than 100 is lowered to 100.
@@ -87,13 +92,13 @@ impl Query {
     }
 
     pub(crate) fn into_values(self) -> BTreeMap<String, String> {
-        self.0
+        self.values
     }
 
     /// All parameters but those of paging.
     pub(crate) fn filters(&self) -> BTreeMap<String, String> {
         let is_filter = |name: &str| !matches!(name, "limit" | "offset");
-        self.0.iter().filter(|(name, _)| is_filter(name)).map(|(k, v)| (k.clone(), v.clone())).collect()
+        self.values.iter().filter(|(name, _)| is_filter(name)).map(|(k, v)| (k.clone(), v.clone())).collect()
     }
 }
 

@@ -42,7 +42,7 @@ pub(crate) fn validate(body: wire::ValidateFormation) -> control::ValidateFormat
     }
 }
 
-pub(crate) fn plan(body: wire::PlanFormation, take_over: bool) -> control::PlanFormation {
+pub(crate) fn plan(body: wire::PlanFormation, options: control::RequestOptions) -> control::PlanFormation {
     control::PlanFormation {
         project_id: body.project_id.map(Into::into),
         formation_id: body.formation_id.map(Into::into),
@@ -54,35 +54,40 @@ pub(crate) fn plan(body: wire::PlanFormation, take_over: bool) -> control::PlanF
             wire::Observe::Off => control::ObservePolicy::Off,
         },
         on_failure: on_failure(body.on_failure),
-        take_over,
+        options,
     }
 }
 
-pub(crate) fn create(body: wire::CreateFormation) -> Result<control::CreateFormation, ApiFailure> {
+pub(crate) fn create(
+    body: wire::CreateFormation,
+    options: control::RequestOptions,
+) -> Result<control::CreateFormation, ApiFailure> {
     Ok(control::CreateFormation {
         project_id: body.project_id.map(Into::into),
         name: body.name,
         template: template(body.template),
         metadata: body.metadata,
         parameters: body.parameters.map(control::Parameters),
-        plan_hash: plan_hash(body.plan_hash)?,
         on_failure: on_failure(body.on_failure),
+        options: control::RequestOptions { plan_hash: plan_hash(body.plan_hash)?, ..options },
     })
 }
 
 pub(crate) fn update(
     body: wire::UpdateFormation,
-    take_over: bool,
+    options: control::RequestOptions,
 ) -> Result<control::UpdateFormation, ApiFailure> {
     Ok(control::UpdateFormation {
         template: body.template.map(template),
         revision: body.revision,
         metadata: body.metadata,
         parameters: body.parameters.map(control::Parameters),
-        plan_hash: plan_hash(body.plan_hash)?,
         on_failure: on_failure(body.on_failure),
-        decisions: decisions(body.unknown_outcomes.unwrap_or_default()),
-        take_over,
+        options: control::RequestOptions {
+            plan_hash: plan_hash(body.plan_hash)?,
+            decisions: decisions(body.unknown_outcomes.unwrap_or_default()),
+            ..options
+        },
     })
 }
 

@@ -6,7 +6,7 @@ use crate::pkl::{Shuffle, Site, text};
 use crate::stage::Stage;
 use formwork_control::{
     AppliedForma, ApplyForma, Clock, Control, ControlError, ControlOptions, DestroyForma, DestroySelector,
-    OutsideTypes, PlannedForma, PluginTypes, Principal, Role,
+    OutsideTypes, PlannedForma, PluginTypes, Principal, RequestOptions, Role,
 };
 use formwork_core_model::{
     Catalog, InstanceKey, Mode, OnFailure, OperationId, OperationStatus, ProjectId, Row, TARGET_STACK,
@@ -204,14 +204,8 @@ impl<'s> World<'s> {
         let Life { runtime, control, principal } = self.alive()?;
         runtime.block_on(async {
             let what = DestroySelector::Declared(Arc::clone(forma));
-            let request = DestroyForma {
-                project_id: None,
-                what,
-                cascade: false,
-                simulate: false,
-                plan_hash: None,
-                origin: formwork_control::Origin::default(),
-            };
+            let request =
+                DestroyForma { project_id: None, what, simulate: false, options: RequestOptions::default() };
             let destroyed = control.formae().destroy(principal, &request).await;
             let destroyed =
                 destroyed.map_err(|error| Violation::new("what exists can be destroyed", told(&error)))?;
@@ -290,11 +284,8 @@ pub(crate) fn request(forma: &Arc<Forma>) -> ApplyForma {
         project_id: None,
         forma: Arc::clone(forma),
         mode: Mode::Reconcile,
-        force: false,
-        cascade: false,
         on_failure: OnFailure::Continue,
-        plan_hash: None,
-        origin: formwork_control::Origin::default(),
+        options: RequestOptions::default(),
     }
 }
 

@@ -96,7 +96,7 @@ pub fn new_file(name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_control::Origin;
+    use formwork_control::RequestSource;
     use std::fs;
 
     #[test]
@@ -114,7 +114,7 @@ mod tests {
         ] {
             assert_eq!(plain_name(directory), name);
             let file: serde_json::Value = serde_json::from_str(&new_file(name)).expect("JSON");
-            assert_eq!(Origin::id_problem(file["id"].as_str().expect("an id")), None, "{name}");
+            assert_eq!(RequestSource::id_problem(file["id"].as_str().expect("an id")), None, "{name}");
         }
         assert_ne!(new_file("site"), new_file("site"));
     }

@@ -3,7 +3,7 @@
 use crate::files;
 use crate::named_state::NamedState;
 use formwork_api::json;
-use formwork_control::{EnvironmentName, Origin};
+use formwork_control::{EnvironmentName, RequestSource};
 use formwork_core_model::Suggest;
 use indexmap::IndexMap;
 use serde_json::{Map, Value};
@@ -121,7 +121,8 @@ fn id(members: &Map<String, Value>, names_state: bool) -> Result<String, String>
     };
     let id = value.and_then(Value::as_str);
     let id = id.ok_or_else(|| format!(r#"it has no string `{key}`; add `"{key}": "a-unique-name"`"#))?;
-    Origin::id_problem(id).map_or_else(|| Ok(id.to_owned()), |problem| Err(format!("`{key}` {problem}")))
+    RequestSource::id_problem(id)
+        .map_or_else(|| Ok(id.to_owned()), |problem| Err(format!("`{key}` {problem}")))
 }
 
 fn state(members: &Map<String, Value>, place: &str) -> Result<Option<NamedState>, String> {

@@ -49,7 +49,7 @@ impl<'a> AccessRequest<'a> {
 }
 
 /// An allowed write. The code that performs the write must record this in the same transaction.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 #[must_use = "a decision on a write is audited with its effect"]
 pub(crate) struct Permit(AuditRecord);
 

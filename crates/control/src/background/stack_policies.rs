@@ -4,17 +4,19 @@ use super::policy_schedule::{PolicyTimers, interval};
 use crate::access::actors::{EXPIRER, RECONCILER, system_principal};
 use crate::access::stacks::{APPLY, DESTROY, stack_request};
 use crate::access::{Authoriser, ProjectRecords};
-use crate::deploy::{Clearance, Consent, Effect, Pipeline, Purpose};
+use crate::deploy::{
+    AssessRequest, Clearance, Effect, FrontEndWarnings, Intent, Pipeline, PreparedPlan, Purpose,
+};
 use crate::forma::cascade::{RequestScope, demand_asked_for};
 use crate::forma::expiry::end;
 use crate::forma::paused::demand_resumed;
 use crate::forma::plan::FormaPlanInput;
 use crate::forma::stacks::StackRecord;
-use crate::forma::start::{StartForma, start_forma};
+use crate::forma::start::show_or_start;
 use crate::forma::{DestroyForma, DestroySelector, FormaPlanner, FormaStacks, Formae};
 use crate::query::Query;
 use crate::services::Services;
-use crate::{ControlError, Decisions, Principal, access};
+use crate::{ControlError, Principal, RequestOptions, access};
 use formwork_core_model::{
     Desired, Diagnostic, DiagnosticCode, ErrorCode, Json, Matching, Mode, OnFailure, OperationId,
     OperationKind, Ownership, ProjectId, ResourceDesired, Row, StackDesired, StackKey, Timestamp, WireCode,
@@ -227,10 +229,8 @@ impl StackPolicies {
         let request = DestroyForma {
             project_id: Some(project.clone()),
             what: DestroySelector::Stack(stack.doc.label.clone()),
-            cascade,
             simulate: false,
-            plan_hash: None,
-            origin: crate::forma::Origin::default(),
+            options: RequestOptions { cascade, ..RequestOptions::default() },
         };
         Ok(self.formae.destroy(&system_principal(EXPIRER, project), &request).await?.operation)
     }
@@ -286,7 +286,6 @@ impl Redeclarer {
         made_from: &[Row],
         own: &RequestScope,
     ) -> Result<Option<OperationId>, ControlError> {
-        let project = &desired.project.clone();
         let mut input = FormaPlanInput::new(desired);
         input.cascade.following = made_from.iter().map(|row| row.id.clone()).collect();
         self.planner.load(p, &mut input).await?;
@@ -301,23 +300,13 @@ impl Redeclarer {
         // The cascade reloads the rows, so check them again.
         demand_unchanged(made_from, &input.rows)?;
         demand_asked_for(&self.planner.cascaded(&planning.plan, own).await?, false)?;
-        let consent = Consent { skip_unread: true, ..Consent::default() };
-        let prepared =
-            self.pipeline.assessor.prepare(p, planning, input.rows, input.observed, &consent).await?;
-        let permitted = self
-            .pipeline
-            .assessor
-            .permit_plan(p, p.permits(), "", project, &prepared, &Decisions::new())
-            .await?;
-        // Not reviewed: nobody reads the warnings, and one rejection must not keep the rest from being restored.
-        let planned = self
-            .planner
-            .with_changes(p, project, &prepared, Vec::new(), self.pipeline.describer.changes(&prepared))
-            .await?;
-        let kind = OperationKind::Update;
-        let records = Vec::new();
-        let work = StartForma { project, kind, prepared, planned, records, permitted };
-        Ok(start_forma(&self.pipeline, p, work, &Decisions::new()).await?.operation)
+        let prepared = self.pipeline.assessor.prepare(planning, input.rows).await?;
+        let prepared = PreparedPlan { observed: input.observed, is_unattended: true, ..prepared };
+        let request =
+            AssessRequest { clearance: p, options: &RequestOptions::default(), intent: Intent::Run };
+        let assessed =
+            self.pipeline.assessor.assess(prepared, request, &FrontEndWarnings(Vec::new())).await?;
+        Ok(show_or_start(&self.pipeline, assessed, OperationKind::Update).await?.operation)
     }
 }
 

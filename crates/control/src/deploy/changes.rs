@@ -125,7 +125,7 @@ impl Describer {
     /// One change per resource, in the order of the plan.
     pub(crate) fn changes(&self, prepared: &PreparedPlan) -> Vec<PlanChange> {
         let PreparedPlan { plan, rows, observed, partial_texts, .. } = prepared;
-        let recreated = super::safety::recreated(prepared);
+        let recreated = super::relabelled::recreated(prepared);
         self.changes_of(&Basis { plan, rows, observed, partial_texts, recreated, settings: None })
     }
 

@@ -10,14 +10,6 @@ use std::collections::BTreeMap;
 /// none. A key is `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.
 pub type Decisions = IndexMap<String, Option<NativeId>>;
 
-/// Checks that each decision names one unknown outcome of a plan, even if the plan will not be started.
-///
-/// # Errors
-/// `VALIDATION_FAILED`.
-pub(crate) fn check_decisions(plan: &Plan, decisions: &Decisions) -> Result<(), ControlError> {
-    decisions.keys().try_for_each(|name| named_step(plan, name, |_| true).map(drop))
-}
-
 /// The `resolve` steps that the decisions name, each with the object to adopt, or `None` to discard.
 ///
 /// # Errors

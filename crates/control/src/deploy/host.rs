@@ -32,6 +32,27 @@ const REACH_HOST: &str = "targets:ReachHost";
 
 type Unchecked = BTreeMap<String, Option<Stored>>;
 
+/// The targets of a plan that [`HostGuard`] must check during the run.
+#[derive(Default)]
+pub(super) struct UncheckedTargets(Unchecked);
+
+impl UncheckedTargets {
+    /// The write that records them for an operation, if there are any.
+    pub(super) fn write(&self, operation: &OperationId) -> Option<ObjectWrite> {
+        if self.0.is_empty() {
+            return None;
+        }
+        Some(ObjectWrite::Insert(NewObject {
+            id: record_id(operation),
+            type_name: HOST_CHECK.to_owned(),
+            project: None,
+            doc: serde_json::json!(self.0),
+            keys: Vec::new(),
+            links: Vec::new(),
+        }))
+    }
+}
+
 impl HostChecker {
     /// Checks the targets that a desired state declares. A caller who may not connect to them can still plan them.
     ///
@@ -127,18 +148,18 @@ impl HostChecker {
         self.refuse_host(p, Some(project), refused).await
     }
 
-    /// Checks the targets that a plan stores. Returns the record of those that [`HostGuard`] must check during the run.
+    /// Checks the targets that a plan stores. Returns those that cannot be checked yet.
     ///
     /// # Errors
     /// `FORBIDDEN`, after auditing it.
     pub(super) async fn demand_host_to_start(
         &self,
         p: &Principal,
-        project: &ProjectId,
-        operation: &OperationId,
-        (plan, rows): (&Plan, &[Row]),
-    ) -> Result<Option<ObjectWrite>, ControlError> {
-        let Some(host) = &self.host else { return Ok(None) };
+        plan: &Plan,
+        rows: &[Row],
+    ) -> Result<UncheckedTargets, ControlError> {
+        let Some(host) = &self.host else { return Ok(UncheckedTargets::default()) };
+        let project = &plan.project;
         let effects = plan.steps.iter().filter(|step| step.action.has_effect());
         self.demand_host_for_modules(
             p,
@@ -163,16 +184,7 @@ impl HostChecker {
             }
         }
         self.refuse_host(p, Some(project), refused).await?;
-        Ok((!unchecked.is_empty()).then(|| {
-            ObjectWrite::Insert(NewObject {
-                id: record_id(operation),
-                type_name: HOST_CHECK.to_owned(),
-                project: None,
-                doc: serde_json::json!(unchecked),
-                keys: Vec::new(),
-                links: Vec::new(),
-            })
-        }))
+        Ok(UncheckedTargets(unchecked))
     }
 
     /// Checks that a provider may be started to validate a resource or a target.

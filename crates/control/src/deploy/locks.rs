@@ -4,9 +4,9 @@ use super::LockChecker;
 use crate::access::operations::{is_of_formae, may_know};
 use crate::{ControlError, Principal};
 use formwork_core_model::{
-    ActorId, Json, OperationKind, OperationRecord, Plan, Row, StackId, WireCode, target_stack,
+    ActorId, ErrorCode, Json, OperationKind, OperationRecord, Plan, Row, StackId, WireCode, target_stack,
 };
-use formwork_engine::server_of;
+use formwork_engine::{BeginError, server_of};
 use formwork_platform::records::iso;
 use formwork_store_core::{LeaseHolder, Lock, Locks, TargetAccess};
 use serde_json::json;
@@ -87,6 +87,29 @@ impl LockChecker {
             if is_gone { (". That process is gone", RESUMED_BY) } else { ("", "Wait for it or cancel it.") };
         let message = format!("{sentence} operation '{}'{details}{state}. {advice}", holder.operation);
         ControlError::new(WireCode::OperationInProgress, message).with_meta(meta)
+    }
+
+    /// The error for a plan that the engine does not begin.
+    pub(super) async fn not_begun(&self, p: &Principal, error: BeginError, plan: &Plan) -> ControlError {
+        match error {
+            BeginError::Held(holder) => self.held(p, &holder).await,
+            BeginError::MayLand { step, until } => {
+                ControlError::may_land(step, plan, until.since(self.clock.now()))
+            }
+            BeginError::NotAdoptable { step, failure } => {
+                ControlError::not_adoptable(step, plan, failure.as_ref())
+            }
+            BeginError::Moved(step) => ControlError::moved(step, plan),
+            BeginError::TooMany { running } => ControlError::of(
+                ErrorCode::TooManyOperations,
+                format!("{running} operations are already in progress, which is the limit. Try again later."),
+            ),
+            BeginError::ShuttingDown => ControlError::new(
+                WireCode::ShuttingDown,
+                "The server is shutting down; nothing was started. Try again later.",
+            ),
+            BeginError::Store(error) => error.into(),
+        }
     }
 
     /// An actor's id, after the name of its user, key or token if it has one.

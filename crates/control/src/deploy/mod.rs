@@ -21,7 +21,9 @@
 //! differ by front end, the pipeline asks [`StackConventions`].
 
 pub(crate) mod approval;
-mod authorise;
+mod assess;
+mod assessment;
+mod attempts;
 mod changes;
 mod consult;
 mod conventions;
@@ -41,16 +43,19 @@ mod locks;
 mod lookups;
 mod module_imports;
 mod observe;
+mod options;
+mod overwrite;
 mod place_reads;
 mod place_records;
 mod places;
 mod prepared;
 mod provider_checks;
 mod provider_validation;
+mod relabelled;
 pub(crate) mod relocation;
 mod reveal;
 mod reverted;
-mod review;
+
 pub(crate) mod rules;
 mod safety;
 pub(crate) mod scopes;
@@ -59,15 +64,21 @@ mod stages;
 mod start;
 pub(crate) mod target_replacement;
 
-pub use authorise::DeniedAction;
-pub(crate) use authorise::PermittedPlan;
+pub(crate) use assess::{
+    AssessRequest, AssessedPlan, FrontEndChecks, FrontEndWarnings, GuardContext, Preview, ShownPlan,
+};
+pub use assessment::{AffectedStacks, REFUSAL_DIAGNOSTICS};
+pub(crate) use assessment::{Assessment, Intent, RefusalKind};
 pub(crate) use changes::StoredSettings;
-pub(crate) use changes::mark_overwritten_drift;
 pub use changes::{PlanChange, PlanDiff};
 pub(crate) use consult::Consultation;
 pub(crate) use conventions::StackConventions;
 pub use decisions::Decisions;
-pub(crate) use decisions::check_decisions;
+pub use options::{RequestOptions, RequestSource};
+pub(crate) use overwrite::{Overwrite, ResourceKey, key_of};
+pub(crate) use prepared::PreparedPlan;
+pub use safety::step_permissions::DeniedAction;
+
 pub use details::{ChangeDetails, InnerChange, PropertyChange, ShownAction};
 pub use drift::{DriftChange, DriftFound, ResourceDrift};
 pub(crate) use effects::{
@@ -77,12 +88,9 @@ pub(crate) use effects::{
 pub(crate) use lookups::LookupPlace;
 pub(crate) use place_records::scope_records;
 pub(crate) use places::{Arrivals, Places};
-pub(crate) use safety::{
-    Consent, FinishedPlan, Forecast, ModuleDecisions, Overwrite, PreparedPlan, ResourceKey, Run,
-    check_declared_protection, key_of,
-};
+pub(crate) use safety::modules::{ModuleDecisions, check_declared_protection};
 pub(crate) use stages::{
     Approvals, Assessor, Consultant, Describer, EffectAuthoriser, HostChecker, Importer, Locator,
     LockChecker, Observer, Pipeline, Starter,
 };
-pub(crate) use start::{StartOperation, outdated, retry_if_outdated};
+pub(crate) use start::{NewOperation, Started, outdated, retry_if_outdated};

@@ -2,7 +2,7 @@
 //! object, so the result is "could not be read", and never "deleted" or "unchanged".
 
 use super::places::{Finding, Places};
-use super::safety::demand_none_redirected;
+use super::safety::place::demand_none_redirected;
 use super::{Clearance, Importer, Locator, Observer};
 use crate::ControlError;
 use formwork_core_model::{Failure, Observation, ProjectId, Row, RowId};

@@ -4,8 +4,8 @@
 
 use super::places::{Arrival, Finding, Places, Reason, known};
 use super::scopes::is_target_named;
-use super::{Locator, PreparedPlan, Starter};
-use crate::{ControlError, Principal};
+use super::{Locator, PreparedPlan};
+use crate::ControlError;
 use formwork_core_model::{Action, Json, Plan, ProjectId, Row, RowId, RowRef, Step, TARGET_TYPE};
 use formwork_engine::{Ending, ScopeRecord};
 use formwork_plugin::Scope;
@@ -22,6 +22,16 @@ impl Locator {
     ) -> Result<Vec<ObjectWrite>, ControlError> {
         let records = self.changed_records((plan, rows), places, minted).await?;
         Ok(records.iter().flat_map(|(target, record)| record.writes(&plan.project, target)).collect())
+    }
+
+    /// Records the places of a plan that needs no operation, so that a user has to accept a new one only once.
+    pub(super) async fn record_places(
+        &self,
+        prepared: &PreparedPlan,
+        places: &Places,
+    ) -> Result<(), ControlError> {
+        let records = self.changed_records((&prepared.plan, &prepared.rows), places, &[]).await?;
+        self.store_scopes(&prepared.plan.project, records).await
     }
 
     pub(super) async fn store_scopes(
@@ -78,20 +88,6 @@ impl Locator {
             }
         }
         Ok(records)
-    }
-}
-
-impl Starter {
-    /// Records the places of a plan that needs no operation, so that a user has to accept a new one only once.
-    pub(crate) async fn record_places(
-        &self,
-        p: &Principal,
-        prepared: &PreparedPlan,
-    ) -> Result<(), ControlError> {
-        self.approvals.demand_unguarded_places(p, prepared).await?;
-        let records =
-            self.locator.changed_records((&prepared.plan, &prepared.rows), &prepared.places, &[]).await?;
-        self.locator.store_scopes(&prepared.plan.project, records).await
     }
 }
 

@@ -127,7 +127,7 @@ impl Locator {
         let found = try_join_all(checks).await?;
         state.places.found.extend(found.into_iter().flatten());
         state.places.reconfigured = reconfigured;
-        super::safety::demand_none_redirected(&state.places)
+        super::safety::place::demand_none_redirected(&state.places)
     }
 
     /// Checks a target of a request that is being planned; `None` if it needs no check.

@@ -1,72 +1,95 @@
-//! Completes the planner's output, and checks that a plan is the one that was approved.
+//! A plan whose steps are final, with everything that judging and starting it needs.
 
-use super::{Assessor, Clearance, Consent, FinishedPlan, PreparedPlan};
+use super::history::Notes;
+use super::{Assessor, Places, ResourceKey, StackConventions};
 use crate::ControlError;
+use crate::state_edit::StateEdit;
 use formwork_core_model::{
-    InputLeaf, InputPart, Json, Observation, Plan, PlanHash, Row, RowId, Secret, SecretSlots, SlotId, Step,
-    WireCode,
+    Action, Diagnostic, InputLeaf, InputPart, Json, Observation, Plan, PlanHash, Row, RowId, Secret,
+    SecretSlots, SlotId, WireCode,
 };
-use formwork_planner::PlanOutput;
+use formwork_planner::{PartialText, PlanOutput};
+use formwork_store_core::ObjectWrite;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// A front end's result. It can be neither shown nor started until it is assessed, and cannot change afterwards.
+#[derive(Debug)]
+pub(crate) struct PreparedPlan {
+    pub(crate) plan: Arc<Plan>,
+    /// The hash that users approve. For a new formation, it is that of the plan with the placeholder id and name.
+    pub(crate) hash: PlanHash,
+    pub(crate) secrets: SecretSlots,
+    /// The rows that the plan was made from.
+    pub(crate) rows: Vec<Row>,
+    pub(crate) observed: BTreeMap<RowId, Observation>,
+    /// The warnings of planning.
+    pub(crate) warnings: Vec<Diagnostic>,
+    /// The strings that can be shown in part, in the order of their rows.
+    pub(crate) partial_texts: Vec<PartialText>,
+    /// The writes to the front end's own records, which begin with the operation.
+    pub(crate) records: Vec<ObjectWrite>,
+    /// The facts about its source that the history keeps.
+    pub(crate) notes: Notes,
+    /// The places that planning has checked, or that a saved plan was made for.
+    pub(crate) known_places: Places,
+    /// The resources that may adopt an object only as it is: discovery found it, and the source does not import it.
+    pub(crate) adopt_unchanged: BTreeSet<ResourceKey>,
+    /// The command, if it only edits the state.
+    pub(crate) state_edit: Option<StateEdit>,
+    /// Whether it restores a stack or reaps a target, with no user to read it.
+    pub(crate) is_unattended: bool,
+    /// Whether the decisions about unknown outcomes are given only when it is applied, as for a plan file.
+    pub(crate) takes_decisions_later: bool,
+}
+
+impl PreparedPlan {
+    /// A plan with the rows that it was made from, and nothing else.
+    pub(crate) fn new(plan: Arc<Plan>, hash: PlanHash, rows: Vec<Row>) -> Self {
+        Self {
+            plan,
+            hash,
+            secrets: SecretSlots::new(),
+            rows,
+            observed: BTreeMap::new(),
+            warnings: Vec::new(),
+            partial_texts: Vec::new(),
+            records: Vec::new(),
+            notes: Notes::default(),
+            known_places: Places::default(),
+            adopt_unchanged: BTreeSet::new(),
+            state_edit: None,
+            is_unattended: false,
+            takes_decisions_later: false,
+        }
+    }
+
+    pub(super) fn is_of_formation(&self, conventions: &dyn StackConventions) -> bool {
+        self.plan.stacks.iter().any(|stack| !conventions.shares_targets(&stack.id))
+    }
+
+    /// Whether running it starts an operation. A deploy always does, since it stores its template.
+    pub(super) fn needs_operation(&self, conventions: &dyn StackConventions) -> bool {
+        let has_work = self.plan.steps.iter().any(|step| step.action != Action::NoOp);
+        has_work || !self.records.is_empty() || self.is_of_formation(conventions)
+    }
+}
 
 impl Assessor {
-    /// Completes the output of the planner with the stored secrets that the plan sends again, and checks it.
+    /// Completes the output of the planner with the stored secrets that the plan sends again.
     ///
     /// # Errors
-    /// `SECRET_NOT_DECRYPTABLE`, and those of [`check`](Self::check).
+    /// `SECRET_NOT_DECRYPTABLE`.
     pub(crate) async fn prepare(
         &self,
-        p: &Clearance,
         output: PlanOutput,
         rows: Vec<Row>,
-        observed: BTreeMap<RowId, Observation>,
-        consent: &Consent,
     ) -> Result<PreparedPlan, ControlError> {
         let PlanOutput { plan, mut secrets, warnings, partial_texts } = output;
         self.add_row_secrets(&plan, &rows, &mut secrets).await?;
-        let (hash, warnings) = (plan.hash(), warnings.iter().cloned().collect());
-        let finished = FinishedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings };
-        let mut prepared = self.check(p, finished, consent).await?;
-        prepared.partial_texts = partial_texts;
-        Ok(prepared)
-    }
-
-    /// Rejects a plan other than the approved one. If the approved plan was saved, the error names the first
-    /// difference.
-    pub(crate) async fn demand_hash(
-        &self,
-        prepared: &PreparedPlan,
-        approved: Option<PlanHash>,
-    ) -> Result<(), ControlError> {
-        let Some(approved) = approved.filter(|approved| *approved != prepared.hash) else { return Ok(()) };
-        let difference = self.first_difference(approved, &prepared.plan).await;
-        let difference = difference.unwrap_or_else(|| {
-            "The template, its parameters, the ledger or the live state changed.".to_owned()
-        });
-        Err(ControlError::new(
-            WireCode::PlanOutdated,
-            format!("The plan is not the one that was approved. {difference} Plan again."),
-        )
-        .with_meta(serde_json::json!({ "approved": approved, "planned": prepared.hash })))
-    }
-
-    /// Describes the first step in which a plan differs from the saved, approved one.
-    async fn first_difference(&self, approved: PlanHash, planned: &Plan) -> Option<String> {
-        let saved = self.reader.saved_plan(&approved).await.ok()??;
-        let (old, new) = (&saved.plan.steps, &planned.steps);
-        let differs = |index: &usize| old.get(*index).map(Step::whole) != new.get(*index).map(Step::whole);
-        let position = (0..old.len().max(new.len())).find(differs)?;
-        let words = |step: Option<&Step>| {
-            step.map_or_else(
-                || "nothing".to_owned(),
-                |step| format!("{} `{}`", step.action.name(), step.label),
-            )
-        };
-        Some(format!(
-            "The first step that differs: the approved plan has {}, the new one has {}.",
-            words(old.get(position)),
-            words(new.get(position))
-        ))
+        let hash = plan.hash();
+        let warnings = warnings.iter().cloned().collect();
+        Ok(PreparedPlan { secrets, warnings, partial_texts, ..PreparedPlan::new(Arc::new(plan), hash, rows) })
     }
 
     /// Adds the plaintexts of the secrets that rows store and that the plan sends again.

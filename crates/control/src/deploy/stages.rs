@@ -83,10 +83,9 @@ pub(crate) struct Importer {
     pub(super) handler_limits: Arc<HandlerLimits>,
 }
 
-/// Asks plugins to validate declarations, to take part in planning, and to review changes.
+/// Asks plugins to validate declarations and to take part in planning.
 pub(crate) struct Consultant {
     pub(super) host: Arc<HostChecker>,
-    pub(super) describer: Arc<Describer>,
     pub(super) engine: Arc<Engine>,
     pub(super) registry: Arc<Registry>,
     pub(super) catalog: Arc<TypeCatalog>,
@@ -102,15 +101,17 @@ pub(crate) struct Approvals {
     pub(super) conventions: &'static dyn StackConventions,
 }
 
-/// Judges finished plans.
+/// Judges prepared plans, with the guards of `safety/`.
 pub(crate) struct Assessor {
+    pub(super) store: Arc<dyn Store>,
+    pub(super) host: Arc<HostChecker>,
+    pub(super) handler_limits: Arc<HandlerLimits>,
     pub(super) locks: Arc<LockChecker>,
     pub(super) locator: Arc<Locator>,
     pub(super) describer: Arc<Describer>,
     pub(super) observer: Arc<Observer>,
     pub(super) rules: Arc<RuleRunner>,
     pub(super) approvals: Arc<Approvals>,
-    pub(super) store: Arc<dyn Store>,
     pub(super) reader: Arc<dyn Reader>,
     pub(super) engine: Arc<Engine>,
     pub(super) registry: Arc<Registry>,
@@ -122,12 +123,8 @@ pub(crate) struct Assessor {
 
 /// Starts the operation of an assessed plan.
 pub(crate) struct Starter {
-    pub(super) host: Arc<HostChecker>,
     pub(super) locks: Arc<LockChecker>,
     pub(super) locator: Arc<Locator>,
-    pub(super) rules: Arc<RuleRunner>,
-    pub(super) approvals: Arc<Approvals>,
-    pub(super) assessor: Arc<Assessor>,
     pub(super) reader: Arc<dyn Reader>,
     pub(super) engine: Arc<Engine>,
     pub(super) conventions: &'static dyn StackConventions,
@@ -214,7 +211,6 @@ impl Pipeline {
         });
         let consultant = Arc::new(Consultant {
             host: host.clone(),
-            describer: describer.clone(),
             engine: engine.clone(),
             registry: services.registry.clone(),
             catalog: services.catalog.clone(),
@@ -226,13 +222,15 @@ impl Pipeline {
         let approvals =
             Arc::new(Approvals { locator: locator.clone(), reader: services.reader.clone(), conventions });
         let assessor = Arc::new(Assessor {
+            store: services.store.clone(),
+            host: host.clone(),
+            handler_limits: handler_limits.clone(),
             locks: locks.clone(),
             locator: locator.clone(),
             describer: describer.clone(),
             observer: observer.clone(),
             rules: rules.clone(),
             approvals: approvals.clone(),
-            store: services.store.clone(),
             reader: services.reader.clone(),
             engine: engine.clone(),
             registry: services.registry.clone(),
@@ -242,12 +240,8 @@ impl Pipeline {
             key: services.key.clone(),
         });
         let starter = Arc::new(Starter {
-            host: host.clone(),
             locks: locks.clone(),
             locator: locator.clone(),
-            rules: rules.clone(),
-            approvals: approvals.clone(),
-            assessor: assessor.clone(),
             reader: services.reader.clone(),
             engine: engine.clone(),
             conventions,

@@ -1,15 +1,16 @@
-//! Starts the operation for an authorised plan, and plans again if another operation got there first.
+//! Starts the operation of an assessed plan, and plans again if another operation got there first.
 
-use super::decisions::decided_steps;
+use super::assessment::Facts;
 use super::effects::keeper_writes;
-use super::{Clearance, Decisions, LockChecker, ModuleDecisions, PermittedPlan, PreparedPlan, Starter};
-use crate::{ControlError, Principal, ids};
+use super::{AssessRequest, AssessedPlan, Clearance, Intent, PreparedPlan, ShownPlan, Starter};
+use crate::{ControlError, ids};
 use formwork_core_model::{
-    ErrorCode, OperationId, OperationKind, Plan, PlanHash, ProjectId, RowRef, StackId, WireCode,
+    Diagnostic, ErrorCode, Json, OperationId, OperationKind, Plan, PlanHash, RowRef, StackId, WireCode,
 };
 use formwork_engine::{BeginError, BeginRequest, hand_over_decisions};
 use formwork_rules::Backoff;
-use formwork_store_core::{DomainError, ObjectWrite, StoreError};
+use formwork_store_core::{AuditRecord, DomainError, StoreError};
+use futures_util::future::BoxFuture;
 
 /// The number of planning attempts before `PLAN_OUTDATED` is returned.
 const ATTEMPTS: u32 = 4;
@@ -17,143 +18,174 @@ const ATTEMPTS: u32 = 4;
 /// The pauses in which another operation gets to create a target that this one needs.
 const CREATION: Backoff = Backoff::from_millis(100, 1_000);
 
-/// Inputs for starting an operation, other than its plan.
-pub(crate) struct StartOperation<'a> {
-    pub(crate) principal: &'a Clearance,
-    pub(crate) project: &'a ProjectId,
-    pub(crate) stack: StackId,
-    pub(crate) operation: OperationId,
+/// The operation that a plan becomes.
+pub(crate) struct NewOperation {
+    pub(crate) id: OperationId,
     pub(crate) kind: OperationKind,
-    pub(crate) records: Vec<ObjectWrite>,
-    pub(crate) permitted: PermittedPlan,
-    pub(crate) decisions: &'a Decisions,
+    /// The stack that its audit record names.
+    pub(crate) stack: StackId,
+    /// Builds the error for a write to the front end's records that the store rejects.
+    pub(crate) on_conflict: fn(DomainError) -> ControlError,
+}
+
+/// The result of running a plan.
+pub(crate) struct Started {
+    /// `None` if the plan changes nothing.
+    pub(crate) operation: Option<OperationId>,
+    pub(crate) shown: ShownPlan,
 }
 
 impl Starter {
-    /// Starts an operation. Once this returns, the operation is durable and continues without the caller.
-    /// Returns the warnings of rules.
+    /// Enforces a plan's assessment, and starts its operation. Once this returns, the operation is durable and continues
+    /// without the caller.
     ///
-    /// Every operation starts here, so a check that must cover all of them belongs here.
-    ///
-    /// `on_conflict` builds the error for a write in `start.records` that the store rejects.
+    /// The transaction that begins it checks again what may have changed since the assessment: the locks, the revisions of
+    /// the rows, and the versions of the review and the other records.
     ///
     /// # Errors
-    /// `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`, `SHUTTING_DOWN`; `VALIDATION_FAILED` for a decision that cannot be used,
-    /// or a plan that a rule rejects;
-    /// `OUTCOME_UNKNOWN` for a module that needs one; `APPROVAL_REQUIRED`.
-    pub(crate) async fn start(
+    /// The first refusal of the assessment; `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`, `SHUTTING_DOWN`.
+    pub(crate) fn start<'a>(
+        &'a self,
+        assessed: AssessedPlan<'a>,
+        operation: NewOperation,
+    ) -> BoxFuture<'a, Result<Started, ControlError>> {
+        // The future is large, and would be part of that of every front end.
+        Box::pin(self.enforce_and_begin(assessed, operation))
+    }
+
+    async fn enforce_and_begin(
         &self,
-        prepared: PreparedPlan,
-        start: StartOperation<'_>,
-        on_conflict: fn(DomainError) -> ControlError,
-    ) -> Result<Vec<formwork_core_model::Diagnostic>, ControlError> {
-        let StartOperation { principal, project, stack, operation, kind, mut records, permitted, decisions } =
-            start;
-        let modules = ModuleDecisions::of(&prepared, decisions)?;
-        if let Some(refusal) = modules.refusals.into_iter().next() {
-            return Err(refusal);
+        assessed: AssessedPlan<'_>,
+        operation: NewOperation,
+    ) -> Result<Started, ControlError> {
+        let AssessedPlan { prepared, request, assessment } = assessed;
+        let clearance = request.clearance;
+        if request.intent != Intent::Run || !clearance.is_for_change() {
+            return Err(ControlError::new(WireCode::InternalError, "A preview cannot start an operation."));
         }
-        if let Some(refusal) =
-            self.assessor.deletes_in_use(&prepared.plan, &prepared.rows).await?.into_iter().next()
-        {
-            return Err(refusal);
+        let mut assessment = assessment.enforce(Intent::Run)?;
+        let shown = ShownPlan::take(&prepared, &mut assessment, Intent::Run);
+        let facts = assessment.facts;
+        if !prepared.needs_operation(self.conventions) {
+            self.locator.record_places(&prepared, &facts.places).await?;
+            return Ok(Started { operation: None, shown });
         }
-        let judgement = self.rules.judge_by_rules(principal, &prepared).await?;
-        if let Some(rejection) = judgement.rejection() {
-            return Err(rejection);
-        }
-        let warnings = judgement.warnings();
-        let review = self.approvals.demand_approval(principal, &prepared, &operation, &mut records).await?;
-        let minted = mint_rows(&prepared.plan);
-        let history = self.history_entries(principal, &prepared, &minted, review.as_ref()).await?;
-        let (plan, mut secrets) = (prepared.plan, prepared.secrets);
-        for (row, decided) in &modules.decided {
-            hand_over_decisions(row, decided, &mut secrets);
-        }
-        let secret_reads = principal.records_to_start()?;
-        records.extend(keeper_writes(&plan, principal));
-        records.extend(principal.guest_writes(&plan, &prepared.rows).await?);
-        records.extend(principal.reach_write(&operation, &plan).await?);
-        let decided = decided_steps(&plan, &prepared.rows, &modules.others)?;
-        records.extend(
-            self.host.demand_host_to_start(principal, project, &operation, (&plan, &prepared.rows)).await?,
-        );
-        let mut detail = serde_json::json!({ "operation_id": operation, "plan_hash": prepared.hash });
-        if !decisions.is_empty() {
-            detail["unknown_outcomes"] = serde_json::json!(decisions);
-        }
-        if !warnings.is_empty() {
-            detail["rule_warnings"] = warnings.iter().map(|it| it.message.as_str()).collect();
-        }
-        let elsewhere =
-            self.locator.owners_elsewhere(principal, (&plan, &secrets), &minted, &decided).await?;
-        records.extend(self.locator.place_writes((&plan, &prepared.rows), &prepared.places, &minted).await?);
-        let request = BeginRequest {
-            id: operation,
-            kind,
-            project: project.clone(),
-            actor: principal.actor.clone(),
-            trace: principal.trace.clone(),
-            plan: plan.clone(),
-            secrets,
-            rows: prepared.rows,
-            minted,
-            objects: records,
-            requires: vec![project.to_string()],
-            audit: [permitted.records(stack.as_str(), &detail), secret_reads].concat(),
-            decisions: decided,
-            elsewhere,
-            note: prepared.state_edit.map(|edit| edit.command().to_owned()),
-            history,
-        };
+        let audit = audit_records(request, &operation, &shown, &facts);
+        let begin = self.begin_request(clearance, prepared, facts, &operation, audit).await?;
         // Planning goes on without its client, and may have taken minutes.
-        if principal.via.cutoff.is_set() {
+        if clearance.via.cutoff.is_set() {
             let message =
                 "The credential ended or lost permissions while the plan was made. Nothing was started.";
             return Err(ControlError::new(WireCode::Unauthorized, message));
         }
-        match self.engine.begin(request).await {
-            Ok(_) => Ok(warnings),
+        match self.engine.begin(begin).await {
+            Ok(_) => Ok(Started { operation: Some(operation.id), shown }),
+            Err(error) => Err(self.begin_error(clearance, error, &shown.plan, &operation).await),
+        }
+    }
+
+    /// Gathers all that is written in the transaction which begins an operation.
+    async fn begin_request(
+        &self,
+        clearance: &Clearance,
+        prepared: PreparedPlan,
+        mut facts: Facts,
+        operation: &NewOperation,
+        audit: Vec<AuditRecord>,
+    ) -> Result<BeginRequest, ControlError> {
+        let minted = mint_rows(&prepared.plan);
+        let review = facts.review.as_ref().map(|review| &review.record);
+        let history = self.history_entries(clearance, &prepared, &minted, review).await?;
+        let PreparedPlan { plan, mut secrets, rows, mut records, state_edit, .. } = prepared;
+        for (row, decided) in &facts.decided_objects {
+            hand_over_decisions(row, decided, &mut secrets);
+        }
+        if let Some(review) = &mut facts.review {
+            records.extend(review.mark_applied(&operation.id));
+        }
+        records.extend(keeper_writes(&plan, clearance));
+        records.extend(clearance.guest_writes(&plan, &rows).await?);
+        records.extend(clearance.reach_write(&operation.id, &plan).await?);
+        records.extend(facts.unchecked_targets.write(&operation.id));
+        let elsewhere = self
+            .locator
+            .owners_elsewhere(clearance, (&plan, &secrets), &minted, &facts.decided_steps)
+            .await?;
+        records.extend(self.locator.place_writes((&plan, &rows), &facts.places, &minted).await?);
+        Ok(BeginRequest {
+            id: operation.id.clone(),
+            kind: operation.kind,
+            project: plan.project.clone(),
+            actor: clearance.actor.clone(),
+            trace: clearance.trace.clone(),
+            requires: vec![plan.project.to_string()],
+            plan,
+            secrets,
+            rows,
+            minted,
+            objects: records,
+            audit,
+            decisions: facts.decided_steps,
+            elsewhere,
+            note: state_edit.map(|edit| edit.command().to_owned()),
+            history,
+        })
+    }
+
+    async fn begin_error(
+        &self,
+        clearance: &Clearance,
+        error: BeginError,
+        plan: &Plan,
+        operation: &NewOperation,
+    ) -> ControlError {
+        match error {
             // The project was deleted since planning, which is allowed while it is empty.
-            Err(BeginError::Store(StoreError::Object(DomainError::NotFound { id })))
-                if id == project.as_str() =>
+            BeginError::Store(StoreError::Object(DomainError::NotFound { id }))
+                if id == plan.project.as_str() =>
             {
-                Err(ControlError::not_found("Project", &id))
+                ControlError::not_found("Project", &id)
             }
             // Another operation started between our read of a record and our write.
-            Err(BeginError::Store(StoreError::Object(error @ DomainError::VersionConflict { .. }))) => {
-                self.locks.demand_idle(principal, &stack).await?;
-                Err(on_conflict(error))
+            BeginError::Store(StoreError::Object(error @ DomainError::VersionConflict { .. })) => {
+                match self.locks.demand_idle(clearance, &operation.stack).await {
+                    Ok(()) => (operation.on_conflict)(error),
+                    Err(held) => held,
+                }
             }
-            Err(BeginError::Store(StoreError::Object(error))) => Err(on_conflict(error)),
-            Err(error) => Err(self.locks.not_begun(principal, error, &plan).await),
+            BeginError::Store(StoreError::Object(error)) => (operation.on_conflict)(error),
+            error => self.locks.not_begun(clearance, error, plan).await,
         }
     }
 }
 
-impl LockChecker {
-    /// The error for a plan that the engine does not begin.
-    pub(super) async fn not_begun(&self, p: &Principal, error: BeginError, plan: &Plan) -> ControlError {
-        match error {
-            BeginError::Held(holder) => self.held(p, &holder).await,
-            BeginError::MayLand { step, until } => {
-                ControlError::may_land(step, plan, until.since(self.clock.now()))
-            }
-            BeginError::NotAdoptable { step, failure } => {
-                ControlError::not_adoptable(step, plan, failure.as_ref())
-            }
-            BeginError::Moved(step) => ControlError::moved(step, plan),
-            BeginError::TooMany { running } => ControlError::of(
-                ErrorCode::TooManyOperations,
-                format!("{running} operations are already in progress, which is the limit. Try again later."),
-            ),
-            BeginError::ShuttingDown => ControlError::new(
-                WireCode::ShuttingDown,
-                "The server is shutting down; nothing was started. Try again later.",
-            ),
-            BeginError::Store(error) => error.into(),
-        }
+/// The audit records that an operation begins with: the request's action, and the secrets of other stacks that it reads.
+fn audit_records(
+    request: AssessRequest<'_>,
+    operation: &NewOperation,
+    shown: &ShownPlan,
+    facts: &Facts,
+) -> Vec<AuditRecord> {
+    let mut detail = serde_json::json!({ "operation_id": operation.id, "plan_hash": shown.hash });
+    if !request.options.decisions.is_empty() {
+        detail["unknown_outcomes"] = serde_json::json!(request.options.decisions);
     }
+    let is_of_rule = |warning: &&Diagnostic| {
+        matches!(warning.precise_code(), Some(ErrorCode::RuleViolated | ErrorCode::RuleUndecided))
+    };
+    let rule_warnings: Vec<&str> =
+        shown.warnings.iter().filter(is_of_rule).map(|warning| warning.message.as_str()).collect();
+    if !rule_warnings.is_empty() {
+        detail["rule_warnings"] = rule_warnings.into();
+    }
+    let actions = if facts.required_actions.is_empty() {
+        Json::Null
+    } else {
+        serde_json::json!({ "actions": facts.required_actions })
+    };
+    let mut records = request.clearance.permits().records(operation.stack.as_str(), &detail, actions);
+    records.extend(request.clearance.secret_records());
+    records
 }
 
 /// The ids of the rows that a plan creates.

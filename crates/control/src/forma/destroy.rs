@@ -5,19 +5,21 @@ use super::left_behind::FormaRun;
 use super::origin::Origin;
 use super::plan::stack_labels;
 use super::stacks::{NamedStack, RecordChanges};
-use super::start::{StartForma, preview_forma, start_forma};
+use super::start::show_or_start;
 use super::{FormaPlanner, FormaStacks, Formae};
 use crate::access::actors::EXPIRER;
 use crate::access::stacks::DESTROY;
 use crate::deploy::{
-    Clearance, Consent, Effect, Effects, Places, PreparedPlan, Purpose, each_ref, retry_if_outdated,
+    AssessRequest, Assessment, Clearance, Effect, Effects, FrontEndChecks, GuardContext, Intent, Places,
+    PreparedPlan, Purpose, check_declared_protection, each_ref, retry_if_outdated,
 };
 use crate::query::{DESTROYABLE, Query, SearchableRow};
-use crate::{AppliedForma, ControlError, Decisions, Principal};
+use crate::{AppliedForma, ControlError, Principal, RequestOptions};
+use async_trait::async_trait;
 use formwork_core_model::{
     Desired, Diagnostic, DiagnosticCode, Expr, Json, Label, Matching, Mode, OnFailure, OperationKind,
-    Ownership, Path, PlanHash, ProjectId, Row, RowId, SecretSlots, StackDesired, StackKey, TARGET_STACK,
-    TypeName, WireCode, is_target_stack, target_stack,
+    Ownership, Path, ProjectId, Row, RowId, SecretSlots, StackDesired, StackKey, TARGET_STACK, TypeName,
+    WireCode, is_target_stack, target_stack,
 };
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_planner::{KnownStacks, PlanRequest, plan};
@@ -32,14 +34,10 @@ pub struct DestroyForma {
     pub project_id: Option<ProjectId>,
     /// The resources to destroy.
     pub what: DestroySelector,
-    /// Whether dependents are destroyed too. If not, a destroy with dependents is rejected.
-    pub cascade: bool,
     /// Whether only to plan.
     pub simulate: bool,
-    /// The hash of the approved plan. Any other plan is rejected.
-    pub plan_hash: Option<PlanHash>,
-    /// The project and the file that it comes from.
-    pub origin: Origin,
+    /// The options.
+    pub options: RequestOptions,
 }
 
 /// Selects the resources to destroy.
@@ -187,6 +185,34 @@ fn would_cascade(dependents: usize) -> Diagnostic {
         .hint("destroy them too with `--on-dependents cascade`")
 }
 
+/// What planning a destroy leaves to be checked once its plan has passed the safety laws.
+struct DestroyChecks<'a> {
+    what: &'a DestroySelector,
+    warnings: Vec<Diagnostic>,
+}
+
+#[async_trait]
+impl FrontEndChecks for DestroyChecks<'_> {
+    async fn check_request(
+        &self,
+        context: &GuardContext<'_>,
+        assessment: &mut Assessment,
+    ) -> Result<(), ControlError> {
+        if let DestroySelector::Declared(forma) = self.what {
+            check_declared_protection(context.prepared, |step| {
+                let declared = forma.resources.iter().find(|resource| {
+                    resource.label == step.label
+                        && resource.type_name == step.type_name
+                        && stack_id(&context.plan.project, &resource.stack) == step.stack
+                });
+                declared.map(|resource| &resource.properties)
+            })?;
+        }
+        assessment.warn(self.warnings.iter().cloned());
+        Ok(())
+    }
+}
+
 impl Formae {
     /// Destroys the selected resources. Targets stay, since other resources may use them, unless their
     /// configuration refers to a destroyed resource or the forma declares only targets. The resources on a
@@ -199,38 +225,24 @@ impl Formae {
         p: &'a Principal,
         request: &'a DestroyForma,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
-        Box::pin(async move { self.destroy_deciding(p, request, &Decisions::new()).await })
+        let intent = Intent::of_simulation(request.simulate);
+        Box::pin(retry_if_outdated(request.options.plan_hash, move || self.destroy_once(p, request, intent)))
     }
 
-    /// [`destroy`](Self::destroy), with the user's decisions about creates of unknown outcome.
-    ///
-    /// # Errors
-    /// As [`destroy`](Self::destroy).
-    pub fn destroy_deciding<'a>(
+    /// Plans a destroy, and shows or starts it. `intent` takes the place of the request's `simulate`.
+    pub(crate) fn destroy_once<'a>(
         &'a self,
         p: &'a Principal,
         request: &'a DestroyForma,
-        decisions: &'a Decisions,
-    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
-        Box::pin(retry_if_outdated(request.plan_hash, move || {
-            self.destroy_once(p, request, decisions, false)
-        }))
-    }
-
-    /// A simulation that `is_saved` fails on dependents, as its run would.
-    pub(super) fn destroy_once<'a>(
-        &'a self,
-        p: &'a Principal,
-        request: &'a DestroyForma,
-        decisions: &'a Decisions,
-        is_saved: bool,
+        intent: Intent,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
         Box::pin(async move {
             let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
+            let origin = &Origin::of(&request.options);
             let all = self.stacks.stack_rows(&project).await?;
             let DestroySet { doomed, asked, along } = DestroySet::of(request, &all)?;
-            // A simulation shows the dependents instead of failing on them.
-            let may_go_along = request.cascade || request.simulate && !is_saved;
+            // A preview shows the dependents instead of failing on them.
+            let may_go_along = request.options.cascade || intent == Intent::Preview;
             let going = if may_go_along { &doomed } else { &asked };
             let of_going = all.iter().filter(|(_, rows)| rows.iter().any(|row| going.contains(&row.id)));
             let mut named = request.what.named();
@@ -238,14 +250,9 @@ impl Formae {
             let p = &self.clear_destroy(p, &project, request, named, (&all, going)).await?;
             let mut warnings = self.check_origin(&project, request, &all, [&asked, &doomed]).await?;
             if let DestroySelector::Declared(forma) = &request.what {
-                warnings.extend(self.planner.check_destroyed_targets(
-                    forma,
-                    &request.origin,
-                    &all,
-                    &asked,
-                )?);
+                warnings.extend(self.planner.check_destroyed_targets(forma, origin, &all, &asked)?);
             }
-            if !along.is_empty() && !request.cascade {
+            if !along.is_empty() && !request.options.cascade {
                 if !may_go_along {
                     return Err(still_referenced(p, &request.what, along));
                 }
@@ -271,56 +278,33 @@ impl Formae {
                 DestroySelector::Found(_) | DestroySelector::Stack(_) => RecordChanges::default(),
             };
             self.stacks.cover_policies(p, &project, PolicyEdits::deleting(&settings)).await?;
-            let mut consent = request.origin.consent();
+            let mut known_places = Places::default();
             let credentials = match &request.what {
                 DestroySelector::Declared(forma) => {
-                    self.credentials_of(p, (&project, forma), (&all, &doomed), &mut consent.places).await?
+                    self.credentials_of(p, (&project, forma), (&all, &doomed), &mut known_places).await?
                 }
                 DestroySelector::Found(_) | DestroySelector::Stack(_) => SecretSlots::new(),
             };
-            let mut prepared = self.planner.plan_destroy(p, &project, &all, &doomed, &consent).await?;
-            if let DestroySelector::Declared(forma) = &request.what {
-                crate::deploy::check_declared_protection(&prepared, |step| {
-                    let mut named = forma
-                        .resources
-                        .iter()
-                        .filter(|it| it.label == step.label && it.type_name == step.type_name);
-                    named.find(|it| stack_id(&project, &it.stack) == step.stack).map(|it| &it.properties)
-                })?;
-            }
+            let mut prepared = PreparedPlan {
+                records,
+                known_places,
+                ..self.planner.plan_destroy(&project, &all, &doomed).await?
+            };
             prepared.secrets.extend(credentials);
             warnings.extend(self.stacks.lookup_readers(p, &prepared.plan).await?);
-            prepared.warnings.extend(warnings);
             if let DestroySelector::Declared(forma) = &request.what {
-                let project_id = request.project_id.as_ref();
-                let run = FormaRun { forma, origin: &request.origin, project_id, destroys: true };
-                let left = self.stacks.left_by_destroy(p, run, &all, &prepared.plan).await?;
-                prepared.warnings.extend(left);
+                let run = FormaRun { forma, origin, project_id: request.project_id.as_ref(), destroys: true };
+                warnings.extend(self.stacks.left_by_destroy(p, run, &all, &prepared.plan).await?);
                 prepared.notes = self.planner.notes(forma, &prepared.plan);
             }
             if !settings.is_empty() {
                 super::settings::attach(Arc::make_mut(&mut prepared.plan), settings);
                 prepared.hash = prepared.plan.hash();
             }
-            let permitted = self
-                .pipeline
-                .assessor
-                .permit_plan(p, p.permits(), "", &project, &prepared, decisions)
-                .await?;
-            let planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
-            self.pipeline.assessor.demand_hash(&prepared, request.plan_hash).await?;
-            if request.simulate {
-                let planned = preview_forma(&self.pipeline, p, (&prepared, planned), Some(decisions)).await?;
-                return Ok(AppliedForma { operation: None, planned });
-            }
-            let kind = OperationKind::Delete;
-            start_forma(
-                &self.pipeline,
-                p,
-                StartForma { project: &project, kind, prepared, planned, records, permitted },
-                decisions,
-            )
-            .await
+            let checks = DestroyChecks { what: &request.what, warnings };
+            let request = AssessRequest { clearance: p, options: &request.options, intent };
+            let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
+            show_or_start(&self.pipeline, assessed, OperationKind::Delete).await
         })
     }
 
@@ -385,13 +369,14 @@ impl Formae {
         for (label, rows) in all.iter().filter(|(label, _)| label != TARGET_STACK) {
             if named.contains(label) || rows.iter().any(|row| asked.contains(&row.id)) {
                 stacks.push(self.stacks.known_stack(project, label).await?);
-            } else if request.cascade && rows.iter().any(|row| doomed.contains(&row.id)) {
+            } else if request.options.cascade && rows.iter().any(|row| doomed.contains(&row.id)) {
                 reached.push(self.stacks.known_stack(project, label).await?);
             }
         }
         let forma = if let DestroySelector::Declared(forma) = &request.what { Some(&**forma) } else { None };
-        let mut warnings = request.origin.check(Mode::Reconcile, &NamedStack::docs(&stacks)?, forma)?;
-        warnings.extend(request.origin.check_reached(&NamedStack::docs(&reached)?)?);
+        let origin = Origin::of(&request.options);
+        let mut warnings = origin.check(Mode::Reconcile, &NamedStack::docs(&stacks)?, forma)?;
+        warnings.extend(origin.check_reached(&NamedStack::docs(&reached)?)?);
         Ok(warnings)
     }
 }
@@ -416,11 +401,9 @@ impl FormaPlanner {
     /// Plans the deletion of the `doomed` rows.
     pub(super) async fn plan_destroy(
         &self,
-        p: &Clearance,
         project: &ProjectId,
         all: &[(String, Vec<Row>)],
         doomed: &BTreeSet<RowId>,
-        consent: &Consent,
     ) -> Result<PreparedPlan, ControlError> {
         let mut stacks = Vec::new();
         let mut rows = Vec::new();
@@ -461,7 +444,7 @@ impl FormaPlanner {
             incomplete: false,
         });
         let output = planning.map_err(|found| super::safeguards::unplannable(&found))?;
-        self.pipeline.assessor.prepare(p, output, rows, BTreeMap::new(), consent).await
+        self.pipeline.assessor.prepare(output, rows).await
     }
 }
 

@@ -1,9 +1,9 @@
-//! Rejects a plan that would overwrite drift which the request does not allow it to.
+//! The error for drift that a request does not allow its plan to overwrite.
 
 use super::FormaPlanner;
 use super::forced::Unforced;
-use super::plan::PreparedForma;
-use crate::deploy::outdated;
+
+use crate::deploy::{PreparedPlan, outdated};
 use crate::{ControlError, DriftChange, DriftFound, Principal, ResourceDrift};
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, Diagnostics, Json, Path, Plan, Row, WireCode, as_text, is_target_stack,
@@ -22,15 +22,11 @@ impl FormaPlanner {
     pub(super) async fn demand_no_concurrent_operation(
         &self,
         p: &Principal,
-        made: &PreparedForma,
+        prepared: &PreparedPlan,
     ) -> Result<(), ControlError> {
-        if made.unforced.is_empty() {
-            return Ok(());
-        }
-        let planned: BTreeMap<_, _> =
-            made.prepared.rows.iter().map(|row| (&row.id, row.generation)).collect();
-        self.pipeline.locks.demand_unlocked(p, &made.prepared.plan, &made.prepared.rows).await?;
-        for stack in made.prepared.plan.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
+        let planned: BTreeMap<_, _> = prepared.rows.iter().map(|row| (&row.id, row.generation)).collect();
+        self.pipeline.locks.demand_unlocked(p, &prepared.plan, &prepared.rows).await?;
+        for stack in prepared.plan.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
             let rows = self.reader.rows(&stack.id).await?;
             if rows.iter().any(|row| planned.get(&row.id).is_some_and(|before| *before != row.generation)) {
                 return Err(outdated("A stack"));
@@ -40,15 +36,8 @@ impl FormaPlanner {
     }
 }
 
-/// Rejects a plan that would overwrite drift, and reports each change at its source location.
-///
-/// # Errors
-/// `DRIFTED`.
-pub(super) fn demand_no_drift(forma: &Forma, prepared: &PreparedForma) -> Result<(), ControlError> {
-    let unforced = &prepared.unforced;
-    if unforced.is_empty() {
-        return Ok(());
-    }
+/// The error for a plan that would overwrite drift. It reports each change at its source location.
+pub(super) fn drift_error(forma: &Forma, prepared: &PreparedPlan, unforced: &[Unforced]) -> ControlError {
     let named: Vec<String> =
         unforced.iter().map(|it| format!("{} ({})", it.drift.logical_id, it.drift.resource_type)).collect();
     let flags: Vec<&str> = unforced.iter().map(|it| it.flag.as_str()).collect();
@@ -61,7 +50,7 @@ pub(super) fn demand_no_drift(forma: &Forma, prepared: &PreparedForma) -> Result
     );
     let mut found = Diagnostics::default();
     for Unforced { drift, flag } in unforced {
-        let at = declared_at(forma, &prepared.prepared.plan, &prepared.prepared.rows, drift);
+        let at = declared_at(forma, &prepared.plan, &prepared.rows, drift);
         for (path, message) in drift_messages(drift) {
             let path = path.map_or_else(|| at.clone(), |path| at.key("Properties").join(path));
             let place = forma.source_map.place(&path);
@@ -75,7 +64,7 @@ pub(super) fn demand_no_drift(forma: &Forma, prepared: &PreparedForma) -> Result
             found.push(error.hint(format!("{keep}, `{flag}` overwrites it")));
         }
     }
-    Err(ControlError::new(WireCode::Drifted, message).with_diagnostics(found.errors().cloned()))
+    ControlError::new(WireCode::Drifted, message).with_diagnostics(found.errors().cloned())
 }
 
 /// The path of a drifted resource's declaration; the root if it is no longer declared.
@@ -84,9 +73,10 @@ fn declared_at(forma: &Forma, plan: &Plan, rows: &[Row], drift: &ResourceDrift) 
     let Some(row) = rows.iter().find(is_its) else { return Path::root() };
     let is_it = |resource: &&formwork_forma_model::Resource| {
         let labels = std::iter::once(&resource.label).chain(&resource.alias);
-        stack_id(&plan.project, &resource.stack) == row.stack
-            && resource.type_name == row.type_name
+        // A stack's id is a hash, so it is compared last.
+        resource.type_name == row.type_name
             && labels.into_iter().any(|label| *label == row.label)
+            && stack_id(&plan.project, &resource.stack) == row.stack
     };
     forma.resources.iter().find(is_it).map(|resource| resource.path.clone()).unwrap_or_default()
 }

@@ -1,7 +1,7 @@
 //! `--force`, `--force=LABEL` and `--update-adopted`: which objects a request may overwrite.
 
 use super::address::{Address, find};
-use crate::deploy::{Consent, Overwrite, ResourceKey, key_of};
+use crate::deploy::{Overwrite, ResourceKey, key_of};
 use crate::{ApplyForma, ControlError, DriftFound, ResourceDrift};
 use formwork_core_model::{Action, Desired, Diagnostic, DiagnosticCode, Mode, Path, Plan, is_target_stack};
 use formwork_forma_model::stack_id;
@@ -46,15 +46,20 @@ impl<'r> Forced<'r> {
         Ok(forced)
     }
 
-    /// The request's consent to the safety check. A plain `--force` is about drift, and so takes over no object.
-    pub(super) fn consent(&self, desired: &Desired) -> Consent {
-        let mut consent = self.request.origin.consent();
-        for stack in desired.stacks.iter().filter(|_| !self.request.forma.selection.update_adopted) {
-            let found = stack.resources.iter().filter(|it| it.handling.found);
-            let keys = found.map(|it| (stack.id.clone(), it.type_name.clone(), it.label.clone()));
-            consent.adopt_unchanged.extend(keys.filter(|key| !self.named.contains(key)));
+    /// The resources that may adopt a discovered object only as it is. A plain `--force` is about drift, and so takes over
+    /// no object.
+    pub(super) fn adopt_unchanged(&self, desired: &Desired) -> BTreeSet<ResourceKey> {
+        if self.request.forma.selection.update_adopted {
+            return BTreeSet::new();
         }
-        consent
+        let mut unchanged = BTreeSet::new();
+        for stack in &desired.stacks {
+            let found = stack.resources.iter().filter(|resource| resource.handling.found);
+            let keys =
+                found.map(|resource| (stack.id.clone(), resource.type_name.clone(), resource.label.clone()));
+            unchanged.extend(keys.filter(|key| !self.named.contains(key)));
+        }
+        unchanged
     }
 
     /// The drift that the request does not allow overwriting. If it allows all of it without a plain `--force`, a warning
@@ -65,7 +70,7 @@ impl<'r> Forced<'r> {
         overwrites: &[Overwrite],
         warnings: &mut Vec<Diagnostic>,
     ) -> Vec<Unforced> {
-        if overwrites.is_empty() || self.request.force {
+        if overwrites.is_empty() || self.request.options.force {
             return Vec::new();
         }
         let names = shortest_names(&nameable(self.request, plan));

@@ -68,7 +68,8 @@ impl FormaStacks {
             return Ok(Vec::new());
         }
         let project_id = request.project_id.as_ref();
-        let run = FormaRun { forma: &request.forma, origin: &request.origin, project_id, destroys: false };
+        let origin = &request.origin();
+        let run = FormaRun { forma: &request.forma, origin, project_id, destroys: false };
         self.undeclared_stacks(p, run, plan).await
     }
 

@@ -7,6 +7,7 @@ pub(crate) mod address;
 mod adoption;
 pub(crate) mod api_versions;
 mod apply;
+mod apply_checks;
 pub(crate) mod cascade;
 mod destroy;
 mod drift;
@@ -50,7 +51,7 @@ mod validate;
 
 pub use apply::{AppliedForma, ApplyForma};
 pub use destroy::{DestroyForma, DestroySelector};
-pub use origin::Origin;
+pub(crate) use origin::Origin;
 pub use plan::PlannedForma;
 pub use plan_file::ApplyPlanFile;
 pub use rollback::RollBack;

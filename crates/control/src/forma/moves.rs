@@ -36,7 +36,7 @@ impl FormaPlanner {
             )));
         }
         relocations.readdress = forma.selection.readdress.iter().cloned().collect();
-        relocations.take_over = request.origin.consent().take_over;
+        relocations.take_over = request.options.take_over;
         relocations.may_connect = p.may_connect();
 
         let is_empty = |stack: &&NamedStack| desired.stacks.iter().all(|it| it.id != stack.id);

@@ -6,20 +6,16 @@ use super::FormaStacks;
 use super::cascade::CascadedChange;
 use super::plan::stack_labels;
 use super::stacks::{NamedStack, StackDoc};
-use crate::deploy::Consent;
-use crate::{ApplyForma, ControlError, EnvironmentName};
+
+use crate::{ApplyForma, ControlError, EnvironmentName, RequestOptions, RequestSource};
 use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Mode, Path, Plan, WireCode};
 use formwork_forma_model::Forma;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The maximum lengths, in bytes, of a project's id and of a file's path.
-const MAX_ID: usize = 100;
-const MAX_FILE: usize = 4096;
-
-/// The source of a request to apply or destroy. The default is an unknown source.
+/// The options of a request that decide which stacks are its own. A saved request keeps them in this form.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Origin {
+pub(crate) struct Origin {
     project: Option<String>,
     file: Option<String>,
     environment: Option<EnvironmentName>,
@@ -27,47 +23,24 @@ pub struct Origin {
 }
 
 impl Origin {
-    /// `file` is relative to the project if that has an id. With `take_over`, the request may change
-    /// another project's stacks.
-    ///
-    /// # Errors
-    /// `VALIDATION_FAILED` for an id that is not well formed, or a path that is too long.
-    pub fn new(project: Option<String>, file: Option<String>, take_over: bool) -> Result<Self, ControlError> {
-        if let Some(problem) = project.as_deref().and_then(Self::id_problem) {
-            return Err(ControlError::validation(format!("`source_project` {problem}")));
+    pub(crate) fn of(options: &RequestOptions) -> Self {
+        Self {
+            project: options.source.project.clone(),
+            file: options.source.file.clone(),
+            environment: options.environment.clone(),
+            take_over: options.take_over,
         }
-        if file.as_ref().is_some_and(|file| file.len() > MAX_FILE) {
-            return Err(ControlError::validation(format!("`SourceFile` is longer than {MAX_FILE} bytes")));
-        }
-        Ok(Self { project, file, environment: None, take_over })
     }
 
-    /// The same origin, for a request that is made for an environment of the project.
-    #[must_use]
-    pub fn in_environment(self, environment: Option<EnvironmentName>) -> Self {
-        Self { environment, ..self }
-    }
-
-    /// Why a string cannot be a project's id, as the end of a sentence.
-    pub fn id_problem(id: &str) -> Option<String> {
-        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-        let is_valid = (1..=MAX_ID).contains(&id.len()) && id.bytes().all(is_allowed);
-        (!is_valid).then(|| format!("must be 1 to {MAX_ID} ASCII letters, digits, `-`, `_` or `.`"))
+    /// The options of a request that runs a saved one with this origin.
+    pub(crate) fn restored(self, options: RequestOptions) -> RequestOptions {
+        let source = RequestSource { project: self.project, file: self.file };
+        RequestOptions { source, environment: self.environment, take_over: self.take_over, ..options }
     }
 
     /// The id of the project, if it has one.
     pub(super) fn project(&self) -> Option<&str> {
         self.project.as_deref()
-    }
-
-    /// The exceptions to the safety check that the request allows.
-    pub(super) fn consent(&self) -> Consent {
-        Consent { take_over: self.take_over, ..Consent::default() }
-    }
-
-    /// The same for `state rm` and `state mv`.
-    pub(super) fn consent_to_edit(&self) -> Consent {
-        Consent { edits_state: true, ..self.consent() }
     }
 
     /// Whether ownership restricts the request: its project has an id and `take_over` is not set.
@@ -276,7 +249,9 @@ impl FormaStacks {
         if request.mode == Mode::Reconcile {
             labels = &labels - &stack_labels(&request.forma);
         }
-        request.origin.check_reached(&NamedStack::docs(&self.stacks_labelled(&plan.project, &labels).await?)?)
+        request
+            .origin()
+            .check_reached(&NamedStack::docs(&self.stacks_labelled(&plan.project, &labels).await?)?)
     }
 }
 
@@ -291,7 +266,7 @@ mod tests {
     use super::*;
 
     fn origin(project: Option<&str>, file: Option<&str>, take_over: bool) -> Origin {
-        Origin::new(project.map(Into::into), file.map(Into::into), take_over).expect("valid")
+        Origin { project: project.map(Into::into), file: file.map(Into::into), environment: None, take_over }
     }
 
     fn applied_from(origin: &Origin) -> StackDoc {
@@ -345,8 +320,8 @@ mod tests {
     #[test]
     fn a_stack_belongs_to_the_first_environment_that_applies_it() {
         let of = |project, name: Option<&str>, take_over| {
-            origin(project, None, take_over)
-                .in_environment(name.map(|it| EnvironmentName::new(it).expect("valid")))
+            let environment = name.map(|name| EnvironmentName::new(name).expect("valid"));
+            Origin { environment, ..origin(project, None, take_over) }
         };
         let dev = of(Some("a"), Some("dev"), false);
         let mut stack = applied_from(&dev);
@@ -369,13 +344,5 @@ mod tests {
             assert_eq!(after.as_ref().map(EnvironmentName::as_str), expected, "{origin:?} as {mode:?}");
         }
         assert!(of(Some("a"), Some("prod"), false).check_reached(&[stack]).is_err());
-    }
-
-    #[test]
-    fn ids_and_paths_are_bounded() {
-        for id in [String::new(), "a b".to_owned(), "a".repeat(MAX_ID + 1)] {
-            assert!(Origin::new(Some(id), None, false).is_err());
-        }
-        assert!(Origin::new(None, Some("a".repeat(MAX_FILE + 1)), false).is_err());
     }
 }

@@ -1,22 +1,24 @@
 //! Plans a forma against the rows of all its stacks.
 
-use super::cascade::{Cascade, CascadedChange, RequestScope};
+use super::apply_checks::ApplyChecks;
+use super::cascade::{Cascade, RequestScope};
 use super::effects::PolicyEdits;
 use super::exclusion::Exclusion;
-use super::forced::{Forced, Unforced};
+use super::forced::Forced;
 use super::misspelt_stacks::StackLabels;
 use super::reaped::ReapedTargets;
 use super::settings::{self, SettingChange};
 use super::stacks::{NamedStack, RecordChanges};
-use super::start::preview_forma;
 use super::targets::{mark, still_replaced};
 use super::{FormaPlanner, Formae, adoption, safeguards, selection};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::{PLAN, stack_request};
 use crate::deploy::relocation::Relocations;
-use crate::deploy::{Clearance, Consent, Consultation, PreparedPlan, Purpose, each_ref};
+use crate::deploy::{
+    AssessRequest, AssessedPlan, Clearance, Consultation, Intent, PreparedPlan, Purpose, ShownPlan, each_ref,
+};
 use crate::{
-    ApplyForma, ControlError, Decisions, DeniedAction, PlanChange, Principal, ResourceDrift, access,
+    AffectedStacks, ApplyForma, ControlError, DeniedAction, PlanChange, Principal, ResourceDrift, access,
 };
 use formwork_core_model::{
     Action, Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Failure, Mode,
@@ -25,7 +27,7 @@ use formwork_core_model::{
 };
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_planner::{Imports, KnownStacks, PlanOutput, PlanRequest, plan};
-use formwork_store_core::ObjectWrite;
+
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -49,8 +51,17 @@ pub struct PlannedForma {
     pub unauthorized: Vec<DeniedAction>,
     /// Of a preview: the errors that its run would end with.
     pub refusals: Vec<Failure>,
+    /// The stacks that it affects. Empty for a plan that is not assessed.
+    pub stacks: AffectedStacks,
     /// The lookups that its forma was evaluated with.
     pub lookups: Vec<formwork_forma_model::Lookup>,
+}
+
+impl From<ShownPlan> for PlannedForma {
+    fn from(shown: ShownPlan) -> Self {
+        let ShownPlan { plan, hash, changes, warnings, drift, unauthorized, refusals, stacks } = shown;
+        Self { warnings, drift, unauthorized, refusals, stacks, ..Self::past(plan, hash, changes) }
+    }
 }
 
 impl PlannedForma {
@@ -65,6 +76,7 @@ impl PlannedForma {
             drift: Vec::new(),
             unauthorized: Vec::new(),
             refusals: Vec::new(),
+            stacks: AffectedStacks::default(),
             lookups: Vec::new(),
         }
     }
@@ -121,18 +133,6 @@ impl FormaPlanInput {
     }
 }
 
-/// A prepared plan of a forma, with the record writes, drift and cascades that belong to it.
-pub(crate) struct PreparedForma {
-    pub(crate) prepared: PreparedPlan,
-    /// The writes to the records of stacks and policies.
-    pub(crate) records: Vec<ObjectWrite>,
-    pub(crate) drift: Vec<ResourceDrift>,
-    /// The part of the drift that the request does not allow the plan to overwrite.
-    pub(crate) unforced: Vec<Unforced>,
-    /// The changes to stacks that the forma does not name.
-    pub(crate) cascaded: Vec<CascadedChange>,
-}
-
 impl Formae {
     /// The access request for applying formae in a project, regardless of the stack.
     pub(crate) fn applying(project: &ProjectId) -> AccessRequest<'_> {
@@ -153,94 +153,49 @@ impl Formae {
         p: &'a Principal,
         request: &'a ApplyForma,
     ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
-        Box::pin(async move { self.plan_deciding(p, request, &Decisions::new()).await })
-    }
-
-    /// [`plan`](Self::plan), with the user's decisions about creates of unknown outcome.
-    ///
-    /// # Errors
-    /// As [`plan`](Self::plan).
-    pub fn plan_deciding<'a>(
-        &'a self,
-        p: &'a Principal,
-        request: &'a ApplyForma,
-        decisions: &'a Decisions,
-    ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
         Box::pin(async move {
-            let (project, ref p, PreparedForma { mut prepared, drift, .. }) =
-                self.authorise_and_plan(p, request).await?;
-            self.pipeline.assessor.demand_hash(&prepared, request.plan_hash).await?;
-            prepared.notes = FormaPlanner::lines(&request.forma, &prepared.plan);
-            let mut planned = self.planner.shown(p, &project, &prepared, drift).await?;
-            planned.lookups.clone_from(&request.forma.lookups);
-            preview_forma(&self.pipeline, p, (&prepared, planned), Some(decisions)).await
+            let project = access::project_of(p, request.project_id.as_ref())?;
+            let p = &self.planner.clear(p, &project, Purpose::Plan, &request.forma).await?;
+            let shown = self.assess_forma(p, &project, request, Intent::Preview).await?.preview()?.shown;
+            Ok(PlannedForma { lookups: request.forma.lookups.clone(), ..shown.into() })
         })
     }
 
-    /// Plans a forma as a preview.
-    pub(super) async fn authorise_and_plan(
+    /// Plans a forma, and assesses its plan.
+    pub(super) async fn assess_forma<'a>(
         &self,
-        p: &Principal,
-        request: &ApplyForma,
-    ) -> Result<(ProjectId, Clearance, PreparedForma), ControlError> {
-        let project = access::project_of(p, request.project_id.as_ref())?;
-        let p = self.planner.clear(p, &project, Purpose::Plan, &request.forma).await?;
-        self.projects.demand_project(&project).await?;
-        let prepared = self.planner.prepare_forma(&p, &project, request).await?;
-        Ok((project, p, prepared))
+        p: &'a Clearance,
+        project: &ProjectId,
+        request: &'a ApplyForma,
+        intent: Intent,
+    ) -> Result<AssessedPlan<'a>, ControlError> {
+        self.projects.demand_project(project).await?;
+        let (mut prepared, checks) = self.planner.prepare_forma(p, project, request).await?;
+        match intent {
+            Intent::Preview => prepared.notes = FormaPlanner::lines(&request.forma, &prepared.plan),
+            Intent::Save | Intent::Review => {
+                prepared.notes = self.planner.notes(&request.forma, &prepared.plan).saved(p);
+                prepared.takes_decisions_later = true;
+            }
+            Intent::Run => {
+                prepared.notes = self.planner.notes(&request.forma, &prepared.plan);
+                self.stacks.sign_policies(p, project, &mut prepared.records).await?;
+            }
+        }
+        let request = AssessRequest { clearance: p, options: &request.options, intent };
+        self.pipeline.assessor.assess(prepared, request, &checks).await
     }
 }
 
 impl FormaPlanner {
-    /// Adds the details that are shown to the user to a plan.
-    pub(crate) async fn shown(
-        &self,
-        p: &Clearance,
-        project: &ProjectId,
-        prepared: &PreparedPlan,
-        drift: Vec<ResourceDrift>,
-    ) -> Result<PlannedForma, ControlError> {
-        let mut changes = self.pipeline.consultant.reviewed_changes(p, prepared).await?;
-        crate::deploy::mark_overwritten_drift(&mut changes, &prepared.plan, &drift);
-        self.with_changes(p, project, prepared, drift, changes).await
-    }
-
-    /// Like [`shown`](Self::shown), with changes that the caller has computed.
-    pub(crate) async fn with_changes(
-        &self,
-        p: &Clearance,
-        project: &ProjectId,
-        prepared: &PreparedPlan,
-        drift: Vec<ResourceDrift>,
-        changes: Vec<PlanChange>,
-    ) -> Result<PlannedForma, ControlError> {
-        let settings = SettingChange::of_plan(&prepared.plan);
-        let unauthorized =
-            self.pipeline.assessor.plan_permissions(p, project, prepared, &Decisions::new()).await?.denied;
-        let PreparedPlan { plan, hash, warnings, .. } = prepared;
-        let plan = Arc::clone(plan);
-        let warnings = warnings.clone();
-        Ok(PlannedForma {
-            plan,
-            hash: *hash,
-            changes,
-            settings,
-            warnings,
-            drift,
-            unauthorized,
-            refusals: Vec::new(),
-            lookups: Vec::new(),
-        })
-    }
-
     /// Reads the live state and plans. The targets' stack is part of the plan only if a target changes, so that
     /// targets which a forma only declares are not locked.
-    pub(super) async fn prepare_forma(
-        &self,
+    async fn prepare_forma<'a>(
+        &'a self,
         p: &Clearance,
         project: &ProjectId,
-        request: &ApplyForma,
-    ) -> Result<PreparedForma, ControlError> {
+        request: &'a ApplyForma,
+    ) -> Result<(PreparedPlan, ApplyChecks<'a>), ControlError> {
         // Taken before `--only` narrows the forma, so that changes to its other stacks are not cascades.
         let mut named = RequestScope::of(&request.forma, project);
         super::validate::demand_no_repetition(&request.forma)?;
@@ -268,7 +223,11 @@ impl FormaPlanner {
         kept.extend(self.stacks.check_outputs(p, project, &request.forma).await?);
         let mut stacks = self.stacks.known_stacks(&desired, &request.forma).await?;
         self.demand_stacks(p, project, request, &stacks).await?;
-        kept.extend(request.origin.check(request.mode, &NamedStack::docs(&stacks)?, Some(&request.forma))?);
+        kept.extend(request.origin().check(
+            request.mode,
+            &NamedStack::docs(&stacks)?,
+            Some(&request.forma),
+        )?);
         ReapedTargets::among(&targets).demand_declared(&request.forma)?;
         self.demand_versions(&request.forma, &targets).await?;
         let replacements = self.replacements(&request.forma, &targets)?;
@@ -279,7 +238,7 @@ impl FormaPlanner {
             desired.stacks.retain(|stack| !is_target_stack(&stack.id));
         }
         let mut input = FormaPlanInput::new(desired);
-        input.consultation = self.pipeline.consultant.consultation(p, request.plan_hash);
+        input.consultation = self.pipeline.consultant.consultation(p, request.options.plan_hash);
         self.allow_moves(p, request, &stacks, &mut input).await?;
         kept.extend(super::stack_alias::check_origins(request, &renames)?);
         self.stacks.add_renames(&renames, &mut stacks, &mut input).await?;
@@ -316,8 +275,8 @@ impl FormaPlanner {
         self.stacks.demand_computable_outputs(p, &whole.forma, &planning.plan).await?;
         self.demand_accepted(p, &input.desired, &planning.plan).await?;
         let forced = Forced::of(whole, &planning.plan)?;
-        let consent = Consent { places: input.relocations.places, ..forced.consent(&input.desired) };
-        let FormaPlanInput { mut rows, observed, exclusion, consultation, .. } = input;
+        let adopt_unchanged = forced.adopt_unchanged(&input.desired);
+        let FormaPlanInput { mut rows, observed, exclusion, consultation, relocations, .. } = input;
         rows.extend(exclusion.into_rows());
         let mut changes = self.stacks.records_for(project, request, &stacks, &planning.plan).await?;
         kept.extend(self.stacks.follow_renames(p, &renames, (&stacks, &planning.plan), &mut changes).await?);
@@ -328,19 +287,14 @@ impl FormaPlanner {
         settings::attach(&mut planning.plan, settings);
         kept.extend(self.stacks.emptied_stacks(request, &stacks, &planning.plan).await?);
         kept.extend(self.stacks.left_by_apply(p, whole, &planning.plan).await?);
-        let mut prepared = self.pipeline.assessor.prepare(p, planning, rows, observed, &consent).await?;
+        let prepared = self.pipeline.assessor.prepare(planning, rows).await?;
         self.pipeline.consultant.keep_reads(p, prepared.hash, consultation);
-        kept.extend(self.managed_elsewhere(p, &prepared.plan).await?);
-        let overwrites = self.pipeline.assessor.overwrites(&prepared).await?;
-        let unforced = forced.unforced(&prepared.plan, &overwrites, &mut kept);
-        let drift = overwrites.into_iter().map(|it| it.drift).collect();
-        let cascaded = self.cascaded(&prepared.plan, &named).await?;
-        let foreign = self.stacks.check_reached_stacks(request, &prepared.plan, &cascaded).await?;
-        // Avoid duplicates: a patch already has warnings for the stacks that it names.
-        kept.retain(|warning| foreign.iter().all(|it| it.message != warning.message));
-        kept.extend(foreign);
-        prepared.warnings.extend(kept.into_iter().chain(super::cascade::warning(&cascaded)));
-        Ok(PreparedForma { prepared, records, drift, unforced, cascaded })
+        let prepared =
+            PreparedPlan { observed, records, known_places: relocations.places, adopt_unchanged, ..prepared };
+        Ok((
+            prepared,
+            ApplyChecks { planner: self, request: whole, narrowed, scope: named, forced, warnings: kept },
+        ))
     }
 
     /// Whether planning the targets alone changes nothing, which avoids planning all resources twice. If a target

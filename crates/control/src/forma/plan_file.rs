@@ -5,17 +5,17 @@
 //! by another instance is rejected.
 
 use super::Formae;
-use super::cascade::demand_asked_for;
-use super::drift::demand_no_drift;
 use super::origin::Owners;
-use super::plan::PreparedForma;
-use super::saved_destroy::{Doomed, SavedDestroy};
+use super::saved_destroy::SavedDestroy;
 use super::stacks::NamedStack;
-use super::start::{StartForma, labels_of, preview_forma, start_forma};
+use super::start::{labels_of, show_or_start};
 use crate::access::stacks::APPLY;
 use crate::deploy::history::Notes;
-use crate::deploy::{Arrivals, Consent, Effects, FinishedPlan, PreparedPlan, Purpose, StoredSettings};
-use crate::{AppliedForma, ApplyForma, ControlError, Decisions, DestroyForma, PlannedForma, Principal};
+use crate::deploy::{
+    Arrivals, AssessRequest, Effects, FrontEndWarnings, Intent, PreparedPlan, Preview, Purpose,
+    StoredSettings,
+};
+use crate::{AppliedForma, ApplyForma, ControlError, DestroyForma, PlannedForma, Principal, RequestOptions};
 use formwork_core_model::{
     ErrorCode, Json, Mode, Observation, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Row, RowId,
     RowRef, RowState, Sealed, Secret, SecretSlots, SlotId, StackId, Timestamp, WireCode, canonical_bytes,
@@ -49,6 +49,8 @@ pub struct ApplyPlanFile {
     pub text: String,
     /// Whether only to show the plan.
     pub simulate: bool,
+    /// The options. Those that shape a plan were settled when it was made, and are ignored.
+    pub options: RequestOptions,
 }
 
 /// The part of a plan file that is not encrypted.
@@ -114,20 +116,51 @@ impl Formae {
         p: &'a Principal,
         request: &'a ApplyForma,
     ) -> BoxFuture<'a, Result<(PlannedForma, String), ControlError>> {
-        Box::pin(async move {
-            let (project, ref p, made) = self.authorise_and_plan(p, request).await?;
-            demand_asked_for(&made.cascaded, request.cascade)?;
-            self.pipeline.assessor.demand_hash(&made.prepared, request.plan_hash).await?;
-            demand_no_drift(&request.forma, &made)?;
-            let PreparedForma { mut prepared, records, drift, .. } = made;
-            prepared.notes = self.planner.notes(&request.forma, &prepared.plan).saved(p);
-            let stacks = self.stacks.stacks_labelled(&project, &labels_of(&prepared.plan)).await?;
-            let owners = Owners::of(&request.origin, NamedStack::docs(&stacks)?);
-            let text = self.encode_plan_file(request, &project, &prepared, (records, p.effects()), owners)?;
-            let mut planned = self.planner.shown(p, &project, &prepared, drift).await?;
-            planned.lookups.clone_from(&request.forma.lookups);
-            Ok((preview_forma(&self.pipeline, p, (&prepared, planned), None).await?, text))
-        })
+        Box::pin(self.seal_plan_for(p, request, Intent::Save))
+    }
+
+    /// [`seal_plan`](Self::seal_plan), for a file or for a review.
+    pub(crate) async fn seal_plan_for(
+        &self,
+        p: &Principal,
+        request: &ApplyForma,
+        intent: Intent,
+    ) -> Result<(PlannedForma, String), ControlError> {
+        let project = crate::access::project_of(p, request.project_id.as_ref())?;
+        let p = &self.planner.clear(p, &project, Purpose::Plan, &request.forma).await?;
+        let Preview { shown, prepared, places } =
+            self.assess_forma(p, &project, request, intent).await?.preview()?;
+        let stacks = self.stacks.stacks_labelled(&project, &labels_of(&prepared.plan)).await?;
+        let public = PublicPart {
+            formwork_plan: if request.forma.lookups.is_empty() { FORMAT } else { FORMAT_WITH_LOOKUPS },
+            lookups: request.forma.lookups.clone(),
+            instance: self.key.id(),
+            project_id: project,
+            created_at: self.clock.now(),
+            mode: request.mode,
+            force: request.options.force,
+            plan_hash: prepared.hash,
+            plan: Plan::clone(&prepared.plan),
+        };
+        let rest = SealedPart {
+            stacks: prepared
+                .rows
+                .iter()
+                .map(|row| row.stack.clone())
+                .chain(own_stacks(&prepared.plan))
+                .collect(),
+            used: used(&prepared.plan, &prepared.rows),
+            records: prepared.records,
+            observed: prepared.observed.into_values().collect(),
+            owners: Owners::of(&request.origin(), NamedStack::docs(&stacks)?),
+            places: places.arrivals(),
+            partial_texts: prepared.partial_texts,
+            effects: p.effects(),
+            notes: prepared.notes,
+            destroy: None,
+        };
+        let text = self.seal_parts(public, &prepared.secrets, &rest)?;
+        Ok((PlannedForma { lookups: request.forma.lookups.clone(), ..shown.into() }, text))
     }
 
     /// Plans a destroy and returns the contents of a plan file, as [`seal_plan`](Self::seal_plan) does.
@@ -140,8 +173,7 @@ impl Formae {
         request: DestroyForma,
     ) -> BoxFuture<'a, Result<(PlannedForma, String), ControlError>> {
         Box::pin(async move {
-            let request = DestroyForma { simulate: true, ..request };
-            let planned = self.destroy_once(p, &request, &Decisions::new(), true).await?.planned;
+            let planned = self.destroy_once(p, &request, Intent::Save).await?.planned;
             let public = PublicPart {
                 formwork_plan: FORMAT_OF_DESTROY,
                 lookups: Vec::new(),
@@ -153,50 +185,10 @@ impl Formae {
                 plan_hash: planned.hash,
                 plan: Plan::clone(&planned.plan),
             };
-            let DestroyForma { what, cascade, origin, .. } = request;
-            let destroy = Some(SavedDestroy { what: Doomed::of(what), cascade, origin });
+            let destroy = Some(SavedDestroy::of(request));
             let rest = SealedPart { destroy, ..SealedPart::default() };
             Ok((planned, self.seal_parts(public, &SecretSlots::new(), &rest)?))
         })
-    }
-
-    fn encode_plan_file(
-        &self,
-        request: &ApplyForma,
-        project: &ProjectId,
-        prepared: &PreparedPlan,
-        (records, effects): (Vec<ObjectWrite>, Effects),
-        owners: Option<Owners>,
-    ) -> Result<String, ControlError> {
-        let public = PublicPart {
-            formwork_plan: if request.forma.lookups.is_empty() { FORMAT } else { FORMAT_WITH_LOOKUPS },
-            lookups: request.forma.lookups.clone(),
-            instance: self.key.id(),
-            project_id: project.clone(),
-            created_at: self.clock.now(),
-            mode: request.mode,
-            force: request.force,
-            plan_hash: prepared.hash,
-            plan: Plan::clone(&prepared.plan),
-        };
-        let rest = SealedPart {
-            stacks: prepared
-                .rows
-                .iter()
-                .map(|row| row.stack.clone())
-                .chain(own_stacks(&prepared.plan))
-                .collect(),
-            used: used(&prepared.plan, &prepared.rows),
-            records,
-            observed: prepared.observed.values().cloned().collect(),
-            owners,
-            places: prepared.places.arrivals(),
-            partial_texts: prepared.partial_texts.clone(),
-            effects,
-            notes: prepared.notes.clone(),
-            destroy: None,
-        };
-        self.seal_parts(public, &prepared.secrets, &rest)
     }
 
     fn seal_parts(
@@ -229,7 +221,6 @@ impl Formae {
         &'a self,
         p: &'a Principal,
         request: ApplyPlanFile,
-        decisions: &'a Decisions,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
         Box::pin(async move {
             let PlanFile { public, secrets, rest } = self.decode_plan_file(&request.text)?;
@@ -238,12 +229,12 @@ impl Formae {
                     format!("The plan belongs to the project '{}', not to '{named}'.", public.project_id);
                 return Err(ControlError::validation(message));
             }
-            if let Some(SavedDestroy { what, cascade, origin }) = rest.destroy {
-                let what = what.into_selector(&public.project_id).ok_or_else(of_another_version)?;
-                let (project_id, plan_hash) = (Some(public.project_id), Some(public.plan_hash));
+            let options = request.options.for_saved_plan();
+            if let Some(saved) = rest.destroy {
+                let options = RequestOptions { plan_hash: Some(public.plan_hash), ..options };
                 let destroy =
-                    DestroyForma { project_id, what, cascade, simulate: request.simulate, plan_hash, origin };
-                return self.destroy_deciding(p, &destroy, decisions).await;
+                    saved.into_request(&public.project_id, options).ok_or_else(of_another_version)?;
+                return self.destroy(p, &DestroyForma { simulate: request.simulate, ..destroy }).await;
             }
             let project = self.authoriser.project_to_write(p, Some(&public.project_id), APPLY).await?;
             let labels = labels_of(&public.plan);
@@ -267,32 +258,25 @@ impl Formae {
                 rows.extend(self.reader.rows(stack).await?);
             }
             demand_rows_unchanged(&public.plan, &rest.used, &rows)?;
-            let observed = rest.observed.into_iter().map(|seen| (seen.row().clone(), seen)).collect();
-            let PublicPart { plan, plan_hash: hash, lookups, .. } = public;
-            let finished =
-                FinishedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings: Vec::new() };
-            let consent = Consent { places: rest.places.into(), ..Consent::default() };
-            let mut prepared = self.pipeline.assessor.check(p, finished, &consent).await?;
-            (prepared.partial_texts, prepared.notes) = (rest.partial_texts, rest.notes);
-            let mut planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
-            planned.lookups = lookups;
-            if request.simulate {
-                let planned = preview_forma(&self.pipeline, p, (&prepared, planned), Some(decisions)).await?;
-                return Ok(AppliedForma { operation: None, planned });
-            }
-            let permitted = self
-                .pipeline
-                .assessor
-                .permit_plan(p, p.permits(), "", &project, &prepared, decisions)
-                .await?;
-            let kind = OperationKind::Update;
-            start_forma(
-                &self.pipeline,
-                p,
-                StartForma { project: &project, kind, prepared, planned, records, permitted },
-                decisions,
-            )
-            .await
+            let prepared = PreparedPlan {
+                secrets,
+                observed: rest.observed.into_iter().map(|seen| (seen.row().clone(), seen)).collect(),
+                partial_texts: rest.partial_texts,
+                records,
+                notes: rest.notes,
+                known_places: rest.places.into(),
+                ..PreparedPlan::new(public.plan.into(), public.plan_hash, rows)
+            };
+            let request = AssessRequest {
+                clearance: p,
+                options: &options,
+                intent: Intent::of_simulation(request.simulate),
+            };
+            let assessed =
+                self.pipeline.assessor.assess(prepared, request, &FrontEndWarnings(Vec::new())).await?;
+            let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
+            applied.planned.lookups = public.lookups;
+            Ok(applied)
         })
     }
 

@@ -3,7 +3,7 @@
 //! It is planned again when it runs, and fails unless it comes to the saved hash. So it notices a new dependent.
 
 use super::origin::Origin;
-use crate::DestroySelector;
+use crate::{DestroyForma, DestroySelector, RequestOptions};
 use formwork_core_model::{Json, ProjectId};
 use formwork_forma_model::wire::{self, Places};
 use serde::{Deserialize, Serialize};
@@ -11,23 +11,43 @@ use std::sync::Arc;
 
 /// The request of a saved destroy.
 #[derive(Serialize, Deserialize)]
-pub(super) struct SavedDestroy {
-    pub(super) what: Doomed,
-    pub(super) cascade: bool,
-    pub(super) origin: Origin,
+pub(crate) struct SavedDestroy {
+    what: Doomed,
+    cascade: bool,
+    origin: Origin,
+}
+
+impl SavedDestroy {
+    pub(crate) fn of(request: DestroyForma) -> Self {
+        Self {
+            what: Doomed::of(request.what),
+            cascade: request.options.cascade,
+            origin: Origin::of(&request.options),
+        }
+    }
+
+    /// The request that runs it, with the `options` of the one who does. `None` if this release cannot read its forma.
+    pub(crate) fn into_request(self, project: &ProjectId, options: RequestOptions) -> Option<DestroyForma> {
+        Some(DestroyForma {
+            project_id: Some(project.clone()),
+            what: self.what.into_selector(project)?,
+            simulate: false,
+            options: RequestOptions { cascade: self.cascade, ..self.origin.restored(options) },
+        })
+    }
 }
 
 /// A [`DestroySelector`] in its stored form. A forma may hold secrets, so it must be encrypted.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Doomed {
+enum Doomed {
     Declared { forma: Json, places: Json },
     Found(String),
     Stack(String),
 }
 
 impl Doomed {
-    pub(crate) fn of(selector: DestroySelector) -> Self {
+    fn of(selector: DestroySelector) -> Self {
         match selector {
             DestroySelector::Declared(forma) => {
                 Self::Declared { forma: wire::write(&forma), places: Places::of(&forma.source_map).to_json() }
@@ -38,7 +58,7 @@ impl Doomed {
     }
 
     /// `None` if this release cannot read the forma.
-    pub(crate) fn into_selector(self, project: &ProjectId) -> Option<DestroySelector> {
+    fn into_selector(self, project: &ProjectId) -> Option<DestroySelector> {
         Some(match self {
             Self::Declared { forma, places } => {
                 let mut forma = wire::from_json(forma, project).ok()?;

@@ -60,7 +60,7 @@ impl FormaStacks {
             if would_merge {
                 return Err(both_exist(forma, stack, alias));
             }
-            request.origin.check_reached(std::slice::from_ref(&rename.from.doc))?;
+            request.origin().check_reached(std::slice::from_ref(&rename.from.doc))?;
             if request.mode == Mode::Patch
                 || !forma.selection.only.is_empty()
                 || !forma.selection.exclude.is_empty()
@@ -167,7 +167,7 @@ pub(super) fn check_origins(
     renames: &[StackRename],
 ) -> Result<Vec<Diagnostic>, ControlError> {
     let old: Vec<StackDoc> = renames.iter().map(|rename| rename.from.doc.clone()).collect();
-    request.origin.check(request.mode, &old, None)
+    request.origin().check(request.mode, &old, None)
 }
 
 /// The error for an alias that would merge two stacks, and so delete the resources that both have.

@@ -315,15 +315,15 @@ impl FormaStacks {
             // A new origin alone is not a change, so a forma that matches its stack has an empty plan from anywhere.
             let records_origin = mode == Mode::Reconcile
                 && (record.is_none()
-                    || request.origin.takes_over(&before)
+                    || request.origin().takes_over(&before)
                     || plan.steps.iter().any(|step| step.stack == *id && step.action != Action::NoOp)
                     || !SettingChange::of_stack(&before, &after, shared, place).is_empty());
             if records_origin {
-                request.origin.record(&mut after);
+                request.origin().record(&mut after);
                 after.source_inputs = self.inputs_digest(forma);
                 after.lookups = super::lookups::kept(forma);
             }
-            after.source_environment = request.origin.environment_after(mode, &before);
+            after.source_environment = request.origin().environment_after(mode, &before);
             let changes = SettingChange::of_stack(&before, &after, shared, place);
             let is_same_origin =
                 before.source_file == after.source_file && before.source_inputs == after.source_inputs;

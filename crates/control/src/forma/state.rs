@@ -4,17 +4,16 @@ use super::State;
 use super::address::{Address, find};
 use super::origin::Origin;
 use super::stacks::NamedStack;
-use super::start::{StartForma, preview_forma, start_forma};
+use super::start::show_or_start;
 use super::unmanaged::is_owner_only;
 use crate::access::stacks::{DESTROY, PLAN, stack_request};
-use crate::deploy::{Clearance, Effects, HIDDEN_RESOURCE, Purpose};
+use crate::deploy::{AssessRequest, Clearance, Effects, FrontEndWarnings, HIDDEN_RESOURCE, Intent, Purpose};
 use crate::query::Query;
 use crate::state_edit::StateEdit;
-use crate::{AppliedForma, ControlError, Decisions, Principal, access};
+use crate::{AppliedForma, ControlError, Principal, RequestOptions, access};
 use formwork_core_model::{
     Cause, Certainty, DeletionPolicy, Diagnostic, DiagnosticCode, Json, Mode, NativeId, Object,
-    OperationKind, Path, PlanHash, ProjectId, Row, RowId, RowStatus, Stored, TARGET_STACK, TypeName,
-    WireCode,
+    OperationKind, Path, ProjectId, Row, RowId, RowStatus, Stored, TARGET_STACK, TypeName, WireCode,
 };
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
@@ -54,10 +53,8 @@ pub struct ForgetResources {
     pub resources: Vec<String>,
     /// Whether only to plan.
     pub simulate: bool,
-    /// The plan that was approved; another one is rejected.
-    pub plan_hash: Option<PlanHash>,
-    /// The project of formae that the request comes from.
-    pub origin: Origin,
+    /// The options.
+    pub options: RequestOptions,
 }
 
 /// A live row with the label of its stack.
@@ -222,65 +219,56 @@ impl State {
         p: &'a Principal,
         request: &'a ForgetResources,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
-        Box::pin(async move {
-            let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
-            let listed = self.listed_rows(p, &project).await?;
-            let mut chosen = Vec::new();
-            for name in &request.resources {
-                chosen.push(self.row_to_edit(p, &project, name, &listed).await?);
-            }
-            let stacks: BTreeSet<String> = chosen.iter().map(|(stack, _)| stack.clone()).collect();
-            let effects = Effects::on_stacks(stacks.clone());
-            let p = &self.pipeline.authoriser.clear(p, &project, Purpose::Destroy, effects).await?;
-            let known = self.stacks.stacks_labelled(&project, &stacks).await?;
-            let warnings = request.origin.check(Mode::Reconcile, &NamedStack::docs(&known)?, None)?;
-            let going: BTreeSet<RowId> = chosen.iter().map(|(_, row)| row.id.clone()).collect();
-            let all = self.stacks.stack_rows(&project).await?;
-            demand_unreferenced(p, &all, &going)?;
+        Box::pin(self.forget_for(p, request, Intent::of_simulation(request.simulate)))
+    }
 
-            let to_plan = |(stack, rows): &(String, Vec<Row>)| {
-                (
-                    stack.clone(),
-                    rows.iter().filter(|row| going.contains(&row.id)).cloned().map(retained).collect(),
-                )
-            };
-            let planned_from: Vec<(String, Vec<Row>)> = all.iter().map(to_plan).collect();
-            let mut prepared = self
-                .planner
-                .plan_destroy(p, &project, &planned_from, &going, &request.origin.consent_to_edit())
-                .await?;
-            prepared.warnings.extend(warnings);
-            prepared.warnings.extend(chosen.iter().filter_map(|(_, row)| exposed_content(row)));
-            for step in &mut Arc::make_mut(&mut prepared.plan).steps {
-                step.cause =
-                    Cause::of(format!("`{}` is removed from the state; its object stays", step.label), None);
-            }
-            // The engine needs the stored rows, not the retained copies that the planner saw.
-            prepared.rows.retain(|row| !going.contains(&row.id));
-            prepared
-                .rows
-                .extend(all.into_iter().flat_map(|(_, rows)| rows).filter(|row| going.contains(&row.id)));
-            prepared.hash = prepared.plan.hash();
+    /// [`forget_resources`](Self::forget_resources), with `intent` in place of the request's `simulate`.
+    pub(crate) async fn forget_for(
+        &self,
+        p: &Principal,
+        request: &ForgetResources,
+        intent: Intent,
+    ) -> Result<AppliedForma, ControlError> {
+        let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
+        let listed = self.listed_rows(p, &project).await?;
+        let mut chosen = Vec::new();
+        for name in &request.resources {
+            chosen.push(self.row_to_edit(p, &project, name, &listed).await?);
+        }
+        let stacks: BTreeSet<String> = chosen.iter().map(|(stack, _)| stack.clone()).collect();
+        let effects = Effects::on_stacks(stacks.clone());
+        let p = &self.pipeline.authoriser.clear(p, &project, Purpose::Destroy, effects).await?;
+        let known = self.stacks.stacks_labelled(&project, &stacks).await?;
+        let mut warnings =
+            Origin::of(&request.options).check(Mode::Reconcile, &NamedStack::docs(&known)?, None)?;
+        let going: BTreeSet<RowId> = chosen.iter().map(|(_, row)| row.id.clone()).collect();
+        let all = self.stacks.stack_rows(&project).await?;
+        demand_unreferenced(p, &all, &going)?;
 
-            let decisions = Decisions::new();
-            let permitted = self
-                .pipeline
-                .assessor
-                .permit_plan(p, p.permits(), "", &project, &prepared, &decisions)
-                .await?;
-            let planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
-            self.pipeline.assessor.demand_hash(&prepared, request.plan_hash).await?;
-            if request.simulate {
-                let planned =
-                    preview_forma(&self.pipeline, p, (&prepared, planned), Some(&decisions)).await?;
-                return Ok(AppliedForma { operation: None, planned });
-            }
-            prepared.state_edit = Some(StateEdit::Remove);
-            let kind = OperationKind::Delete;
-            let records = Vec::new();
-            let work = StartForma { project: &project, kind, prepared, planned, records, permitted };
-            start_forma(&self.pipeline, p, work, &Decisions::new()).await
-        })
+        let to_plan = |(stack, rows): &(String, Vec<Row>)| {
+            (
+                stack.clone(),
+                rows.iter().filter(|row| going.contains(&row.id)).cloned().map(retained).collect(),
+            )
+        };
+        let planned_from: Vec<(String, Vec<Row>)> = all.iter().map(to_plan).collect();
+        let mut prepared = self.planner.plan_destroy(&project, &planned_from, &going).await?;
+        warnings.extend(chosen.iter().filter_map(|(_, row)| exposed_content(row)));
+        for step in &mut Arc::make_mut(&mut prepared.plan).steps {
+            step.cause =
+                Cause::of(format!("`{}` is removed from the state; its object stays", step.label), None);
+        }
+        // The engine needs the stored rows, not the retained copies that the planner saw.
+        prepared.rows.retain(|row| !going.contains(&row.id));
+        prepared
+            .rows
+            .extend(all.into_iter().flat_map(|(_, rows)| rows).filter(|row| going.contains(&row.id)));
+        prepared.hash = prepared.plan.hash();
+
+        prepared.state_edit = Some(StateEdit::Remove);
+        let request = AssessRequest { clearance: p, options: &request.options, intent };
+        let assessed = self.pipeline.assessor.assess(prepared, request, &FrontEndWarnings(warnings)).await?;
+        show_or_start(&self.pipeline, assessed, OperationKind::Delete).await
     }
 }
 

@@ -8,20 +8,19 @@ use super::address::{Address, destination};
 use super::origin::Origin;
 use super::settings::{self, SettingChange};
 use super::stacks::{NamedStack, RecordChanges, StackDoc};
-use super::start::{StartForma, preview_forma, start_forma};
+use super::start::show_or_start;
 use super::state::{Listed, address};
 use crate::access::stacks::{APPLY, stack_request};
-use crate::deploy::{Clearance, Effects, FinishedPlan, PreparedPlan, Purpose};
+use crate::deploy::{AssessRequest, Clearance, Effects, FrontEndWarnings, Intent, PreparedPlan, Purpose};
 use crate::query::Query;
 use crate::state_edit::StateEdit;
-use crate::{AppliedForma, ControlError, Decisions, Principal, access};
+use crate::{AppliedForma, ControlError, Principal, RequestOptions, access};
 use formwork_core_model::{
-    Catalog as _, Label, Mode, OperationKind, PlanHash, ProjectId, Row, SecretSlots, StackKey, WireCode,
-    target_stack,
+    Catalog as _, Label, Mode, OperationKind, ProjectId, Row, StackKey, WireCode, target_stack,
 };
 use formwork_forma_model::stack_id;
 use formwork_planner::{RowMove, plan_move};
-use formwork_store_core::ObjectWrite;
+
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,10 +35,8 @@ pub struct MoveResource {
     pub destination: String,
     /// Whether only to plan.
     pub simulate: bool,
-    /// The plan that was approved; another one is rejected.
-    pub plan_hash: Option<PlanHash>,
-    /// The project of formae that the request comes from.
-    pub origin: Origin,
+    /// The options.
+    pub options: RequestOptions,
 }
 
 impl State {
@@ -52,52 +49,45 @@ impl State {
         p: &'a Principal,
         request: &'a MoveResource,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
-        Box::pin(async move {
-            let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
-            let listed = self.listed_rows(p, &project).await?;
-            let source = self.row_to_edit(p, &project, &request.source, &listed).await?;
-            let stacks: Vec<&str> = listed.iter().map(|(stack, _)| stack.as_str()).collect();
-            let is_type = |name: &str| name.contains("::") || self.catalog.get(&name.into()).is_some();
-            let to = destination(&request.destination, address(source), &stacks, is_type)?;
-            let labels = BTreeSet::from([source.0.clone(), to.stack.to_owned()]);
-            let p = &self
-                .pipeline
-                .authoriser
-                .clear(p, &project, Purpose::Apply, Effects::on_stacks(labels.clone()))
-                .await?;
-
-            let known = self.stacks.stacks_labelled(&project, &labels).await?;
-            for stack in &known {
-                if stack.record.is_none() {
-                    self.demand_no_formation(p, &project, &format!("{}/", stack.label)).await?;
-                }
-                self.pipeline.locks.demand_idle(p, &stack.id).await?;
-            }
-            let warnings = request.origin.check(Mode::Reconcile, &NamedStack::docs(&known)?, None)?;
-            let (mut prepared, records) = self.planned_move(p, &project, source, to, &request.origin).await?;
-            prepared.warnings.extend(warnings);
-
-            let decisions = Decisions::new();
-            let permitted = self
-                .pipeline
-                .assessor
-                .permit_plan(p, p.permits(), "", &project, &prepared, &decisions)
-                .await?;
-            let planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
-            self.pipeline.assessor.demand_hash(&prepared, request.plan_hash).await?;
-            if request.simulate {
-                let planned =
-                    preview_forma(&self.pipeline, p, (&prepared, planned), Some(&decisions)).await?;
-                return Ok(AppliedForma { operation: None, planned });
-            }
-            prepared.state_edit = Some(StateEdit::Move);
-            let kind = OperationKind::Update;
-            let work = StartForma { project: &project, kind, prepared, planned, records, permitted };
-            start_forma(&self.pipeline, p, work, &decisions).await
-        })
+        Box::pin(self.move_for(p, request, Intent::of_simulation(request.simulate)))
     }
 
-    /// The plan of a move, and its writes to the records of stacks.
+    /// [`move_resource`](Self::move_resource), with `intent` in place of the request's `simulate`.
+    pub(crate) async fn move_for(
+        &self,
+        p: &Principal,
+        request: &MoveResource,
+        intent: Intent,
+    ) -> Result<AppliedForma, ControlError> {
+        let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
+        let listed = self.listed_rows(p, &project).await?;
+        let source = self.row_to_edit(p, &project, &request.source, &listed).await?;
+        let stacks: Vec<&str> = listed.iter().map(|(stack, _)| stack.as_str()).collect();
+        let is_type = |name: &str| name.contains("::") || self.catalog.get(&name.into()).is_some();
+        let to = destination(&request.destination, address(source), &stacks, is_type)?;
+        let labels = BTreeSet::from([source.0.clone(), to.stack.to_owned()]);
+        let p = &self
+            .pipeline
+            .authoriser
+            .clear(p, &project, Purpose::Apply, Effects::on_stacks(labels.clone()))
+            .await?;
+
+        let known = self.stacks.stacks_labelled(&project, &labels).await?;
+        for stack in &known {
+            if stack.record.is_none() {
+                self.demand_no_formation(p, &project, &format!("{}/", stack.label)).await?;
+            }
+            self.pipeline.locks.demand_idle(p, &stack.id).await?;
+        }
+        let origin = Origin::of(&request.options);
+        let warnings = origin.check(Mode::Reconcile, &NamedStack::docs(&known)?, None)?;
+        let prepared = self.planned_move(p, &project, source, to, &origin).await?;
+        let request = AssessRequest { clearance: p, options: &request.options, intent };
+        let assessed = self.pipeline.assessor.assess(prepared, request, &FrontEndWarnings(warnings)).await?;
+        show_or_start(&self.pipeline, assessed, OperationKind::Update).await
+    }
+
+    /// The plan of a move, with its writes to the records of stacks.
     async fn planned_move(
         &self,
         p: &Clearance,
@@ -105,7 +95,7 @@ impl State {
         source: &Listed,
         to: Address<'_>,
         origin: &Origin,
-    ) -> Result<(PreparedPlan, Vec<ObjectWrite>), ControlError> {
+    ) -> Result<PreparedPlan, ControlError> {
         let from = address(source);
         let row = &source.1;
         let stack = stack_id(project, to.stack);
@@ -128,16 +118,11 @@ impl State {
             self.records_after_move(p, project, [from, to], is_last, origin).await?;
         settings::attach(&mut plan, settings);
         let hash = plan.hash();
-        let secrets = SecretSlots::new();
-        let finished = FinishedPlan {
-            plan: plan.into(),
-            hash,
-            secrets,
-            rows,
-            observed: BTreeMap::new(),
-            warnings: Vec::new(),
-        };
-        Ok((self.pipeline.assessor.check(p, finished, &origin.consent_to_edit()).await?, writes))
+        Ok(PreparedPlan {
+            records: writes,
+            state_edit: Some(StateEdit::Move),
+            ..PreparedPlan::new(plan.into(), hash, rows)
+        })
     }
 
     /// Creates the new stack if it does not exist, and points outputs at the new address. A stack that loses its last

@@ -1,18 +1,23 @@
 //! Deploys: create and update.
 
+use super::checks::DeployChecks;
+use super::environment::claim;
 use super::plan::{FormationPlanInput, UNNAMED, rebind};
 use super::record::{FormationDoc, FormationStatus, PendingDeploy, seal_template};
 use super::{Formations, ObservePolicy};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
-use crate::deploy::{Decisions, PreparedPlan, Purpose, StartOperation, outdated, retry_if_outdated};
+use crate::deploy::{
+    AssessRequest, Clearance, FrontEndChecks, Intent, NewOperation, PreparedPlan, Purpose, outdated,
+    retry_if_outdated,
+};
 use crate::input::{check_metadata, check_name, supplied};
-use crate::{ControlError, Parameters, Principal, TemplateInput, ids};
+use crate::{ControlError, Parameters, Principal, RequestOptions, TemplateInput, ids};
 use formwork_core_model::{
-    Json, OnFailure, OperationId, OperationKind, PlanHash, ProjectId, StackId, StackKey, WireCode,
+    Json, OnFailure, OperationId, OperationKind, ProjectId, StackId, StackKey, WireCode,
 };
 use formwork_iam::Srn;
-use formwork_store_core::{DomainError, UniqueKey};
+use formwork_store_core::DomainError;
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
@@ -29,10 +34,11 @@ pub struct CreateFormation {
     pub metadata: Option<Json>,
     /// The parameters.
     pub parameters: Option<Parameters>,
-    /// The hash of the approved plan. Any other plan is rejected.
-    pub plan_hash: Option<PlanHash>,
+
     /// The effect of a failed step on the rest of the deploy.
     pub on_failure: OnFailure,
+    /// The options.
+    pub options: RequestOptions,
 }
 
 /// A request to deploy an existing formation again.
@@ -46,14 +52,11 @@ pub struct UpdateFormation {
     pub metadata: Option<Option<Json>>,
     /// The parameters.
     pub parameters: Option<Parameters>,
-    /// The hash of the approved plan. Any other plan is rejected.
-    pub plan_hash: Option<PlanHash>,
+
     /// The effect of a failed step on the rest of the deploy.
     pub on_failure: OnFailure,
-    /// The user's decisions about earlier creates of unknown outcome.
-    pub decisions: Decisions,
-    /// Whether a target may lead to another place than the one that has its resources.
-    pub take_over: bool,
+    /// The options.
+    pub options: RequestOptions,
 }
 
 /// A deploy that has started. It is durable and continues without the caller.
@@ -83,7 +86,10 @@ impl Formations {
                 .project_to_write(p, request.project_id.as_ref(), "formations:CreateFormation")
                 .await?;
             let permit = self.authoriser.permit(p, &Self::creating(&project), &request.name).await?;
-            let p = &self.clear(p, &project, Purpose::Apply, None).await?;
+            let p = &self
+                .clear(p, &project, Purpose::Apply, None)
+                .await?
+                .with_formation_permit(permit, &request.name);
             self.projects.demand_project(&project).await?;
             check_name(&request.name)?;
             let mut checked = self.templates.prepare(&request.template).await?;
@@ -96,20 +102,11 @@ impl Formations {
                 supplied: &supplied,
                 strict: true,
                 observe: ObservePolicy::Off,
-                take_over: false,
-                approved: request.plan_hash,
+                options: &request.options,
                 on_failure: request.on_failure,
             };
             let mut prepared = self.prepare_formation(&mut checked, &plan_input).await?;
             check_metadata(request.metadata.as_ref())?;
-            let decisions = Decisions::new();
-            let permitted = self
-                .pipeline
-                .assessor
-                .permit_plan(p, permit, &request.name, &project, &prepared, &decisions)
-                .await?;
-            self.pipeline.assessor.demand_hash(&prepared, request.plan_hash).await?;
-            self.demand_free_name(&project, &request.name).await?;
             let stack = StackId::from(ids::mint("form"));
             let operation = OperationId::from(ids::mint("form_op"));
             // The plan was made and hashed with a placeholder id and name, so that it could be
@@ -127,19 +124,11 @@ impl Formations {
                 resolved_parameters: prepared.notes.resolved_parameters.clone(),
             };
             let doc = FormationDoc::creating(&request.name, request.metadata, pending);
-            let doc = FormationDoc { environment: self.environment.clone(), ..doc };
-            let record = doc.insert(&stack, &project);
-            let start = StartOperation {
-                principal: p,
-                project: &project,
-                stack,
-                operation,
-                kind: OperationKind::Create,
-                records: vec![record],
-                permitted,
-                decisions: &decisions,
-            };
-            self.start_formation(prepared, start).await
+            let doc = FormationDoc { environment: request.options.environment.clone(), ..doc };
+            prepared.records.push(doc.insert(&stack, &project));
+            let deploy = Deploy { formation: stack, operation };
+            let checks = DeployChecks { formations: self, new_name: Some(&request.name) };
+            self.start_formation(p, prepared, &request.options, &checks, deploy).await
         })
     }
 
@@ -155,7 +144,7 @@ impl Formations {
         request: UpdateFormation,
     ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
         Box::pin(async move {
-            retry_if_outdated(request.plan_hash, || self.update_once(p, id, request.clone())).await
+            retry_if_outdated(request.options.plan_hash, || self.update_once(p, id, request.clone())).await
         })
     }
 
@@ -168,9 +157,12 @@ impl Formations {
         let existing = self.formation_records.get(p, id).await?;
         let permit =
             self.authoriser.permit(p, &existing.question("formations:UpdateFormation"), id.as_str()).await?;
-        let p = &self.clear(p, &existing.project, Purpose::Apply, Some(id)).await?;
+        let p = &self
+            .clear(p, &existing.project, Purpose::Apply, Some(id))
+            .await?
+            .with_formation_permit(permit, id.as_str());
         check_metadata(request.metadata.as_ref().and_then(Option::as_ref))?;
-        let environment = self.claim(&existing.doc, request.take_over)?;
+        let environment = claim(&existing.doc, &request.options)?;
         self.pipeline.locks.demand_idle(p, &existing.id).await?;
         let input =
             self.formation_records.template_of(request.template, request.revision, Some(&existing)).await?;
@@ -184,18 +176,10 @@ impl Formations {
             supplied: &supplied,
             strict: true,
             observe: ObservePolicy::Live,
-            take_over: request.take_over,
-            approved: request.plan_hash,
+            options: &request.options,
             on_failure: request.on_failure,
         };
-        let prepared = self.prepare_formation(&mut checked, &plan_input).await?;
-        let decisions = &request.decisions;
-        let permitted = self
-            .pipeline
-            .assessor
-            .permit_plan(p, permit, id.as_str(), &existing.project, &prepared, decisions)
-            .await?;
-        self.pipeline.assessor.demand_hash(&prepared, request.plan_hash).await?;
+        let mut prepared = self.prepare_formation(&mut checked, &plan_input).await?;
         let operation = OperationId::from(ids::mint("form_op"));
         let doc = FormationDoc {
             status: FormationStatus::Updating,
@@ -209,27 +193,30 @@ impl Formations {
             }),
             ..existing.doc.clone()
         };
-        let start = StartOperation {
-            principal: p,
-            project: &existing.project,
-            stack: id.clone(),
-            operation,
-            kind: OperationKind::Update,
-            records: vec![doc.update(id, Some(existing.version))],
-            permitted,
-            decisions: &request.decisions,
-        };
-        self.start_formation(prepared, start).await
+        prepared.records.push(doc.update(id, Some(existing.version)));
+        let deploy = Deploy { formation: id.clone(), operation };
+        let checks = DeployChecks { formations: self, new_name: None };
+        self.start_formation(p, prepared, &request.options, &checks, deploy).await
     }
 
-    /// Starts the operation of a formation.
+    /// Assesses the plan of a formation, and starts it as the operation of `deploy`.
     pub(super) async fn start_formation(
         &self,
+        clearance: &Clearance,
         prepared: PreparedPlan,
-        start: StartOperation<'_>,
+        options: &RequestOptions,
+        checks: &dyn FrontEndChecks,
+        deploy: Deploy,
     ) -> Result<Deploy, ControlError> {
-        let deploy = Deploy { formation: start.stack.clone(), operation: start.operation.clone() };
-        self.pipeline.starter.start(prepared, start, record_conflict).await?;
+        let operation = NewOperation {
+            id: deploy.operation.clone(),
+            kind: prepared.plan.kind,
+            stack: deploy.formation.clone(),
+            on_conflict: record_conflict,
+        };
+        let request = AssessRequest { clearance, options, intent: Intent::Run };
+        let assessed = self.pipeline.assessor.assess(prepared, request, checks).await?;
+        self.pipeline.starter.start(assessed, operation).await?;
         Ok(deploy)
     }
 
@@ -237,17 +224,9 @@ impl Formations {
     pub(crate) fn creating(project: &ProjectId) -> AccessRequest<'_> {
         AccessRequest::new("formations:CreateFormation", project, Srn::any(project, FORMATION_SRN_TYPE))
     }
-
-    pub(super) async fn demand_free_name(&self, project: &ProjectId, name: &str) -> Result<(), ControlError> {
-        let key = UniqueKey { key: "name".to_owned(), value: name.to_owned() };
-        match self.reader.find_object(Some(project), super::record::TYPE, &key).await? {
-            Some(_) => Err(name_conflict(name)),
-            None => Ok(()),
-        }
-    }
 }
 
-fn name_conflict(name: &str) -> ControlError {
+pub(super) fn name_conflict(name: &str) -> ControlError {
     ControlError::new(WireCode::NameConflict, format!("A formation with the name '{name}' already exists."))
 }
 

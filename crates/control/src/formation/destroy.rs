@@ -1,15 +1,17 @@
 //! Destroying a formation. It works from the rows and does not need the template.
 
 use super::Formations;
+use super::checks::DeleteChecks;
 use super::deploy::Deploy;
+use super::environment::claim;
 use super::plan::PlannedFormation;
 use super::record::{FormationDoc, FormationRecord, FormationStatus, PendingDeploy};
-use crate::deploy::{Clearance, Consent, Decisions, Forecast, PreparedPlan, Purpose, Run, StartOperation};
+use crate::deploy::{AssessRequest, Intent, PreparedPlan, Purpose, ShownPlan};
 use crate::operations::name_failures;
-use crate::{ControlError, Principal, ids};
+use crate::{ControlError, Principal, RequestOptions, ids};
 use formwork_core_model::{
     Catalog as _, DeletionPolicy, Desired, Diagnostics, Json, Matching, NativeId, OperationId, OperationKind,
-    Ownership, Path, PlanHash, Row, StackDesired, StackId, StackKey, TypeName, WireCode,
+    Ownership, Path, Row, StackDesired, StackId, StackKey, TypeName, WireCode,
 };
 use formwork_planner::{PlanRequest, plan};
 use formwork_plugin::{CallContext, ResourcePlugin as _};
@@ -24,69 +26,12 @@ impl Formations {
     /// Starts to destroy a formation. If a blocker can be foreseen, the request fails before anything is deleted.
     ///
     /// # Errors
-    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, `OPERATION_IN_PROGRESS`, `FORMATION_DELETE_FAILED`.
+    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, `OPERATION_IN_PROGRESS`, `FORMATION_DELETE_FAILED`, `PLAN_OUTDATED`.
     pub fn delete<'a>(
         &'a self,
         p: &'a Principal,
         id: &'a StackId,
-        decisions: &'a Decisions,
-    ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
-        Box::pin(async move { self.delete_as_planned(p, id, decisions, None, false).await })
-    }
-
-    /// Plans the deletion of a formation. Nothing is changed. With `take_over`, a target may lead to another place
-    /// than the one that has its resources.
-    ///
-    /// # Errors
-    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, `FORMATION_DELETE_FAILED`.
-    pub fn plan_deletion<'a>(
-        &'a self,
-        p: &'a Principal,
-        id: &'a StackId,
-        decisions: &'a Decisions,
-        take_over: bool,
-    ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
-        Box::pin(async move {
-            let existing = self.formation_records.get(p, id).await?;
-            let p = &self.clear(p, &existing.project, Purpose::Plan, Some(id)).await?;
-            let prepared = self.prepare_deletion(p, &existing, take_over).await?;
-            let changes = self.pipeline.consultant.reviewed_changes(p, &prepared).await?;
-            let unauthorized = self
-                .pipeline
-                .assessor
-                .plan_permissions(p, &existing.project, &prepared, decisions)
-                .await?
-                .denied;
-            let run = Run { decisions: Some(decisions), starts: true };
-            let Forecast { warnings: foreseen, mut refusals } =
-                self.pipeline.assessor.forecast_prepared(p, &prepared, run).await?;
-            match self.preflight(p, &existing, &prepared.rows).await {
-                Err(blocked) if blocked.code == WireCode::FormationDeleteFailed => {
-                    // It names the objects that their history keeps too.
-                    refusals.retain(|it| {
-                        it.meta.as_ref().is_none_or(|meta| meta["physical_resource_id"].is_null())
-                    });
-                    refusals.push(blocked.into());
-                }
-                other => other?,
-            }
-            let PreparedPlan { plan, hash, mut warnings, .. } = prepared;
-            warnings.extend(foreseen);
-            Ok(PlannedFormation { plan, hash, changes, warnings, unauthorized, refusals })
-        })
-    }
-
-    /// Like [`delete`](Self::delete), but only if the plan is the approved one.
-    ///
-    /// # Errors
-    /// As [`delete`](Self::delete), and `PLAN_OUTDATED`.
-    pub fn delete_as_planned<'a>(
-        &'a self,
-        p: &'a Principal,
-        id: &'a StackId,
-        decisions: &'a Decisions,
-        approved: Option<PlanHash>,
-        take_over: bool,
+        options: &'a RequestOptions,
     ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
         Box::pin(async move {
             let existing = self.formation_records.get(p, id).await?;
@@ -94,17 +39,10 @@ impl Formations {
                 .authoriser
                 .permit(p, &existing.question("formations:DeleteFormation"), id.as_str())
                 .await?;
-            let p = &self.clear(p, &existing.project, Purpose::Destroy, Some(id)).await?;
+            let p = self.clear(p, &existing.project, Purpose::Destroy, Some(id)).await?;
+            let p = &p.with_formation_permit(permit, id.as_str());
             self.pipeline.locks.demand_idle(p, &existing.id).await?;
-            let prepared = self.prepare_deletion(p, &existing, take_over).await?;
-            // Check permissions first, so that a denial is reported before a temporary blocker.
-            let permitted = self
-                .pipeline
-                .assessor
-                .permit_plan(p, permit, id.as_str(), &existing.project, &prepared, decisions)
-                .await?;
-            self.pipeline.assessor.demand_hash(&prepared, approved).await?;
-            self.preflight(p, &existing, &prepared.rows).await?;
+            let mut prepared = self.prepare_deletion(&existing, options).await?;
             let operation = OperationId::from(ids::mint("form_op"));
             let doc = FormationDoc {
                 status: FormationStatus::Deleting,
@@ -116,27 +54,52 @@ impl Formations {
                 }),
                 ..existing.doc.clone()
             };
-            let start = StartOperation {
-                principal: p,
-                project: &existing.project,
-                stack: id.clone(),
-                operation,
-                kind: OperationKind::Delete,
-                records: vec![doc.update(id, Some(existing.version))],
-                permitted,
-                decisions,
-            };
-            self.start_formation(prepared, start).await
+            prepared.records.push(doc.update(id, Some(existing.version)));
+            let checks = DeleteChecks { formations: self, record: &existing };
+            self.start_formation(p, prepared, options, &checks, Deploy { formation: id.clone(), operation })
+                .await
         })
+    }
+
+    /// Plans the deletion of a formation. Nothing is changed.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, `FORMATION_DELETE_FAILED`.
+    pub fn plan_deletion<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a StackId,
+        options: &'a RequestOptions,
+    ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
+        Box::pin(async move { Ok(self.show_deletion(p, id, options, Intent::Preview).await?.into()) })
+    }
+
+    /// Plans the deletion of a formation, for a preview or a review.
+    pub(crate) async fn show_deletion(
+        &self,
+        p: &Principal,
+        id: &StackId,
+        options: &RequestOptions,
+        intent: Intent,
+    ) -> Result<ShownPlan, ControlError> {
+        let existing = self.formation_records.get(p, id).await?;
+        let clearance = &self.clear(p, &existing.project, Purpose::Plan, Some(id)).await?;
+        let prepared = self.prepare_deletion(&existing, options).await?;
+        let checks = DeleteChecks { formations: self, record: &existing };
+        let assessed = self
+            .pipeline
+            .assessor
+            .assess(prepared, AssessRequest { clearance, options, intent }, &checks)
+            .await?;
+        Ok(assessed.preview()?.shown)
     }
 
     async fn prepare_deletion(
         &self,
-        p: &Clearance,
         existing: &FormationRecord,
-        take_over: bool,
+        options: &RequestOptions,
     ) -> Result<PreparedPlan, ControlError> {
-        self.claim(&existing.doc, take_over)?;
+        claim(&existing.doc, options)?;
         let rows = self.reader.rows(&existing.id).await?;
         let desired = nothing_desired(existing);
         let planning = plan(&PlanRequest {
@@ -153,13 +116,11 @@ impl Formations {
             incomplete: false,
         });
         let output = planning.map_err(|found| unplannable_deletion(existing, &rows, &found))?;
-        self.pipeline
-            .assessor
-            .prepare(p, output, rows, BTreeMap::new(), &Consent { take_over, ..Consent::default() })
-            .await
+        self.pipeline.assessor.prepare(output, rows).await
     }
 
-    async fn preflight(
+    /// Fails if the platform knows of something that would keep one of the objects from being deleted.
+    pub(super) async fn preflight(
         &self,
         p: &Principal,
         record: &FormationRecord,

@@ -1,5 +1,6 @@
 //! Formations: a stack whose desired state came from a template.
 
+mod checks;
 mod deploy;
 mod destroy;
 mod discover;
@@ -36,11 +37,11 @@ pub use source_lines::MaskedSource;
 pub use validate::{ValidateFormation, Validation};
 pub use view::FormationView;
 
+use crate::TypeCatalog;
 use crate::access::{Authoriser, ProjectRecords};
 use crate::blocking::BlockingPool;
 use crate::deploy::Pipeline;
 use crate::services::Services;
-use crate::{EnvironmentName, TypeCatalog};
 use formwork_core_model::InstanceKey;
 use formwork_engine::Clock;
 use formwork_formation::Limits;
@@ -112,7 +113,6 @@ impl FormationViews {
 }
 
 /// Plans, creates, updates and deletes formations, and applies saved plans.
-#[derive(Clone)]
 pub struct Formations {
     projects: Arc<ProjectRecords>,
     authoriser: Arc<Authoriser>,
@@ -125,8 +125,6 @@ pub struct Formations {
     catalog: Arc<TypeCatalog>,
     key: InstanceKey,
     clock: Arc<dyn Clock>,
-    /// The environment that the requests are made for.
-    environment: Option<EnvironmentName>,
 }
 
 impl Formations {
@@ -150,7 +148,6 @@ impl Formations {
             catalog: services.catalog.clone(),
             key: services.key.clone(),
             clock: services.clock.clone(),
-            environment: None,
         }
     }
 }

@@ -1,5 +1,7 @@
 //! Plans a deploy without changing anything.
 
+use super::checks::DeployChecks;
+use super::environment::claim;
 use super::prepare::CheckedTemplate;
 use super::record::FormationRecord;
 use super::saved::SavePlan;
@@ -7,13 +9,14 @@ use super::{FormationRecords, Formations};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
 use crate::deploy::{
-    Clearance, Consent, Decisions, DeniedAction, Effect, Forecast, PlanChange, PreparedPlan, Purpose, Run,
+    AssessRequest, Clearance, DeniedAction, Effect, Intent, PlanChange, PreparedPlan, Preview, Purpose,
+    ShownPlan,
 };
 use crate::input::supplied;
-use crate::{ControlError, Parameters, Principal, TemplateInput, access};
+use crate::{ControlError, Parameters, Principal, RequestOptions, TemplateInput, access};
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, Failure, OnFailure, OperationKind, Plan, PlanHash, ProjectId, Severity,
-    StackId, StackKey, WireCode,
+    StackId, StackKey,
 };
 use formwork_formation::{Supplied, missing_parameters};
 use formwork_iam::Srn;
@@ -56,8 +59,8 @@ pub struct PlanFormation {
     pub observe: ObservePolicy,
     /// The effect of a failed step on the rest of the deploy.
     pub on_failure: OnFailure,
-    /// Whether a target may lead to another place than the one that has its resources.
-    pub take_over: bool,
+    /// The options.
+    pub options: RequestOptions,
 }
 
 /// A formation's plan, with the details that are shown to the user.
@@ -77,15 +80,24 @@ pub struct PlannedFormation {
     pub refusals: Vec<Failure>,
 }
 
+impl From<ShownPlan> for PlannedFormation {
+    fn from(shown: ShownPlan) -> Self {
+        let ShownPlan { plan, hash, changes, warnings, unauthorized, refusals, .. } = shown;
+        Self { plan, hash, changes, warnings, unauthorized, refusals }
+    }
+}
+
 /// The purpose of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum PlanUse {
+enum PlanUse<'a> {
     /// It is only shown, so required parameters may be missing.
     Preview,
     /// Its hash will approve a deploy.
     Approve,
     /// It is saved.
     Save,
+    /// It is saved and submitted for review. A new formation has its name by then.
+    Review { new_name: Option<&'a str> },
 }
 
 /// Inputs for planning a formation.
@@ -98,8 +110,7 @@ pub(crate) struct FormationPlanInput<'a> {
     pub(crate) strict: bool,
     pub(crate) observe: ObservePolicy,
     pub(crate) on_failure: OnFailure,
-    pub(crate) take_over: bool,
-    pub(crate) approved: Option<PlanHash>,
+    pub(crate) options: &'a RequestOptions,
 }
 
 impl Formations {
@@ -112,10 +123,10 @@ impl Formations {
         p: &'a Principal,
         request: PlanFormation,
     ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
-        Box::pin(async move { self.plan_for_purpose(p, request, PlanUse::Preview, &Decisions::new()).await })
+        Box::pin(async move { Ok(self.plan_for_purpose(p, request, PlanUse::Preview).await?.into()) })
     }
 
-    /// Plans a deploy with its decisions, and rejects missing parameters as the deploy would.
+    /// Plans a deploy, and rejects missing parameters as the deploy would.
     ///
     /// # Errors
     /// As [`plan`](Self::plan), and `FORMATION_MISSING_PARAMETERS`.
@@ -123,9 +134,8 @@ impl Formations {
         &'a self,
         p: &'a Principal,
         request: PlanFormation,
-        decisions: &'a Decisions,
     ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
-        Box::pin(async move { self.plan_for_purpose(p, request, PlanUse::Approve, decisions).await })
+        Box::pin(async move { Ok(self.plan_for_purpose(p, request, PlanUse::Approve).await?.into()) })
     }
 
     /// Plans a deploy and saves the plan, so that it can be shown and applied by its hash.
@@ -137,16 +147,32 @@ impl Formations {
         p: &'a Principal,
         request: PlanFormation,
     ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
-        Box::pin(async move { self.plan_for_purpose(p, request, PlanUse::Save, &Decisions::new()).await })
+        Box::pin(async move { Ok(self.plan_for_purpose(p, request, PlanUse::Save).await?.into()) })
+    }
+
+    /// Plans a deploy for a review, and saves the plan.
+    pub(crate) async fn plan_for_review(
+        &self,
+        p: &Principal,
+        request: PlanFormation,
+        new_name: Option<&str>,
+    ) -> Result<ShownPlan, ControlError> {
+        self.plan_for_purpose(p, request, PlanUse::Review { new_name }).await
     }
 
     async fn plan_for_purpose(
         &self,
         p: &Principal,
         request: PlanFormation,
-        purpose: PlanUse,
-        decisions: &Decisions,
-    ) -> Result<PlannedFormation, ControlError> {
+        purpose: PlanUse<'_>,
+    ) -> Result<ShownPlan, ControlError> {
+        let options = &request.options;
+        let (intent, new_name) = match purpose {
+            PlanUse::Preview | PlanUse::Approve => (Intent::Preview, None),
+            PlanUse::Save => (Intent::Save, None),
+            PlanUse::Review { new_name } => (Intent::Review, new_name),
+        };
+        let is_saved = intent != Intent::Preview;
         let existing = match &request.formation_id {
             Some(id) => Some(self.formation_records.get(p, id).await?),
             None => None,
@@ -161,12 +187,12 @@ impl Formations {
             return Err(ControlError::not_found("Formation", record.id.as_str()));
         }
         let p = &self.clear(p, &project, Purpose::Plan, existing.as_ref().map(|record| &record.id)).await?;
-        if let Some(record) = existing.as_ref().filter(|_| request.take_over && purpose == PlanUse::Save) {
-            // The plan keeps this consent for the user who applies it.
-            access::demand(p, &record.question("formations:UpdateFormation"))?;
-        }
         if let Some(record) = &existing {
-            self.claim(&record.doc, request.take_over)?;
+            if options.take_over && is_saved {
+                // The plan keeps this consent for the user who applies it.
+                access::demand(p, &record.question("formations:UpdateFormation"))?;
+            }
+            claim(&record.doc, options)?;
         }
         self.projects.demand_project(&project).await?;
         let input =
@@ -182,38 +208,39 @@ impl Formations {
             strict: purpose != PlanUse::Preview,
             observe: request.observe,
             on_failure: request.on_failure,
-            take_over: request.take_over,
-            approved: None,
+            options,
         };
-        let prepared = self.prepare_formation(&mut checked, &plan_input).await?;
-        let changes = self.pipeline.consultant.reviewed_changes(p, &prepared).await?;
-        let nothing_decided = Decisions::new();
-        let unauthorized =
-            self.pipeline.assessor.plan_permissions(p, &project, &prepared, &nothing_decided).await?.denied;
-        let run = Run { decisions: Some(decisions), starts: true };
-        let Forecast { warnings: foreseen, mut refusals } =
-            self.pipeline.assessor.forecast_prepared(p, &prepared, run).await?;
-        let PreparedPlan { plan, hash, secrets, mut warnings, places, notes, .. } = prepared;
-        let without_model = self.missing_model_warnings(&project, &plan).await?;
-        refusals
-            .extend(without_model.first().map(|it| Failure::new(WireCode::ValidationFailed, &it.message)));
-        warnings.extend(foreseen.into_iter().chain(without_model));
+        let mut prepared = self.prepare_formation(&mut checked, &plan_input).await?;
         // This warning belongs to validation. A plan either has the parameter or reports it as missing.
-        warnings.retain(|warning| warning.code != DiagnosticCode::ParameterWithoutDefault);
-        if purpose == PlanUse::Save {
+        prepared.warnings.retain(|warning| warning.code != DiagnosticCode::ParameterWithoutDefault);
+        // The plan is saved with the placeholder name, but needs the approvals of its real one.
+        let unnamed = Arc::clone(&prepared.plan);
+        if let Some(name) = new_name {
+            for stack in &mut Arc::make_mut(&mut prepared.plan).stacks {
+                stack.key.name = name.into();
+            }
+        }
+        let checks = DeployChecks { formations: self, new_name };
+        let assessed = self
+            .pipeline
+            .assessor
+            .assess(prepared, AssessRequest { clearance: p, options, intent }, &checks)
+            .await?;
+        let Preview { shown, prepared, places } = assessed.preview()?;
+        if is_saved {
             let kept = SavePlan {
-                hash,
-                secrets: &secrets,
-                plan: &plan,
+                hash: prepared.hash,
+                secrets: &prepared.secrets,
+                plan: &unnamed,
                 existing: existing.as_ref(),
                 template: checked.template.raw(),
-                resolved_parameters: notes.resolved_parameters.clone(),
+                environment: options.environment.clone(),
                 places: places.arrivals(),
-                notes: notes.saved(p),
+                notes: prepared.notes.saved(p),
             };
             self.store_plan(kept).await?;
         }
-        Ok(PlannedFormation { plan, hash, changes, warnings, unauthorized, refusals })
+        Ok(shown)
     }
 
     /// Authorises a request on an existing formation, or a new one. Planning adds the effects of its template.
@@ -264,7 +291,7 @@ impl Formations {
         self.demand_configured(&desired, &rows)?;
         self.mark_target_replacements(&mut desired, &rows);
         let mut consultation =
-            self.pipeline.consultant.consultation(plan_input.principal, plan_input.approved);
+            self.pipeline.consultant.consultation(plan_input.principal, plan_input.options.plan_hash);
         consultation.opinions.restricted = !plan_input.principal.may_connect();
         let (relocations, observed) =
             self.observe_formation(plan_input, &mut desired, &rows, &consultation).await?;
@@ -302,10 +329,8 @@ impl Formations {
         };
         let output = planning.map_err(|found| ControlError::invalid_template(&found))?;
         self.demand_portable_from(&checked.template, &desired, &output.plan, &rows)?;
-        let consent =
-            Consent { take_over: plan_input.take_over, places: relocations.places, ..Consent::default() };
-        let mut prepared =
-            self.pipeline.assessor.prepare(plan_input.principal, output, rows, observed, &consent).await?;
+        let prepared = self.pipeline.assessor.prepare(output, rows).await?;
+        let mut prepared = PreparedPlan { observed, known_places: relocations.places, ..prepared };
         self.pipeline.consultant.keep_reads(plan_input.principal, prepared.hash, consultation);
         checked.warnings.extend(missing.into_iter().map(|error| {
             Diagnostic { severity: Severity::Warning, ..error }

@@ -1,16 +1,18 @@
 //! Saved plans, which are shown without their source and applied by their hash.
 
 use super::Formations;
+use super::checks::DeployChecks;
 use super::deploy::Deploy;
+use super::environment::{check_planned_for, claim};
 use super::plan::{PLACEHOLDER_ID, rebind};
 use super::record::{
     FormationDoc, FormationRecord, FormationStatus, PendingDeploy, open_template, seal_template,
 };
 use crate::access::authorise::Permit;
 use crate::deploy::history::Notes;
-use crate::deploy::{Arrivals, Consent, Decisions, FinishedPlan, Purpose, Run, StartOperation};
+use crate::deploy::{Arrivals, AssessRequest, Intent, PreparedPlan, Purpose};
 use crate::input::check_name;
-use crate::{ControlError, EnvironmentName, Principal, access, ids};
+use crate::{ControlError, EnvironmentName, Principal, RequestOptions, access, ids};
 use formwork_core_model::{
     Digest, Failure, Json, OperationId, OperationKind, Plan, PlanHash, Row, RowState, Sealed, Secret,
     SecretSlots, SlotId, StackId, StackKey, Timestamp, WireCode, digest_of,
@@ -18,7 +20,7 @@ use formwork_core_model::{
 use formwork_store_core::{ObjectWrite, SavedPlan};
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+
 use std::sync::Arc;
 
 /// A saved plan, without its secrets.
@@ -67,7 +69,7 @@ pub(crate) struct SavePlan<'a> {
     pub(crate) plan: &'a Arc<Plan>,
     pub(super) existing: Option<&'a FormationRecord>,
     pub(crate) template: &'a Json,
-    pub(super) resolved_parameters: Option<Json>,
+    pub(super) environment: Option<EnvironmentName>,
     pub(super) places: Arrivals,
     pub(super) notes: Notes,
 }
@@ -75,16 +77,16 @@ pub(crate) struct SavePlan<'a> {
 impl Formations {
     /// Saves a plan.
     pub(crate) async fn store_plan(&self, kept: SavePlan<'_>) -> Result<(), ControlError> {
-        let SavePlan { hash, secrets, plan, existing, template, resolved_parameters, places, notes } = kept;
+        let SavePlan { hash, secrets, plan, existing, template, environment, places, notes } = kept;
         let owner = existing.map_or_else(|| StackId::from(PLACEHOLDER_ID), |record| record.id.clone());
         let request = ApplyInputs {
             formation: existing.map(|record| record.id.clone()),
             base: existing.map(|record| self.template_digest(record)).transpose()?,
             template: seal_template(&self.key, &owner, template),
-            resolved_parameters,
+            resolved_parameters: notes.resolved_parameters.clone(),
             places,
             notes,
-            environment: self.environment.clone(),
+            environment,
             base_environment: existing.and_then(|record| record.doc.environment.clone()),
         };
         let seal = |slot: &SlotId, secret: &Secret<Json>| {
@@ -123,7 +125,7 @@ impl Formations {
             if !access::may(p, &Self::planning(&saved.project, request.formation.as_ref())) {
                 return Err(ControlError::not_found("Plan", &hash.to_string()));
             }
-            let refusals = self.refusals_of_saved(p, &saved.plan, &request).await?;
+            let refusals = self.refusals_of_saved(p, &saved, &request).await?;
             Ok(SavedPlanView {
                 refusals,
                 hash,
@@ -138,9 +140,10 @@ impl Formations {
     async fn refusals_of_saved(
         &self,
         p: &Principal,
-        plan: &Plan,
+        saved: &SavedPlan,
         request: &ApplyInputs,
     ) -> Result<Vec<Failure>, ControlError> {
+        let plan = &saved.plan;
         let Some(stack) = &request.formation else { return Ok(Vec::new()) };
         let rows = self.reader.rows(stack).await?;
         let unchanged = async {
@@ -152,8 +155,11 @@ impl Formations {
         };
         match unchanged.await {
             Ok(()) => {
-                let run = Run { decisions: Some(&Decisions::new()), starts: true };
-                Ok(self.pipeline.assessor.forecast(p, (plan, &rows), run).await?.refusals)
+                let clearance = &self.clear(p, &saved.project, Purpose::Plan, Some(stack)).await?;
+                let prepared = PreparedPlan::new(Arc::clone(plan), saved.hash, rows);
+                let request =
+                    AssessRequest { clearance, options: &RequestOptions::default(), intent: Intent::Preview };
+                self.pipeline.assessor.refusals_from_state(&prepared, request).await
             }
             Err(error)
                 if matches!(
@@ -185,9 +191,16 @@ impl Formations {
             ));
         }
         if request.environment.is_some() {
-            let is_unchanged = existing.doc.environment == request.base_environment;
-            self.in_environment(request.environment.clone()).claim(&existing.doc, is_unchanged).map_err(|_| {
-                let message = "Another environment has taken over the formation since the plan was made. Plan again.";
+            // Taking the formation over was allowed when the plan was made, from the environment that had it then.
+            let take_over = existing.doc.environment == request.base_environment;
+            let as_planned = RequestOptions {
+                environment: request.environment.clone(),
+                take_over,
+                ..RequestOptions::default()
+            };
+            claim(&existing.doc, &as_planned).map_err(|_| {
+                let message =
+                    "Another environment has taken over the formation since the plan was made. Plan again.";
                 ControlError::new(WireCode::PlanOutdated, message)
             })?;
         }
@@ -205,8 +218,9 @@ impl Formations {
         p: &'a Principal,
         hash: PlanHash,
         name: Option<&'a str>,
+        options: &'a RequestOptions,
     ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
-        self.apply_plan_with(p, hash, name, None)
+        self.apply_plan_with(p, hash, name, options, None)
     }
 
     /// The inputs that are saved with a plan. Saving another template with the same plan replaces them.
@@ -220,6 +234,7 @@ impl Formations {
         p: &'a Principal,
         hash: PlanHash,
         name: Option<&'a str>,
+        options: &'a RequestOptions,
         inputs: Option<Json>,
     ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
         Box::pin(async move {
@@ -229,51 +244,33 @@ impl Formations {
                     .map_err(|_| ControlError::not_found("Plan", &hash.to_string()))?;
             }
             let permit = self.permit_apply(p, &saved, &request, name).await?;
-            let p = &self.clear(p, &saved.project, Purpose::Apply, request.formation.as_ref()).await?;
-            self.demand_planned_here(request.environment.as_ref())?;
+            let p = self.clear(p, &saved.project, Purpose::Apply, request.formation.as_ref()).await?;
+            check_planned_for(request.environment.as_ref(), options)?;
             let mut secrets = SecretSlots::new();
             for (slot, sealed) in &saved.slots {
                 secrets.insert(slot.clone(), self.open_slot(hash, slot, sealed)?);
             }
             let operation = OperationId::from(ids::mint("form_op"));
             let mut plan = Plan::clone(&saved.plan);
-            let consent = Consent { places: request.places.clone().into(), ..Consent::default() };
+            let known_places = request.places.clone().into();
+            let new_name = if request.formation.is_none() { name } else { None };
             let notes = request.notes.clone();
             let onto = match request.formation.clone() {
-                Some(id) => self.onto_existing(p, id, request, &operation).await?,
+                Some(id) => self.onto_existing(&p, id, request, &operation).await?,
                 None => self.onto_new(&saved, request, name, &operation, &mut plan)?,
             };
-            let Destination { stack, rows, record, kind } = onto;
-            let finished = FinishedPlan {
-                plan: plan.into(),
-                hash,
+            let Destination { stack, rows, record } = onto;
+            let p = &p.with_formation_permit(permit, stack.as_str());
+            let prepared = PreparedPlan {
                 secrets,
-                rows,
-                observed: BTreeMap::new(),
-                warnings: Vec::new(),
-            };
-            let mut prepared = self.pipeline.assessor.check(p, finished, &consent).await?;
-            prepared.notes = notes;
-            let decisions = Decisions::new();
-            let permitted = self
-                .pipeline
-                .assessor
-                .permit_plan(p, permit, stack.as_str(), &saved.project, &prepared, &decisions)
-                .await?;
-            if let (OperationKind::Create, Some(name)) = (kind, name) {
-                self.demand_free_name(&saved.project, name).await?;
-            }
-            let start = StartOperation {
-                principal: p,
-                project: &saved.project,
-                stack,
-                operation,
-                kind,
                 records: vec![record],
-                permitted,
-                decisions: &decisions,
+                notes,
+                known_places,
+                ..PreparedPlan::new(plan.into(), hash, rows)
             };
-            self.start_formation(prepared, start).await
+            let checks = DeployChecks { formations: self, new_name };
+            let deploy = Deploy { formation: stack, operation };
+            self.start_formation(p, prepared, &options.for_saved_plan(), &checks, deploy).await
         })
     }
 
@@ -322,7 +319,7 @@ impl Formations {
             ..existing.doc.clone()
         };
         let record = doc.update(&stack, Some(existing.version));
-        Ok(Destination { rows: self.reader.rows(&stack).await?, stack, record, kind })
+        Ok(Destination { rows: self.reader.rows(&stack).await?, stack, record })
     }
 
     fn onto_new(
@@ -348,7 +345,7 @@ impl Formations {
         let doc =
             FormationDoc { environment: request.environment, ..FormationDoc::creating(name, None, pending) };
         let record = doc.insert(&stack, &saved.project);
-        Ok(Destination { stack, rows: Vec::new(), record, kind })
+        Ok(Destination { stack, rows: Vec::new(), record })
     }
 
     fn template_digest(&self, record: &FormationRecord) -> Result<Digest, ControlError> {
@@ -377,7 +374,6 @@ struct Destination {
     stack: StackId,
     rows: Vec<Row>,
     record: ObjectWrite,
-    kind: OperationKind,
 }
 
 fn aad(hash: PlanHash, slot: &SlotId) -> Vec<u8> {

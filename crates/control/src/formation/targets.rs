@@ -97,7 +97,7 @@ impl Formations {
         };
         let may_connect = p.may_connect();
         let mut relocations =
-            Relocations { may_connect, take_over: plan_input.take_over, ..Relocations::default() };
+            Relocations { may_connect, take_over: plan_input.options.take_over, ..Relocations::default() };
         let fresh = &consultation.fresh;
         self.pipeline
             .observer

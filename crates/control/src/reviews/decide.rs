@@ -1,11 +1,10 @@
 //! Approves, rejects and applies reviews.
 
-use super::proposal::Request;
 use super::{Review, Reviews};
 use crate::access::authorise::Permit;
 use crate::access::stacks::{APPROVE, stack_request};
 use crate::deploy::approval::{Decision, Requirements, ReviewRecord, ReviewStatus, may_name};
-use crate::{ControlError, Decisions, Principal, access};
+use crate::{ControlError, Principal, RequestOptions, access};
 use formwork_core_model::{PlanHash, WireCode};
 use futures_util::future::BoxFuture;
 
@@ -134,19 +133,14 @@ impl Reviews {
         &'a self,
         p: &'a Principal,
         id: &'a str,
-        decisions: &'a Decisions,
+        options: &'a RequestOptions,
     ) -> BoxFuture<'a, Result<Review, ControlError>> {
         Box::pin(async move {
             let record = self.record(p, id).await?;
             record.demand_approved()?;
-            let mut applying = p.clone();
-            applying.via.review_id = Some(id.to_owned());
+            let options = RequestOptions { review_id: Some(id.to_owned()), ..options.for_saved_plan() };
             let started = match self.request_of(id).await {
-                Ok(Request::Lift { stack, from, to }) => self.lift(p, record, &stack, (from, to)).await,
-                Ok(request) => self
-                    .run(&applying, (&record.project, record.doc.plan_hash), request, decisions)
-                    .await
-                    .map(drop),
+                Ok(request) => self.run(p, &record, request, options).await,
                 Err(error) => Err(error),
             };
             let Err(error) = started else { return self.get(p, id).await };

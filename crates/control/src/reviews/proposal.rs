@@ -4,16 +4,16 @@
 //! they fail unless they come to the same plan.
 
 use super::Reviews;
-use crate::deploy::approval::Requirement;
-use crate::forma::saved_destroy::Doomed;
+use crate::deploy::Intent;
+use crate::deploy::approval::{Requirement, ReviewRecord};
+use crate::forma::Origin;
+use crate::forma::saved_destroy::SavedDestroy;
 use crate::{
-    AppliedForma, ApplyForma, ApplyPlanFile, ControlError, Decisions, DestroyForma, EnvironmentName,
-    ForgetResources, MoveResource, Origin, PlanFormation, PlannedForma, PlannedFormation, Principal,
-    RollBack, access,
+    ApplyForma, ApplyPlanFile, ControlError, DestroyForma, EnvironmentName, ForgetResources, MoveResource,
+    PlanFormation, PlannedForma, Principal, RequestOptions, RollBack, access,
 };
 use formwork_core_model::{Json, OperationId, PlanHash, ProjectId, StackId, WireCode};
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
 
 /// A change to submit for review. Its own `simulate` is ignored.
 #[derive(Clone, Debug)]
@@ -34,17 +34,13 @@ pub enum Proposal {
         plan: PlanFormation,
         /// The name, for a new formation.
         name: Option<String>,
-        /// The environment that it is for.
-        environment: Option<EnvironmentName>,
     },
     /// The deletion of a formation.
     DeleteFormation {
         /// The formation.
         id: StackId,
-        /// Whether a target may lead to another place than before.
-        take_over: bool,
-        /// The environment that it is for.
-        environment: Option<EnvironmentName>,
+        /// The options.
+        options: RequestOptions,
     },
     /// Lifts or weakens a stack's requirement of approval.
     Lift {
@@ -62,13 +58,53 @@ pub enum Proposal {
 #[serde(rename_all = "snake_case")]
 pub(super) enum Request {
     PlanFile(String),
-    Destroy { what: Doomed, cascade: bool, origin: Origin },
+    Destroy(SavedDestroy),
     Move { source: String, destination: String, origin: Origin },
     Forget { resources: Vec<String>, origin: Origin },
-    RollBack(RollBack),
+    RollBack(SavedRollBack),
     SavedPlan { name: Option<String>, inputs: Json },
     DeleteFormation { id: StackId, take_over: bool, environment: Option<EnvironmentName> },
     Lift { stack: String, from: Requirement, to: Option<Requirement> },
+}
+
+/// A [`RollBack`] in its stored form.
+#[derive(Serialize, Deserialize)]
+pub(super) struct SavedRollBack {
+    project_id: Option<ProjectId>,
+    stack: String,
+    to: OperationId,
+    exclude: Vec<String>,
+    force: bool,
+    cascade: bool,
+    /// Always true, and never read. Release 0.2.0 requires the member.
+    simulate: bool,
+    plan_hash: Option<PlanHash>,
+    origin: Origin,
+}
+
+impl SavedRollBack {
+    fn of(request: RollBack) -> Self {
+        let RollBack { project_id, stack, to, exclude, options, .. } = request;
+        let RequestOptions { force, cascade, plan_hash, .. } = options;
+        Self {
+            project_id,
+            stack,
+            to,
+            exclude,
+            force,
+            cascade,
+            simulate: true,
+            plan_hash,
+            origin: Origin::of(&options),
+        }
+    }
+
+    /// The request that runs it, with the `options` of the one who does.
+    fn into_request(self, project: &ProjectId, options: RequestOptions) -> RollBack {
+        let Self { stack, to, exclude, force, cascade, origin, .. } = self;
+        let options = RequestOptions { force, cascade, ..origin.restored(options) };
+        RollBack { project_id: Some(project.clone()), stack, to, exclude, simulate: false, options }
+    }
 }
 
 /// A planned proposal.
@@ -84,7 +120,7 @@ impl Request {
     pub(super) fn command(&self) -> &'static str {
         match self {
             Self::PlanFile(_) | Self::SavedPlan { .. } => "apply",
-            Self::Destroy { .. } | Self::DeleteFormation { .. } => "destroy",
+            Self::Destroy(_) | Self::DeleteFormation { .. } => "destroy",
             Self::Move { .. } => "state mv",
             Self::Forget { .. } => "state rm",
             Self::RollBack(_) => "rollback",
@@ -96,49 +132,37 @@ impl Request {
 impl Reviews {
     /// Plans a proposal, with the permissions of its command's preview.
     pub(super) async fn propose(&self, p: &Principal, proposal: Proposal) -> Result<Proposed, ControlError> {
-        let none = &Decisions::new();
         let (planned, request) = match proposal {
             Proposal::Apply(request) => {
-                let (planned, text) = self.formae.seal_plan(p, &request).await?;
+                let (planned, text) = self.formae.seal_plan_for(p, &request, Intent::Review).await?;
                 (planned, Request::PlanFile(text))
             }
             Proposal::Destroy(request) => {
-                let request = DestroyForma { simulate: true, ..request };
-                let planned = self.formae.destroy(p, &request).await?.planned;
-                let DestroyForma { what, cascade, origin, .. } = request;
-                (planned, Request::Destroy { what: Doomed::of(what), cascade, origin })
+                let planned = self.formae.destroy_once(p, &request, Intent::Review).await?.planned;
+                (planned, Request::Destroy(SavedDestroy::of(request)))
             }
             Proposal::Move(request) => {
-                let request = MoveResource { simulate: true, ..request };
-                let planned = self.state.move_resource(p, &request).await?.planned;
-                let MoveResource { source, destination, origin, .. } = request;
-                (planned, Request::Move { source, destination, origin })
+                let planned = self.state.move_for(p, &request, Intent::Review).await?.planned;
+                let MoveResource { source, destination, options, .. } = request;
+                (planned, Request::Move { source, destination, origin: Origin::of(&options) })
             }
             Proposal::Forget(request) => {
-                let request = ForgetResources { simulate: true, ..request };
-                let planned = self.state.forget_resources(p, &request).await?.planned;
-                (planned, Request::Forget { resources: request.resources, origin: request.origin })
+                let planned = self.state.forget_for(p, &request, Intent::Review).await?.planned;
+                (
+                    planned,
+                    Request::Forget { resources: request.resources, origin: Origin::of(&request.options) },
+                )
             }
             Proposal::RollBack(request) => {
-                let request = RollBack { simulate: true, ..request };
-                let planned = self.formae.roll_back(p, &request, none).await?.planned;
-                if !planned.drift.is_empty() && !request.force {
-                    let message = "The rollback would overwrite drift. To submit it anyway, add `--force`.";
-                    return Err(ControlError::new(WireCode::Drifted, message));
-                }
-                (planned, Request::RollBack(request))
+                let planned = self.formae.roll_back_once(p, &request, Intent::Review).await?.planned;
+                (planned, Request::RollBack(SavedRollBack::of(request)))
             }
-            Proposal::Deploy { plan, name, environment } => {
-                return self.propose_deploy(p, plan, name, environment).await;
-            }
-            Proposal::DeleteFormation { id, take_over, environment } => {
-                let planned = self
-                    .formations
-                    .in_environment(environment.clone())
-                    .plan_deletion(p, &id, none, take_over)
-                    .await?;
+            Proposal::Deploy { plan, name } => return self.propose_deploy(p, plan, name).await,
+            Proposal::DeleteFormation { id, options } => {
+                let shown = self.formations.show_deletion(p, &id, &options, Intent::Review).await?;
+                let RequestOptions { take_over, environment, .. } = options;
                 let request = Request::DeleteFormation { id: id.clone(), take_over, environment };
-                return Ok(Proposed { planned: as_forma(planned), request, formation: Some(id) });
+                return Ok(Proposed { planned: shown.into(), request, formation: Some(id) });
             }
             Proposal::Lift { project_id, stack, remaining } => {
                 self.propose_lift(p, &access::project_of(p, project_id.as_ref())?, stack, remaining).await?
@@ -152,7 +176,6 @@ impl Reviews {
         p: &Principal,
         plan: PlanFormation,
         name: Option<String>,
-        environment: Option<EnvironmentName>,
     ) -> Result<Proposed, ControlError> {
         let formation = plan.formation_id.clone();
         let name = match (&formation, name) {
@@ -161,72 +184,70 @@ impl Reviews {
             (None, None) => return Err(ControlError::validation("Missing required field(s): name")),
         };
         crate::input::check_name(&name)?;
-        let mut planned = as_forma(self.formations.in_environment(environment).save_plan(p, plan).await?);
-        // The plan of a new formation has a placeholder for its name.
-        for stack in &mut Arc::make_mut(&mut planned.plan).stacks {
-            stack.key.name = name.as_str().into();
-        }
+        let new_name = formation.is_none().then_some(name);
+        let planned =
+            PlannedForma::from(self.formations.plan_for_review(p, plan, new_name.as_deref()).await?);
         let inputs = self.formations.saved_inputs(p, planned.hash).await?;
-        let request = Request::SavedPlan { name: formation.is_none().then_some(name), inputs };
+        let request = Request::SavedPlan { name: new_name, inputs };
         Ok(Proposed { planned, request, formation: Some(formation.unwrap_or_else(|| "*".into())) })
     }
 
-    /// Starts the operation of an approved request. The principal names the review.
+    /// Starts the operation of an approved request. The options name the review.
     pub(super) async fn run(
         &self,
         p: &Principal,
-        (project, hash): (&ProjectId, PlanHash),
+        record: &ReviewRecord,
         request: Request,
-        decisions: &Decisions,
-    ) -> Result<Option<OperationId>, ControlError> {
-        let (project_id, plan_hash, simulate) = (Some(project.clone()), Some(hash), false);
-        let applied: AppliedForma = match request {
+        options: RequestOptions,
+    ) -> Result<(), ControlError> {
+        let project = &record.project;
+        let hash = record.doc.plan_hash;
+        let project_id = Some(project.clone());
+        let options = RequestOptions { plan_hash: Some(hash), ..options };
+        match request {
             Request::PlanFile(text) => {
                 self.formae
-                    .apply_plan_file(p, ApplyPlanFile { project_id, text, simulate }, decisions)
-                    .await?
+                    .apply_plan_file(p, ApplyPlanFile { project_id, text, simulate: false, options })
+                    .await?;
             }
-            Request::Destroy { what, cascade, origin } => {
-                let what = what.into_selector(project).ok_or_else(unreadable)?;
-                let request = DestroyForma { project_id, what, cascade, simulate, plan_hash, origin };
-                self.formae.destroy_deciding(p, &request, decisions).await?
+            Request::Destroy(saved) => {
+                self.formae.destroy(p, &saved.into_request(project, options).ok_or_else(unreadable)?).await?;
             }
             Request::Move { source, destination, origin } => {
-                let request = MoveResource { project_id, source, destination, simulate, plan_hash, origin };
-                self.state.move_resource(p, &request).await?
+                let request = MoveResource {
+                    project_id,
+                    source,
+                    destination,
+                    simulate: false,
+                    options: origin.restored(options),
+                };
+                self.state.move_resource(p, &request).await?;
             }
             Request::Forget { resources, origin } => {
-                let request = ForgetResources { project_id, resources, simulate, plan_hash, origin };
-                self.state.forget_resources(p, &request).await?
+                let request = ForgetResources {
+                    project_id,
+                    resources,
+                    simulate: false,
+                    options: origin.restored(options),
+                };
+                self.state.forget_resources(p, &request).await?;
             }
-            Request::RollBack(request) => {
-                self.formae
-                    .roll_back(p, &RollBack { project_id, simulate, plan_hash, ..request }, decisions)
-                    .await?
+            Request::RollBack(saved) => {
+                self.formae.roll_back(p, &saved.into_request(project, options)).await?;
             }
             Request::SavedPlan { name, inputs } => {
-                return Ok(Some(
-                    self.formations.apply_plan_with(p, hash, name.as_deref(), Some(inputs)).await?.operation,
-                ));
+                self.formations.apply_plan_with(p, hash, name.as_deref(), &options, Some(inputs)).await?;
             }
             Request::DeleteFormation { id, take_over, environment } => {
-                let formations = self.formations.in_environment(environment);
-                return Ok(Some(
-                    formations.delete_as_planned(p, &id, decisions, plan_hash, take_over).await?.operation,
-                ));
+                self.formations.delete(p, &id, &RequestOptions { take_over, environment, ..options }).await?;
             }
-            Request::Lift { .. } => return Ok(None),
-        };
-        Ok(applied.operation)
+            Request::Lift { stack, from, to } => self.lift(p, record.clone(), &stack, (from, to)).await?,
+        }
+        Ok(())
     }
 }
 
 /// The error for a stored request that this release or this instance key cannot open.
 pub(super) fn unreadable() -> ControlError {
     ControlError::new(WireCode::PlanOutdated, "Its plan can no longer be read. Submit the plan again.")
-}
-
-fn as_forma(planned: PlannedFormation) -> PlannedForma {
-    let PlannedFormation { plan, hash, changes, warnings, unauthorized, refusals } = planned;
-    PlannedForma { warnings, unauthorized, refusals, ..PlannedForma::past(plan, hash, changes) }
 }

@@ -5,7 +5,7 @@ use super::{Proposal, Review, Reviews, sees, view};
 use crate::access::notifier::described;
 use crate::access::stacks::{PLAN, stack_request};
 use crate::deploy::approval::{REVIEW, Requirements, ReviewDoc, ReviewRecord, ReviewStatus};
-use crate::{ControlError, EnvironmentName, PlannedForma, Principal, Provenance, ids};
+use crate::{AffectedStacks, ControlError, EnvironmentName, PlannedForma, Principal, Provenance, ids};
 use formwork_core_model::{ErrorCode, Json, PlanHash, ProjectId, TARGET_STACK, WireCode};
 use formwork_platform::work::Event;
 use formwork_store_core::{NewObject, ObjectWrite};
@@ -50,7 +50,7 @@ impl Reviews {
                     "The plan has just changed. Submit it again.",
                 ));
             }
-            crate::deploy::rules::demand_none_rejects(&planned.refusals)?;
+
             if formation.is_none() && !planned.changes_anything() {
                 return Err(ControlError::validation(
                     "The plan changes nothing, so there is nothing to review.",
@@ -59,8 +59,7 @@ impl Reviews {
             let project = planned.plan.project.clone();
             let required = Requirements::load(&*self.reader, &project).await?;
             let environment = submission.environment.map(|name| name.as_str().to_owned());
-            let doc =
-                ReviewDoc { environment, formation, ..self.new_doc(p, &planned, &request, &required).await? };
+            let doc = ReviewDoc { environment, formation, ..self.new_doc(p, &planned, &request).await? };
             // These describe the submitter's preview, and not the review.
             planned.warnings.retain(|it| it.precise_code() != Some(ErrorCode::NeedsApproval));
             planned.unauthorized.clear();
@@ -128,20 +127,16 @@ impl Reviews {
         p: &Principal,
         planned: &PlannedForma,
         request: &Request,
-        required: &Requirements,
     ) -> Result<ReviewDoc, ControlError> {
         let plan = &*planned.plan;
-        let changed = self.pipeline.approvals.changed_stacks(plan);
+        let AffectedStacks { changed, guarded } = &planned.stacks;
         let mut after = BTreeMap::new();
-        for stack in &changed {
+        for stack in changed {
             after.insert(stack.clone(), self.last_operation(&plan.project, stack).await?);
         }
         let shown = plan.stacks.iter().map(|stack| &*stack.key.name).filter(|name| *name != TARGET_STACK);
         let mut stacks: BTreeSet<String> = shown.map(str::to_owned).collect();
-        let mut affected = changed;
-        affected.extend(
-            self.pipeline.approvals.guarded_stacks(required, plan, &BTreeSet::new()).await?.into_keys(),
-        );
+        let mut affected = changed | guarded;
         if let Request::Lift { stack, .. } = request {
             stacks.insert(stack.clone());
             affected.insert(stack.clone());

@@ -1,7 +1,7 @@
 //! A delete includes the objects that go with it.
 
 use crate::world::{Cloud, World, forma};
-use formwork_control::{ControlError, DestroyForma, DestroySelector};
+use formwork_control::{ControlError, DestroyForma, DestroySelector, RequestOptions};
 use formwork_core_model::{Json, WireCode};
 use formwork_plugin::{Contents, ContentsRequest, Fate, ManagedObject, PluginError};
 use serde_json::json;
@@ -50,10 +50,8 @@ async fn destroy(world: &World, query: &str) -> Result<Vec<String>, ControlError
     let request = DestroyForma {
         project_id: None,
         what: DestroySelector::Found(query.to_owned()),
-        cascade: false,
         simulate: false,
-        plan_hash: None,
-        origin: formwork_control::Origin::default(),
+        options: RequestOptions::default(),
     };
     let destroyed = world.control.formae().destroy(&world.admin, &request).await?;
     world.succeeds(&destroyed.operation.unwrap()).await;

@@ -2,8 +2,8 @@
 
 use crate::world::{Cloud, World, forma};
 use formwork_control::{
-    ApplyPlanFile, ControlError, Decisions, DestroyForma, DestroySelector, HostAccess, InventoryQuery,
-    Origin, Principal, Role,
+    ApplyPlanFile, ControlError, DestroyForma, DestroySelector, HostAccess, InventoryQuery, Principal,
+    RequestOptions, Role,
 };
 use formwork_core_model::{Json, WireCode};
 use formwork_iam::{Layer, Policy, PolicyDocument, Subject};
@@ -159,10 +159,8 @@ async fn an_action_grants_the_rest_and_a_read_of_a_secret_is_audited() {
     let destroy = DestroyForma {
         project_id: None,
         what: DestroySelector::Stack("a-dev".to_owned()),
-        cascade: false,
         simulate: false,
-        plan_hash: None,
-        origin: Origin::default(),
+        options: RequestOptions::default(),
     };
     let destroyed = world.control.formae().destroy(&world.developer(&[]), &destroy).await.unwrap();
     world.succeeds(&destroyed.operation.unwrap()).await;
@@ -277,11 +275,9 @@ async fn a_plan_file_is_authorised_for_whoever_applies_it() {
         ),
     ] {
         let (_, text) = world.control.formae().seal_plan(&world.admin, &world.request(forma)).await.unwrap();
-        let file = ApplyPlanFile { project_id: None, text, simulate: false };
-        assert_eq!(
-            missing(world.control.formae().apply_plan_file(&dev, file, &Decisions::new()).await),
-            [lack]
-        );
+        let file =
+            ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
+        assert_eq!(missing(world.control.formae().apply_plan_file(&dev, file).await), [lack]);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::effects::{site, with};
 use crate::world::{Cloud, World, forma};
-use formwork_control::{ApplyPlanFile, Decisions, DestroySelector};
+use formwork_control::{ApplyPlanFile, DestroySelector, RequestOptions};
 use formwork_core_model::{DiagnosticCode, Json, OperationErrorCode, WireCode};
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::How;
@@ -167,9 +167,9 @@ async fn a_saved_plan_sends_the_value_that_is_live_when_it_is_applied() {
     let request = world.request(ignoring("declared", "two"));
     let (_, text) = world.control.formae().seal_plan(&world.admin, &request).await.unwrap();
     world.set_first("meanwhile");
-    let request = ApplyPlanFile { project_id: None, text, simulate: false };
-    let applied =
-        world.control.formae().apply_plan_file(&world.admin, request, &Decisions::new()).await.unwrap();
+    let request =
+        ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
+    let applied = world.control.formae().apply_plan_file(&world.admin, request).await.unwrap();
     world.succeeds(&applied.operation.unwrap()).await;
     assert_eq!(world.first(), "meanwhile two");
 }

@@ -2,8 +2,7 @@
 
 use crate::world::{Cloud, World, forma};
 use formwork_control::{
-    ApplyForma, ApplyPlanFile, ControlError, Decisions, DestroyForma, DestroySelector, Origin, Principal,
-    Role,
+    ApplyForma, ApplyPlanFile, ControlError, DestroyForma, DestroySelector, Principal, RequestOptions, Role,
 };
 use formwork_core_model::{Json, OnFailure, OperationId, WireCode};
 use formwork_iam::{Layer, Policy, PolicyDocument, Subject};
@@ -54,10 +53,9 @@ impl World {
         let request = DestroyForma {
             project_id: None,
             what: DestroySelector::Declared(self.request(declared).forma),
-            cascade: true,
+
             simulate: false,
-            plan_hash: None,
-            origin: Origin::default(),
+            options: RequestOptions { cascade: true, ..RequestOptions::default() },
         };
         self.succeeds(&self.control.formae().destroy(&self.admin, &request).await?.operation.unwrap()).await;
         Ok(())
@@ -68,8 +66,9 @@ impl World {
     }
 
     async fn applies_saved(&self, text: String) -> Result<(), ControlError> {
-        let request = ApplyPlanFile { project_id: None, text, simulate: false };
-        let applied = self.control.formae().apply_plan_file(&self.admin, request, &Decisions::new()).await?;
+        let request =
+            ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
+        let applied = self.control.formae().apply_plan_file(&self.admin, request).await?;
         self.succeeds(&applied.operation.unwrap()).await;
         Ok(())
     }

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod architecture;
+mod assessments;
 mod contents;
 mod effects;
 mod lifecycle;
@@ -27,7 +28,7 @@ mod world;
 
 use formwork_control::{
     Cadence, Clock, DestroyForma, DestroySelector, DiscoveryTimers, HealthState, InventoryQuery,
-    PolicyTimers, SyncTimers,
+    PolicyTimers, RequestOptions, SyncTimers,
 };
 use formwork_core_model::{Json, OperationErrorCode, Timestamp, WireCode};
 use formwork_store::{MemOptions, MemStore};
@@ -69,14 +70,8 @@ impl World {
     }
 
     async fn destroy(&self, what: DestroySelector) {
-        let request = DestroyForma {
-            project_id: None,
-            what,
-            cascade: false,
-            simulate: false,
-            plan_hash: None,
-            origin: formwork_control::Origin::default(),
-        };
+        let request =
+            DestroyForma { project_id: None, what, simulate: false, options: RequestOptions::default() };
         self.succeeds(
             &self.control.formae().destroy(&self.admin, &request).await.unwrap().operation.unwrap(),
         )

@@ -5,8 +5,8 @@ use crate::effects::allow;
 use crate::world::{World, open_over};
 use async_trait::async_trait;
 use formwork_control::{
-    ApplyForma, Control, ControlError, Decisions, DestroyForma, DestroySelector, HostAccess, Origin,
-    OutsideTypes, PluginTypes, Principal, Role,
+    ApplyForma, Control, ControlError, Decisions, DestroyForma, DestroySelector, HostAccess, OutsideTypes,
+    PluginTypes, Principal, RequestOptions, Role,
 };
 use formwork_core_model::module_call::{ACTION, DECIDED, MODULE_TYPE, NAMESPACE, RESOURCES, UNSAVED};
 use formwork_core_model::{
@@ -191,8 +191,11 @@ impl Server {
         call: (&str, &str),
         decided: &[(&str, Option<&str>)],
     ) -> Result<(), ControlError> {
-        let applied =
-            self.control.formae().apply_deciding(p, self.request(call), &decisions(decided)).await?;
+        let applied = self
+            .control
+            .formae()
+            .apply(p, ApplyForma { options: deciding(decided), ..self.request(call) })
+            .await?;
         self.succeeds(applied.operation).await;
         Ok(())
     }
@@ -201,12 +204,10 @@ impl Server {
         let request = DestroyForma {
             project_id: None,
             what: DestroySelector::Stack("a".to_owned()),
-            cascade: false,
             simulate: false,
-            plan_hash: None,
-            origin: Origin::default(),
+            options: deciding(decided),
         };
-        let destroyed = self.control.formae().destroy_deciding(p, &request, &decisions(decided)).await?;
+        let destroyed = self.control.formae().destroy(p, &request).await?;
         self.succeeds(destroyed.operation).await;
         Ok(())
     }
@@ -238,6 +239,10 @@ impl Server {
             ..self.admin.clone()
         }
     }
+}
+
+fn deciding(decided: &[(&str, Option<&str>)]) -> RequestOptions {
+    RequestOptions { decisions: decisions(decided), ..RequestOptions::default() }
 }
 
 fn decisions(decided: &[(&str, Option<&str>)]) -> Decisions {

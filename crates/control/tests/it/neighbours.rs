@@ -2,7 +2,9 @@
 
 use crate::effects::{allow, at_prod, missing, site, ttl, with};
 use crate::world::{Cloud, World};
-use formwork_control::{ControlError, DestroyForma, DestroySelector, MoveResource, Origin, Principal};
+use formwork_control::{
+    ControlError, DestroyForma, DestroySelector, MoveResource, Principal, RequestOptions,
+};
 use formwork_core_model::{Json, OperationId};
 use formwork_plugin::{Operation, Scope};
 use serde_json::json;
@@ -43,10 +45,8 @@ impl World {
         let request = DestroyForma {
             project_id: None,
             what: DestroySelector::Stack(stack.to_owned()),
-            cascade: false,
             simulate: false,
-            plan_hash: None,
-            origin: Origin::default(),
+            options: RequestOptions::default(),
         };
         Ok(self.control.formae().destroy(p, &request).await?.operation.unwrap())
     }
@@ -194,7 +194,7 @@ async fn the_owner_of_a_target_neither_redirects_a_closed_guest_nor_keeps_it_bes
 
     lead_to("two");
     let mut request = world.request(site("a-dev"));
-    request.origin = Origin::new(None, None, true).unwrap();
+    request.options.take_over = true;
     let lack = ["targets:ChangeTarget target:a-dev"];
     assert_eq!(missing(world.control.formae().apply(&dev, request).await), lack);
 
@@ -234,8 +234,7 @@ async fn the_outputs_of_a_closed_stack_follow_a_rename_and_a_move_without_blocki
         source: "b-dev/a-dev0".to_owned(),
         destination: "c-dev/moved".to_owned(),
         simulate: false,
-        plan_hash: None,
-        origin: Origin::default(),
+        options: RequestOptions::default(),
     };
     world
         .succeeds(&world.control.state().move_resource(&dev, &request).await.unwrap().operation.unwrap())

@@ -2,7 +2,7 @@
 //! name, and its type does not say that the name is its id, so only the run shows that two resources have one object.
 
 use crate::world::{Cloud, World, forma};
-use formwork_control::{ApplyForma, DestroySelector, ForgetResources, Origin};
+use formwork_control::{ApplyForma, DestroySelector, ForgetResources, RequestOptions};
 use formwork_core_model::{ErrorCode, Event, Json, OnFailure, OperationErrorCode, OperationStatus};
 use formwork_plugin::{Operation, Scope};
 use formwork_scripted_plugin::How;
@@ -130,8 +130,7 @@ async fn in_an_uncertain_place_nothing_is_deleted_or_forgotten_until_the_user_de
         project_id: None,
         resources: vec!["old@here".to_owned()],
         simulate: false,
-        plan_hash: None,
-        origin: Origin::default(),
+        options: RequestOptions::default(),
     };
     let forgotten = world.control.state().forget_resources(&world.admin, &request).await.unwrap();
     world.succeeds(&forgotten.operation.unwrap()).await;

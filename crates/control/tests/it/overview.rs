@@ -57,7 +57,7 @@ async fn the_last_sync_is_shown_without_a_call_to_those_who_may_plan() {
     assert_eq!(world.cloud().calls, 0);
 
     let mut repair = world.request(forma("web", 4));
-    repair.force = true;
+    repair.options.force = true;
     world
         .succeeds(&world.control.formae().apply(&world.admin, repair).await.unwrap().operation.unwrap())
         .await;

@@ -1,7 +1,7 @@
 //! Which objects an apply may overwrite, and leaving resources out of one.
 
 use crate::world::{Cloud, World, forma};
-use formwork_control::{ApplyForma, ControlError};
+use formwork_control::{ApplyForma, ControlError, RequestOptions};
 use formwork_core_model::{DiagnosticCode, Json, WireCode};
 use serde_json::json;
 
@@ -96,7 +96,8 @@ async fn an_object_is_adopted_by_its_label_only_as_it_is() {
         let world = World::with(Cloud::default(), forma("a", 1)).await;
         world.put("x", "theirs");
         world.discover().await;
-        let forced = ApplyForma { force: true, ..world.request(declared("ours")) };
+        let options = RequestOptions { force: true, ..RequestOptions::default() };
+        let forced = ApplyForma { options, ..world.request(declared("ours")) };
         let refused = world.control.formae().plan(&world.admin, &forced).await.unwrap_err();
         assert_eq!(refused.diagnostics[0].code, DiagnosticCode::ImportRefused);
         world.refusal(declared("ours")).await;

@@ -2,8 +2,7 @@
 
 use crate::world::{Cloud, World, forma};
 use formwork_control::{
-    ApplyForma, ApplyPlanFile, ControlError, Decisions, DestroyForma, DestroySelector, ForgetResources,
-    Origin,
+    ApplyForma, ApplyPlanFile, ControlError, DestroyForma, DestroySelector, ForgetResources, RequestOptions,
 };
 use formwork_core_model::{Json, OperationId, OperationStatus, WireCode};
 use formwork_plugin::{Operation, PluginError, Scope};
@@ -11,8 +10,8 @@ use formwork_scripted_plugin::How;
 use serde_json::json;
 use std::time::Duration;
 
-fn taking_over() -> Origin {
-    Origin::new(None, None, true).unwrap()
+fn taking_over() -> RequestOptions {
+    RequestOptions { take_over: true, ..RequestOptions::default() }
 }
 
 #[track_caller]
@@ -47,8 +46,8 @@ impl World {
         self.cloud().on_scope = Some(Box::new(move |_| Err(away())));
     }
 
-    async fn begin_in_place(&self, forma: Json, origin: Origin) -> Option<OperationId> {
-        let request = ApplyForma { origin, ..self.request(forma) };
+    async fn begin_in_place(&self, forma: Json, options: RequestOptions) -> Option<OperationId> {
+        let request = ApplyForma { options, ..self.request(forma) };
         self.control.formae().apply(&self.admin, request).await.unwrap().operation
     }
 
@@ -59,17 +58,21 @@ impl World {
         assert!(format!("{:?}", record.failure).contains(words), "{:?}", record.failure);
     }
 
-    async fn destroy_a(&self, origin: Origin) -> Result<(), ControlError> {
+    async fn destroy_a(&self, options: RequestOptions) -> Result<(), ControlError> {
         let what = DestroySelector::Stack("a".to_owned());
-        let request =
-            DestroyForma { project_id: None, what, cascade: false, simulate: false, plan_hash: None, origin };
+        let request = DestroyForma { project_id: None, what, simulate: false, options };
         self.succeeds(&self.control.formae().destroy(&self.admin, &request).await?.operation.unwrap()).await;
         Ok(())
     }
 
     async fn apply_sealed(&self, text: &str) -> Result<(), ControlError> {
-        let request = ApplyPlanFile { project_id: None, text: text.to_owned(), simulate: false };
-        let applied = self.control.formae().apply_plan_file(&self.admin, request, &Decisions::new()).await?;
+        let request = ApplyPlanFile {
+            project_id: None,
+            text: text.to_owned(),
+            simulate: false,
+            options: RequestOptions::default(),
+        };
+        let applied = self.control.formae().apply_plan_file(&self.admin, request).await?;
         self.succeeds(&applied.operation.unwrap()).await;
         Ok(())
     }
@@ -104,7 +107,7 @@ async fn no_command_calls_a_target_that_leads_elsewhere_or_disarms_the_check() {
     assert!(seen.unseen[0].reason.contains("now leads to another cluster"), "{:?}", seen.unseen);
     let scan = world.control.discovery().discover(admin, None, None).await.unwrap();
     assert_eq!((scan.found.len(), scan.left_out[0].1.failure.code.as_str()), (0, "wrong-cluster"));
-    assert_refused(world.destroy_a(Origin::default()).await, "wrong-cluster");
+    assert_refused(world.destroy_a(RequestOptions::default()).await, "wrong-cluster");
     assert_eq!(world.cloud().calls, 0);
 
     world.switch_to("one");
@@ -120,7 +123,7 @@ async fn a_new_place_is_accepted_once_and_a_target_without_resources_follows_by_
 
     // A plan file keeps the consent, but only for the place that it was made for.
     world.switch_to("three");
-    let request = ApplyForma { origin: taking_over(), ..world.request(forma("a", 1)) };
+    let request = ApplyForma { options: taking_over(), ..world.request(forma("a", 1)) };
     let (_, sealed) = world.control.formae().seal_plan(&world.admin, &request).await.unwrap();
     world.switch_to("four");
     assert_refused(world.apply_sealed(&sealed).await, "wrong-cluster");
@@ -162,7 +165,7 @@ async fn credentials_that_may_not_ask_for_the_scope_work_until_one_is_recorded()
     world.switch_to("one");
     world.apply(forma("a", 2)).await.unwrap();
     deny();
-    let operation = world.begin_in_place(forma("new", 1), Origin::default()).await.unwrap();
+    let operation = world.begin_in_place(forma("new", 1), RequestOptions::default()).await.unwrap();
     world.assert_fails(&operation, "denied").await;
     assert_eq!(world.provider.names(), ["a0", "a1"]);
 }
@@ -176,7 +179,7 @@ async fn a_renamed_target_keeps_its_place_although_nothing_is_called() {
     world.apply(renamed).await.unwrap();
     assert_eq!(world.provider.created(), 1);
     world.switch_to("two");
-    assert_refused(world.destroy_a(Origin::default()).await, "wrong-cluster");
+    assert_refused(world.destroy_a(RequestOptions::default()).await, "wrong-cluster");
 }
 
 #[tokio::test(start_paused = true)]
@@ -218,16 +221,16 @@ async fn a_scope_that_cannot_be_fetched_allows_only_edits_of_the_state() {
     world.hide_scope();
     let preview = world.control.formae().plan(&world.admin, &world.request(forma("new", 1))).await.unwrap();
     assert!(preview.refusals[0].message.starts_with("`new0` would fail"), "{:?}", preview.refusals);
-    let operation = world.begin_in_place(forma("new", 1), Origin::default()).await.unwrap();
+    let operation = world.begin_in_place(forma("new", 1), RequestOptions::default()).await.unwrap();
     world.assert_fails(&operation, "no answer").await;
     assert_eq!(world.provider.names(), ["a0", "a1"]);
     assert_eq!(world.sync().await.failed, 2);
-    assert_refused(world.destroy_a(Origin::default()).await, "check-failed");
+    assert_refused(world.destroy_a(RequestOptions::default()).await, "check-failed");
     world.switch_to("two");
-    assert_refused(world.destroy_a(Origin::default()).await, "wrong-cluster");
+    assert_refused(world.destroy_a(RequestOptions::default()).await, "wrong-cluster");
 
-    let (resources, origin) = (vec!["a1".to_owned()], Origin::default());
-    let request = ForgetResources { project_id: None, resources, simulate: false, plan_hash: None, origin };
+    let (resources, options) = (vec!["a1".to_owned()], RequestOptions::default());
+    let request = ForgetResources { project_id: None, resources, simulate: false, options };
     let forgotten = world.control.state().forget_resources(&world.admin, &request).await.unwrap();
     world.succeeds(&forgotten.operation.unwrap()).await;
 }
@@ -237,7 +240,7 @@ async fn a_switch_during_the_first_operation_stops_its_calls_and_loses_nothing()
     for how in [How::Slow(Duration::from_secs(5)), How::Polls(8)] {
         let world = World::in_place(forma("a", 0)).await;
         world.provider.next(Operation::Create, "a0", how);
-        let operation = world.begin_in_place(forma("a", 2), Origin::default()).await.unwrap();
+        let operation = world.begin_in_place(forma("a", 2), RequestOptions::default()).await.unwrap();
         world.provider.saw(Operation::Create, "a0").await;
         world.switch_to("two");
         world.assert_fails(&operation, "now leads to another cluster").await;

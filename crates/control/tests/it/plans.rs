@@ -1,7 +1,9 @@
 //! The parts of a plan other than its steps: plugins' reviews and changed settings.
 
-use crate::world::{Cloud, World, forma};
-use formwork_control::{ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, PlannedForma};
+use crate::world::{Cloud, World, approving, forma};
+use formwork_control::{
+    ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, PlannedForma, RequestOptions,
+};
 use formwork_core_model::{Json, WireCode};
 use formwork_plugin::{Review, ReviewRequest};
 use serde_json::json;
@@ -54,14 +56,7 @@ async fn a_plugin_warns_of_updates_and_deletes_and_is_not_asked_about_the_rest()
     assert_eq!(warnings(&plan(&world, forma("app", 1)).await), [r#"Delete app1: "declared" to null"#]);
 
     let what = DestroySelector::Stack("app".to_owned());
-    let destroy = DestroyForma {
-        project_id: None,
-        what,
-        cascade: false,
-        simulate: true,
-        plan_hash: None,
-        origin: formwork_control::Origin::default(),
-    };
+    let destroy = DestroyForma { project_id: None, what, simulate: true, options: RequestOptions::default() };
     assert_eq!(
         warnings(&world.control.formae().destroy(&world.admin, &destroy).await.unwrap().planned).len(),
         2
@@ -119,7 +114,7 @@ async fn every_setting_counts_as_a_change_and_for_the_hash() {
         assert!(planned.changes_anything() && !hashes.contains(&planned.hash), "{edited}");
         hashes.push(planned.hash);
 
-        let approved_another = ApplyForma { plan_hash: Some(unchanged.hash), ..world.request(edited) };
+        let approved_another = ApplyForma { options: approving(unchanged.hash), ..world.request(edited) };
         let error = world.control.formae().apply(&world.admin, approved_another).await.unwrap_err();
         assert_eq!(error.code, WireCode::PlanOutdated);
     }
@@ -134,13 +129,8 @@ async fn a_plan_file_shows_the_policy_of_a_stack_without_resources() {
         world.control.formae().seal_plan(&world.admin, &world.request(empty.clone())).await.unwrap();
     assert!(planned.warnings[0].hint.as_ref().unwrap().contains("destroy --query stack:app"));
 
-    let file = ApplyPlanFile { project_id: None, text, simulate: false };
-    let applied = world
-        .control
-        .formae()
-        .apply_plan_file(&world.admin, file, &formwork_control::Decisions::new())
-        .await
-        .unwrap();
+    let file = ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
+    let applied = world.control.formae().apply_plan_file(&world.admin, file).await.unwrap();
     assert_eq!((applied.planned.settings.len(), &applied.planned.settings), (1, &planned.settings));
     world.succeeds(&applied.operation.unwrap()).await;
     assert!(!plan(&world, empty).await.changes_anything());
@@ -159,17 +149,14 @@ async fn a_large_create_is_planned_with_one_copy_and_applied_whole() {
         let [create] = &planned.plan.steps[..] else { panic!("one step") };
         assert!(create.inputs.is_none() && create.has_inputs());
         let applied = if through_a_file {
-            let file = ApplyPlanFile { project_id: None, text, simulate: false };
-            world
-                .control
-                .formae()
-                .apply_plan_file(&world.admin, file, &formwork_control::Decisions::new())
-                .await
+            let file =
+                ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
+            world.control.formae().apply_plan_file(&world.admin, file).await
         } else {
             world
                 .control
                 .formae()
-                .apply(&world.admin, ApplyForma { plan_hash: Some(planned.hash), ..request })
+                .apply(&world.admin, ApplyForma { options: approving(planned.hash), ..request })
                 .await
         };
         world.succeeds(&applied.unwrap().operation.unwrap()).await;
@@ -188,14 +175,7 @@ async fn a_shared_policy_alone_is_planned_applied_and_destroyed() {
     assert!(!plan(&world, alone.clone()).await.changes_anything());
 
     let what = DestroySelector::Declared(world.request(alone).forma);
-    let destroy = DestroyForma {
-        project_id: None,
-        what,
-        cascade: false,
-        simulate: true,
-        plan_hash: None,
-        origin: formwork_control::Origin::default(),
-    };
+    let destroy = DestroyForma { project_id: None, what, simulate: true, options: RequestOptions::default() };
     let planned = world.control.formae().destroy(&world.admin, &destroy).await.unwrap().planned;
     assert_eq!((planned.settings.len(), &planned.settings[0].after), (1, &None));
 }

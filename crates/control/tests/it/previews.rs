@@ -2,7 +2,7 @@
 
 use crate::MINUTE;
 use crate::world::{Cloud, World, forma};
-use formwork_control::{Decisions, DestroyForma, DestroySelector, Origin, PlannedForma};
+use formwork_control::{ApplyForma, Decisions, DestroyForma, DestroySelector, PlannedForma, RequestOptions};
 use formwork_core_model::{DiagnosticCode, ErrorCode, Json, WireCode};
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::How;
@@ -13,15 +13,19 @@ fn codes(planned: &PlannedForma) -> Vec<&str> {
 }
 
 impl World {
+    fn deciding(&self, forma: Json, decisions: &Decisions) -> ApplyForma {
+        let options = RequestOptions { decisions: decisions.clone(), ..RequestOptions::default() };
+        ApplyForma { options, ..self.request(forma) }
+    }
+
     async fn previewed(&self, forma: Json, decisions: &Decisions) -> PlannedForma {
-        self.control.formae().plan_deciding(&self.admin, &self.request(forma), decisions).await.unwrap()
+        self.control.formae().plan(&self.admin, &self.deciding(forma, decisions)).await.unwrap()
     }
 
     async fn destroy_previewed(&self, stack: &str) -> PlannedForma {
         let what = DestroySelector::Stack(stack.to_owned());
-        let origin = Origin::default();
-        let request =
-            DestroyForma { project_id: None, what, cascade: false, simulate: true, plan_hash: None, origin };
+        let options = RequestOptions::default();
+        let request = DestroyForma { project_id: None, what, simulate: true, options };
         self.control.formae().destroy(&self.admin, &request).await.unwrap().planned
     }
 }
@@ -71,13 +75,12 @@ async fn a_create_of_unknown_outcome_fails_a_preview_until_it_is_decided() {
     assert_eq!((codes(&saved).len(), saved.warnings[0].code), (0, DiagnosticCode::OutcomeUnknown));
 
     let wrong = adopting("nothing");
-    let refused =
-        formae.apply_deciding(&world.admin, world.request(forma("a", 2)), &wrong).await.unwrap_err();
+    let refused = formae.apply(&world.admin, world.deciding(forma("a", 2), &wrong)).await.unwrap_err();
     assert_eq!(world.previewed(forma("a", 2), &wrong).await.refusals[0].message, refused.message);
 
     let right = adopting("a1");
     let planned = world.previewed(forma("a", 2), &right).await;
     assert!(planned.refusals.is_empty() && planned.warnings.is_empty(), "{planned:?}");
-    let applied = formae.apply_deciding(&world.admin, world.request(forma("a", 2)), &right).await.unwrap();
+    let applied = formae.apply(&world.admin, world.deciding(forma("a", 2), &right)).await.unwrap();
     world.succeeds(&applied.operation.unwrap()).await;
 }

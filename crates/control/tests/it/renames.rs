@@ -1,7 +1,9 @@
 //! Renaming a stack, and the warnings about stacks and resources that a forma leaves behind.
 
 use crate::world::{Cloud, World, forma};
-use formwork_control::{ApplyForma, DestroyForma, DestroySelector, InventoryQuery, Origin};
+use formwork_control::{
+    ApplyForma, DestroyForma, DestroySelector, InventoryQuery, RequestOptions, RequestSource,
+};
 use formwork_core_model::{Diagnostic, ErrorCode, Json, Mode, OperationErrorCode};
 use formwork_forma_model::{SourceInputs, wire};
 use serde_json::json;
@@ -17,12 +19,17 @@ fn in_stack(label: &str, alias: Option<&str>, count: usize) -> Json {
 }
 
 /// A request from `main.pkl`, evaluated with these variables.
+fn from_file(file: &str) -> RequestOptions {
+    let source = RequestSource::new(Some("shop".to_owned()), Some(file.to_owned())).unwrap();
+    RequestOptions { source, ..RequestOptions::default() }
+}
+
 fn with_variables(world: &World, document: Json, variables: &[(&str, &str)]) -> ApplyForma {
     let mut forma = wire::from_json(document, &world.project).unwrap();
     let given: BTreeMap<_, _> = variables.iter().map(|(name, it)| ((*name).into(), (*it).into())).collect();
     forma.inputs = Some(SourceInputs::of(&forma, &given));
-    let origin = Origin::new(Some("shop".to_owned()), Some("main.pkl".to_owned()), false).unwrap();
-    ApplyForma { origin, ..World::reconciling(forma) }
+    let options = from_file("main.pkl");
+    ApplyForma { options, ..World::reconciling(forma) }
 }
 
 /// Applies a request, and returns the messages of its warnings about stacks that stay behind.
@@ -89,9 +96,14 @@ async fn a_rename_that_fails_halfway_is_finished_by_the_next_apply() {
     let (_, text) =
         world.control.formae().seal_plan(&world.admin, &world.request(new.clone())).await.unwrap();
     world.cloud().refusal = Some(OperationErrorCode::AccessDenied);
-    let file = formwork_control::ApplyPlanFile { project_id: None, text, simulate: false };
-    let decisions = formwork_control::Decisions::new();
-    let applied = world.control.formae().apply_plan_file(&world.admin, file, &decisions).await.unwrap();
+    let file = formwork_control::ApplyPlanFile {
+        project_id: None,
+        text,
+        simulate: false,
+        options: RequestOptions::default(),
+    };
+
+    let applied = world.control.formae().apply_plan_file(&world.admin, file).await.unwrap();
     world.control.operations().wait(&applied.operation.unwrap()).await.unwrap();
     assert_eq!(stacks(&world).await, ["new:1", "old:1"]);
     world.cloud().refusal = None;
@@ -104,8 +116,8 @@ async fn an_alias_for_the_stack_of_another_file_is_a_warning() {
     let world = World::with(Cloud::default(), forma("b", 1)).await;
     left_behind(&world, with_variables(&world, in_stack("old", None, 2), &[])).await;
     for (file, count) in [("main.pkl", 0), ("other.pkl", 1)] {
-        let origin = Origin::new(Some("shop".to_owned()), Some(file.to_owned()), false).unwrap();
-        let request = ApplyForma { origin, ..world.request(in_stack("new", Some("old"), 1)) };
+        let options = from_file(file);
+        let request = ApplyForma { options, ..world.request(in_stack("new", Some("old"), 1)) };
         let planned = world.control.formae().plan(&world.admin, &request).await.unwrap();
         assert_eq!(messages(&planned.warnings, ErrorCode::StackAppliedElsewhere).len(), count, "{file}");
     }
@@ -159,10 +171,9 @@ async fn a_destroy_names_the_resources_and_the_renamed_stack_that_it_leaves() {
     applied["Resources"][2]["Properties"]["uses"] = json!("nothing");
     left_behind(&world, with_variables(&world, applied, &[])).await;
     let warnings = async |document: Json| {
-        let ApplyForma { forma, origin, .. } = with_variables(&world, document, &[]);
+        let ApplyForma { forma, options, .. } = with_variables(&world, document, &[]);
         let what = DestroySelector::Declared(forma);
-        let request =
-            DestroyForma { project_id: None, what, cascade: false, simulate: true, plan_hash: None, origin };
+        let request = DestroyForma { project_id: None, what, simulate: true, options };
         world.control.formae().destroy(&world.admin, &request).await.unwrap().planned.warnings
     };
     assert!(warnings(in_stack("old", None, 3)).await.is_empty());

@@ -2,7 +2,9 @@
 
 use crate::effects::{allow, site, with};
 use crate::world::{Cloud, FRAGILE_RULE_LOADS, World, forma};
-use formwork_control::{ApplyPlanFile, ControlError, Decisions, Principal, Proposal, Submission};
+use formwork_control::{
+    ApplyForma, ApplyPlanFile, ControlError, Principal, Proposal, RequestOptions, Submission,
+};
 use formwork_core_model::{ErrorCode, Json, WireCode};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -25,17 +27,17 @@ impl World {
 #[tokio::test(start_paused = true)]
 async fn a_stored_rule_stops_an_apply_an_earlier_plan_file_and_a_review() {
     let world = World::with(Cloud::default(), site("a")).await;
-    let (formae, admin, none) = (world.control.formae(), &world.admin, &Decisions::new());
+    let (formae, admin) = (world.control.formae(), &world.admin);
     let request = world.request(valued("a", "public"));
     let (_, text) = formae.seal_plan(admin, &request).await.unwrap();
     world.store_rule("private", "public").await;
 
     let violated = Some(ErrorCode::RuleViolated);
-    let planned = formae.plan_deciding(admin, &request, none).await.unwrap();
+    let planned = formae.plan(admin, &request).await.unwrap();
     assert!(planned.refusals[0].message.contains("`private` rejects `a0`"), "{:?}", planned.refusals);
     assert_eq!(code(formae.apply(admin, request.clone()).await), violated);
-    let file = ApplyPlanFile { project_id: None, text, simulate: false };
-    assert_eq!(code(formae.apply_plan_file(admin, file, none).await), violated);
+    let file = ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
+    assert_eq!(code(formae.apply_plan_file(admin, file).await), violated);
     let submission = Submission { proposal: Proposal::Apply(request), plan_hash: None, environment: None };
     assert_eq!(code(world.control.reviews().submit(admin, submission, |_| Json::Null).await), violated);
     assert_eq!(world.cloud().objects.values().next().unwrap()["value"], "declared");
@@ -47,10 +49,14 @@ async fn a_stored_rule_stops_an_apply_an_earlier_plan_file_and_a_review() {
 async fn a_request_adds_rules_and_cannot_replace_a_stored_one() {
     let world = World::with(Cloud::default(), site("a")).await;
     world.store_rule("same", "one").await;
-    let mut caller: Principal = world.admin.clone();
-    caller.via.project_rules = Some(BTreeMap::from([("same".to_owned(), "two".to_owned())]).into());
+    let project_rules = BTreeMap::from([("same".to_owned(), "two".to_owned())]).into();
+    let options = RequestOptions { project_rules, ..RequestOptions::default() };
     for value in ["one", "two"] {
-        assert_eq!(code(world.apply_for(&caller, valued("a", value)).await), Some(ErrorCode::RuleViolated));
+        let request = ApplyForma { options: options.clone(), ..world.request(valued("a", value)) };
+        assert_eq!(
+            code(world.control.formae().apply(&world.admin, request).await),
+            Some(ErrorCode::RuleViolated)
+        );
     }
     world.apply(valued("a", "two")).await.unwrap();
 }
@@ -66,8 +72,7 @@ async fn a_rule_gets_a_mark_for_an_unknown_value_and_for_a_secret() {
         assert_eq!(code(world.apply(declared.clone()).await), Some(ErrorCode::RuleViolated), "{mark}");
     }
     world.store_rule("marks", "hush").await;
-    let planned =
-        world.control.formae().plan_deciding(&world.admin, &world.request(declared), &Decisions::new()).await;
+    let planned = world.control.formae().plan(&world.admin, &world.request(declared)).await;
     assert!(planned.unwrap().refusals.is_empty());
 }
 

@@ -1,24 +1,25 @@
 //! Moving and forgetting resources in the state, and the ownership of the stacks that a request reaches.
 
-use crate::world::{Cloud, World, forma};
+use crate::world::{Cloud, World, approving, forma};
 use formwork_control::{
-    AppliedForma, ApplyForma, ApplyPlanFile, ControlError, Decisions, DestroyForma, DestroySelector,
-    ForgetResources, MoveResource, Origin,
+    AppliedForma, ApplyForma, ApplyPlanFile, ControlError, DestroyForma, DestroySelector, ForgetResources,
+    MoveResource, RequestOptions, RequestSource,
 };
 use formwork_core_model::{Json, Mode, WireCode};
 use serde_json::json;
 
 type Outcome = Result<AppliedForma, ControlError>;
 
-fn from(project: &str, take_over: bool) -> Origin {
-    Origin::new(Some(project.to_owned()), None, take_over).unwrap()
+fn from(project: &str, take_over: bool) -> RequestOptions {
+    let source = RequestSource::new(Some(project.to_owned()), None).unwrap();
+    RequestOptions { source, take_over, ..RequestOptions::default() }
 }
 
 fn moving(source: &str, destination: &str) -> MoveResource {
     let source = source.to_owned();
     let destination = destination.to_owned();
-    let origin = Origin::default();
-    MoveResource { project_id: None, source, destination, simulate: false, plan_hash: None, origin }
+    let options = RequestOptions::default();
+    MoveResource { project_id: None, source, destination, simulate: false, options }
 }
 
 fn name_of(stack: &str, label: &str) -> Json {
@@ -42,8 +43,9 @@ impl World {
         self.finished(self.control.state().move_resource(&self.admin, &request).await).await
     }
 
-    async fn applied_from(&self, origin: Origin, mode: Mode, forma: Json) -> Outcome {
-        let request = ApplyForma { origin, mode, cascade: true, ..self.request(forma) };
+    async fn applied_from(&self, options: RequestOptions, mode: Mode, forma: Json) -> Outcome {
+        let request =
+            ApplyForma { options: RequestOptions { cascade: true, ..options }, mode, ..self.request(forma) };
         self.finished(self.control.formae().apply(&self.admin, request).await).await
     }
 
@@ -109,7 +111,11 @@ async fn a_move_needs_a_source_a_free_destination_and_the_approved_plan() {
         (moving("a0", "a1"), WireCode::NameConflict, "`a/MEM::Test::Thing/a1` is already in the state"),
         (moving("a0", "a/"), WireCode::ValidationFailed, "to itself"),
         (moving("a0", "a/MEM::Test::Other/x"), WireCode::ValidationFailed, "cannot change the type"),
-        (MoveResource { plan_hash: Some(other), ..moving("a0", "new") }, WireCode::PlanOutdated, "approved"),
+        (
+            MoveResource { options: approving(other), ..moving("a0", "new") },
+            WireCode::PlanOutdated,
+            "approved",
+        ),
     ] {
         let error = world.moved(request).await.unwrap_err();
         assert!(error.code == code && error.message.contains(text), "{error:?}");
@@ -145,15 +151,14 @@ async fn the_state_of_another_project_is_edited_only_with_take_over() {
     let world = World::of_two_projects().await;
     for (source, destination) in [("b0", "new"), ("b0", "a/"), ("a0", "b/")] {
         assert_foreign(
-            world.moved(MoveResource { origin: from("one", false), ..moving(source, destination) }).await,
+            world.moved(MoveResource { options: from("one", false), ..moving(source, destination) }).await,
         );
     }
-    world.moved(MoveResource { origin: from("one", true), ..moving("b0", "new") }).await.unwrap();
+    world.moved(MoveResource { options: from("one", true), ..moving("b0", "new") }).await.unwrap();
 
-    let forget = async |origin| {
+    let forget = async |options| {
         let resources = vec!["new".to_owned()];
-        let request =
-            ForgetResources { project_id: None, resources, simulate: false, plan_hash: None, origin };
+        let request = ForgetResources { project_id: None, resources, simulate: false, options };
         world.finished(world.control.state().forget_resources(&world.admin, &request).await).await
     };
     assert_foreign(forget(from("one", false)).await);
@@ -163,10 +168,10 @@ async fn the_state_of_another_project_is_edited_only_with_take_over() {
 
 #[tokio::test(start_paused = true)]
 async fn an_apply_cascades_into_another_project_only_with_take_over_or_without_an_id() {
-    for origin in [from("one", true), Origin::default()] {
+    for options in [from("one", true), RequestOptions::default()] {
         let world = World::of_two_projects().await;
         assert_foreign(world.applied_from(from("one", false), Mode::Reconcile, forma("a", 1)).await);
-        world.applied_from(origin, Mode::Reconcile, forma("a", 1)).await.unwrap();
+        world.applied_from(options, Mode::Reconcile, forma("a", 1)).await.unwrap();
         assert_eq!(world.addresses().await, ["a/a0"]);
     }
 }
@@ -174,10 +179,14 @@ async fn an_apply_cascades_into_another_project_only_with_take_over_or_without_a
 #[tokio::test(start_paused = true)]
 async fn a_destroy_cascades_into_another_project_only_with_take_over() {
     let world = World::of_two_projects().await;
-    let destroy = async |origin| {
+    let destroy = async |options| {
         let what = DestroySelector::Stack("a".to_owned());
-        let request =
-            DestroyForma { project_id: None, what, cascade: true, simulate: false, plan_hash: None, origin };
+        let request = DestroyForma {
+            project_id: None,
+            what,
+            simulate: false,
+            options: RequestOptions { cascade: true, ..options },
+        };
         world.finished(world.control.formae().destroy(&world.admin, &request).await).await
     };
     assert_foreign(destroy(from("one", false)).await);
@@ -201,19 +210,15 @@ async fn an_alias_takes_a_resource_of_another_project_only_with_take_over() {
 #[tokio::test(start_paused = true)]
 async fn a_plan_file_is_outdated_once_another_project_has_taken_its_stack_over() {
     let world = World::of_two_projects().await;
-    let file = async |origin| {
-        let request = ApplyForma { origin, ..world.request(forma("a", 3)) };
+    let file = async |options| {
+        let request = ApplyForma { options, ..world.request(forma("a", 3)) };
         let text = world.control.formae().seal_plan(&world.admin, &request).await.unwrap().1;
-        ApplyPlanFile { project_id: None, text, simulate: false }
+        ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() }
     };
     let of_one = file(from("one", false)).await;
-    let without_id = file(Origin::default()).await;
+    let without_id = file(RequestOptions::default()).await;
     world.applied_from(from("two", true), Mode::Reconcile, forma("a", 2)).await.unwrap();
-    let error =
-        world.control.formae().apply_plan_file(&world.admin, of_one, &Decisions::new()).await.unwrap_err();
+    let error = world.control.formae().apply_plan_file(&world.admin, of_one).await.unwrap_err();
     assert!(error.code == WireCode::PlanOutdated && error.message.contains("taken over"), "{error:?}");
-    world
-        .finished(world.control.formae().apply_plan_file(&world.admin, without_id, &Decisions::new()).await)
-        .await
-        .unwrap();
+    world.finished(world.control.formae().apply_plan_file(&world.admin, without_id).await).await.unwrap();
 }

@@ -4,12 +4,12 @@
 
 use formwork_control::rule_engine::{Finding, FindingKind, LoadedRule, RuleChange, RuleEngine, RuleSettings};
 use formwork_control::{
-    ApplyForma, Clock, Control, ControlError, ControlOptions, OutsideTypes, PluginTypes, Principal, Role,
-    Synchronize, Synchronized,
+    ApplyForma, Clock, Control, ControlError, ControlOptions, OutsideTypes, PluginTypes, Principal,
+    RequestOptions, Role, Synchronize, Synchronized,
 };
 use formwork_core_model::{
-    Catalog, Discovery, InstanceKey, Json, Kind, Mode, OnFailure, OperationId, OperationStatus, ProjectId,
-    PropertySchema, Schema, TypeCapabilities, TypeName, TypeRules,
+    Catalog, Discovery, InstanceKey, Json, Kind, Mode, OnFailure, OperationId, OperationStatus, PlanHash,
+    ProjectId, PropertySchema, Schema, TypeCapabilities, TypeName, TypeRules,
 };
 use formwork_engine::EngineOptions;
 use formwork_iam::{Layer, Subject};
@@ -112,6 +112,11 @@ pub(crate) fn forma(stack: &str, count: usize) -> Json {
         "Schemas": { THING: schema },
         "Resources": (0..count).map(thing).collect::<Json>(),
     })
+}
+
+/// The options of a request that accepts only the plan with this hash.
+pub(crate) fn approving(hash: PlanHash) -> RequestOptions {
+    RequestOptions { plan_hash: Some(hash), ..RequestOptions::default() }
 }
 
 /// The use cases over some plugins, with an administrator and a project of this name.
@@ -218,11 +223,8 @@ impl World {
             project_id: None,
             forma: Arc::new(forma),
             mode: Mode::Reconcile,
-            force: false,
-            cascade: false,
             on_failure: OnFailure::Continue,
-            plan_hash: None,
-            origin: formwork_control::Origin::default(),
+            options: RequestOptions::default(),
         }
     }
 

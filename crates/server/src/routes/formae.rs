@@ -7,13 +7,13 @@ use crate::guard::Caller;
 use crate::openapi::reference;
 use crate::query::Query;
 use crate::router::App;
-use crate::{routes, views};
+use crate::{request_options, routes, views};
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::routing::{get, post};
 use formwork_api as wire;
 use formwork_control as control;
-use formwork_control::{Decisions, ExtractFormat, Gate, Origin, Principal};
+use formwork_control::{ExtractFormat, Gate, Principal, RequestOptions};
 use formwork_core_model::{Json, Mode, OnFailure, ProjectId};
 use formwork_forma_model::Forma;
 use formwork_forma_model::extract::{ExtractedFile, Loss, Report, SecretsAs, Split};
@@ -81,25 +81,25 @@ const SECRETS: Parameter = Parameter {
     doc: "Whether a forma in Pkl is to `ask` for each secret (if not given), or to `keep` the one that is there.",
 };
 
-pub(super) const UNKNOWN_OUTCOMES: Parameter = Parameter {
+pub(crate) const UNKNOWN_OUTCOMES: Parameter = Parameter {
     name: "unknown_outcomes",
     kind: "string",
     doc: "Decisions about creates whose outcome is unknown, as a JSON object: for each label, the native id of the object to adopt, or null if nothing was created.",
 };
 
-pub(super) const SOURCE_PROJECT: Parameter = Parameter {
+pub(crate) const SOURCE_PROJECT: Parameter = Parameter {
     name: "source_project",
     kind: "string",
     doc: "The id in the caller's `formwork.json`. A stack that another such project owns is not reconciled or destroyed. The forma's member `SourceFile` may name its file.",
 };
 
-pub(super) const SOURCE_ENVIRONMENT: Parameter = Parameter {
+pub(crate) const SOURCE_ENVIRONMENT: Parameter = Parameter {
     name: "source_environment",
     kind: "string",
     doc: "The environment in the caller's `formwork.json`. A stack or formation of another environment is not changed without `take_over`.",
 };
 
-pub(super) const TAKE_OVER: Parameter = Parameter {
+pub(crate) const TAKE_OVER: Parameter = Parameter {
     name: "take_over",
     kind: "boolean",
     doc: "Whether to change stacks that another `source_project` owns.",
@@ -171,44 +171,26 @@ async fn submit(State(app): State<App>, Caller(principal): Caller, query: Query,
 
 /// Applies or destroys, as the body says.
 pub(super) async fn run(app: App, principal: Principal, body: wire::FormaCommand, query: &Query) -> Answer {
-    let (decisions, origin) = (decisions(query)?, origin(query, body.forma.as_ref())?);
+    let options = request_options::of_forma(query, body.forma.as_ref())?;
     match body.command {
         wire::FormaCommandKind::Apply => match (body.forma.is_some(), body.plan.is_some(), &body.query) {
-            (true, false, None) => apply(&app, principal, body, decisions, origin).await,
+            (true, false, None) => apply(&app, principal, body, options).await,
             (false, true, None) if body.simulate && query.flag(AS_SAVED.name, false)? => {
                 let text = body.plan.unwrap_or_default();
                 answer(None, app.control.formae().show_plan_file(&principal, &text).await?, None)
             }
-            (false, true, None) => apply_plan(&app, principal, body, decisions).await,
+            (false, true, None) => apply_plan(&app, principal, body, options).await,
             _ => Err(ApiFailure::validation("Apply requires exactly one of `forma` and `plan`")),
         },
-        wire::FormaCommandKind::Destroy => destroy(&app, principal, body, decisions, origin).await,
+        wire::FormaCommandKind::Destroy => destroy(&app, principal, body, options).await,
     }
-}
-
-pub(super) fn origin(query: &Query, forma: Option<&Json>) -> Result<Origin, ApiFailure> {
-    let project = query.text(SOURCE_PROJECT.name).map(str::to_owned);
-    let file = forma.and_then(|forma| forma["SourceFile"].as_str()).map(str::to_owned);
-    Ok(Origin::new(project, file, query.flag(TAKE_OVER.name, false)?)?.in_environment(environment(query)?))
-}
-
-pub(super) fn environment(query: &Query) -> Result<Option<formwork_control::EnvironmentName>, ApiFailure> {
-    Ok(query.text(SOURCE_ENVIRONMENT.name).map(formwork_control::EnvironmentName::new).transpose()?)
-}
-
-pub(super) fn decisions(query: &Query) -> Result<Decisions, ApiFailure> {
-    let Some(text) = query.text(UNKNOWN_OUTCOMES.name) else { return Ok(Decisions::new()) };
-    let named = serde_json::from_str::<std::collections::BTreeMap<String, Option<String>>>(text);
-    named.map(views::decisions).map_err(|_| {
-        ApiFailure::validation("`unknown_outcomes` must be a JSON object whose values are native ids or null")
-    })
 }
 
 pub(super) fn apply_request(
     app: &App,
     principal: &Principal,
     body: wire::FormaCommand,
-    origin: Origin,
+    options: RequestOptions,
 ) -> Result<control::ApplyForma, ApiFailure> {
     let named = body.project_id.map(ProjectId::from);
     let project = app.control.projects().named(principal, named.as_ref())?;
@@ -220,43 +202,37 @@ pub(super) fn apply_request(
             wire::FormaMode::Reconcile => Mode::Reconcile,
             wire::FormaMode::Patch => Mode::Patch,
         },
-        force: body.force,
-        cascade: body.on_dependents == wire::OnDependents::Cascade,
+
         on_failure: match body.on_failure {
             Some(wire::OnFailure::Rollback) => OnFailure::RollBack,
             Some(wire::OnFailure::Keep) | None => OnFailure::Continue,
         },
-        plan_hash: views::plan_hash(body.plan_hash)?,
-        origin,
+        options: RequestOptions {
+            force: body.force,
+            cascade: body.on_dependents == wire::OnDependents::Cascade,
+            plan_hash: views::plan_hash(body.plan_hash)?,
+            ..options
+        },
     })
 }
 
-async fn apply(
-    app: &App,
-    principal: Principal,
-    body: wire::FormaCommand,
-    decisions: Decisions,
-    origin: Origin,
-) -> Answer {
+async fn apply(app: &App, principal: Principal, body: wire::FormaCommand, options: RequestOptions) -> Answer {
     let wanted = (body.simulate, body.plan_out);
-    let apply = apply_request(app, &principal, body, origin)?;
+    let apply = apply_request(app, &principal, body, options)?;
     match wanted {
-        (true, true) if !decisions.is_empty() => Err(decisions_in_plan_file()),
+        (true, true) if !apply.options.decisions.is_empty() => Err(decisions_in_plan_file()),
         (true, true) => {
             let (planned, text) = app.control.formae().seal_plan(&principal, &apply).await?;
             answer(None, planned, Some(text))
         }
         (true, false) => {
-            let planned = app.control.formae().plan_deciding(&principal, &apply, &decisions).await?;
+            let planned = app.control.formae().plan(&principal, &apply).await?;
             answer(None, planned, None)
         }
         (false, true) => Err(ApiFailure::validation("`plan_out` requires `simulate`")),
         (false, false) => {
             let control = app.control.clone();
-            applied(
-                detached(async move { control.formae().apply_deciding(&principal, apply, &decisions).await })
-                    .await?,
-            )
+            applied(detached(async move { control.formae().apply(&principal, apply).await }).await?)
         }
     }
 }
@@ -364,25 +340,23 @@ async fn apply_plan(
     app: &App,
     principal: Principal,
     body: wire::FormaCommand,
-    decisions: Decisions,
+    options: RequestOptions,
 ) -> Answer {
     let request = control::ApplyPlanFile {
         project_id: body.project_id.map(ProjectId::from),
         text: body.plan.unwrap_or_default(),
         simulate: body.simulate,
+        options,
     };
     let control = app.control.clone();
-    applied(
-        detached(async move { control.formae().apply_plan_file(&principal, request, &decisions).await })
-            .await?,
-    )
+    applied(detached(async move { control.formae().apply_plan_file(&principal, request).await }).await?)
 }
 
 pub(super) fn destroy_request(
     app: &App,
     principal: &Principal,
     body: wire::FormaCommand,
-    origin: Origin,
+    options: RequestOptions,
 ) -> Result<control::DestroyForma, ApiFailure> {
     let named = body.project_id.map(ProjectId::from);
     let project = app.control.projects().named(principal, named.as_ref())?;
@@ -394,10 +368,12 @@ pub(super) fn destroy_request(
     Ok(control::DestroyForma {
         project_id: named,
         what,
-        cascade: body.on_dependents == wire::OnDependents::Cascade,
         simulate: body.simulate,
-        plan_hash: views::plan_hash(body.plan_hash)?,
-        origin,
+        options: RequestOptions {
+            cascade: body.on_dependents == wire::OnDependents::Cascade,
+            plan_hash: views::plan_hash(body.plan_hash)?,
+            ..options
+        },
     })
 }
 
@@ -405,23 +381,19 @@ async fn destroy(
     app: &App,
     principal: Principal,
     body: wire::FormaCommand,
-    decisions: Decisions,
-    origin: Origin,
+    options: RequestOptions,
 ) -> Answer {
     let is_saved = body.simulate && body.plan_out;
-    let destroy = destroy_request(app, &principal, body, origin)?;
+    let destroy = destroy_request(app, &principal, body, options)?;
     if is_saved {
-        if !decisions.is_empty() {
+        if !destroy.options.decisions.is_empty() {
             return Err(decisions_in_plan_file());
         }
         let (planned, text) = app.control.formae().seal_destroy(&principal, destroy).await?;
         return answer(None, planned, Some(text));
     }
     let control = app.control.clone();
-    applied(
-        detached(async move { control.formae().destroy_deciding(&principal, &destroy, &decisions).await })
-            .await?,
-    )
+    applied(detached(async move { control.formae().destroy(&principal, &destroy).await }).await?)
 }
 
 async fn graph(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {

@@ -1,6 +1,6 @@
 //! `/formations`: the routes of the template workflow.
 
-use super::formae::{PROVIDERS, SOURCE_ENVIRONMENT, environment};
+use super::formae::{PROVIDERS, SOURCE_ENVIRONMENT};
 use super::{Answer, Id, Reading, detached, json, page};
 use crate::endpoint::{Endpoint, PAGING, Parameter};
 use crate::failure::ApiFailure;
@@ -9,7 +9,7 @@ use crate::openapi::{page_of, reference};
 use crate::query::Query;
 use crate::router::App;
 use crate::source_lines::SentTemplate;
-use crate::views;
+use crate::{request_options, views};
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::routing::{delete, get, post, put};
@@ -17,7 +17,7 @@ use formwork_api::{
     CreateFormation, DeleteResult, GraphFormation, OperationAccepted, PlanFormation, UpdateFormation,
     ValidateFormation,
 };
-use formwork_control::{Decisions, Deploy, Gate, Principal};
+use formwork_control::{Decisions, Deploy, Gate, Principal, RequestOptions};
 use formwork_core_model::{OperationStatus, ProjectId, StackId, WireCode};
 
 pub(super) const WAIT: Parameter = Parameter {
@@ -217,28 +217,28 @@ async fn schema(State(app): State<App>, Caller(_): Caller) -> Answer {
 
 async fn plan(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {
     let (strict, destroy) = (query.flag(STRICT.name, false)?, query.flag(DESTROY.name, false)?);
-    let take_over = query.flag(TAKE_OVER.name, false)?;
+
     let reading = Reading::in_project(Gate::PlanFormation, app.options.formation_body);
     let body: PlanFormation = reading.read(&app, &principal, request).await?;
-    let decisions = super::formae::decisions(&query)?;
-    let formations = app.control.formations().in_environment(environment(&query)?);
+    let options = request_options::of_query(&query)?;
+    let formations = app.control.formations();
     if destroy {
-        let planned =
-            formations.plan_deletion(&principal, &formation_to_delete(body)?, &decisions, take_over).await?;
+        let planned = formations.plan_deletion(&principal, &formation_to_delete(body)?, &options).await?;
         return json(StatusCode::OK, &crate::plan_views::formation(planned));
     }
     let save = body.save.unwrap_or(false);
-    if !decisions.is_empty() && (save || !strict) {
+    if !options.decisions.is_empty() && (save || !strict) {
         return Err(ApiFailure::validation(
             "`unknown_outcomes` requires `strict` or `destroy`, and cannot be saved",
         ));
     }
     let sent = SentTemplate::of(body.template.as_ref());
-    let plan = views::plan(body, take_over);
+    let plan = views::plan(body, options);
     let planned = if save {
-        detached(async move { formations.save_plan(&principal, plan).await }).await
+        let control = app.control.clone();
+        detached(async move { control.formations().save_plan(&principal, plan).await }).await
     } else if strict {
-        formations.plan_strictly(&principal, plan, &decisions).await.map_err(ApiFailure::from)
+        formations.plan_strictly(&principal, plan).await.map_err(ApiFailure::from)
     } else {
         formations.plan(&principal, plan).await.map_err(ApiFailure::from)
     };
@@ -262,10 +262,10 @@ async fn create(State(app): State<App>, Caller(principal): Caller, query: Query,
     let reading = Reading::in_project(Gate::CreateFormation, app.options.formation_body);
     let body: CreateFormation = reading.read(&app, &principal, request).await?;
     let sent = SentTemplate::of(Some(&body.template));
-    let create = views::create(body)?;
-    let (formations, asking) =
-        (app.control.formations().in_environment(environment(&query)?), principal.clone());
-    let deploy = detached(async move { formations.create(&asking, create).await }).await;
+    let create = views::create(body, request_options::of_query(&query)?)?;
+    let control = app.control.clone();
+    let asking = principal.clone();
+    let deploy = detached(async move { control.formations().create(&asking, create).await }).await;
     let deploy = sent.quoted_in_failure(&app, deploy).await?;
     deployed(&app, &principal, deploy, wait, StatusCode::CREATED).await
 }
@@ -282,10 +282,10 @@ async fn update(
     let reading = Reading::new(Gate::UpdateFormation(id.clone()), app.options.formation_body);
     let body: UpdateFormation = reading.read(&app, &principal, request).await?;
     let sent = SentTemplate::of(body.template.as_ref());
-    let update = views::update(body, query.flag(TAKE_OVER.name, false)?)?;
-    let (formations, asking) =
-        (app.control.formations().in_environment(environment(&query)?), principal.clone());
-    let deploy = detached(async move { formations.update(&asking, &id, update).await }).await;
+    let update = views::update(body, request_options::of_query(&query)?)?;
+    let control = app.control.clone();
+    let asking = principal.clone();
+    let deploy = detached(async move { control.formations().update(&asking, &id, update).await }).await;
     let deploy = sent.quoted_in_failure(&app, deploy).await?;
     deployed(&app, &principal, deploy, wait, StatusCode::OK).await
 }
@@ -313,15 +313,15 @@ fn accepted(deploy: &Deploy) -> Answer {
 
 async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> Answer {
     let wait = query.flag(WAIT.name, true)?;
-    let decisions = decisions(&query)?;
-    let take_over = query.flag(TAKE_OVER.name, false)?;
-    let approved = views::plan_hash(query.text(PLAN_HASH.name).map(str::to_owned))?;
-    let (formations, asking) =
-        (app.control.formations().in_environment(environment(&query)?), principal.clone());
-    let deploy = detached(async move {
-        formations.delete_as_planned(&asking, &id.into(), &decisions, approved, take_over).await
-    })
-    .await?;
+    let options = RequestOptions {
+        decisions: decisions(&query)?,
+        plan_hash: views::plan_hash(query.text(PLAN_HASH.name).map(str::to_owned))?,
+        ..request_options::of_query(&query)?
+    };
+    let control = app.control.clone();
+    let asking = principal.clone();
+    let deploy =
+        detached(async move { control.formations().delete(&asking, &id.into(), &options).await }).await?;
     if !wait {
         return accepted(&deploy);
     }

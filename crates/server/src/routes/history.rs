@@ -1,8 +1,7 @@
 //! The plan of a past command, `/blame` and `/rollback`.
 
 use super::formae::{
-    PROJECT, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, UNKNOWN_OUTCOMES, applied, decisions, origin,
-    shown,
+    PROJECT, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, UNKNOWN_OUTCOMES, applied, shown,
 };
 use super::{Answer, Id, Reading, detached, json, large_answer};
 use crate::endpoint::{Endpoint, Parameter};
@@ -10,6 +9,7 @@ use crate::failure::ApiFailure;
 use crate::guard::Caller;
 use crate::openapi::reference;
 use crate::query::Query;
+use crate::request_options;
 use crate::router::App;
 use crate::views;
 use axum::extract::{Request, State};
@@ -114,10 +114,9 @@ async fn roll_back(
     request: Request,
 ) -> Answer {
     let body = Reading::in_project(Gate::PlanForma, app.options.body).read(&app, &principal, request).await?;
-    let (request, decisions, control) = (rollback(body, &query)?, decisions(&query)?, app.control.clone());
-    applied(
-        detached(async move { control.formae().roll_back(&principal, &request, &decisions).await }).await?,
-    )
+    let request = rollback(body, &query)?;
+    let control = app.control.clone();
+    applied(detached(async move { control.formae().roll_back(&principal, &request).await }).await?)
 }
 
 pub(super) fn rollback(body: wire::Rollback, query: &Query) -> Result<control::RollBack, ApiFailure> {
@@ -126,11 +125,13 @@ pub(super) fn rollback(body: wire::Rollback, query: &Query) -> Result<control::R
         stack: body.stack,
         to: body.to.into(),
         exclude: body.exclude,
-        force: body.force,
-        cascade: body.on_dependents == Some(wire::OnDependents::Cascade),
         simulate: body.simulate,
-        plan_hash: views::plan_hash(body.plan_hash)?,
-        origin: origin(query, None)?,
+        options: control::RequestOptions {
+            force: body.force,
+            cascade: body.on_dependents == Some(wire::OnDependents::Cascade),
+            plan_hash: views::plan_hash(body.plan_hash)?,
+            ..request_options::of_query(query)?
+        },
     })
 }
 

@@ -1,6 +1,6 @@
 //! `/plans`: plans that were kept, by their hash.
 
-use super::formae::{SOURCE_ENVIRONMENT, environment};
+use super::formae::SOURCE_ENVIRONMENT;
 use super::formations::{WAIT, deployed};
 use super::{Answer, Id, Reading, detached, json};
 use crate::endpoint::Endpoint;
@@ -64,9 +64,12 @@ async fn apply(
     let hash = hash(&id)?;
     let body: ApplyPlan =
         Reading::new(Gate::ApplyPlan(hash), app.options.body).read(&app, &principal, request).await?;
-    let (formations, asking) =
-        (app.control.formations().in_environment(environment(&query)?), principal.clone());
-    let deploy =
-        detached(async move { formations.apply_plan(&asking, hash, body.name.as_deref()).await }).await?;
+    let options = crate::request_options::of_query(&query)?;
+    let control = app.control.clone();
+    let asking = principal.clone();
+    let deploy = detached(async move {
+        control.formations().apply_plan(&asking, hash, body.name.as_deref(), &options).await
+    })
+    .await?;
     deployed(&app, &principal, deploy, wait, StatusCode::OK).await
 }

@@ -1,8 +1,6 @@
 //! `/reviews` and `/approval-requirements`.
 
-use super::formae::{
-    self, PROJECT, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, UNKNOWN_OUTCOMES, environment,
-};
+use super::formae::{self, PROJECT, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, UNKNOWN_OUTCOMES};
 use super::{Answer, Id, Reading, detached, history, json, large_answer, page, state};
 use crate::endpoint::{Endpoint, PAGING, Parameter};
 use crate::failure::ApiFailure;
@@ -10,7 +8,7 @@ use crate::guard::Caller;
 use crate::openapi::{list_of, page_of, reference};
 use crate::query::Query;
 use crate::router::App;
-use crate::views;
+use crate::{request_options, views};
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::routing::{get, post};
@@ -107,7 +105,11 @@ async fn submit(State(app): State<App>, Caller(principal): Caller, query: Query,
         Reading::open(app.options.forma_body).read(&app, &principal, request).await?;
     let plan_hash = views::plan_hash(body.plan_hash.take())?;
     let proposal = proposal(&app, &principal, body, &query)?;
-    let submission = control::Submission { proposal, plan_hash, environment: environment(&query)? };
+    let submission = control::Submission {
+        proposal,
+        plan_hash,
+        environment: request_options::of_query(&query)?.environment,
+    };
     let control = app.control.clone();
     let review =
         detached(async move { control.reviews().submit(&principal, submission, formae::shown).await })
@@ -121,19 +123,19 @@ fn proposal(
     body: wire::SubmitReview,
     query: &Query,
 ) -> Result<Proposal, ApiFailure> {
-    let (take_over, environment) = (query.flag(TAKE_OVER.name, false)?, environment(query)?);
+    let options = request_options::of_query(query)?;
     let command = |command: wire::FormaCommand| {
         let command = wire::FormaCommand { plan_hash: None, ..command };
-        let origin = formae::origin(query, command.forma.as_ref())?;
+        let options = request_options::of_forma(query, command.forma.as_ref())?;
         match command.command {
             wire::FormaCommandKind::Apply if command.forma.is_none() || command.plan.is_some() => {
                 Err(ApiFailure::validation("To submit an apply, `command` must have `forma` and no `plan`"))
             }
             wire::FormaCommandKind::Apply => {
-                formae::apply_request(app, principal, command, origin).map(Proposal::Apply)
+                formae::apply_request(app, principal, command, options).map(Proposal::Apply)
             }
             wire::FormaCommandKind::Destroy => {
-                formae::destroy_request(app, principal, command, origin).map(Proposal::Destroy)
+                formae::destroy_request(app, principal, command, options).map(Proposal::Destroy)
             }
         }
     };
@@ -142,15 +144,9 @@ fn proposal(
         body.state_move.map(|it| state::move_request(it, query).map(Proposal::Move)),
         body.state_remove.map(|it| state::remove_request(it, query).map(Proposal::Forget)),
         body.rollback.map(|it| history::rollback(it, query).map(Proposal::RollBack)),
-        body.template.map(|it| {
-            Ok(Proposal::Deploy {
-                plan: views::plan(it, take_over),
-                name: body.name,
-                environment: environment.clone(),
-            })
-        }),
-        body.delete_formation
-            .map(|id| Ok(Proposal::DeleteFormation { id: id.into(), take_over, environment })),
+        body.template
+            .map(|it| Ok(Proposal::Deploy { plan: views::plan(it, options.clone()), name: body.name })),
+        body.delete_formation.map(|id| Ok(Proposal::DeleteFormation { id: id.into(), options })),
         body.lift.map(|it| {
             let remaining = it.allow_self.then_some(Requirement { allow_self: true });
             Ok(Proposal::Lift { project_id: it.project_id.map(ProjectId::from), stack: it.stack, remaining })
@@ -197,8 +193,9 @@ async fn reject(State(app): State<App>, Caller(principal): Caller, Id(id): Id, r
 }
 
 async fn apply(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> Answer {
-    let (control, decisions) = (app.control.clone(), formae::decisions(&query)?);
-    let review = detached(async move { control.reviews().apply(&principal, &id, &decisions).await }).await?;
+    let options = request_options::of_query(&query)?;
+    let control = app.control.clone();
+    let review = detached(async move { control.reviews().apply(&principal, &id, &options).await }).await?;
     answer(&app, StatusCode::ACCEPTED, review)
 }
 

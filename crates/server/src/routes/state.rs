@@ -1,12 +1,13 @@
 //! `/state` and `/outputs`: the state of formae, and the outputs of their stacks.
 
-use super::formae::{PROJECT, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, applied, origin};
+use super::formae::{PROJECT, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, applied};
 use super::{Answer, Reading, detached, json};
 use crate::endpoint::{Endpoint, Parameter};
 use crate::failure::ApiFailure;
 use crate::guard::Caller;
 use crate::openapi::{list_of, reference};
 use crate::query::Query;
+use crate::request_options;
 use crate::router::App;
 use crate::views;
 use axum::extract::{Request, State};
@@ -179,8 +180,10 @@ pub(super) fn remove_request(
         project_id: body.project_id.map(ProjectId::from),
         resources: body.resources,
         simulate: body.simulate,
-        plan_hash: views::plan_hash(body.plan_hash)?,
-        origin: origin(query, None)?,
+        options: control::RequestOptions {
+            plan_hash: views::plan_hash(body.plan_hash)?,
+            ..request_options::of_query(query)?
+        },
     })
 }
 
@@ -193,8 +196,10 @@ pub(super) fn move_request(
         source: body.source,
         destination: body.destination,
         simulate: body.simulate,
-        plan_hash: views::plan_hash(body.plan_hash)?,
-        origin: origin(query, None)?,
+        options: control::RequestOptions {
+            plan_hash: views::plan_hash(body.plan_hash)?,
+            ..request_options::of_query(query)?
+        },
     })
 }
 

@@ -11,7 +11,9 @@ use crate::pkl::{self, Shuffle, Site};
 use crate::stage::Stage;
 use crate::world::{Ended, Life, Violation, World, request, told};
 use formwork_absorb::{Drifted, Obstacle};
-use formwork_control::{ApplyForma, DriftFound, PlanChange, PlannedForma, ResourceDrift, Synchronize};
+use formwork_control::{
+    ApplyForma, DriftFound, PlanChange, PlannedForma, RequestOptions, ResourceDrift, Synchronize,
+};
 use formwork_core_model::{Json, NativeId, Path, WireCode, same};
 use formwork_forma::{Editable, Forma, FormaRequest, absorb, evaluate, wire};
 use formwork_plugin_fake_cloud::{Object, SERVICE};
@@ -171,8 +173,13 @@ impl Sequence<'_> {
     fn apply(&mut self, force: bool) -> Result<(), Violation> {
         const LAW: &str = "what is absorbed or forced can be applied";
         let Life { runtime, control, principal } = self.world.alive()?;
-        let begun =
-            runtime.block_on(control.formae().apply(principal, ApplyForma { force, ..request(&self.forma) }));
+        let begun = runtime.block_on(control.formae().apply(
+            principal,
+            ApplyForma {
+                options: RequestOptions { force, ..RequestOptions::default() },
+                ..request(&self.forma)
+            },
+        ));
         if let Some(operation) = begun.map_err(|error| Violation::new(LAW, told(&error)))?.operation
             && let Ended::Badly(why) = runtime.block_on(self.world.ended(&operation))?
         {

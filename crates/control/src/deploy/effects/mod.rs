@@ -4,8 +4,7 @@
 //! permission each needs. [`Clearance::cover`] is the one place that checks them.
 //!
 //! **Architecture invariant:** the functions of the pipeline that connect to a target, finish a plan or start one take a
-//! [`Clearance`], which only [`EffectAuthoriser::clear`] creates. [`Assessor::check`](super::Assessor::check) derives the effects from the plan itself, so
-//! a front end that forgets one still cannot show or start that plan.
+//! [`Clearance`], which only [`EffectAuthoriser::clear`] creates. The first guard derives them again from the plan.
 
 mod address;
 mod derive;
@@ -36,7 +35,7 @@ use crate::access::stacks::{
 };
 use crate::{ControlError, Principal};
 use address::Address;
-use formwork_core_model::{Desired, Expr, Plan, ProjectId, Row, WireCode};
+use formwork_core_model::{Desired, Expr, Json, Plan, ProjectId, Row};
 use formwork_iam::{Context, Srn};
 use formwork_rules::Law;
 use formwork_store_core::AuditRecord;
@@ -57,6 +56,8 @@ pub(crate) struct Clearance {
     authoriser: Arc<EffectAuthoriser>,
     usage: OnceCell<Usage>,
     covered: Mutex<Covered>,
+    /// For a formation: the decision on the request as a whole, and the id or name that a denial is audited with.
+    formation_permit: Option<(Permit, String)>,
 }
 
 #[derive(Default)]
@@ -109,6 +110,7 @@ impl EffectAuthoriser {
             authoriser: Arc::clone(self),
             usage: OnceCell::new(),
             covered: Mutex::default(),
+            formation_permit: None,
         };
         clearance.cover(effects).await?;
         Ok(clearance)
@@ -261,8 +263,28 @@ impl Clearance {
         self.covered().effects.clone()
     }
 
-    /// The decisions on the request's stacks, to be audited with its operation.
-    pub(crate) fn permits(&self) -> Permits {
+    /// Makes the decision on a formation's request the one that is audited with its operation or its denial.
+    pub(crate) fn with_formation_permit(self, permit: Permit, subject: &str) -> Self {
+        Self { formation_permit: Some((permit, subject.to_owned())), ..self }
+    }
+
+    /// Whether the request was authorised to change something, and not only to plan.
+    pub(super) fn is_for_change(&self) -> bool {
+        self.purpose.changes()
+    }
+
+    /// Audits that the request was denied after all, because of a step of its plan.
+    pub(super) async fn audit_denial(&self, detail: Json) -> Result<(), ControlError> {
+        let subject = self.formation_permit.as_ref().map_or("", |(_, subject)| subject);
+        crate::access::refuse(&*self.authoriser.store, self.permits(), subject, detail).await
+    }
+
+    /// The decisions on the request's stacks or formation, to be audited with its operation.
+    pub(super) fn permits(&self) -> Permits {
+        if let Some((permit, _)) = &self.formation_permit {
+            return permit.clone().into();
+        }
+
         let permit = |label: &str| Permit::implied(self.record(self.purpose.action(), label));
         let covered = self.covered();
         let mut permits = covered.effects.0.iter().filter_map(|effect| match effect {
@@ -283,19 +305,8 @@ impl Clearance {
         Ok(())
     }
 
-    /// The audit records that an operation begins with.
-    ///
-    /// # Errors
-    /// The clearance is only for a preview.
-    pub(super) fn records_to_start(&self) -> Result<Vec<AuditRecord>, ControlError> {
-        if !self.purpose.changes() {
-            return Err(ControlError::new(WireCode::InternalError, "A preview cannot start an operation."));
-        }
-        Ok(self.secret_records())
-    }
-
     /// One record for each stack whose secrets are read, unless those reads were audited before.
-    fn secret_records(&self) -> Vec<AuditRecord> {
+    pub(super) fn secret_records(&self) -> Vec<AuditRecord> {
         let mut covered = self.covered();
         let Covered { effects, audited, .. } = &mut *covered;
         let mut by_stack: BTreeMap<&String, Vec<&String>> = BTreeMap::new();

@@ -1,7 +1,7 @@
 //! Who started an operation, from where, and why.
 
 use crate::deploy::PreparedPlan;
-use crate::deploy::approval::ReviewDoc;
+use crate::deploy::approval::ReviewRecord;
 use crate::{ClientReport, ControlError, Principal};
 use formwork_core_model::{Action, Condition, Json, OperationId, is_target_stack};
 use formwork_store_core::Reader;
@@ -33,11 +33,11 @@ impl Provenance {
         person: Option<String>,
         p: &Principal,
         prepared: &PreparedPlan,
-        review: Option<&ReviewDoc>,
+        review: Option<&ReviewRecord>,
     ) -> Self {
         let notes = &prepared.notes;
         let mut report = p.via.report.as_deref().cloned().unwrap_or_default();
-        if let Some(source) = review.map(|it| &it.report).or(notes.planned_from.as_ref()) {
+        if let Some(source) = review.map(|review| &review.doc.report).or(notes.planned_from.as_ref()) {
             let (host, account, mcp_client) = (report.host, report.account, report.mcp_client);
             let message = report.message.or_else(|| source.message.clone());
             report = ClientReport { host, account, message, mcp_client, ..source.clone() };
@@ -46,8 +46,8 @@ impl Provenance {
             person,
             report,
             variables: notes.variables.clone(),
-            review_id: p.via.review_id.clone(),
-            approved_by: review.and_then(|it| Some(it.decision.as_ref()?.by.name.clone())),
+            review_id: review.map(|review| review.id.clone()),
+            approved_by: review.and_then(|review| Some(review.doc.decision.as_ref()?.by.name.clone())),
             rollback_to: notes.rollback_to.clone(),
             changes: Self::count(&prepared.plan),
         }

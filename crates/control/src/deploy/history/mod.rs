@@ -95,7 +95,7 @@ impl Starter {
         p: &Principal,
         prepared: &PreparedPlan,
         minted: &[RowId],
-        review: Option<&super::approval::ReviewDoc>,
+        review: Option<&super::approval::ReviewRecord>,
     ) -> Result<Vec<HistoryEntry>, ControlError> {
         let plan = &*prepared.plan;
         let about = Provenance::of(person_of(&*self.reader, p).await?, p, prepared, review);
@@ -106,7 +106,7 @@ impl Starter {
         for stack in &plan.stacks {
             entries.push(Subject::Earlier(&stack.id).entry(&EarlierRows::of(plan, &stack.id, &touched)));
         }
-        let recreated = super::safety::recreated(prepared);
+        let recreated = super::relabelled::recreated(prepared);
         for row in &touched {
             let is_recreated = row.steps.iter().any(|step| recreated.contains(&step.id));
             properties::add_entries(row, is_recreated, &prepared.notes, &mut entries);

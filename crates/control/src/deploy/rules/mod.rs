@@ -1,7 +1,4 @@
 //! Rules judge the changes of a plan: those that an admin has stored, and those that a request brings from its project.
-//!
-//! [`Starter::start`] enforces them, and a preview reports the same verdict. Neither can be left to
-//! [`Assessor::check`]: a new formation gets its name, and a plan the lines of its properties, only after that.
 
 mod stored;
 mod subjects;
@@ -12,20 +9,18 @@ pub(crate) use stored::{MAX_RULES, StoredRules, check_rule};
 
 use super::history::Notes;
 use super::{PreparedPlan, StackConventions};
+use crate::ControlError;
 use crate::blocking::BlockingPool;
 use crate::rule_engine::{LoadedRule, RuleEngine};
 use crate::services::Services;
-use crate::{ControlError, Principal};
-use formwork_core_model::{Diagnostic, Diagnostics, Failure, Path, Plan, WireCode};
+use formwork_core_model::{Diagnostic, Diagnostics, Path, Plan};
 use formwork_store_core::Reader;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// The time after which no further rule of one kind is run for a plan.
 const TIME_FOR_ALL: Duration = Duration::from_secs(60);
-
-/// The member of a preview's refusal that has the diagnostics of rules.
-pub const REFUSAL_DIAGNOSTICS: &str = "diagnostics";
 
 /// The evaluator of rules, and the processors that it may use.
 pub(crate) struct RuleRunner {
@@ -51,72 +46,25 @@ impl RuleRunner {
     fn load(&self, source: &str) -> Result<Box<dyn LoadedRule>, String> {
         self.engine.as_ref().ok_or("this server cannot evaluate rules")?.load(source)
     }
-}
 
-/// The verdict of all rules on a plan.
-#[derive(Default)]
-pub(super) struct Judgement(Diagnostics);
-
-impl Judgement {
-    pub(super) fn warnings(&self) -> Vec<Diagnostic> {
-        self.0.warnings().cloned().collect()
-    }
-
-    /// The error that keeps the plan from starting.
-    pub(super) fn rejection(&self) -> Option<ControlError> {
-        let first = self.0.errors().next()?;
-        let place = first.place.as_ref().map(|it| format!(" ({}:{})", it.file, it.line)).unwrap_or_default();
-        let more = match self.0.error_count() - 1 {
-            0 => String::new(),
-            count => format!(", and {count} more"),
-        };
-        let error = ControlError::validation(format!("{}{place}{more}", first.message));
-        Some(error.with_diagnostics(self.0.errors().cloned()))
-    }
-
-    /// The rejection as a preview reports it.
-    pub(super) fn refusal(&self) -> Option<Failure> {
-        let ControlError { message, diagnostics, .. } = self.rejection()?;
-        let meta = serde_json::json!({ REFUSAL_DIAGNOSTICS: diagnostics });
-        Some(Failure::new(WireCode::ValidationFailed, message).meta(meta))
-    }
-}
-
-/// Fails if a rule is among the reasons why a previewed plan would not start.
-pub(crate) fn demand_none_rejects(refusals: &[Failure]) -> Result<(), ControlError> {
-    for refusal in refusals {
-        if let Some(found) = refusal.meta.as_ref().and_then(|meta| meta.get(REFUSAL_DIAGNOSTICS)) {
-            let found: Vec<Diagnostic> = serde_json::from_value(found.clone()).unwrap_or_default();
-            return Err(ControlError::validation(&refusal.message).with_diagnostics(found));
-        }
-    }
-    Ok(())
-}
-
-impl RuleRunner {
     /// Runs the stored rules and the request's own over a plan.
     ///
     /// # Errors
     /// `VALIDATION_FAILED` if the request's rules exceed a limit.
-    pub(super) async fn judge_by_rules(
+    pub(super) async fn judge(
         &self,
-        p: &Principal,
         prepared: &PreparedPlan,
-    ) -> Result<Judgement, ControlError> {
+        project_rules: &BTreeMap<String, String>,
+    ) -> Result<Diagnostics, ControlError> {
         let stored = StoredRules::load(&*self.reader, &prepared.plan.project).await?.rules;
-        let mut sent: Vec<(&str, &str)> = p
-            .via
-            .project_rules
-            .iter()
-            .flat_map(|all| all.iter())
-            .map(|(name, it)| (&**name, &**it))
-            .collect();
+        let mut sent: Vec<(&str, &str)> =
+            project_rules.iter().map(|(name, source)| (&**name, &**source)).collect();
         if sent.len() > MAX_RULES {
             return Err(ControlError::validation(format!("A project can have at most {MAX_RULES} rules.")));
         }
         sent.iter().try_for_each(|(name, source)| check_rule(name, source))?;
         sent.retain(|(name, source)| stored.get(*name).is_none_or(|it| it.source != *source));
-        let mut judgement = Judgement::default();
+        let mut judgement = Diagnostics::default();
         if stored.is_empty() && sent.is_empty() {
             return Ok(judgement);
         }
@@ -148,7 +96,7 @@ impl RuleRunner {
                 } else {
                     "the rule is in the project's `rules` folder"
                 };
-                judgement.0.extend(found.into_iter().map(|it| it.note(origin)));
+                judgement.extend(found.into_iter().map(|it| it.note(origin)));
             }
         }
         Ok(judgement)

@@ -11,7 +11,7 @@ mod parents;
 
 use crate::ControlError;
 use crate::deploy::scopes::{Location, ScopeSource, Scopes};
-use crate::deploy::{Assessor, Clearance, PreparedPlan};
+use crate::deploy::{Assessment, Assessor, Clearance, GuardContext, Places, PreparedPlan};
 use formwork_core_model::{Catalog as _, Diagnostics, ProjectId, Row, RowId, StackId, TargetName};
 use formwork_rules::Law;
 use inventory::{Deletion, Resident};
@@ -35,25 +35,30 @@ struct Site<'a> {
 /// A target: its name, and the stack in which that is resolved unless the stack uses the shared targets.
 type TargetKey<'a> = (Option<&'a StackId>, &'a TargetName);
 
+/// Warns of each delete that takes unmanaged objects along.
+///
+/// # Errors
+/// `VALIDATION_FAILED` if a delete would take along a resource that must stay, or if its plugin cannot find out.
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    let found =
+        context.assessor.contents_of(context.clearance, context.prepared, &assessment.facts.places).await?;
+    if found.has_errors() {
+        return Err(ControlError::invalid_template(&found).with_diagnostics(judge::errors(&found)));
+    }
+    assessment.warn(found.iter().cloned());
+    Ok(())
+}
+
 impl Assessor {
-    /// Adds a warning for each delete that takes unmanaged objects along.
-    ///
-    /// # Errors
-    /// `VALIDATION_FAILED` if a delete would take along a resource that must stay, or if its plugin cannot find out.
-    pub(super) async fn check_contents(
+    async fn contents_of(
         &self,
         p: &Clearance,
-        prepared: &mut PreparedPlan,
-    ) -> Result<(), ControlError> {
-        let found = self.contents_of(p, prepared).await?;
-        if found.has_errors() {
-            return Err(ControlError::invalid_template(&found).with_diagnostics(judge::errors(&found)));
-        }
-        prepared.warnings.extend(found.iter().cloned());
-        Ok(())
-    }
-
-    async fn contents_of(&self, p: &Clearance, prepared: &PreparedPlan) -> Result<Diagnostics, ControlError> {
+        prepared: &PreparedPlan,
+        places: &Places,
+    ) -> Result<Diagnostics, ControlError> {
         let mut found = Diagnostics::default();
         let (plan, project) = (&*prepared.plan, &prepared.plan.project);
         let deletions = inventory::deletions(plan, &prepared.rows, &*self.catalog);
@@ -78,7 +83,7 @@ impl Assessor {
         let mut reported = Scopes::new(&self.locator, ScopeSource::Plugins);
         for deletions in by_target.into_values() {
             let site = self.site(&mut scopes, project, deletions, &residents).await?;
-            let mut facts = self.ask_for_contents(prepared, &site).await;
+            let mut facts = self.ask_for_contents(prepared, places, &site).await;
             facts.inside.extend(parents::inside(&site, &facts.answered, &*self.catalog));
             for loss in judge::losses(plan, &site, &facts.inside) {
                 let same_scope = match loss.same_scope {

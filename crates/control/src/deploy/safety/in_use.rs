@@ -1,82 +1,69 @@
 //! A plan may not delete or replace an object of the platform that unfinished work needs, such as a waiting run, or
-//! that its history keeps, such as an agent with generations. A delete that takes history along gets a warning.
+//! that its history keeps, such as an agent with generations.
 //!
 //! Work starts and ends without a lock, so each delete is checked again when it runs. This check refuses the plan before
 //! any of its steps has changed something.
 
 use crate::ControlError;
-use crate::deploy::{Assessor, PreparedPlan};
-use formwork_core_model::{
-    Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, NativeId, Path, Plan, Row,
-    RowId, RowRef, Step, WireCode,
-};
+use crate::deploy::{Assessment, GuardContext, RefusalKind};
+use formwork_core_model::{Action, Condition, DeletionPolicy, NativeId, RowId, RowRef, Step, WireCode};
 use formwork_store_core::KeptByHistory;
 use serde_json::json;
 use std::collections::HashMap;
 
 /// The objects of the platform that a plan touches.
 #[derive(Default)]
-struct Touched<'p> {
-    deletes: Vec<&'p Step>,
+pub(super) struct Touched<'p> {
+    pub(super) deletes: Vec<&'p Step>,
     /// The object of each of those steps.
-    deleted: Vec<NativeId>,
+    pub(super) deleted: Vec<NativeId>,
     updated: Vec<NativeId>,
 }
 
-impl Assessor {
-    /// A refusal for each such object.
-    pub(in crate::deploy) async fn deletes_in_use(
-        &self,
-        plan: &Plan,
-        rows: &[Row],
-    ) -> Result<Vec<ControlError>, ControlError> {
-        let Touched { deletes, deleted, updated } = self.touched_objects(plan, rows);
-        if deleted.is_empty() {
-            return Ok(Vec::new());
-        }
-        let (found, mut refusals) =
-            (self.deletion_rules.in_use(&*self.store, &plan.project, &deleted, &updated).await?, Vec::new());
-        let mut kept = self.deletion_rules.kept_by_history(&*self.store, &plan.project, &deleted).await?;
-        for used in found {
-            kept.remove(&used.id);
-            let Some(step) = deleted.iter().position(|id| id.as_str() == used.id).map(|at| deletes[at])
-            else {
-                continue;
-            };
-            let meta = json!({ "logical_id": step.label, "resource_type": step.type_name, "needed_by": used.needed_by });
-            let message = format!("`{}`: {}", step.label, used.message);
-            refusals.push(ControlError::new(WireCode::StillReferenced, message).with_meta(meta));
-        }
-        for (step, id) in deletes.iter().zip(&deleted).filter(|(step, _)| !is_leftover(step)) {
-            refusals.extend(kept.get(id.as_str()).map(|kept| kept_by_history(step, id, kept)));
-        }
-        Ok(refusals)
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    let Touched { deletes, deleted, updated } = Touched::of(context);
+    if deleted.is_empty() {
+        return Ok(());
     }
-
-    /// Warns of each delete that takes along what was written at run time, such as a memory's entries.
-    pub(super) async fn warn_of_deleted_history(
-        &self,
-        prepared: &mut PreparedPlan,
-    ) -> Result<(), ControlError> {
-        let Touched { deletes, deleted, .. } = self.touched_objects(&prepared.plan, &prepared.rows);
-        if deleted.is_empty() {
-            return Ok(());
-        }
-        let histories = self.deletion_rules.histories(&*self.store, &prepared.plan.project, &deleted).await?;
-        for (step, id) in deletes.iter().zip(&deleted) {
-            let Some(history) = histories.get(id.as_str()) else { continue };
-            let message =
-                format!("Deleting `{}` also deletes {history}, which no source declares.", step.label);
-            let path = Path::of(["resources"]).key(step.label.as_str());
-            let warning = Diagnostic::warning(DiagnosticCode::BlockedDeletion, path, message);
-            prepared.warnings.push(warning.refined(ErrorCode::UnmanagedContents).hint(how_to_keep(step)));
-        }
-        Ok(())
+    let rules = context.assessor.deletion_rules;
+    let store = &*context.assessor.store;
+    let project = &context.plan.project;
+    let mut kept = rules.kept_by_history(store, project, &deleted).await?;
+    for used in rules.in_use(store, project, &deleted, &updated).await? {
+        kept.remove(&used.id);
+        let Some(position) = deleted.iter().position(|id| id.as_str() == used.id) else { continue };
+        let step = deletes[position];
+        let meta =
+            json!({ "logical_id": step.label, "resource_type": step.type_name, "needed_by": used.needed_by });
+        let message = format!("`{}`: {}", step.label, used.message);
+        assessment.refuse(
+            RefusalKind::Blocked,
+            ControlError::new(WireCode::StillReferenced, message).with_meta(meta),
+        );
     }
+    // The refusal to delete a formation already names the objects that their history keeps.
+    if assessment.has_refusal(WireCode::FormationDeleteFailed) {
+        return Ok(());
+    }
+    for (step, id) in deletes.iter().zip(&deleted) {
+        if !is_leftover(step)
+            && let Some(history) = kept.get(id.as_str())
+        {
+            assessment.refuse(RefusalKind::Blocked, kept_by_history(step, id, history));
+        }
+    }
+    Ok(())
+}
 
-    fn touched_objects<'p>(&self, plan: &'p Plan, rows: &[Row]) -> Touched<'p> {
-        let mut touched = Touched::default();
-        let of_platform = |step: &&Step| !self.catalog.is_outside(&step.type_name);
+impl<'p> Touched<'p> {
+    pub(super) fn of(context: &GuardContext<'p>) -> Self {
+        let plan = context.plan;
+        let rows = &context.prepared.rows;
+        let mut touched = Self::default();
+        let of_platform = |step: &&Step| !context.assessor.catalog.is_outside(&step.type_name);
         if !plan.steps.iter().filter(|step| is_delete(step)).any(|step| of_platform(&step)) {
             return touched;
         }
@@ -112,7 +99,7 @@ fn is_leftover(step: &Step) -> bool {
     matches!(step.action, Action::Cleanup { .. }) && step.when == Condition::Always
 }
 
-fn how_to_keep(step: &Step) -> String {
+pub(super) fn how_to_keep(step: &Step) -> String {
     format!(
         "If you renamed it, set `alias` to `{}` on the new resource. To keep the object, first apply it with \
          `deletion_policy: retain` (in Pkl, `retain = true`).",

@@ -4,7 +4,7 @@
 //! user what is already known, and refuses the plans that the engine could stop only halfway.
 
 use crate::ControlError;
-use crate::deploy::{Assessor, Clearance, PreparedPlan};
+use crate::deploy::{Assessment, GuardContext};
 use formwork_core_model::{
     Action, Catalog, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json,
     Object, Path, Plan, Row, RowId, RowRef, Step, TargetName, TypeName,
@@ -28,36 +28,35 @@ struct Deletion<'p> {
     object: &'p Object,
 }
 
-impl Assessor {
-    /// Adds a warning for each object that is only forgotten, because another resource has it.
-    ///
-    /// # Errors
-    /// `VALIDATION_FAILED` if that is uncertain, if the other resource retains it, or if a replacement deletes an object
-    /// that another resource is about to create.
-    pub(super) async fn check_one_owner(
-        &self,
-        p: &Clearance,
-        prepared: &mut PreparedPlan,
-    ) -> Result<(), ControlError> {
-        let deletions = deletions(&prepared.plan, &prepared.rows);
-        if deletions.is_empty() {
-            return Ok(());
-        }
-        let search = self.engine.owner_search(Arc::clone(&prepared.plan), ACTOR.into(), p.reach().await?);
-        let mut owners = Vec::with_capacity(deletions.len());
-        for batch in deletions.chunks(PARALLEL) {
-            let searches: Vec<_> = batch.iter().map(|it| search.find(it.row, &it.object.native_id)).collect();
-            // A search that fails proves nothing, and the engine repeats it before the delete.
-            owners.extend(join_all(searches).await.into_iter().map(Result::unwrap_or_default));
-        }
-        p.conceal(&mut owners).await?;
-        let found = judge(&prepared.plan, &deletions, &owners, &*self.catalog);
-        if found.has_errors() {
-            return Err(ControlError::invalid_template(&found));
-        }
-        prepared.warnings.extend(found.iter().cloned());
-        Ok(())
+/// Adds a warning for each object that is only forgotten, because another resource has it.
+///
+/// # Errors
+/// `VALIDATION_FAILED` if that is uncertain, if the other resource retains it, or if a replacement deletes an object
+/// that another resource is about to create.
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    let GuardContext { prepared, clearance, assessor, .. } = *context;
+    let deletions = deletions(&prepared.plan, &prepared.rows);
+    if deletions.is_empty() {
+        return Ok(());
     }
+    let search =
+        assessor.engine.owner_search(Arc::clone(&prepared.plan), ACTOR.into(), clearance.reach().await?);
+    let mut owners = Vec::with_capacity(deletions.len());
+    for batch in deletions.chunks(PARALLEL) {
+        let searches: Vec<_> = batch.iter().map(|it| search.find(it.row, &it.object.native_id)).collect();
+        // A search that fails proves nothing, and the engine repeats it before the delete.
+        owners.extend(join_all(searches).await.into_iter().map(Result::unwrap_or_default));
+    }
+    clearance.conceal(&mut owners).await?;
+    let found = judge(&prepared.plan, &deletions, &owners, &*assessor.catalog);
+    if found.has_errors() {
+        return Err(ControlError::invalid_template(&found));
+    }
+    assessment.warn(found.iter().cloned());
+    Ok(())
 }
 
 fn deletions<'p>(plan: &'p Plan, rows: &'p [Row]) -> Vec<Deletion<'p>> {

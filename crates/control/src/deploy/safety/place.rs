@@ -9,40 +9,36 @@
 use crate::ControlError;
 use crate::deploy::places::{Finding, Places, Reason};
 use crate::deploy::scopes::is_target_named;
-use crate::deploy::{Assessor, Consent, PreparedPlan};
-use formwork_core_model::{
-    Action, Condition, Diagnostic, DiagnosticCode, ErrorCode, Failure, Path, Plan, Row, Step, TARGET_TYPE,
-    WireCode,
-};
+use crate::deploy::{Assessment, GuardContext};
+use formwork_core_model::{Action, Diagnostic, DiagnosticCode, ErrorCode, Path, Plan, Row};
 use formwork_engine::Misplaced;
 use formwork_plugin::Scope;
 use formwork_rules::Law;
 
-impl Assessor {
-    /// Adds the places of a plan's targets to it, with a warning for each that is taken over.
-    ///
-    /// # Errors
-    /// A target leads elsewhere, or the plan forgets a resource at one that cannot be verified.
-    pub(super) async fn check_place(
-        &self,
-        prepared: &mut PreparedPlan,
-        consent: &Consent,
-    ) -> Result<(), ControlError> {
-        if consent.edits_state || !Law::Place.is_enforced() {
-            return Ok(());
-        }
-        let mut places = consent.places.clone();
-        self.locator
-            .complete_places((&prepared.plan, &prepared.rows), consent.take_over, &mut places)
-            .await?;
-        demand_none_redirected(&places)?;
-        if !consent.take_over {
-            reject(unverified_forgets(&places, &prepared.plan, &prepared.rows))?;
-        }
-        prepared.warnings.extend(taken_over(&places));
-        prepared.places = places;
-        Ok(())
+/// Finds where the plan's targets lead, and warns of each that is taken over.
+///
+/// # Errors
+/// A target leads elsewhere, or the plan forgets a resource at one that cannot be verified; `FORBIDDEN` if the caller may
+/// not take a target over.
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    let GuardContext { plan, prepared, options, .. } = *context;
+    // A state edit needs no target.
+    if prepared.state_edit.is_some() || !Law::Place.is_enforced() {
+        return Ok(());
     }
+    let mut places = prepared.known_places.clone();
+    context.assessor.locator.complete_places((plan, &prepared.rows), options.take_over, &mut places).await?;
+    demand_none_redirected(&places)?;
+    if !options.take_over {
+        reject(unverified_forgets(&places, plan, &prepared.rows))?;
+    }
+    context.clearance.cover_places(plan, &places).await?;
+    assessment.warn(taken_over(&places));
+    assessment.facts.places = places;
+    Ok(())
 }
 
 /// Rejects the targets that lead elsewhere without permission.
@@ -90,25 +86,6 @@ fn unverified_forgets(places: &Places, plan: &Plan, rows: &[Row]) -> Vec<Diagnos
         Some(error.refined(ErrorCode::CheckFailed))
     });
     errors.collect()
-}
-
-/// The failure that a run would end with at each target that could not be verified. A target that the plan changes may
-/// respond by then.
-pub(super) fn unverified_calls(prepared: &PreparedPlan) -> impl Iterator<Item = Failure> {
-    prepared.places.found.iter().filter_map(|(name, finding)| {
-        let Finding::Unverified(failure) = finding else { return None };
-        let mut steps = prepared.plan.steps.iter().filter(|step| step.when == Condition::Always && step.action.has_effect());
-        let is_changed = |step: &Step| step.type_name.as_str() == TARGET_TYPE && step.label.as_str() == name;
-        if prepared.plan.steps.iter().any(|step| is_changed(step) && step.action.has_effect()) {
-            return None;
-        }
-        let label = &steps.find(|step| step.target.name.as_str() == name)?.label;
-        let message = format!(
-            "`{label}` would fail, because the target `{name}` cannot be checked: {}. Restore access and plan again.",
-            failure.message
-        );
-        Some(Failure::new(WireCode::PluginUnavailable, message))
-    })
 }
 
 fn taken_over(places: &Places) -> impl Iterator<Item = Diagnostic> {

@@ -1,41 +1,40 @@
 //! A replacement deletes no history: a change of one property may not cost a session its messages.
 
 use crate::ControlError;
-use crate::deploy::{Assessor, PreparedPlan};
+use crate::deploy::{Assessment, GuardContext};
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Path, RowRef, Step,
 };
 
-impl Assessor {
-    /// Rejects a plan that replaces one of the platform's objects and so deletes its history.
-    ///
-    /// # Errors
-    /// `VALIDATION_FAILED`, with one diagnostic for each such object.
-    pub(super) async fn check_replaced_history(&self, prepared: &PreparedPlan) -> Result<(), ControlError> {
-        let mut found = Vec::new();
-        let steps: Vec<&Step> = prepared.plan.steps.iter().filter(|step| deletes_replaced(step)).collect();
-        for step in steps {
-            let RowRef::Existing(id) = &step.row else { continue };
-            let row = prepared.rows.iter().find(|row| row.id == *id);
-            let Some(object) = row.and_then(|row| row.current.as_ref()) else { continue };
-            let (project, id) = (&prepared.plan.project, object.native_id.as_str());
-            if let Some(history) =
-                self.deletion_rules.history_of(&*self.store, project, &object.type_name, id).await?
-            {
-                let (label, type_name) = (&step.label, &object.type_name);
-                let message = format!(
-                    "Replacing `{label}` would delete the {type_name} '{id}' with {history}. Undo the change. To \
-                     start anew, remove the resource from the source and deploy, then declare it again."
-                );
-                found.push(Diagnostic::error(DiagnosticCode::ImmutableProperty, Path::root(), message));
-            }
+/// Rejects a plan that replaces one of the platform's objects and so deletes its history.
+///
+/// # Errors
+/// `VALIDATION_FAILED`, with one diagnostic for each such object.
+pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
+    let GuardContext { prepared, assessor, .. } = *context;
+    let mut found = Vec::new();
+    let steps: Vec<&Step> = prepared.plan.steps.iter().filter(|step| deletes_replaced(step)).collect();
+    for step in steps {
+        let RowRef::Existing(id) = &step.row else { continue };
+        let row = prepared.rows.iter().find(|row| row.id == *id);
+        let Some(object) = row.and_then(|row| row.current.as_ref()) else { continue };
+        let (project, id) = (&prepared.plan.project, object.native_id.as_str());
+        if let Some(history) =
+            assessor.deletion_rules.history_of(&*assessor.store, project, &object.type_name, id).await?
+        {
+            let (label, type_name) = (&step.label, &object.type_name);
+            let message = format!(
+                "Replacing `{label}` would delete the {type_name} '{id}' with {history}. Undo the change. To \
+                 start anew, remove the resource from the source and deploy, then declare it again."
+            );
+            found.push(Diagnostic::error(DiagnosticCode::ImmutableProperty, Path::root(), message));
         }
-        if found.is_empty() {
-            return Ok(());
-        }
-        Err(ControlError::validation("A replacement would delete history. Nothing was changed.")
-            .with_diagnostics(found))
     }
+    if found.is_empty() {
+        return Ok(());
+    }
+    Err(ControlError::validation("A replacement would delete history. Nothing was changed.")
+        .with_diagnostics(found))
 }
 
 /// An unconditional cleanup is of an object that an earlier operation replaced.

@@ -4,7 +4,7 @@
 //! Whether it may overwrite unseen changes is a question of drift.
 
 use crate::ControlError;
-use crate::deploy::{Consent, PreparedPlan};
+use crate::deploy::{Assessment, GuardContext};
 use formwork_core_model::{
     Action, Condition, Diagnostic, DiagnosticCode, InputLeaf, Observation, Path, Plan, Row, RowId, RowRef,
     Step, TARGET_TYPE, is_target_stack,
@@ -19,8 +19,11 @@ const MAX_TARGETS: usize = 20;
 ///
 /// # Errors
 /// `VALIDATION_FAILED`, with one diagnostic for each target.
-pub(super) fn check_unread(prepared: &PreparedPlan, consent: &Consent) -> Result<(), ControlError> {
-    if !Law::Unread.is_enforced() || consent.skip_unread && !prepared.plan.is_no_op() {
+pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
+    let prepared = context.prepared;
+    // Objects that cannot be read must not keep a stack policy from restoring the others.
+    let restores_others = prepared.is_unattended && !prepared.plan.is_no_op();
+    if !Law::Unread.is_enforced() || restores_others {
         return Ok(());
     }
     let found = violations(&prepared.plan, &prepared.rows, &prepared.observed);

@@ -2,35 +2,32 @@
 //!
 //! The declarations are rebuilt from rows, so a rollback also undoes patches, partial applies and destroys.
 
+mod checks;
 mod past;
 
 use super::address::{Address, find};
-use super::cascade::{RequestScope, demand_asked_for};
-use super::drift::demand_no_drift;
-use super::forced::Unforced;
 use super::from_rows::by_id;
-use super::plan::{FormaPlanInput, PreparedForma};
+use super::plan::FormaPlanInput;
 use super::stacks::{NamedStack, StackDoc};
-use super::start::{StartForma, preview_forma, start_forma};
+use super::start::show_or_start;
 use super::{Formae, Origin};
 use crate::access::stacks::APPLY;
-use crate::deploy::{Clearance, Effect, Purpose, retry_if_outdated};
-use crate::{AppliedForma, ControlError, Decisions, Principal};
+use crate::deploy::{AssessRequest, Clearance, Effect, Intent, PreparedPlan, Purpose, retry_if_outdated};
+use crate::{AppliedForma, ControlError, Principal, RequestOptions};
+use checks::RollBackChecks;
 use formwork_core_model::{
     DeletionPolicy, Desired, Diagnostic, DiagnosticCode, ErrorCode, Matching, Mode, OnFailure, OperationId,
-    OperationKind, Ownership, Path, PlanHash, PlanOverrides, ProjectId, ResourceDesired, Row, StackDesired,
-    StackKey,
+    OperationKind, Ownership, Path, PlanOverrides, ProjectId, ResourceDesired, Row, StackDesired, StackKey,
 };
-use formwork_forma_model::{Annotations, Forma};
+use formwork_forma_model::Annotations;
 use formwork_rules::shell_word;
 use futures_util::future::BoxFuture;
 use past::Undone;
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// A request to return a stack's resources to their declarations after an earlier operation.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
 pub struct RollBack {
     /// The project.
     pub project_id: Option<ProjectId>,
@@ -40,16 +37,10 @@ pub struct RollBack {
     pub to: OperationId,
     /// The resources to leave as they are now.
     pub exclude: Vec<String>,
-    /// Whether to overwrite drift.
-    pub force: bool,
-    /// Whether dependents in other stacks may change too.
-    pub cascade: bool,
     /// Whether only to plan.
     pub simulate: bool,
-    /// The hash of the approved plan. Any other plan is rejected.
-    pub plan_hash: Option<PlanHash>,
-    /// The project of formae that the request comes from.
-    pub origin: Origin,
+    /// The options.
+    pub options: RequestOptions,
 }
 
 impl Formae {
@@ -61,54 +52,44 @@ impl Formae {
         &'a self,
         p: &'a Principal,
         request: &'a RollBack,
-        decisions: &'a Decisions,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
-        Box::pin(retry_if_outdated(request.plan_hash, move || self.roll_back_once(p, request, decisions)))
+        let intent = Intent::of_simulation(request.simulate);
+        Box::pin(retry_if_outdated(request.options.plan_hash, move || {
+            self.roll_back_once(p, request, intent)
+        }))
     }
 
-    async fn roll_back_once(
+    /// Plans a rollback, and shows or starts it. `intent` takes the place of the request's `simulate`.
+    pub(crate) async fn roll_back_once(
         &self,
         p: &Principal,
         request: &RollBack,
-        decisions: &Decisions,
+        intent: Intent,
     ) -> Result<AppliedForma, ControlError> {
         let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
-        let purpose = if request.simulate { Purpose::Plan } else { Purpose::Apply };
+        let purpose = if intent == Intent::Run { Purpose::Apply } else { Purpose::Plan };
         let p = &self
             .pipeline
             .authoriser
             .clear(p, &project, purpose, Effect::Stack(request.stack.clone()).into())
             .await?;
         self.projects.demand_project(&project).await?;
-        let made = self.prepare_rollback(p, &project, request).await?;
-        if !request.simulate {
-            demand_asked_for(&made.cascaded, request.cascade)?;
-            self.planner.demand_no_concurrent_operation(p, &made).await?;
-            demand_no_drift(&Forma::default(), &made)?;
-        }
-        let PreparedForma { prepared, records, drift, .. } = made;
-        self.pipeline.assessor.demand_hash(&prepared, request.plan_hash).await?;
-        let planned = self.planner.shown(p, &project, &prepared, drift).await?;
-        if request.simulate {
-            let planned = preview_forma(&self.pipeline, p, (&prepared, planned), Some(decisions)).await?;
-            return Ok(AppliedForma { operation: None, planned });
-        }
-        let permitted =
-            self.pipeline.assessor.permit_plan(p, p.permits(), "", &project, &prepared, decisions).await?;
-        let kind = OperationKind::Update;
-        let work = StartForma { project: &project, kind, prepared, planned, records, permitted };
-        start_forma(&self.pipeline, p, work, decisions).await
+        let (prepared, checks) = self.prepare_rollback(p, &project, request).await?;
+        let request = AssessRequest { clearance: p, options: &request.options, intent };
+        let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
+        show_or_start(&self.pipeline, assessed, OperationKind::Update).await
     }
 
-    async fn prepare_rollback(
-        &self,
+    async fn prepare_rollback<'a>(
+        &'a self,
         p: &Clearance,
         project: &ProjectId,
-        request: &RollBack,
-    ) -> Result<PreparedForma, ControlError> {
+        request: &'a RollBack,
+    ) -> Result<(PreparedPlan, RollBackChecks<'a>), ControlError> {
+        let origin = Origin::of(&request.options);
         let stack = self.stacks.known_stack(project, &request.stack).await?;
         let docs = NamedStack::docs(std::slice::from_ref(&stack))?;
-        let mut warnings = request.origin.check(Mode::Reconcile, &docs, None)?;
+        let warnings = origin.check(Mode::Reconcile, &docs, None)?;
         let now = self.reader.rows(&stack.id).await?;
         let undone = past::undone(&*self.reader, project, &stack, (&now, &request.to)).await?;
         let resources = self.earlier_declarations(project, &now, without_excluded(undone, request)?).await?;
@@ -117,8 +98,8 @@ impl Formae {
         let mut records = Vec::new();
         if stack.record.is_none() && !resources.is_empty() {
             let mut doc = StackDoc { label: stack.label.clone(), ..StackDoc::default() };
-            request.origin.record(&mut doc);
-            doc.source_environment = request.origin.environment_after(Mode::Reconcile, &doc);
+            origin.record(&mut doc);
+            doc.source_environment = origin.environment_after(Mode::Reconcile, &doc);
             records.push(stack.write(project, &doc));
         }
         let key = StackKey::new(project.clone(), stack.label.as_str());
@@ -126,34 +107,22 @@ impl Formae {
         let stacks = vec![StackDesired { resources, ..empty }];
         let mut input =
             FormaPlanInput::new(Desired { project: project.clone(), stacks, source_map: Arc::default() });
-        input.consultation = self.pipeline.consultant.consultation(p, request.plan_hash);
+        input.consultation = self.pipeline.consultant.consultation(p, request.options.plan_hash);
         self.planner.load(p, &mut input).await?;
         demand_unchanged(&now, &input.rows, &stack)?;
         let planning = self.planner.consulted_plan(p, &mut input).await?;
         let planning = self.planner.with_cascade(p, &mut input, planning, OnFailure::Continue).await?;
         self.planner.demand_accepted(p, &input.desired, &planning.plan).await?;
-        let consent = crate::deploy::Consent { places: input.relocations.places, ..request.origin.consent() };
-        let mut prepared =
-            self.pipeline.assessor.prepare(p, planning, input.rows, input.observed, &consent).await?;
+        let prepared = self.pipeline.assessor.prepare(planning, input.rows).await?;
         self.pipeline.consultant.keep_reads(p, prepared.hash, input.consultation);
+        let mut prepared = PreparedPlan {
+            observed: input.observed,
+            records,
+            known_places: input.relocations.places,
+            ..prepared
+        };
         prepared.notes.rollback_to = Some(request.to.clone());
-
-        let scope = RequestScope { stacks: BTreeSet::from([stack.id.clone()]), targets: BTreeSet::new() };
-        let cascaded = self.planner.cascaded(&prepared.plan, &scope).await?;
-        let reached = self
-            .stacks
-            .stacks_labelled(project, &cascaded.iter().map(|it| it.stack.clone()).collect())
-            .await?;
-        warnings.extend(request.origin.check_reached(&NamedStack::docs(&reached)?)?);
-        warnings.extend(super::cascade::warning(&cascaded));
-        warnings.extend((!prepared.plan.is_no_op()).then(|| source_differs(request)));
-        prepared.warnings.extend(warnings);
-        let drift: Vec<_> =
-            self.pipeline.assessor.overwrites(&prepared).await?.into_iter().map(|it| it.drift).collect();
-        let unforced = drift.iter().filter(|_| !request.force);
-        let unforced =
-            unforced.map(|it| Unforced { drift: it.clone(), flag: "--force".to_owned() }).collect();
-        Ok(PreparedForma { prepared, records, drift, unforced, cascaded })
+        Ok((prepared, RollBackChecks { planner: &self.planner, request, stack: stack.id, warnings }))
     }
 
     /// The declarations of the resources that stay as they are, and the earlier ones of the others.
@@ -233,18 +202,4 @@ fn demand_unchanged(before: &[Row], loaded: &[Row], stack: &NamedStack) -> Resul
         return Ok(());
     }
     Err(crate::deploy::outdated("The stack"))
-}
-
-fn source_differs(request: &RollBack) -> Diagnostic {
-    let message = format!(
-        "After this rollback, the source of `{}` differs from its resources, and the next apply undoes the rollback",
-        request.stack
-    );
-    let hint = format!(
-        "change the source too; `formwork history {}` shows the commit of that operation",
-        request.to
-    );
-    Diagnostic::warning(DiagnosticCode::InvalidValue, Path::root(), message)
-        .refined(ErrorCode::SourceDiffers)
-        .hint(hint)
 }

@@ -4,8 +4,8 @@ use super::provider::{DATA, THING};
 use super::{Scene, forma, to};
 use crate::world::World;
 use formwork_control::{
-    ApplyForma, ApplyPlanFile, ControlError, Decisions, DestroyForma, DestroySelector, LookUp, Origin,
-    Principal, Role,
+    ApplyForma, ApplyPlanFile, ControlError, DestroyForma, DestroySelector, LookUp, Principal,
+    RequestOptions, Role,
 };
 use formwork_core_model::{ErrorCode, Json, Secret, WireCode};
 use formwork_forma_model::{Lookup, LookupKind, wire};
@@ -177,8 +177,9 @@ async fn a_saved_plan_and_a_stack_keep_the_answer() {
 
     "changed".clone_into(&mut scene.provider.cloud().region);
     scene.calls();
-    let request = ApplyPlanFile { project_id: None, text, simulate: false };
-    let applied = formae.apply_plan_file(&scene.admin, request, &Decisions::new()).await.unwrap();
+    let request =
+        ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
+    let applied = formae.apply_plan_file(&scene.admin, request).await.unwrap();
     scene.control.operations().wait(&applied.operation.unwrap()).await.unwrap();
     assert_eq!(applied.planned.lookups, planned.lookups);
     let recorded = scene.control.lookups().recorded(&scene.admin, &named("x".into())).await.unwrap();
@@ -215,10 +216,8 @@ async fn a_forma_cannot_change_what_it_has_looked_up() {
     let destroy = DestroyForma {
         project_id: None,
         what: DestroySelector::Stack("s".to_owned()),
-        cascade: false,
         simulate: true,
-        plan_hash: None,
-        origin: Origin::default(),
+        options: RequestOptions::default(),
     };
     let warnings = formae.destroy(&scene.admin, &destroy).await.unwrap().planned.warnings;
     let messages: Vec<&str> = warnings.iter().map(|it| it.message.as_str()).collect();

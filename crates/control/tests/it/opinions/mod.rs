@@ -6,8 +6,8 @@ mod provider;
 use crate::Paused;
 use crate::world::{World, open};
 use formwork_control::{
-    Control, ControlError, DestroyForma, DestroySelector, MoveResource, Origin, PlannedForma, PluginTypes,
-    Principal,
+    Control, ControlError, DestroyForma, DestroySelector, MoveResource, PlannedForma, PluginTypes, Principal,
+    RequestOptions,
 };
 use formwork_core_model::{Catalog as _, Json, OperationId, ProjectId, Row};
 use formwork_forma_model::stack_id;
@@ -102,10 +102,8 @@ impl Scene {
         let request = DestroyForma {
             project_id: None,
             what: DestroySelector::Stack("s".to_owned()),
-            cascade: false,
             simulate: false,
-            plan_hash: None,
-            origin: Origin::default(),
+            options: RequestOptions::default(),
         };
         let operation =
             self.control.formae().destroy(&self.admin, &request).await.unwrap().operation.unwrap();
@@ -226,15 +224,14 @@ async fn private_bytes_survive_failures_and_moves() {
         source: "s/a".to_owned(),
         destination: "moved".to_owned(),
         simulate: false,
-        plan_hash: None,
-        origin: Origin::default(),
+        options: RequestOptions::default(),
     };
     let moving =
         scene.control.state().move_resource(&scene.admin, &request).await.unwrap().operation.unwrap();
     scene.control.operations().wait(&moving).await.unwrap();
 
     let mut request = scene.request(&json!({ "moved": { "value": "2" }, "b": { "value": "2" } }));
-    request.force = true;
+    request.options.force = true;
     let operation = scene.control.formae().apply(&scene.admin, request).await.unwrap().operation.unwrap();
     scene.control.operations().wait(&operation).await.unwrap();
     let mut writes = scene.writes();

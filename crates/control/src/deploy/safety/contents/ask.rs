@@ -4,7 +4,7 @@ use super::inventory::{Deletion, Resident, Tenure};
 use super::judge::{self, Inside};
 use super::{SameScope, Site};
 use crate::deploy::scopes::is_target_named;
-use crate::deploy::{Assessor, PreparedPlan};
+use crate::deploy::{Assessor, Places, PreparedPlan};
 use formwork_core_model::{ActorId, Diagnostic, Json, Plan, Row, is_target_stack};
 use formwork_engine::{Endpoint, Transition};
 use formwork_plugin::{Fate, ManagedObject};
@@ -29,7 +29,12 @@ pub(super) struct Facts {
 }
 
 impl Assessor {
-    pub(super) async fn ask_for_contents(&self, prepared: &PreparedPlan, site: &Site<'_>) -> Facts {
+    pub(super) async fn ask_for_contents(
+        &self,
+        prepared: &PreparedPlan,
+        places: &Places,
+        site: &Site<'_>,
+    ) -> Facts {
         let mut facts = Facts::default();
         let plan = &*prepared.plan;
         let Some(&first) = site.deletions.first() else { return facts };
@@ -39,7 +44,7 @@ impl Assessor {
 
         let (objects, sent_residents) = request(plan, site);
         // The plan may be replacing credentials that no longer work.
-        let declared = prepared.places.reconfigured.get(target.label.as_str()).cloned();
+        let declared = places.reconfigured.get(target.label.as_str()).cloned();
         let endpoint = declared.unwrap_or_else(|| Endpoint::from(target.clone()));
         let actor = ActorId::from(ACTOR);
         match self.engine.contents((&plan.project, &actor), &*plugin, &endpoint, objects).await {

@@ -12,29 +12,31 @@ pub(crate) use safeguards::check_declared_protection;
 pub(crate) use unsaved::ModuleDecisions;
 
 use crate::ControlError;
-use crate::deploy::{Assessor, Clearance, PreparedPlan};
+use crate::deploy::{Assessment, Assessor, GuardContext, Clearance, PreparedPlan};
 use formwork_core_model::module_call::is_module;
 use formwork_core_model::{Action, Certainty, Diagnostics, Row, RowRef, Step};
 
+/// # Errors
+/// `VALIDATION_FAILED`, with a diagnostic for each violation.
+pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
+    let mut found = Diagnostics::default();
+    found.extend(safeguards::violations(context.prepared));
+    found.extend(context.assessor.shared_with_modules(context.clearance, context.prepared).await?);
+    if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
+}
+
 impl Assessor {
-    /// Checks what a plan does to the objects of modules, and adds the observations that this takes.
-    ///
-    /// # Errors
-    /// `VALIDATION_FAILED`, with a diagnostic for each violation.
-    pub(super) async fn check_modules(
-        &self,
-        p: &Clearance,
-        prepared: &mut PreparedPlan,
-    ) -> Result<(), ControlError> {
+    /// Adds the observations that these laws need, and that planning has not made.
+    pub(in crate::deploy) async fn observe_unsettled(&self, p: &Clearance, prepared: &mut PreparedPlan) -> Result<(), ControlError> {
         let unsettled = unsettled(prepared);
-        if !unsettled.is_empty() {
-            let seen = self.observer.observe(p, &prepared.plan.project, &unsettled, &prepared.rows).await?;
-            prepared.observed.extend(seen);
+        if unsettled.is_empty() {
+            return Ok(());
         }
-        let mut found = Diagnostics::default();
-        found.extend(safeguards::violations(prepared));
-        found.extend(self.shared_with_modules(p, prepared).await?);
-        if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
+        // This read comes before the guards, and so before the one that authorises the plan.
+        p.cover_plan(&prepared.plan, &prepared.rows).await?;
+        let seen = self.observer.observe(p, &prepared.plan.project, &unsettled, &prepared.rows).await?;
+        prepared.observed.extend(seen);
+        Ok(())
     }
 }
 

@@ -1,9 +1,9 @@
 //! Authorises a plan. Each step requires the action that the direct route would, so a deploy can do only what
 //! its caller could do directly. All missing actions are reported together.
 
-use super::{Assessor, Clearance, Decisions, PreparedPlan};
 use crate::access::actions::{Access, PlannedProperties, Target, Verb, deleting, object_of, retagging};
-use crate::access::authorise::{AccessRequest, Permits};
+use crate::access::authorise::AccessRequest;
+use crate::deploy::{Assessment, Assessor, Decisions, GuardContext};
 use crate::{ControlError, Principal, access};
 use formwork_core_model::{
     Action, Catalog as _, DeletionPolicy, Json, Label, NativeId, ProjectId, Row, RowId, RowRef, Step,
@@ -28,8 +28,8 @@ pub struct DeniedAction {
 
 /// The actions that a plan requires, how often it requires each, and those that the caller lacks.
 #[derive(Default)]
-pub(crate) struct PlanPermissions<'a> {
-    pub(crate) denied: Vec<DeniedAction>,
+struct PlanPermissions<'a> {
+    denied: Vec<DeniedAction>,
     counts: BTreeMap<String, usize>,
     /// Deduplicates `denied`: a replacement may have two delete steps for one resource.
     reported: BTreeSet<(&'a Label, TypeName, String)>,
@@ -52,90 +52,57 @@ struct PermissionCheck<'a> {
     decided: HashMap<String, bool>,
 }
 
-impl Assessor {
-    /// The actions that a plan requires, and those that the principal lacks.
-    ///
-    /// # Errors
-    /// The store failed.
-    pub(crate) async fn plan_permissions<'a>(
-        &'a self,
-        p: &'a Clearance,
-        project: &'a ProjectId,
-        prepared: &'a PreparedPlan,
-        decisions: &'a Decisions,
-    ) -> Result<PlanPermissions<'a>, ControlError> {
-        // Types of handlers and plugins are excluded, because they can return any id for a new object.
-        let makes = |step: &&Step| {
-            matches!(step.action, Action::Create | Action::Replace)
-                && !self.catalog.is_outside(&step.type_name)
-        };
-        let steps = &prepared.plan.steps;
-        let mut check = PermissionCheck {
-            assessor: self,
-            principal: p,
-            project,
-            rows: prepared.rows.iter().map(|row| (&row.id, row)).collect(),
-            made: steps.iter().filter(makes).map(|step| step.label.as_str()).collect(),
-            adopting: steps.iter().filter_map(adopting).collect(),
-            stored: HashMap::new(),
-            access: HashMap::new(),
-            decided: HashMap::new(),
-        };
-        let adopted = check.adopted(&prepared.plan, decisions);
-        check.load_stored(steps, &adopted).await?;
-        let mut required = PlanPermissions::default();
-        for step in steps {
-            check.check_step(step, &mut required)?;
-        }
-        for adopted in &adopted {
-            check.check_adoption(adopted, &mut required)?;
-        }
-        check.check_cascades(steps, &mut required).await?;
-        required.denied.extend(p.missing_to_run());
-        Ok(required)
-    }
-
-    /// Requires every action of a plan. `subject` is the id or name of the formation, for the audit log.
-    ///
-    /// # Errors
-    /// `FORBIDDEN`, listing every denied action in `meta.denied_actions`. Nothing is changed, and the denial is
-    /// audited.
-    pub(crate) async fn permit_plan(
-        &self,
-        p: &Clearance,
-        permits: impl Into<Permits>,
-        subject: &str,
-        project: &ProjectId,
-        prepared: &PreparedPlan,
-        decisions: &Decisions,
-    ) -> Result<PermittedPlan, ControlError> {
-        let permits = permits.into();
-        let PlanPermissions { denied, counts, .. } =
-            self.plan_permissions(p, project, prepared, decisions).await?;
-        if denied.is_empty() {
-            return Ok(PermittedPlan { permits, counts });
-        }
+/// A caller who may only plan learns which actions it lacks, since another one may run the plan.
+///
+/// # Errors
+/// `FORBIDDEN` for any other caller, listing every denied action in `meta.denied_actions`. The denial is audited.
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    let PlanPermissions { denied, counts, .. } = plan_permissions(context).await?;
+    if !denied.is_empty() && context.clearance.is_for_change() {
         let meta = serde_json::json!({ "denied_actions": to_json(&denied) });
-        access::refuse(&*self.store, permits, subject, meta.clone()).await?;
-        Err(ControlError::new(WireCode::Forbidden, denial_message(&denied)).with_meta(meta))
+        context.clearance.audit_denial(meta.clone()).await?;
+        return Err(ControlError::new(WireCode::Forbidden, denial_message(&denied)).with_meta(meta));
     }
+    assessment.unauthorized = denied;
+    assessment.facts.required_actions = counts;
+    Ok(())
 }
 
-/// Proof that the caller may start a plan.
-#[derive(Debug)]
-#[must_use = "a decision on a write is audited with its effect"]
-pub(crate) struct PermittedPlan {
-    permits: Permits,
-    counts: BTreeMap<String, usize>,
-}
-
-impl PermittedPlan {
-    /// The audit records: the request's action, with the actions that its plan requires.
-    pub(crate) fn records(self, subject: &str, detail: &Json) -> Vec<formwork_store_core::AuditRecord> {
-        let actions =
-            if self.counts.is_empty() { Json::Null } else { serde_json::json!({ "actions": self.counts }) };
-        self.permits.records(subject, detail, actions)
+/// The actions that a plan requires, and those that the caller lacks.
+async fn plan_permissions<'a>(context: &GuardContext<'a>) -> Result<PlanPermissions<'a>, ControlError> {
+    let GuardContext { plan, prepared, clearance, options, assessor, .. } = *context;
+    // Types of handlers and plugins are excluded, because they can return any id for a new object.
+    let makes = |step: &&Step| {
+        matches!(step.action, Action::Create | Action::Replace)
+            && !assessor.catalog.is_outside(&step.type_name)
+    };
+    let steps = &plan.steps;
+    let mut check = PermissionCheck {
+        assessor,
+        principal: clearance,
+        project: &plan.project,
+        rows: prepared.rows.iter().map(|row| (&row.id, row)).collect(),
+        made: steps.iter().filter(makes).map(|step| step.label.as_str()).collect(),
+        adopting: steps.iter().filter_map(adopting).collect(),
+        stored: HashMap::new(),
+        access: HashMap::new(),
+        decided: HashMap::new(),
+    };
+    let adopted = check.adopted(plan, &options.decisions);
+    check.load_stored(steps, &adopted).await?;
+    let mut required = PlanPermissions::default();
+    for step in steps {
+        check.check_step(step, &mut required)?;
     }
+    for adopted in &adopted {
+        check.check_adoption(adopted, &mut required)?;
+    }
+    check.check_cascades(steps, &mut required).await?;
+    required.denied.extend(clearance.missing_to_run());
+    Ok(required)
 }
 
 impl<'a> PlanPermissions<'a> {
@@ -170,7 +137,7 @@ impl<'a> PermissionCheck<'a> {
                 }
                 Action::Resolve => {
                     let Some(intent) = self.row(step).and_then(|row| row.intent.as_ref()) else { continue };
-                    let decided = super::decisions::adopted_by(plan, step, decisions);
+                    let decided = crate::deploy::decisions::adopted_by(plan, step, decisions);
                     let type_name = &intent.type_name;
                     adopted.extend(decided.map(|native_id| Adoption { label, type_name, native_id }));
                 }

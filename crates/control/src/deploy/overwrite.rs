@@ -1,23 +1,18 @@
-//! Nothing is overwritten silently: neither an object that was only found under a resource's label, nor a change that
-//! was made outside Formwork.
+//! Finds the changes that were made outside Formwork and that a plan would overwrite.
 //!
-//! The first is rejected here. The second is only found here, because a plan is how users see their drift; the front end
-//! that starts the plan rejects it.
+//! A plan is how users see their drift, so it is no error here. The front end refuses to start it without a flag.
 
 use super::attempts::Attempts;
-use crate::deploy::{Assessor, Consent, PreparedPlan};
+use crate::deploy::{Assessor, PreparedPlan};
 use crate::{ControlError, DriftChange, DriftFound, ResourceDrift};
 use formwork_core_model::{
-    Action, Catalog as _, Certainty, DeletionPolicy, Diagnostic, DiagnosticCode, IntentKind, Json, Label,
-    NativeId, Observation, Patch, PatchOp, Path, Plan, Planned, Row, RowId, RowRef, StackId, Step, Stored,
-    StoredLeaf, TypeName, Unabsorbed, digest_of, same,
+    Action, Catalog as _, Certainty, DeletionPolicy, IntentKind, Json, Label, Observation, Patch, PatchOp,
+    Path, Planned, Row, RowId, RowRef, StackId, Step, Stored, StoredLeaf, TypeName, Unabsorbed, digest_of,
+    same,
 };
 use formwork_planner::{changed_secrets, unabsorbed};
-use formwork_rules::shell_word;
-use std::collections::{BTreeMap, BTreeSet};
 
-/// The most properties that a message names.
-const MAX_NAMED: usize = 5;
+use std::collections::BTreeMap;
 
 /// The stack, type and label of a resource.
 pub(crate) type ResourceKey = (StackId, TypeName, Label);
@@ -37,55 +32,13 @@ pub(crate) struct Overwrite {
     pub(crate) is_undeclared: bool,
 }
 
-/// Rejects a plan that changes an object which it may only adopt as it is.
-///
-/// # Errors
-/// `VALIDATION_FAILED`, with a diagnostic for each such object.
-pub(super) fn check_adoptions(plan: &Plan, consent: &Consent) -> Result<(), ControlError> {
-    let found = changed_adoptions(plan, &consent.adopt_unchanged);
-    if found.is_empty() {
-        return Ok(());
-    }
-    let message = "The plan would overwrite objects that the source does not import. Nothing was changed.";
-    Err(ControlError::validation(message).with_diagnostics(found))
-}
-
-fn changed_adoptions(plan: &Plan, unchanged: &BTreeSet<ResourceKey>) -> Vec<Diagnostic> {
-    let adopted: BTreeMap<&RowRef, &NativeId> = (plan.steps.iter())
-        .filter_map(|step| match &step.action {
-            Action::Adopt { native_id } if unchanged.contains(&key_of(step)) => Some((&step.row, native_id)),
-            _ => None,
-        })
-        .collect();
-    let updates = plan.steps.iter().filter(|step| step.action == Action::Update);
-    updates.filter_map(|step| Some(changed_adoption(step, adopted.get(&step.row)?))).collect()
-}
-
-fn changed_adoption(step: &Step, native_id: &NativeId) -> Diagnostic {
-    let changes = final_patch(step).unwrap_or_default();
-    let mut names: Vec<String> = changes.iter().take(MAX_NAMED).map(|it| format!("`{}`", it.path)).collect();
-    names.extend((changes.len() > MAX_NAMED).then(|| format!("{} more", changes.len() - MAX_NAMED)));
-    let effect =
-        if names.is_empty() { "may change it".to_owned() } else { format!("change {}", names.join(", ")) };
-    let label = step.label.as_str();
-    let message =
-        format!("`{label}` would adopt the unmanaged object `{native_id}` by its label, and {effect}");
-    let hint = format!(
-        "to overwrite that object, give the resource its id as `importId` or pass `--force={}`; to create another, change the label",
-        shell_word(label)
-    );
-    let path = Path::of(["resources"]).key(label);
-    Diagnostic::error(DiagnosticCode::ImportRefused, path, message).at(step.place.clone()).hint(hint)
-}
-
 impl Assessor {
     /// The drift that a plan would overwrite. Drift is left out if nothing of it would be lost: the plan leaves the
     /// object alone, the declaration agrees with the live value, or the change is Formwork's own.
-    pub(crate) async fn overwrites(&self, prepared: &PreparedPlan) -> Result<Vec<Overwrite>, ControlError> {
-        let _timer = super::Timer::start();
+    pub(super) async fn overwrites(&self, prepared: &PreparedPlan) -> Result<Vec<Overwrite>, ControlError> {
         let attempts = self.attempts(prepared).await?;
         let mut effects: BTreeMap<&RowId, Vec<&Step>> = BTreeMap::new();
-        let recreated = super::recreated(prepared);
+        let recreated = super::relabelled::recreated(prepared);
         for step in &prepared.plan.steps {
             if let RowRef::Existing(row) = &step.row
                 && (writes(step) || recreated.contains(&step.id))

@@ -1,0 +1,94 @@
+//! The options of a request, which reach every stage and guard in one struct.
+
+use super::Decisions;
+use crate::{ControlError, EnvironmentName};
+use formwork_core_model::PlanHash;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The maximum length of a project's id, in bytes.
+const MAX_ID: usize = 100;
+/// The maximum length of a file's path, in bytes.
+const MAX_FILE: usize = 4096;
+
+/// The options of a request that plans or starts an operation. The default allows no exception.
+#[derive(Clone, Debug, Default)]
+pub struct RequestOptions {
+    /// The hash of the approved plan. Any other plan is rejected.
+    pub plan_hash: Option<PlanHash>,
+    /// Whether to overwrite all drift. A forma's selection can allow that for single resources.
+    pub force: bool,
+    /// Whether dependents that the request does not name may change too. If not, such a plan is refused.
+    pub cascade: bool,
+    /// Whether the request may change a stack of another project or environment, and whether a target may lead to
+    /// another place than the one that has its resources.
+    pub take_over: bool,
+    /// The user's decisions about creates of unknown outcome.
+    pub decisions: Decisions,
+    /// The project and the file that the request comes from.
+    pub source: RequestSource,
+    /// The environment that the request is made for.
+    pub environment: Option<EnvironmentName>,
+    /// The texts of the rules that the request brings from its project, by name. They add to the stored ones.
+    pub project_rules: Arc<BTreeMap<String, String>>,
+    /// The review that the request applies. Naming one grants nothing: the approval guard checks it.
+    pub review_id: Option<String>,
+}
+
+impl RequestOptions {
+    /// The options that still count when a saved plan is applied. The others were settled when it was made.
+    pub(crate) fn for_saved_plan(&self) -> Self {
+        Self {
+            decisions: self.decisions.clone(),
+            environment: self.environment.clone(),
+            project_rules: Arc::clone(&self.project_rules),
+            review_id: self.review_id.clone(),
+            ..Self::default()
+        }
+    }
+}
+
+/// The directory of formae and the file that a request comes from. The default is an unknown source.
+///
+/// "Project" here is a directory with a `formwork.json`, not the tenant that a `ProjectId` names.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RequestSource {
+    pub(crate) project: Option<String>,
+    pub(crate) file: Option<String>,
+}
+
+impl RequestSource {
+    /// `file` is relative to the project if that has an id.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` for an id that is not well formed, or a path that is too long.
+    pub fn new(project: Option<String>, file: Option<String>) -> Result<Self, ControlError> {
+        if let Some(problem) = project.as_deref().and_then(Self::id_problem) {
+            return Err(ControlError::validation(format!("`source_project` {problem}")));
+        }
+        if file.as_ref().is_some_and(|file| file.len() > MAX_FILE) {
+            return Err(ControlError::validation(format!("`SourceFile` is longer than {MAX_FILE} bytes")));
+        }
+        Ok(Self { project, file })
+    }
+
+    /// Why a string cannot be a project's id, as the end of a sentence.
+    pub fn id_problem(id: &str) -> Option<String> {
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+        let is_valid = (1..=MAX_ID).contains(&id.len()) && id.bytes().all(is_allowed);
+        (!is_valid).then(|| format!("must be 1 to {MAX_ID} ASCII letters, digits, `-`, `_` or `.`"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ids_and_paths_are_bounded() {
+        for id in [String::new(), "a b".to_owned(), "a".repeat(MAX_ID + 1)] {
+            assert!(RequestSource::new(Some(id), None).is_err());
+        }
+        assert!(RequestSource::new(None, Some("a".repeat(MAX_FILE + 1))).is_err());
+    }
+}

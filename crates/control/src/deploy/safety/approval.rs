@@ -1,0 +1,106 @@
+//! A stack that requires approval is changed only by the plan of an approved review, and that runs at most once.
+//!
+//! The review is marked as applied in the transaction that begins its operation.
+
+use crate::ControlError;
+use crate::access::actors::RECONCILER;
+use crate::deploy::approval::{
+    AppliedReview, Requirement, Requirements, ReviewRecord, approval_required, changes_state, stacks_in_words,
+};
+use crate::deploy::history::leaves;
+use crate::deploy::{AffectedStacks, Assessment, GuardContext, PreparedPlan, RefusalKind};
+use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, RowRef, WireCode, same};
+use std::collections::BTreeMap;
+
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    let GuardContext { plan, prepared, clearance, assessor, .. } = *context;
+    let required = Requirements::load(&*assessor.reader, &plan.project).await?;
+    let taken_over = assessment.facts.places.taken_over();
+    let changed = assessor.approvals.changed_stacks(plan);
+    let guarded = assessor.approvals.guarded_stacks(&required, plan, &taken_over).await?;
+    assessment.stacks = AffectedStacks { changed, guarded: guarded.keys().cloned().collect() };
+
+    let needs_operation = prepared.needs_operation(assessor.conventions);
+    if needs_operation && let Some(id) = &context.options.review_id {
+        assessment.facts.review = Some(approved_review(context, id, required, &guarded).await?);
+        return Ok(());
+    }
+    if guarded.is_empty() {
+        return Ok(());
+    }
+    let message = format!(
+        "This plan needs approval: it changes {}",
+        stacks_in_words(clearance, &plan.project, guarded.keys())
+    );
+    let warning = Diagnostic::warning(DiagnosticCode::ProtectedResource, Path::root(), message);
+    assessment.warn_before_start(
+        warning.refined(ErrorCode::NeedsApproval).hint("add `--submit` to request a review"),
+    );
+
+    let advice = if needs_operation {
+        if clearance.actor.as_str() == RECONCILER && only_restores(prepared) {
+            return Ok(());
+        }
+        "Add `--submit` to request a review."
+    } else {
+        if taken_over.is_empty() {
+            return Ok(());
+        }
+        // A review needs a change, and a takeover alone only records a place.
+        "Submit the takeover with a change of that stack: `formwork plan --take-over --submit`."
+    };
+    assessment.refuse(
+        RefusalKind::NeedsApproval,
+        approval_required(clearance, &plan.project, guarded.keys(), advice),
+    );
+    Ok(())
+}
+
+/// The review that a request names, if its approval covers the plan.
+///
+/// # Errors
+/// `APPROVAL_REQUIRED` if it is pending; `PLAN_OUTDATED` if it does not cover the plan.
+async fn approved_review(
+    context: &GuardContext<'_>,
+    id: &str,
+    mut required: Requirements,
+    guarded: &BTreeMap<String, Requirement>,
+) -> Result<AppliedReview, ControlError> {
+    let found = ReviewRecord::load(&*context.assessor.reader, id).await?;
+    let record = found.ok_or_else(|| ControlError::not_found("Review", id))?;
+    record.demand_approved()?;
+    let is_covered = guarded.iter().all(|(name, requirement)| record.doc.satisfies(name, *requirement));
+    if record.project != context.plan.project || record.doc.plan_hash != context.prepared.hash || !is_covered
+    {
+        let message = "The approval does not cover this plan: it or the required approvals have changed. Submit it again.";
+        return Err(ControlError::new(WireCode::PlanOutdated, message));
+    }
+    // A new name must not lift the requirement.
+    let mut is_carried = false;
+    for (old, new) in context.assessor.conventions.renamed_stacks(context.plan) {
+        if let Some(requirement) = guarded.get(&old) {
+            let known = required.stacks.entry(new).or_insert(*requirement);
+            known.allow_self &= requirement.allow_self;
+            is_carried = true;
+        }
+    }
+    Ok(AppliedReview { record, new_requirements: is_carried.then_some(required) })
+}
+
+/// Whether a plan sends only the values that were last sent, and so approved. A reference may have another value by now.
+fn only_restores(prepared: &PreparedPlan) -> bool {
+    let rows: BTreeMap<_, _> = prepared.rows.iter().map(|row| (&row.id, row)).collect();
+    prepared.plan.steps.iter().filter(|step| changes_state(step)).all(|step| {
+        let RowRef::Existing(id) = &step.row else { return true };
+        let Some(after) = &step.after else { return true };
+        let Some(object) = rows.get(id).and_then(|row| row.current.as_ref()) else { return true };
+        leaves(&object.sent).iter().all(|path| {
+            // An unknown value comes from an object that this plan restores.
+            let planned = after.at(path).and_then(|value| value.comparable());
+            planned.zip(object.sent.at(path)).is_none_or(|(planned, sent)| same(&planned, &sent.comparable()))
+        })
+    })
+}

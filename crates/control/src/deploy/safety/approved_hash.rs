@@ -1,0 +1,37 @@
+//! A request that names the hash of an approved plan gets that plan or none.
+
+use crate::ControlError;
+use crate::deploy::{Assessment, GuardContext};
+use formwork_core_model::{Plan, Step, WireCode};
+
+pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
+    let planned = context.prepared.hash;
+    let Some(approved) = context.options.plan_hash.filter(|approved| *approved != planned) else {
+        return Ok(());
+    };
+    // The saved plan only improves the message, so a failure to read it does not replace this error.
+    let saved = context.assessor.reader.saved_plan(&approved).await.ok().flatten();
+    let difference = saved
+        .and_then(|saved| first_difference(&saved.plan, context.plan))
+        .unwrap_or_else(|| "The template, its parameters, the ledger or the live state changed.".to_owned());
+    let message = format!("The plan is not the one that was approved. {difference} Plan again.");
+    Err(ControlError::new(WireCode::PlanOutdated, message)
+        .with_meta(serde_json::json!({ "approved": approved, "planned": planned })))
+}
+
+/// Describes the first step in which two plans differ.
+fn first_difference(approved: &Plan, planned: &Plan) -> Option<String> {
+    let differs = |index: &usize| {
+        approved.steps.get(*index).map(Step::whole) != planned.steps.get(*index).map(Step::whole)
+    };
+    let position = (0..approved.steps.len().max(planned.steps.len())).find(differs)?;
+    let describe = |plan: &Plan| match plan.steps.get(position) {
+        Some(step) => format!("{} `{}`", step.action.name(), step.label),
+        None => "nothing".to_owned(),
+    };
+    Some(format!(
+        "The first step that differs: the approved plan has {}, the new one has {}.",
+        describe(approved),
+        describe(planned)
+    ))
+}

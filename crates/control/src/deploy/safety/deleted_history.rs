@@ -1,0 +1,27 @@
+//! Warns of each delete that takes along what was written at run time, such as a memory's entries.
+
+use super::in_use::{Touched, how_to_keep};
+use crate::ControlError;
+use crate::deploy::{Assessment, GuardContext};
+use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path};
+
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    let Touched { deletes, deleted, .. } = Touched::of(context);
+    if deleted.is_empty() {
+        return Ok(());
+    }
+    let assessor = context.assessor;
+    let histories =
+        assessor.deletion_rules.histories(&*assessor.store, &context.plan.project, &deleted).await?;
+    for (step, id) in deletes.iter().zip(&deleted) {
+        let Some(history) = histories.get(id.as_str()) else { continue };
+        let message = format!("Deleting `{}` also deletes {history}, which no source declares.", step.label);
+        let path = Path::of(["resources"]).key(step.label.as_str());
+        let warning = Diagnostic::warning(DiagnosticCode::BlockedDeletion, path, message);
+        assessment.warn([warning.refined(ErrorCode::UnmanagedContents).hint(how_to_keep(step))]);
+    }
+    Ok(())
+}

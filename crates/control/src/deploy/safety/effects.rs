@@ -1,0 +1,10 @@
+//! The caller may do all that the plan does to stacks, targets and secrets.
+//!
+//! The effects are derived from the plan itself, so a front end that forgets one still cannot show or start that plan.
+
+use crate::ControlError;
+use crate::deploy::{Assessment, GuardContext};
+
+pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
+    context.clearance.cover_plan(context.plan, &context.prepared.rows).await
+}

@@ -1,0 +1,18 @@
+//! A plan stores no target that reaches a part of the server's machine which is closed to its caller.
+
+use crate::ControlError;
+use crate::deploy::{Assessment, GuardContext, Intent};
+
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    // This is a permission, and another caller may run a plan that is only shown or saved.
+    if context.intent != Intent::Run {
+        return Ok(());
+    }
+    let host = &context.assessor.host;
+    assessment.facts.unchecked_targets =
+        host.demand_host_to_start(context.clearance, context.plan, &context.prepared.rows).await?;
+    Ok(())
+}

@@ -1,0 +1,36 @@
+//! No other operation holds a lock that the plan needs. The engine checks that again when it takes the locks.
+
+use crate::ControlError;
+use crate::deploy::{Assessment, GuardContext, RefusalKind};
+use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path};
+
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    let locks = &context.assessor.locks;
+    let Some(holder) = locks.blocker(context.plan, &context.prepared.rows).await? else { return Ok(()) };
+    assessment.facts.is_locked = true;
+    let held = locks.held(context.clearance, &holder).await;
+    let is_alive = context.assessor.engine.is_alive(&holder);
+    assessment.warn_before_start(unfinished_work(&held, is_alive));
+    // An operation whose process is gone is finished first, and a plan that starts nothing needs no lock.
+    if is_alive && context.prepared.needs_operation(context.assessor.conventions) {
+        assessment.refuse(RefusalKind::Foreseen, held);
+    }
+    Ok(())
+}
+
+fn unfinished_work(held: &ControlError, is_alive: bool) -> Diagnostic {
+    // The error has the id only if the caller may know it.
+    let id = held.meta.as_ref().and_then(|meta| meta["operation_id"].as_str());
+    let operation = id.map_or_else(|| "Another operation".to_owned(), |id| format!("The operation `{id}`"));
+    let (state, hint) = if is_alive {
+        ("is in progress", "plan again when it has ended")
+    } else {
+        ("was interrupted", "the next command that changes something finishes it first")
+    };
+    let message = format!("{operation} {state}, so this plan may show its unfinished work");
+    let warning = Diagnostic::warning(DiagnosticCode::PlanOutdated, Path::root(), message);
+    warning.refined(ErrorCode::UnfinishedOperation).hint(hint)
+}

@@ -1,0 +1,81 @@
+//! Checks that the plan of an apply changes no other stack and overwrites no drift, unless its request allows that.
+
+use super::FormaPlanner;
+use super::cascade::{self, CascadedChange, RequestScope, demand_asked_for};
+use super::drift::drift_error;
+use super::forced::Forced;
+use crate::deploy::{Assessment, FrontEndChecks, GuardContext, Intent, RefusalKind};
+use crate::{ApplyForma, ControlError};
+use async_trait::async_trait;
+use formwork_core_model::Diagnostic;
+
+/// What planning a forma leaves to be checked once its plan has passed the safety laws.
+pub(super) struct ApplyChecks<'a> {
+    pub(super) planner: &'a FormaPlanner,
+    pub(super) request: &'a ApplyForma,
+    /// The request with only the resources of `--only`, if it has that flag.
+    pub(super) narrowed: Option<ApplyForma>,
+    /// The stacks and targets that the whole forma names.
+    pub(super) scope: RequestScope,
+    pub(super) forced: Forced<'a>,
+    pub(super) warnings: Vec<Diagnostic>,
+}
+
+#[async_trait]
+impl FrontEndChecks for ApplyChecks<'_> {
+    async fn check_request(
+        &self,
+        context: &GuardContext<'_>,
+        assessment: &mut Assessment,
+    ) -> Result<(), ControlError> {
+        let plan = context.plan;
+        let mut warnings = self.warnings.clone();
+        warnings.extend(self.planner.managed_elsewhere(context.clearance, plan).await?);
+        let overwrites = context.overwrites().await?;
+        let unforced = self.forced.unforced(plan, &overwrites, &mut warnings);
+        let cascaded = self.planner.cascaded(plan, &self.scope).await?;
+        let narrowed = self.narrowed.as_ref().unwrap_or(self.request);
+        let foreign = self.planner.stacks.check_reached_stacks(narrowed, plan, &cascaded).await?;
+        // A patch already has these warnings for the stacks that it names.
+        warnings.retain(|warning| foreign.iter().all(|other| other.message != warning.message));
+        warnings.extend(foreign);
+        assessment.warn(warnings);
+
+        check_cascade(context, &cascaded, assessment);
+        assessment.drift = overwrites.into_iter().map(|overwrite| overwrite.drift).collect();
+        if !unforced.is_empty() {
+            let error = drift_error(&self.request.forma, context.prepared, &unforced);
+            self.planner.refuse_drift(context, error, assessment).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Warns of the changes outside a request's stacks, and refuses them unless the request allows them.
+pub(super) fn check_cascade(
+    context: &GuardContext<'_>,
+    cascaded: &[CascadedChange],
+    assessment: &mut Assessment,
+) {
+    assessment.warn(cascade::warning(cascaded));
+    if let Err(error) = demand_asked_for(cascaded, context.options.cascade) {
+        assessment.refuse(RefusalKind::NeedsFlag, error);
+    }
+}
+
+impl FormaPlanner {
+    /// Refuses a plan for the drift that it would overwrite.
+    pub(super) async fn refuse_drift(
+        &self,
+        context: &GuardContext<'_>,
+        error: ControlError,
+        assessment: &mut Assessment,
+    ) -> Result<(), ControlError> {
+        // What looks like drift may be the work of another operation. A run can wait for that one, and plan again.
+        if context.intent == Intent::Run && !assessment.stops(Intent::Run) {
+            self.demand_no_concurrent_operation(context.clearance, context.prepared).await?;
+        }
+        assessment.refuse(RefusalKind::NeedsFlag, error);
+        Ok(())
+    }
+}

@@ -1,0 +1,36 @@
+//! Reads the options that all routes which plan or start an operation share.
+
+use crate::failure::ApiFailure;
+use crate::query::Query;
+use crate::routes::formae::{SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, UNKNOWN_OUTCOMES};
+use crate::views;
+use formwork_control::{Decisions, EnvironmentName, RequestOptions, RequestSource};
+use formwork_core_model::Json;
+use std::collections::BTreeMap;
+
+/// The options in a query. A route accepts only the parameters that it documents, so the others have their defaults.
+/// The options that a route has in its body are for it to add.
+pub(crate) fn of_query(query: &Query) -> Result<RequestOptions, ApiFailure> {
+    of_forma(query, None)
+}
+
+/// [`of_query`], with the file that a forma names as its source.
+pub(crate) fn of_forma(query: &Query, forma: Option<&Json>) -> Result<RequestOptions, ApiFailure> {
+    let project = query.text(SOURCE_PROJECT.name).map(str::to_owned);
+    let file = forma.and_then(|forma| forma["SourceFile"].as_str()).map(str::to_owned);
+    Ok(RequestOptions {
+        decisions: decisions(query)?,
+        take_over: query.flag(TAKE_OVER.name, false)?,
+        source: RequestSource::new(project, file)?,
+        environment: query.text(SOURCE_ENVIRONMENT.name).map(EnvironmentName::new).transpose()?,
+        project_rules: query.project_rules.clone(),
+        ..RequestOptions::default()
+    })
+}
+
+fn decisions(query: &Query) -> Result<Decisions, ApiFailure> {
+    let Some(text) = query.text(UNKNOWN_OUTCOMES.name) else { return Ok(Decisions::new()) };
+    serde_json::from_str::<BTreeMap<String, Option<String>>>(text).map(views::decisions).map_err(|_| {
+        ApiFailure::validation("`unknown_outcomes` must be a JSON object whose values are native ids or null")
+    })
+}
