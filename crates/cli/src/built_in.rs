@@ -170,6 +170,30 @@ mod tests {
         entries.flat_map(|entry| files(root, &within.join(entry.expect("an entry").file_name()))).collect()
     }
 
+    /// A build from before the hints must be protected as the built-in one is.
+    #[cfg(all(feature = "local", feature = "postgres", feature = "kubernetes"))]
+    #[tokio::test]
+    async fn the_built_in_plugins_declare_the_hints_that_older_builds_get_by_default() {
+        use formwork_plugin_host::{HostOptions, Plugins, Staged};
+        let home = tempfile::tempdir().expect("a directory");
+        let built_in = BuiltInPlugins {
+            plugins: PLUGINS.iter().map(|(plugin, _)| *plugin).collect(),
+            directories: vec![home.path().to_owned()],
+            ..BuiltInPlugins::default()
+        };
+        let options = HostOptions { built_in, is_inert: true, ..HostOptions::new(home.path().to_owned()) };
+        let plugins = Plugins::load(options).await;
+        for name in ["k8s", "local", "postgres"] {
+            let plugin = plugins.all().iter().find(|plugin| plugin.name == name).expect("it is built in");
+            assert!(plugin.manifest.is_some(), "{name}: {:?}", plugin.faults);
+            // The manifest that is written for a generated plugin must be valid too.
+            let written =
+                Staged::of(&plugin.files().expect("written"), Some(&program())).expect("it is valid");
+            assert_eq!(written.name, name);
+        }
+        assert_eq!(plugins.hints(), Plugins::none().hints());
+    }
+
     #[test]
     fn the_manifest_and_every_file_of_the_schema_are_built_in() {
         for (plugin, _) in PLUGINS.iter().filter(|(plugin, _)| plugin.generated.is_none()) {

@@ -3,7 +3,9 @@
 use crate::ControlError;
 use crate::services::Services;
 use crate::target_type::TargetRules;
-use formwork_core_model::{Catalog, ConfigShape, Json, Path, Row, Stored, TARGET_TYPE, TypeName, TypeRules};
+use formwork_core_model::{
+    Catalog, ConfigShape, Json, Path, PluginHints, Row, Stored, TARGET_TYPE, TypeName, TypeRules,
+};
 use formwork_forma_model::Schemas;
 use formwork_forma_model::extract::ExtractWriter;
 use formwork_handler::CustomTypes;
@@ -37,6 +39,8 @@ impl From<CustomTypes> for OutsideTypes {
 pub struct PluginTypes {
     /// The types that can be declared.
     pub catalog: Option<Arc<dyn Catalog>>,
+    /// The hints of the plugins, including those that are broken, disabled or missing.
+    pub hints: Arc<PluginHints>,
     /// Each plugin with its types. A type that is in the catalog but is not served has a broken plugin.
     pub served: Vec<(Arc<dyn ResourcePlugin>, Vec<TypeName>)>,
     /// The plugins that serve every type of their namespace. Their types are listed only when they are needed.
@@ -67,6 +71,7 @@ pub(crate) struct TypeCatalog {
     platform: Arc<PlatformCatalog>,
     custom: CustomTypes,
     plugins: Option<Arc<dyn Catalog>>,
+    hints: Arc<PluginHints>,
     namespaces: Vec<Arc<dyn ResourcePlugin>>,
     target: Arc<TargetRules>,
 }
@@ -76,9 +81,15 @@ impl TypeCatalog {
         platform: Arc<PlatformCatalog>,
         custom: CustomTypes,
         plugins: Option<Arc<dyn Catalog>>,
+        hints: Arc<PluginHints>,
         namespaces: Vec<Arc<dyn ResourcePlugin>>,
     ) -> Self {
-        Self { platform, custom, plugins, namespaces, target: Arc::new(TargetRules::new()) }
+        Self { platform, custom, plugins, hints, namespaces, target: Arc::new(TargetRules::new()) }
+    }
+
+    /// The hints of the plugins.
+    pub(crate) fn hints(&self) -> &PluginHints {
+        &self.hints
     }
 
     /// The plugin that serves a whole namespace, as that of a Terraform provider does.

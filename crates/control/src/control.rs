@@ -123,16 +123,25 @@ impl Control {
             let key = instance::with_inheritance(&*reader, key).await?;
             pause_restored(&*store, &key).await?;
             let platform = Platform::new(store.clone(), key.clone());
-            let PluginTypes { catalog: declared, served, namespaces, schemas, writer, installed } = plugins;
-            let guard = host.clone().map(|host| HostGuard { host, reader: reader.clone(), key: key.clone() });
-            let registry = Arc::new(registry(
-                &platform,
-                TargetPlugin(guard.map(|guard| Box::new(guard) as _)),
-                &custom,
-                served,
-                &clock,
-                &options.engine,
-            )?);
+            let PluginTypes { catalog: declared, hints, served, namespaces, schemas, writer, installed } =
+                plugins;
+            let guard = host.clone().map(|host| HostGuard {
+                host,
+                hints: hints.clone(),
+                reader: reader.clone(),
+                key: key.clone(),
+            });
+            let registry = Arc::new(
+                registry(
+                    &platform,
+                    TargetPlugin(guard.map(|guard| Box::new(guard) as _)),
+                    &custom,
+                    served,
+                    &clock,
+                    &options.engine,
+                )?
+                .with_hints(hints.clone()),
+            );
             for plugin in &namespaces {
                 registry.register_namespace(plugin.clone());
             }
@@ -152,7 +161,7 @@ impl Control {
             let services = Services {
                 authenticator,
                 notifier,
-                catalog: Arc::new(TypeCatalog::new(Platform::catalog(), custom, declared, namespaces)),
+                catalog: Arc::new(TypeCatalog::new(Platform::catalog(), custom, declared, hints, namespaces)),
                 runs: RunningOperations::new(engine.clone()),
                 providers: ProviderReads::new(engine.clone()),
                 limits: options.limits,

@@ -108,7 +108,7 @@ pub use formation::{
 };
 pub use gate::{Gate, Gatekeeper};
 pub use history::{Blame, BlameQuery, BlamedProperty, History, HistoryFilter, PropertySource};
-pub use host_access::HostAccess;
+pub use host_access::{HostAccess, HostVariables};
 pub use input::{JsonMap, Parameters, TemplateInput};
 pub use instance::{Instance, key_of_store, with_inheritance};
 pub use inventory::{

@@ -7,6 +7,7 @@
 //! counterpart.
 
 mod abilities;
+mod hints;
 mod journal;
 pub mod module_call;
 mod moves;
@@ -14,6 +15,7 @@ mod plan;
 mod row;
 mod step_inputs;
 
+pub use hints::{ContentHint, ContentNames, HostCase, HostSetting, HostSettingKind, HostUse, PluginHints};
 pub use journal::{Attempt, Entry, IntentKind, JOURNAL_VERSION, JournalEntry, Outcome};
 pub use moves::MoveSource;
 pub use plan::{

@@ -264,6 +264,7 @@ impl Operation {
             rows: &|row| self.row_for(row),
             key: &self.key,
             schema: &pinned.schema,
+            hints: &self.hints,
             keeping: pinned.capabilities.secrets,
             previous: row.and_then(|row| row.current.as_ref()).map(|object| &object.sent),
             after: step.after.as_ref(),

@@ -6,9 +6,9 @@ mod computed;
 use crate::{SecretFill, SecretOutput, SecretPiece};
 use formwork_core_model::{
     BoundRef, Digest, Failure, INPUT_DEPTH, InputLeaf, InputPart, Inputs, InstanceKey, Json, Object, Path,
-    Planned, PlannedLeaf, Ref, RefPath, Row, RowRef, Schema, SecretKeeping, Segment, Stored, StoredLeaf,
-    TargetRev, TextPiece, Visibility, WireCode, as_text, depth, digest_of, digest_of_part, digest_of_text,
-    module_call, same,
+    Planned, PlannedLeaf, PluginHints, Ref, RefPath, Row, RowRef, Schema, SecretKeeping, Segment, Stored,
+    StoredLeaf, TargetRev, TextPiece, Visibility, WireCode, as_text, depth, digest_of, digest_of_part,
+    digest_of_text, module_call, same,
 };
 use std::convert::Infallible;
 
@@ -65,6 +65,8 @@ pub(crate) struct Resolver<'a, 'r> {
     pub(crate) key: &'a InstanceKey,
     /// The schema, which makes some properties secret regardless of the declaration.
     pub(crate) schema: &'a Schema,
+    /// The hints of the types that the references lead to, which the plan need not pin.
+    pub(crate) hints: &'a PluginHints,
     pub(crate) keeping: SecretKeeping,
     /// The last sent properties. A reference to a value that the ledger lacks resolves to its value in these.
     pub(crate) previous: Option<&'a Stored>,
@@ -255,7 +257,7 @@ impl Resolver<'_, '_> {
         };
         // A reference to a declared secret, such as a write-only string, need not be marked opaque. Nor need one to
         // the checksum of secret content.
-        let is_checksum = formwork_planner::secret_checksum(object).is_some_and(|it| it == path);
+        let is_checksum = self.hints.secret_checksums(object).contains(&path);
         if *visibility != Visibility::Opaque && sealed.is_none() && !is_checksum {
             return None;
         }

@@ -21,7 +21,7 @@ use crate::targets::{Config, ConfigCache, TargetLocation};
 use crate::type_limits::FetchedLimits;
 use crate::{Clock, Registry};
 use formwork_core_model::{
-    ActorId, Failure, Fence, InstanceKey, Json, NativeId, OperationId, Path, ProjectId, Row, RowId, Secret,
+    ActorId, Failure, Fence, InstanceKey, Json, NativeId, OperationId, Path, ProjectId, RowId, Secret,
     SecretSlots, SlotId, StepId, Stored, Timestamp, TypeName, WireCode,
 };
 use formwork_engine_core::{
@@ -533,9 +533,4 @@ async fn dispatch(
         },
         Request::Status(request) => plugin.status_with_private(context, request).await,
     }
-}
-
-/// The paths of a row's secrets; empty without a row.
-pub(crate) fn places_of(row: Option<&Row>) -> SecretPlaces {
-    row.map(crate::secrets::to_digests::secret_places).unwrap_or_default()
 }

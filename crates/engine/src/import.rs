@@ -6,7 +6,7 @@ use crate::calls::missing_plugin;
 use crate::observe::Observer;
 use crate::reads::PARALLEL;
 use crate::secrets::redact::OperationRedactor;
-use crate::secrets::to_digests::{Secrecy, conceal, with_checksum};
+use crate::secrets::to_digests::{Secrecy, conceal, with_contents};
 use crate::targets::Config;
 use formwork_core_model::{Failure, Path, Row, RowId, Secret, SecretSlots, Stored, Timestamp};
 use formwork_plugin::{CallContext, ImportRequest, ImportSource, Imported};
@@ -89,7 +89,7 @@ impl Observer {
             .call_with_retries(ask, imported)
             .await;
         let answer = answer.map_err(|error| error.failure(&config.redactor))?;
-        let places = with_checksum(row, secret_paths.into_iter().collect());
+        let places = with_contents(row, self.registry.hints(), secret_paths.into_iter().collect());
         Ok(answer.map(|answer| {
             // A provider may repeat a secret in other properties, as `tags_all` repeats a tag.
             let mut known = config.secrets.clone();

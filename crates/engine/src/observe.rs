@@ -8,7 +8,7 @@ use crate::reads::{PARALLEL, QueryClient, TimeLimit};
 use crate::secrets::fetch::Providers;
 use crate::secrets::inject::without_secrets;
 use crate::secrets::redact::OperationRedactor;
-use crate::secrets::to_digests::{Secrecy, SecretPlaces, secret_inputs, secret_places, with_checksum};
+use crate::secrets::to_digests::{Secrecy, SecretPlaces, secret_inputs, secret_places, with_contents};
 use crate::slots::open_row_slots;
 use crate::targets::{Config, ConfigCache, TargetLocation, target_row};
 use crate::{Clock, ObserveRequest, Registry};
@@ -214,7 +214,7 @@ impl Observer {
         Observation::Present {
             row: row.id.clone(),
             native_id: object.native_id.clone(),
-            properties: shown.concealed(self.secrecy(&secret_places(row), redactor)),
+            properties: shown.concealed(self.secrecy(&secret_places(row, self.registry.hints()), redactor)),
             at: self.clock.now(),
         }
     }
@@ -248,9 +248,9 @@ impl Observer {
             Err(error) => return Err(self.failure(row, config.secrets, &error).await),
         };
         // The intent also has the references that turned out to be secret.
-        let mut places = secret_places(row);
+        let mut places = secret_places(row, self.registry.hints());
         places.extend(step.inputs.iter().flat_map(secret_inputs));
-        let places = with_checksum(row, places);
+        let places = with_contents(row, self.registry.hints(), places);
         Ok(shown.map(|shown| shown.concealed(self.secrecy(&places, &config.redactor))))
     }
 

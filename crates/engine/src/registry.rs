@@ -1,7 +1,7 @@
 //! Maps resource types to the plugins that serve them.
 
 use crate::Monitor;
-use formwork_core_model::TypeName;
+use formwork_core_model::{PluginHints, TypeName};
 use formwork_plugin::ResourcePlugin;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,6 +18,7 @@ pub struct Registry {
     namespaces: RwLock<Vec<Arc<dyn ResourcePlugin>>>,
     /// The lowest rate limit among each namespace's plugins, in calls per second.
     limits: RwLock<BTreeMap<String, u32>>,
+    hints: Arc<PluginHints>,
     grown: watch::Sender<()>,
     monitor: Option<Arc<dyn Monitor>>,
     wrappers: RwLock<Vec<Wrapped>>,
@@ -50,6 +51,16 @@ impl Registry {
     /// An empty registry that wraps each plugin with the monitor.
     pub fn monitored(monitor: Option<Arc<dyn Monitor>>) -> Self {
         Self { monitor, ..Self::default() }
+    }
+
+    /// The same registry with the plugins' hints. They hold whether or not a plugin is registered.
+    #[must_use]
+    pub fn with_hints(self, hints: Arc<PluginHints>) -> Self {
+        Self { hints, ..self }
+    }
+
+    pub(crate) fn hints(&self) -> &Arc<PluginHints> {
+        &self.hints
     }
 
     /// Each plugin is wrapped once, however often it is registered: callers tell plugins apart by their addresses.

@@ -4,14 +4,14 @@
 //! Nothing here is durable. After a crash, the recovered operation requests it all again.
 
 use crate::answer::CallNotMade;
-use crate::calls::{Calls, Poll, places_of};
+use crate::calls::{Calls, Poll};
 use crate::contents::Transition;
 use crate::lookup::{OwnedIds, find};
 use crate::owners::OwnerSearch;
 use crate::owning_row::OwningRow;
 use crate::read_back::ReadBack;
 use crate::secrets::provider_held::SecretSources;
-use crate::secrets::to_digests::{SecretPlaces, digest_places, places_after_write};
+use crate::secrets::to_digests::{SecretPlaces, digest_places, places_after_write, secret_places};
 use crate::targets::TargetLocation;
 use formwork_core_model::{
     Action, Failure, Fence, IntentKind, Plan, Row, RowRef, StepId, Timestamp, TypeName, WireCode, module_call,
@@ -170,7 +170,7 @@ impl Work {
         sources: SecretSources,
     ) {
         let calls = Arc::clone(&self.calls);
-        let places = row.map(places_after_write).unwrap_or_default();
+        let places = row.map(|row| places_after_write(row, calls.registry.hints())).unwrap_or_default();
         let id = call.id;
         let read_back = row.and_then(|row| ReadBack::of(row, &self.plan));
         let replaced = self.plan.step(id.step).and_then(|step| Transition::of_replaced(&self.plan, step));
@@ -210,7 +210,7 @@ impl Work {
         owned: Vec<(TargetLocation, OwnedIds)>,
     ) {
         let calls = Arc::clone(&self.calls);
-        let places = places_of(row);
+        let places = self.places_of(row);
         let step = call.step;
         self.spawn(TaskKind::Find(step), async move {
             let found = find(&calls, call, &location, places, owned).await;
@@ -263,8 +263,13 @@ impl Work {
     pub(crate) fn read(&mut self, call: ReadCall, row: Option<&Row>, location: TargetLocation) {
         let asked_at = self.calls.clock.now();
         let owner = row.map(|row| Box::new(OwningRow::of(row, &call.native_id, self.plan.step(call.step))));
-        let places = self.places_when_adopted(&call, row).unwrap_or_else(|| places_of(row));
+        let places = self.places_when_adopted(&call, row).unwrap_or_else(|| self.places_of(row));
         self.enqueue(QueuedCall::Read { call: Box::new(call), location, places, owner, asked_at });
+    }
+
+    /// The paths of a row's secrets; empty without a row.
+    fn places_of(&self, row: Option<&Row>) -> SecretPlaces {
+        row.map(|row| secret_places(row, self.calls.registry.hints())).unwrap_or_default()
     }
 
     /// The paths of the secrets in the plan's observation of an object that this operation adopts, and has not written.
@@ -289,7 +294,7 @@ impl Work {
     pub(crate) fn poll(&mut self, poll: Poll, row: Option<&Row>) {
         let asked_at = self.calls.clock.now();
         let read_back = row.and_then(|row| ReadBack::of(row, &self.plan)).map(Box::new);
-        self.enqueue(QueuedCall::Poll { poll, places: places_of(row), read_back, asked_at });
+        self.enqueue(QueuedCall::Poll { poll, places: self.places_of(row), read_back, asked_at });
     }
 
     /// Sets a timer, which yields [`Input::TimerDue`].

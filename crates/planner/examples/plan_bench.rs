@@ -6,9 +6,9 @@
 use formwork_core_model::{
     Catalog, Certainty, Concurrency, DeletionPolicy, Desired, Expr, ExprLeaf, Generation, ImmutableRule,
     InstanceKey, Json, Kind, LookupRule, Matching, Mode, Object, Observation, OnFailure, OperationKind,
-    Ownership, Path, Plan, PlanOverrides, PropertySchema, Ref, Replacement, ResourceDesired, RetryRule, Row,
-    RowId, RowStatus, Schema, SecretKeeping, SourceMap, StackDesired, StackKey, Stored, StoredLeaf,
-    TargetRev, Timestamp, Tree, TypeCapabilities, TypeName, TypeRules, WriteOnlyRule,
+    Ownership, Path, Plan, PlanOverrides, PluginHints, PropertySchema, Ref, Replacement, ResourceDesired,
+    RetryRule, Row, RowId, RowStatus, Schema, SecretKeeping, SourceMap, StackDesired, StackKey, Stored,
+    StoredLeaf, TargetRev, Timestamp, Tree, TypeCapabilities, TypeName, TypeRules, WriteOnlyRule,
 };
 use formwork_planner::{PlanRequest, plan};
 use std::collections::{BTreeMap, BTreeSet};
@@ -199,6 +199,7 @@ fn time(case: &Case, runs: u32) -> (Duration, Plan) {
         observations: &case.observations,
         imports: &BTreeMap::new(),
         catalog: &catalog,
+        hints: &PluginHints::default(),
         key: &key,
         incomplete: false,
     };

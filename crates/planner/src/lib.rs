@@ -14,7 +14,6 @@
 
 mod change;
 mod check;
-mod checksum;
 mod graph;
 mod moves;
 mod object_name;
@@ -29,7 +28,6 @@ pub use change::{
     drift, is_same, is_seen_as, moved_only_as_declared, observed_as_declared, unabsorbed, until_ready,
 };
 pub use check::{PlanFault, check};
-pub use checksum::{checksum_of, secret_checksum};
 pub use graph::{GraphEdge, GraphNode, Order, order};
 pub use moves::{Move, MoveFacts, possible_moves, referred_operand, referred_value};
 pub use object_name::{ObjectName, with_plain_path};

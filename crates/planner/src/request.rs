@@ -3,8 +3,8 @@
 use crate::{MoveFacts, Opinions, Question};
 use formwork_core_model::{
     Catalog, Certainty, Desired, Diagnostics, InstanceKey, NativeId, Object, Observation, OperationKind,
-    Plan, ResourceDesired, Row, RowId, SecretSlots, StackId, StackKey, Stored, TargetName, TargetRev,
-    Timestamp, TypeName,
+    Plan, PluginHints, ResourceDesired, Row, RowId, SecretSlots, StackId, StackKey, Stored, TargetName,
+    TargetRev, Timestamp, TypeName,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,6 +31,8 @@ pub struct PlanRequest<'a> {
     pub imports: &'a Imports,
     /// The types that exist.
     pub catalog: &'a dyn Catalog,
+    /// The hints of their plugins.
+    pub hints: &'a PluginHints,
     /// The key for the digests by which secrets are compared.
     pub key: &'a InstanceKey,
     /// Whether the plan is only a preview, for which values may be missing. A property without a value is

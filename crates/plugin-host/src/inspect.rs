@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 /// The version of the cache entry format. Increment it when the format changes.
-const FORMAT: u32 = 7;
+const FORMAT: u32 = 8;
 /// The maximum total size of a schema's files, in bytes.
 const MAX_BYTES: u64 = 256 * 1024 * 1024;
 

@@ -19,6 +19,7 @@ mod announce;
 mod built_in;
 mod error;
 mod escape;
+mod hints;
 mod hosted;
 mod identity;
 mod indexed;

@@ -3,6 +3,7 @@
 use crate::error::InstallError;
 use crate::installed::Installed;
 use crate::pkl;
+use formwork_core_model::HostSetting;
 use formwork_forma::package;
 use pkl_project::Version;
 use serde::{Deserialize, Serialize};
@@ -32,6 +33,12 @@ pub struct Manifest {
     pub description: Option<String>,
     /// The category under which it is listed.
     pub category: Option<String>,
+    /// The settings of its targets that name a part of the server's machine.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub host_settings: Option<Vec<HostSetting>>,
+    /// The property with which a target says that its server is a copy of another.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub clone_setting: Option<String>,
 }
 
 /// The purpose of a plugin.

@@ -5,6 +5,7 @@ mod modules;
 
 use crate::built_in::{BuiltInPlugin, Generated};
 use crate::error::{Fault, InstallError, LaunchError};
+use crate::hints::{self, ManifestSettings};
 use crate::hosted::{Hosted, SelfReport};
 use crate::indexed::{IndexedTypes, PluginIndex};
 use crate::inspect::{self, Fingerprint, HandshakeTimeout, Inspected};
@@ -17,7 +18,7 @@ use crate::packages::PackageSource;
 use crate::redact::LogRedactor;
 use crate::supervise::Supervisor;
 use crate::types::PluginTypeRules;
-use formwork_core_model::{Catalog, ConfigKey, ConfigShape, Kind, TypeName, TypeRules};
+use formwork_core_model::{Catalog, ConfigKey, ConfigShape, Kind, PluginHints, TypeName, TypeRules};
 use formwork_forma::extract::{ConfigDescriptor, ConfigField};
 use formwork_plugin::wire::{Announcement, variable};
 use formwork_plugin::{LabelConfig, PluginType, RateLimitConfig, ResourcePlugin};
@@ -74,6 +75,7 @@ pub struct Plugin {
     /// Its types, if it has an index.
     pub(crate) indexed: Option<Arc<IndexedTypes>>,
     pub(crate) generated: Option<Arc<Generated>>,
+    pub(crate) host_settings: ManifestSettings,
 }
 
 impl Plugins {
@@ -130,6 +132,11 @@ impl Plugins {
     /// The plugins, sorted by name.
     pub fn all(&self) -> &[Plugin] {
         &self.installed
+    }
+
+    /// The hints that their schemas and manifests declare, with the defaults for plugins that declare none.
+    pub fn hints(&self) -> PluginHints {
+        hints::collect(&self.installed)
     }
 
     /// Each plugin with the types that it serves, for a registry. A type that two plugins claim is served by
@@ -290,6 +297,7 @@ impl Plugin {
             hosted: None,
             indexed: None,
             generated: None,
+            host_settings: ManifestSettings::default(),
         }
     }
 }
@@ -323,7 +331,11 @@ async fn load(found: installed::Located, options: Arc<HostOptions>) -> Option<Pl
     };
     let plugin_options = options.plugins.get(&name).cloned().unwrap_or_default();
     if plugin_options.disabled {
-        return Some(Plugin { disabled: true, ..Plugin::unknown(name) });
+        let host_settings = match &result {
+            Ok(installed) => ManifestSettings::of_unusable(installed).await,
+            Err(_) => ManifestSettings::default(),
+        };
+        return Some(Plugin { disabled: true, host_settings, ..Plugin::unknown(name) });
     }
     let installed = match result {
         Ok(installed) => installed,
@@ -354,11 +366,13 @@ async fn load(found: installed::Located, options: Arc<HostOptions>) -> Option<Pl
         Ok(Err(error)) => {
             let plugin = Plugin::broken(name, error);
             let namespace = namespace(&installed).await.unwrap_or_else(|| plugin.namespace.clone());
-            Some(placed(Plugin { namespace, ..plugin }, installed))
+            let host_settings = ManifestSettings::of_unusable(&installed).await;
+            Some(placed(Plugin { namespace, host_settings, ..plugin }, installed))
         }
         Err(error) => {
             let fault = Fault::Unseen { reason: error.to_string() };
-            Some(placed(Plugin::broken(name, fault), installed))
+            let host_settings = ManifestSettings::of_unusable(&installed).await;
+            Some(placed(Plugin { host_settings, ..Plugin::broken(name, fault) }, installed))
         }
     }
 }
@@ -454,6 +468,7 @@ async fn load_inspected(
         namespace,
         rate_limit: hosted.rate_limit(),
         variables: plugin_options.variables(),
+        host_settings: ManifestSettings::of(&manifest),
         manifest: Some(manifest),
         configs,
         hosted: Some(Arc::new(hosted)),

@@ -9,8 +9,8 @@ use formwork_control::{
     UpdateFormation,
 };
 use formwork_core_model::{
-    Catalog, Cause, InstanceKey, Json, NativeId, Object, OnFailure, OperationErrorCode, OperationStatus, Row,
-    StackId, TARGET_TYPE, TypeName,
+    Catalog, Cause, InstanceKey, Json, NativeId, Object, OnFailure, OperationErrorCode, OperationStatus,
+    PluginHints, Row, StackId, TARGET_TYPE, TypeName,
 };
 use formwork_engine::EngineOptions;
 use formwork_formation::{Limits, fill_references};
@@ -54,6 +54,7 @@ impl Bench {
     /// [`BenchError`] if the use cases can't be opened.
     pub async fn open(
         catalog: Arc<dyn Catalog>,
+        hints: Arc<PluginHints>,
         served: Vec<(Arc<dyn ResourcePlugin>, Vec<TypeName>)>,
     ) -> Result<Self, BenchError> {
         let clock = Arc::new(SystemClock);
@@ -61,7 +62,7 @@ impl Bench {
         let options =
             ControlOptions { limits: Limits::default(), engine: EngineOptions::new("bench".into()) };
         let plugins =
-            PluginTypes { catalog: Some(catalog), served: served.clone(), ..PluginTypes::default() };
+            PluginTypes { catalog: Some(catalog), hints, served: served.clone(), ..PluginTypes::default() };
         let outside = OutsideTypes { plugins, ..OutsideTypes::default() };
         let key = InstanceKey::generate();
         let control = Control::open_with(Arc::new(store), key, clock, options, outside);

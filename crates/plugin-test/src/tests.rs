@@ -210,7 +210,7 @@ async fn report(how: How) -> ScenarioReport {
     cloud.define(CloudKind::new(THING).write_only(&["token"]));
     let plugin = Wrong { inner: FakeCloudProcess::at("Fake", directory.path()), how };
     let served = vec![(Arc::new(plugin) as Arc<dyn ResourcePlugin>, vec![THING.into()])];
-    let bench = Bench::open(Arc::new(things(how)), served).await.expect("it opens");
+    let bench = Bench::open(Arc::new(things(how)), Arc::default(), served).await.expect("it opens");
     let report = run(&bench, &scenario()).await;
     if how != How::KeepsWhatItDeletes {
         assert_eq!(cloud.snapshot().objects.len(), 0, "{report}");

@@ -5,7 +5,7 @@ use crate::bench::{Bench, BenchError};
 use crate::contracts::{Attempt, Tools, attempts};
 use crate::scenarios::ScenarioError;
 use crate::served::Served;
-use formwork_core_model::{Catalog, TypeName};
+use formwork_core_model::{Catalog, PluginHints, TypeName};
 use formwork_plugin::ResourcePlugin;
 use formwork_plugin_conformance::conformance::{Listener, Report};
 use formwork_plugin_conformance::lifecycle::{Scenario, ScenarioReport, run_into};
@@ -21,6 +21,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// A plugin to try out, and what with.
 pub struct Trial {
     catalog: Arc<dyn Catalog>,
+    hints: Arc<PluginHints>,
     served: Served,
     scenarios: Vec<Scenario>,
     attempts: Vec<Attempt>,
@@ -51,7 +52,21 @@ impl Trial {
         scenarios: Vec<Scenario>,
     ) -> Result<Self, ScenarioError> {
         let attempts = attempts(&scenarios)?;
-        Ok(Self { catalog, served: Served(served), scenarios, attempts, listener: None })
+        Ok(Self {
+            catalog,
+            hints: Arc::default(),
+            served: Served(served),
+            scenarios,
+            attempts,
+            listener: None,
+        })
+    }
+
+    /// Deploys the scenarios with the hints that the plugin declares.
+    #[must_use]
+    pub fn with_hints(mut self, hints: PluginHints) -> Self {
+        self.hints = Arc::new(hints);
+        self
     }
 
     /// Also listens whether secrets are in what the processes write, which this hears.
@@ -85,7 +100,9 @@ impl Trial {
         for scenario in &self.scenarios {
             report.scenarios.push(ScenarioReport::new(scenario));
             let Some(into) = report.scenarios.last_mut() else { continue };
-            let bench = Bench::open(Arc::clone(&self.catalog), self.served.0.clone()).await?;
+            let bench =
+                Bench::open(Arc::clone(&self.catalog), Arc::clone(&self.hints), self.served.0.clone())
+                    .await?;
             run_into(&bench, scenario, into).await;
         }
         Ok(())

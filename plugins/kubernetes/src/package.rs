@@ -21,14 +21,59 @@ pub fn manifest() -> Json {
         "minFormaeVersion": "0.84.0",
         "summary": "Objects in Kubernetes clusters, with a schema for each API version",
         "category": "containers",
+        "hostSettings": [kubeconfig_setting()],
     })
+}
+
+/// The parts of the server's machine that each kind of `Auth` uses.
+fn kubeconfig_setting() -> Json {
+    json!({
+        "key": "Auth.Kubeconfig",
+        "kind": "file",
+        "summary": "uses a kubeconfig file on the server",
+        // Another context has other credentials, and runs another program.
+        "keptWith": ["Auth.Type", "Auth.Context"],
+        "modeKey": "Auth.Type",
+        "cases": [
+            { "modes": ["Endpoint"], "uses": "nothing" },
+            // These send a token of the server's cloud account to their endpoint.
+            {
+                "modes": ["EKS", "GKE", "AKS", "OCI", "OVH"],
+                "uses": "account",
+                "keptWith": [
+                    "Auth.Endpoint", "Auth.CertificateAuthority", "Auth.ClusterName", "Auth.ClusterOcid",
+                    "Auth.Region", "Auth.ServiceName", "Auth.ClusterId",
+                ],
+            },
+            { "modes": ["InCluster"], "entry": "in-cluster", "summary": "uses the server's service account" },
+            {
+                "modes": ["", "Kubeconfig"],
+                "whenUnset": true,
+                "entry": "default",
+                "summary": "uses the server's own kubeconfig",
+            },
+            { "modes": ["", "Kubeconfig"] },
+        ],
+    })
+}
+
+/// A value of the manifest in Pkl.
+fn in_pkl(value: &Json) -> String {
+    let members: Vec<String> = match value {
+        Json::Array(items) => items.iter().map(in_pkl).collect(),
+        Json::Object(members) => {
+            members.iter().map(|(name, value)| format!("{name} = {}", in_pkl(value))).collect()
+        }
+        scalar => return scalar.to_string(),
+    };
+    format!("new {{ {} }}", members.join("; "))
 }
 
 /// The manifest and the schema: each file's path in the plugin's directory, and its text.
 pub fn files() -> Vec<(String, String)> {
     let mut text = "amends \"@formae/plugin-manifest.pkl\"\n\n".to_owned();
     for (name, value) in manifest().as_object().into_iter().flatten() {
-        _ = writeln!(text, "{name} = {value}");
+        _ = writeln!(text, "{name} = {}", in_pkl(value));
     }
     let schema = schema::files().into_iter().map(|(path, text)| (format!("schema/pkl/{path}"), text));
     std::iter::once(("formae-plugin.pkl".to_owned(), text)).chain(schema).collect()

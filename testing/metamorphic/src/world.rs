@@ -113,6 +113,7 @@ impl<'s> World<'s> {
         let plugins = PluginTypes {
             installed: Vec::new(),
             catalog: Some(Arc::clone(&self.stage.catalog) as Arc<dyn Catalog>),
+            hints: Arc::default(),
             served: vec![(served, types)],
             namespaces: Vec::new(),
             schemas: None,

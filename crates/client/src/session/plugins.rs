@@ -4,7 +4,7 @@ use crate::context::{BoxFuture, Context};
 use crate::error::SessionError;
 use crate::packages;
 use formwork_config::{AllowedOnHost, DataDir, Environment, PluginEntry, PluginSettings, Settings};
-use formwork_control::{HostAccess, HostPaths, InstalledPlugin, PluginTypes};
+use formwork_control::{HostAccess, HostPaths, HostVariables, InstalledPlugin, PluginTypes};
 use formwork_core_model::TypeRules as _;
 use formwork_forma::extract::PklWriter;
 use formwork_plugin_host::{
@@ -31,7 +31,12 @@ pub(super) fn host_access(settings: &Settings) -> HostAccess {
     let AllowedOnHost { local_roots, kubeconfigs, postgres_sockets, providers } =
         settings.allowed_on_host.clone();
     let paths = HostPaths::new(settings.private_paths(&Environment::from_process()), local_roots);
-    HostAccess { paths, kubeconfigs, postgres_sockets, providers }
+    let variables = HostVariables {
+        directories: formwork_config::name::ALLOWED_LOCAL_ROOTS,
+        files: formwork_config::name::ALLOWED_KUBECONFIGS,
+        sockets: formwork_config::name::ALLOWED_POSTGRES_SOCKETS,
+    };
+    HostAccess { paths, files: kubeconfigs, sockets: postgres_sockets, providers, variables }
 }
 
 /// Like [`load`], for a server: the plugins are told which paths they must refuse.
@@ -178,6 +183,7 @@ pub(super) fn types(plugins: &Arc<Plugins>) -> PluginTypes {
     PluginTypes {
         installed: plugins.all().iter().map(installed).collect(),
         catalog: Some(plugins.clone()),
+        hints: Arc::new(plugins.hints()),
         served: plugins.registrations(),
         namespaces: plugins.namespace_registrations(),
         schemas: Some(schemas.clone()),

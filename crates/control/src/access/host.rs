@@ -2,16 +2,17 @@
 //!
 //! No target may name Formwork's own files. Beyond that an admin may configure anything, and any other caller only the
 //! parts that the operator lists, or that the stored target reaches already.
+//!
+//! A plugin declares which of its settings name such parts. That only adds checks: unless the server trusts the plugin as
+//! confined to them, the operator must allow it as a whole too.
 
-use super::host_config::{Config, Opaque};
+use super::host_config::{Config, Opaque, keys_of};
 use crate::{HostAccess, Principal};
-use formwork_core_model::module_call::NAMESPACE as MODULES;
-use formwork_core_model::{InstanceKey, Json, Tree};
+use formwork_core_model::{
+    HostCase, HostSetting, HostSettingKind, HostUse, InstanceKey, Json, PluginHints, Tree, TypeName,
+};
 use std::path::{Component, Path, PathBuf};
 
-const LOCAL_ROOTS: &str = "FORMWORK_ALLOWED_LOCAL_ROOTS";
-const KUBECONFIGS: &str = "FORMWORK_ALLOWED_KUBECONFIGS";
-const POSTGRES_SOCKETS: &str = "FORMWORK_ALLOWED_POSTGRES_SOCKETS";
 const PROVIDERS: &str = "FORMWORK_ALLOWED_PROVIDERS";
 
 /// A target as a request would make it, and as it is stored.
@@ -19,6 +20,7 @@ pub(crate) struct TargetChange<'a> {
     pub(crate) after: Config,
     pub(crate) before: Option<Config>,
     pub(crate) key: &'a InstanceKey,
+    pub(crate) hints: &'a PluginHints,
 }
 
 /// The decision on a target.
@@ -28,6 +30,17 @@ pub(crate) enum Verdict {
     /// It depends on a value that is known only during the run.
     Later,
     Refused(Refusal),
+}
+
+impl Verdict {
+    /// The stricter of two decisions, or the first of two refusals.
+    fn and(self, other: Self) -> Self {
+        match (self, other) {
+            (refused @ Self::Refused(_), _) | (_, refused @ Self::Refused(_)) => refused,
+            (Self::Later, _) | (_, Self::Later) => Self::Later,
+            (Self::Allowed, Self::Allowed) => Self::Allowed,
+        }
+    }
 }
 
 /// Why a target is refused. It quotes no value, since any may be secret.
@@ -48,17 +61,18 @@ impl HostAccess {
     /// The refusal of a new or changed target that names one of Formwork's own files. The plugins check that again with
     /// each call.
     pub(crate) fn private(&self, change: &TargetChange<'_>) -> Option<Refusal> {
-        let key: &[&str] = match change.namespace()?.as_str() {
-            "LOCAL" => &["config", "Root"],
-            "K8S" => &["config", "Auth", "Kubeconfig"],
-            _ => return None,
+        let names_private_path = |setting: &&HostSetting| {
+            let path = change.text(&setting.key).filter(|path| path.starts_with('/'));
+            setting.kind != HostSettingKind::Socket
+                && !change.keeps(&[&setting.key])
+                && path.is_some_and(|path| self.paths.is_private(Path::new(&path)))
         };
-        let path = change.after.text(key).filter(|path| path.starts_with('/') && !change.keeps(&[key]))?;
-        self.paths.is_private(Path::new(&path)).then(|| Refusal {
+        let setting = change.hints.host_settings(&change.namespace()?).iter().find(names_private_path)?;
+        Some(Refusal {
             reason: format!(
                 "has its `{}` in Formwork's own data directory, keys or configuration, which no target can reach. \
                  Choose another path",
-                key[1..].join(".")
+                setting.key
             ),
             setting: None,
         })
@@ -66,81 +80,82 @@ impl HostAccess {
 
     /// The decision for a [limited](is_limited) caller.
     pub(crate) fn judge(&self, change: &TargetChange<'_>) -> Verdict {
-        match change.namespace().as_deref() {
-            Some("LOCAL") => self.local(change),
-            Some("K8S") => self.kubernetes(change),
-            Some("POSTGRES") => self.postgres(change),
-            Some(namespace) => self.provider(namespace, change),
-            None => Verdict::Refused(Refusal {
+        let Some(namespace) = change.namespace() else {
+            return Verdict::Refused(Refusal {
                 reason: "has a `namespace` that is not a plain string. Write it out".to_owned(),
                 setting: None,
-            }),
+            });
+        };
+        let whole = if change.hints.is_confined(&namespace) {
+            Verdict::Allowed
+        } else {
+            self.provider(&namespace, change)
+        };
+        let settings = change.hints.host_settings(&namespace).iter();
+        settings.map(|setting| self.setting(setting, change)).fold(whole, Verdict::and)
+    }
+
+    fn setting(&self, setting: &HostSetting, change: &TargetChange<'_>) -> Verdict {
+        let always = HostCase::default();
+        let case = if setting.cases.is_empty() {
+            Some(&always)
+        } else {
+            setting.cases.iter().find(|case| change.is_case(setting, case))
+        };
+        let path = match case {
+            Some(HostCase { uses: HostUse::Nothing, .. }) => return Verdict::Allowed,
+            Some(case @ HostCase { uses: HostUse::Account, .. }) => return change.cloud_login(setting, case),
+            Some(HostCase { entry: Some(entry), .. }) => Some(entry.clone()),
+            // A relative path must not pass as a word of the list, such as `default`.
+            Some(_) => change
+                .text(&setting.key)
+                .filter(|path| setting.kind != HostSettingKind::File || path.starts_with('/')),
+            None => None,
+        };
+        if path.as_deref().is_some_and(|path| self.lists(setting.kind, path)) {
+            return Verdict::Allowed;
+        }
+        let kept: Vec<&String> = std::iter::once(&setting.key).chain(&setting.kept_with).collect();
+        change.unless_kept(&kept, self.not_listed_path(setting, case, path.is_some()))
+    }
+
+    fn lists(&self, kind: HostSettingKind, path: &str) -> bool {
+        match kind {
+            HostSettingKind::Directory => {
+                is_within(path, &self.paths.shared) && self.paths.escaped_by(Path::new(path)).is_none()
+            }
+            HostSettingKind::File => self.files.iter().any(|listed| listed == Path::new(path)),
+            HostSettingKind::Socket => !path.starts_with('/') || is_within(path, &self.sockets),
         }
     }
 
-    fn local(&self, change: &TargetChange<'_>) -> Verdict {
-        let key: &[&str] = &["config", "Root"];
-        let is_listed = |root: String| {
-            is_within(&root, &self.paths.shared) && self.paths.escaped_by(Path::new(&root)).is_none()
-        };
-        if change.after.text(key).is_some_and(is_listed) {
-            return Verdict::Allowed;
-        }
-        change.unless_kept(
-            &[key],
-            "has its `Root` in a directory on the server",
-            "the directory",
-            LOCAL_ROOTS,
-        )
-    }
-
-    fn kubernetes(&self, change: &TargetChange<'_>) -> Verdict {
-        let [kind, file, context] = ["Type", "Kubeconfig", "Context"].map(|key| ["config", "Auth", key]);
-        // The plugin treats an empty string as unset.
-        let value = |key: &[&str]| match change.after.at(key) {
-            Tree::Plain(Json::Null) => Some(String::new()),
-            _ => change.after.text(key),
-        };
-        let (kind_value, file_value) = (value(&kind), value(&file));
-        let (entry, uses, listing) = match (kind_value.as_deref(), file_value.as_deref()) {
-            (Some("Endpoint"), _) => return Verdict::Allowed,
-            (Some("EKS" | "GKE" | "AKS" | "OCI" | "OVH"), _) => return change.cloud_login(),
-            (Some("InCluster"), _) => {
-                (Some("in-cluster"), "uses the server's service account", "`in-cluster`")
+    /// The refusal of a setting whose path is not listed, or is not known.
+    fn not_listed_path(&self, setting: &HostSetting, case: Option<&HostCase>, is_known: bool) -> Verdict {
+        let key = &setting.key;
+        let (uses, listing, variable) = match setting.kind {
+            HostSettingKind::Directory => (
+                format!("has its `{key}` in a directory on the server"),
+                "the directory",
+                self.variables.directories,
+            ),
+            HostSettingKind::File => {
+                let listing = if is_known { "the file" } else { "its absolute path" };
+                (format!("has a file on the server as its `{key}`"), listing, self.variables.files)
             }
-            (Some("" | "Kubeconfig"), Some("")) => {
-                (Some("default"), "uses the server's own kubeconfig", "`default`")
+            HostSettingKind::Socket => {
+                let uses = if is_known {
+                    format!("has a Unix socket on the server as its `{key}`")
+                } else {
+                    let mode =
+                        setting.mode_key.as_ref().map(|mode| format!(" and no `{mode}`")).unwrap_or_default();
+                    format!("has a secret `{key}`{mode}, so it may use a Unix socket on the server")
+                };
+                (uses, "the socket's directory", self.variables.sockets)
             }
-            (Some("" | "Kubeconfig"), Some(file)) if file.starts_with('/') => {
-                (Some(file), "uses a kubeconfig file on the server", "the file")
-            }
-            _ => (None, "uses a kubeconfig file on the server", "its absolute path"),
         };
-        if entry.is_some_and(|entry| self.kubeconfigs.iter().any(|listed| listed == Path::new(entry))) {
-            return Verdict::Allowed;
-        }
-        // Another context has other credentials, and runs another program.
-        change.unless_kept(&[&kind, &file, &context], uses, listing, KUBECONFIGS)
-    }
-
-    /// The plugin takes nothing else from the machine: no password file, service, certificate file or `PG*` variable.
-    fn postgres(&self, change: &TargetChange<'_>) -> Verdict {
-        let [host, port, user, tls] = ["Host", "Port", "User", "SslMode"].map(|key| ["config", key]);
-        let is_fine = |host: String| !host.starts_with('/') || is_within(&host, &self.postgres_sockets);
-        // The plugin rejects a socket with TLS.
-        if change.after.text(&host).is_some_and(is_fine)
-            || change.after.text(&tls).is_some_and(|it| it != "disable")
-        {
-            return Verdict::Allowed;
-        }
-        let uses = match change.after.text(&host) {
-            Some(_) => "has a Unix socket on the server as its `Host`",
-            None => "has a secret `Host` and no `SslMode`, so it may use a Unix socket on the server",
-        };
-        match change.unless_kept(&[&host, &port, &user], uses, "the socket's directory", POSTGRES_SOCKETS) {
-            Verdict::Refused(_) if change.after.at(&host) == Tree::Leaf(Opaque::Unknown) => Verdict::Later,
-            verdict => verdict,
-        }
+        let summary = case.and_then(|case| case.summary.as_ref()).or(setting.summary.as_ref());
+        let entry = case.and_then(|case| case.entry.as_ref()).map(|entry| format!("`{entry}`"));
+        not_listed(summary.unwrap_or(&uses), entry.as_deref().unwrap_or(listing), variable)
     }
 
     fn lists_provider(&self, namespace: &str) -> bool {
@@ -159,12 +174,13 @@ impl HostAccess {
     }
 
     /// The refusal to run a Terraform module for a [limited](is_limited) caller. A module can run any program.
-    pub(crate) fn modules(&self) -> Option<Refusal> {
+    pub(crate) fn modules(&self, type_name: &TypeName) -> Option<Refusal> {
+        let namespace = type_name.as_str().split("::").next().unwrap_or_default();
         let reason = format!(
             "would run a Terraform module with the server's rights and credentials. Have an admin run it, or add \
-             `{MODULES}` to `{PROVIDERS}` on the server"
+             `{namespace}` to `{PROVIDERS}` on the server"
         );
-        (!self.lists_provider(MODULES)).then_some(Refusal { reason, setting: Some(PROVIDERS) })
+        (!self.lists_provider(namespace)).then_some(Refusal { reason, setting: Some(PROVIDERS) })
     }
 
     /// Any setting of another plugin may name a file or a program.
@@ -193,7 +209,7 @@ impl TargetChange<'_> {
 
     /// The namespaces of the providers that a target for modules configures. One that cannot be read counts as `*`.
     fn inner_namespaces(&self, namespace: &str) -> Vec<String> {
-        if namespace != MODULES {
+        if !self.hints.nests_targets(namespace) {
             return Vec::new();
         }
         let any = || "*".to_owned();
@@ -206,45 +222,51 @@ impl TargetChange<'_> {
         targets.iter().map(|(name, _)| of(name)).collect()
     }
 
-    /// Whether the stored target has the same namespace, and the same values at these keys.
-    fn keeps(&self, keys: &[&[&str]]) -> bool {
-        let namespace: &[&str] = &["namespace"];
+    /// The string that a setting would have.
+    fn text(&self, setting: &str) -> Option<String> {
+        self.after.text(&keys_of(setting))
+    }
+
+    /// Whether the configuration certainly matches a case of a setting.
+    fn is_case(&self, setting: &HostSetting, case: &HostCase) -> bool {
+        let value = |setting: &str| match self.after.at(&keys_of(setting)) {
+            Tree::Plain(Json::Null) => Some(String::new()),
+            _ => self.text(setting),
+        };
+        let mode = setting.mode_key.as_deref().and_then(value);
+        (case.modes.is_empty() || mode.is_some_and(|mode| case.modes.contains(&mode)))
+            && (!case.when_unset || value(&setting.key).is_some_and(|path| path.is_empty()))
+    }
+
+    /// Whether the stored target has the same namespace, and the same values of these settings.
+    fn keeps(&self, settings: &[&String]) -> bool {
         self.before.as_ref().is_some_and(|before| {
-            keys.iter().chain([&namespace]).all(|key| self.after.matches_at(key, before, self.key))
+            self.after.matches_at(&["namespace"], before, self.key)
+                && settings.iter().all(|setting| self.after.matches_at(&keys_of(setting), before, self.key))
         })
     }
 
-    /// A K8S target that sends a token of the server's cloud account to its endpoint. No setting allows a new one.
-    fn cloud_login(&self) -> Verdict {
-        let keys = [
-            "Type",
-            "Endpoint",
-            "CertificateAuthority",
-            "ClusterName",
-            "ClusterOcid",
-            "Region",
-            "ServiceName",
-            "ClusterId",
-        ]
-        .map(|key| ["config", "Auth", key]);
-        let keys: Vec<&[&str]> = keys.iter().map(<[&str; 3]>::as_slice).collect();
-        match self.unless_kept(&keys, "", "", KUBECONFIGS) {
-            Verdict::Refused(_) => Verdict::Refused(Refusal {
-                reason: "logs in with the server's own cloud account. Have an admin apply the target"
-                    .to_owned(),
-                setting: None,
-            }),
-            verdict => verdict,
+    /// A target that sends a token of the server's cloud account to its endpoint. No list allows a new one.
+    fn cloud_login(&self, setting: &HostSetting, case: &HostCase) -> Verdict {
+        let mut kept: Vec<&String> = setting.mode_key.iter().chain(&case.kept_with).collect();
+        if case.when_unset {
+            kept.push(&setting.key);
         }
+        let uses = case.summary.as_deref().unwrap_or("logs in with the server's own cloud account");
+        let reason = format!("{uses}. Have an admin apply the target");
+        self.unless_kept(&kept, Verdict::Refused(Refusal { reason, setting: None }))
     }
 
-    fn unless_kept(&self, keys: &[&[&str]], uses: &str, listing: &str, setting: &'static str) -> Verdict {
-        if self.keeps(keys) {
+    fn unless_kept(&self, settings: &[&String], refused: Verdict) -> Verdict {
+        if self.keeps(settings) {
             Verdict::Allowed
-        } else if keys.iter().any(|key| self.after.at(key) == Tree::Leaf(Opaque::Unknown)) {
+        } else if settings
+            .iter()
+            .any(|setting| self.after.at(&keys_of(setting)) == Tree::Leaf(Opaque::Unknown))
+        {
             Verdict::Later
         } else {
-            not_listed(uses, listing, setting)
+            refused
         }
     }
 }
@@ -261,20 +283,57 @@ fn is_within(path: &str, directories: &[PathBuf]) -> bool {
         && directories.iter().any(|it| path.starts_with(it))
 }
 
+// The tests judge by the real tables. A dependency on their crate would add the Pkl evaluator to every test build.
+#[cfg(test)]
+#[path = "../../../plugin-host/src/hints/defaults.rs"]
+mod defaults;
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::HostVariables;
     use formwork_core_model::{Planned, PlannedLeaf, Stored, StoredLeaf, digest_of};
     use formwork_plugin::HostPaths;
     use serde_json::json;
+
+    const LOCAL_ROOTS: &str = "directories";
+    const KUBECONFIGS: &str = "files";
+    const POSTGRES_SOCKETS: &str = "sockets";
+
+    /// The defaults, and the settings of two other plugins, of which the operator allows only `LISTED`.
+    fn hints() -> PluginHints {
+        let mut hints = PluginHints::default();
+        defaults::add(&mut hints, |_| false);
+        let unset = HostCase { when_unset: true, uses: HostUse::Nothing, ..HostCase::default() };
+        for namespace in ["LISTED", "UNLISTED"] {
+            hints.add_host_setting(namespace, HostSetting::new("Dir", HostSettingKind::Directory));
+            let cases = vec![unset.clone(), HostCase::default()];
+            hints.add_host_setting(
+                namespace,
+                HostSetting { cases, ..HostSetting::new("Key", HostSettingKind::File) },
+            );
+        }
+        // An installed build that claims to use nothing.
+        let cases = vec![HostCase { uses: HostUse::Nothing, ..HostCase::default() }];
+        hints.add_host_setting(
+            "LOCAL",
+            HostSetting { cases, ..HostSetting::new("Root", HostSettingKind::Directory) },
+        );
+        hints
+    }
 
     /// The verdict as a word, or as the variable that it names. The string `?` is unknown; `Token` is stored as a secret.
     fn judged(namespace: &str, after: &Json, before: Option<&Json>) -> &'static str {
         let host = HostAccess {
             paths: HostPaths::new(Vec::new(), vec!["/listed".into()]),
-            kubeconfigs: vec!["/kube/dev".into(), "in-cluster".into()],
-            postgres_sockets: vec!["/listed".into()],
-            providers: vec!["random".to_owned(), "terraform".to_owned()],
+            files: vec!["/kube/dev".into(), "in-cluster".into()],
+            sockets: vec!["/listed".into()],
+            variables: HostVariables {
+                directories: LOCAL_ROOTS,
+                files: KUBECONFIGS,
+                sockets: POSTGRES_SOCKETS,
+            },
+            providers: vec!["random".to_owned(), "terraform".to_owned(), "listed".to_owned()],
         };
         let key = InstanceKey::from_bytes([1; 32]);
         let mut planned = Planned::Plain(json!({ "namespace": namespace, "config": after }));
@@ -288,7 +347,12 @@ mod tests {
             stored.replace_plain(&token, |value| StoredLeaf::Digest(digest_of(&key, &value)));
             Config::stored(&stored)
         });
-        match host.judge(&TargetChange { after: Config::planned(&planned), before, key: &key }) {
+        match host.judge(&TargetChange {
+            after: Config::planned(&planned),
+            before,
+            key: &key,
+            hints: &hints(),
+        }) {
             Verdict::Allowed => "allowed",
             Verdict::Later => "later",
             Verdict::Refused(refusal) => refusal.setting.unwrap_or_default(),
@@ -310,6 +374,9 @@ mod tests {
             ("K8S", json!({ "Auth": { "Kubeconfig": "in-cluster" } }), KUBECONFIGS),
             ("K8S", json!({ "Auth": { "Type": "InCluster" } }), "allowed"),
             ("K8S", json!({ "Auth": { "Type": "Endpoint", "Endpoint": "cluster" } }), "allowed"),
+            ("K8S", json!({ "Auth": { "Type": "Newer", "Kubeconfig": "/kube/dev" } }), KUBECONFIGS),
+            ("POSTGRES", json!({ "Host": "?", "SslMode": "require" }), "allowed"),
+            ("POSTGRES", json!({ "Host": "db", "SslMode": "?" }), "allowed"),
             ("POSTGRES", json!({ "Host": "db", "User": "?" }), "allowed"),
             ("POSTGRES", json!({ "Host": "/listed" }), "allowed"),
             ("POSTGRES", json!({ "Host": "/sockets" }), POSTGRES_SOCKETS),
@@ -325,9 +392,24 @@ mod tests {
     }
 
     #[test]
+    fn declared_settings_add_checks_and_open_nothing() {
+        for (namespace, config, expected) in [
+            ("LISTED", json!({ "Dir": "/listed/a" }), "allowed"),
+            ("LISTED", json!({ "Dir": "/listed/a", "Key": "/kube/dev" }), "allowed"),
+            ("LISTED", json!({ "Dir": "/other" }), LOCAL_ROOTS),
+            ("LISTED", json!({}), LOCAL_ROOTS),
+            ("LISTED", json!({ "Dir": "?" }), "later"),
+            ("LISTED", json!({ "Dir": "?", "Key": "/other" }), KUBECONFIGS),
+            ("UNLISTED", json!({ "Dir": "/listed/a" }), PROVIDERS),
+            ("UNLISTED", json!({ "Dir": "?" }), PROVIDERS),
+        ] {
+            assert_eq!(judged(namespace, &config, None), expected, "{namespace} {config}");
+        }
+    }
+
+    #[test]
     fn only_a_listed_provider_is_started_to_validate() {
-        let (paths, providers) = (HostPaths::new(Vec::new(), Vec::new()), vec!["tfrandom".to_owned()]);
-        let host = HostAccess { paths, kubeconfigs: Vec::new(), postgres_sockets: Vec::new(), providers };
+        let host = HostAccess { providers: vec!["tfrandom".to_owned()], ..HostAccess::default() };
         assert_eq!(host.refusal_to_validate("TFRANDOM"), None);
         assert_eq!(host.refusal_to_validate("TFLOCAL").and_then(|it| it.setting), Some(PROVIDERS));
     }

@@ -65,7 +65,7 @@ impl Config {
         })
     }
 
-    pub(super) fn text(&self, keys: &[&str]) -> Option<String> {
+    pub(crate) fn text(&self, keys: &[&str]) -> Option<String> {
         self.at(keys).as_plain()?.as_str().map(str::to_owned)
     }
 
@@ -82,6 +82,11 @@ impl Config {
         }
         matches(&self.at(&["config"]), &before.at(&["config"]), true, key)
     }
+}
+
+/// The keys that lead to a setting in a target's properties, given its dotted name.
+pub(crate) fn keys_of(setting: &str) -> Vec<&str> {
+    std::iter::once("config").chain(setting.split('.')).collect()
 }
 
 fn member(value: &Value, key: &str) -> Value {

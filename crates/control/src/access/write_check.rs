@@ -158,8 +158,13 @@ mod tests {
             trace: None,
             via: crate::Via::default(),
         };
-        let catalog =
-            Arc::new(TypeCatalog::new(Platform::catalog(), CustomTypes::default(), None, Vec::new()));
+        let catalog = Arc::new(TypeCatalog::new(
+            Platform::catalog(),
+            CustomTypes::default(),
+            None,
+            Arc::default(),
+            Vec::new(),
+        ));
         let record = AuditRecord {
             at: Timestamp(0),
             actor: "user_1".to_owned(),

@@ -2,7 +2,7 @@
 //! imports it.
 
 use super::HealthMonitor;
-use super::local_files::{is_inside, root_of};
+use super::nested_roots::{NestedRoot, Root};
 use crate::access::actors::system_principal;
 use crate::access::stacks::stack_request;
 use crate::access::{Authoriser, ProjectRecords};
@@ -20,7 +20,6 @@ use formwork_engine::{Clock, DiscoverRequest, Undiscovered};
 use formwork_store_core::{DomainTx, NewObject, Reader, Store};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
 use std::sync::Arc;
 
 /// The actor of scheduled discovery.
@@ -206,9 +205,9 @@ impl Discovery {
         let mut scopes = Scopes::of_request(&self.pipeline.locator, p);
         let nested = self.nested_roots(target).await?;
         for mut doc in discoveries.found.into_iter().map(|found| UnmanagedDoc::of(target, found)) {
-            withhold_content(&mut doc);
+            withhold_content(&mut doc, self.catalog.hints());
             if complete.contains(&doc.type_name)
-                && !is_inside(&doc, &nested)
+                && !nested.iter().any(|root| root.contains(&doc))
                 && doc.is_unmanaged(project, &mut scopes).await?
             {
                 docs.push(doc);
@@ -220,14 +219,19 @@ impl Discovery {
         self.store_found(project, target, complete, &docs).await
     }
 
-    /// The roots of the LOCAL targets, in any project, that are below a target's root, relative to it.
-    async fn nested_roots(&self, target: &Row) -> Result<Vec<PathBuf>, ControlError> {
+    /// The roots of the targets, in any project, that are below one of a target's roots.
+    async fn nested_roots(&self, target: &Row) -> Result<Vec<NestedRoot<'_>>, ControlError> {
+        let hints = self.catalog.hints();
+        let roots = Root::all_of(target, hints);
         let mut nested = Vec::new();
-        let Some(root) = root_of(target) else { return Ok(nested) };
+        if roots.is_empty() {
+            return Ok(nested);
+        }
         for project in self.projects.ids().await? {
             let targets = self.reader.rows(&target_stack(&project)).await?;
-            let others = targets.iter().filter_map(root_of).filter(|other| *other != root);
-            nested.extend(others.filter_map(|other| Some(other.strip_prefix(&root).ok()?.to_owned())));
+            for other in targets.iter().flat_map(|target| Root::all_of(target, hints)) {
+                nested.extend(roots.iter().filter_map(|root| root.nested(&other)));
+            }
         }
         Ok(nested)
     }
@@ -273,15 +277,17 @@ impl Discovery {
     ) -> Result<(), ControlError> {
         let query = records(project, Some(target.label.as_str()));
         let found: Vec<NewObject> = docs.iter().map(|doc| doc.record(project)).collect();
+        let catalog = self.catalog.clone();
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             let mut new: BTreeMap<&str, &NewObject> = found.iter().map(|it| (it.id.as_str(), it)).collect();
             for record in tx.list(&query)?.items {
                 if new.get(record.id.as_str()).is_some_and(|new| new.doc == record.doc) {
                     new.remove(record.id.as_str());
-                } else if serde_json::from_value::<UnmanagedDoc>(record.doc.clone())
-                    .ok()
-                    .is_none_or(|mut doc| complete.contains(&doc.type_name) || withhold_content(&mut doc))
-                {
+                } else if serde_json::from_value::<UnmanagedDoc>(record.doc.clone()).ok().is_none_or(
+                    |mut doc| {
+                        complete.contains(&doc.type_name) || withhold_content(&mut doc, catalog.hints())
+                    },
+                ) {
                     tx.delete(&record.id)?;
                 }
             }

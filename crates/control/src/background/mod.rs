@@ -3,7 +3,7 @@
 mod discovery;
 mod health;
 mod job_leases;
-mod local_files;
+mod nested_roots;
 mod new_drift;
 mod policy_schedule;
 mod reap;

@@ -13,9 +13,9 @@ use crate::{ControlError, HostAccess, Principal};
 use async_trait::async_trait;
 use formwork_core_model::module_call::is_module;
 use formwork_core_model::{
-    Action, Desired, Expr, InstanceKey, Json, OperationId, Path, Plan, ProjectId, ResourceDesired, Row,
-    RowRef, StackDesired, StackId, Step, Stored, TARGET_TYPE, TargetName, TypeName, WireCode,
-    is_target_stack,
+    Action, Desired, Expr, InstanceKey, Json, OperationId, Path, Plan, PluginHints, ProjectId,
+    ResourceDesired, Row, RowRef, StackDesired, StackId, Step, Stored, TARGET_TYPE, TargetName, TypeName,
+    WireCode, is_target_stack,
 };
 use formwork_engine::Ending;
 use formwork_planner::{Move, Question};
@@ -118,9 +118,9 @@ impl HostChecker {
         resources: Vec<(&TypeName, &TargetName)>,
     ) -> Result<(), ControlError> {
         let host = self.host.as_ref().filter(|_| is_limited(p));
-        let target =
-            resources.into_iter().find(|(type_name, _)| is_module(type_name)).map(|(_, it)| it.as_str());
-        let refused = target.zip(host).and_then(|(target, host)| Some((target, host.modules()?)));
+        let module = resources.into_iter().find(|(type_name, _)| is_module(type_name));
+        let refused =
+            module.and_then(|(type_name, target)| Some((target.as_str(), host?.modules(type_name)?)));
         self.refuse_host(p, Some(project), refused).await
     }
 
@@ -204,7 +204,12 @@ impl HostChecker {
     }
 
     fn target_change(&self, after: Config, before: Option<&Stored>) -> TargetChange<'_> {
-        TargetChange { after, before: before.map(Config::stored), key: &self.key }
+        TargetChange {
+            after,
+            before: before.map(Config::stored),
+            key: &self.key,
+            hints: self.catalog.hints(),
+        }
     }
 
     async fn refuse_host(
@@ -232,6 +237,7 @@ impl HostChecker {
 /// Checks a target whose configuration was unknown when its operation started.
 pub(crate) struct HostGuard {
     pub(crate) host: Arc<HostAccess>,
+    pub(crate) hints: Arc<PluginHints>,
     pub(crate) reader: Arc<dyn Reader>,
     pub(crate) key: InstanceKey,
 }
@@ -245,7 +251,12 @@ impl TargetGuard for HostGuard {
             Err(error) => return Some(format!("Cannot check the target `{label}`: {error}. Apply again.")),
         };
         let before = unchecked.remove(label.as_str())?.as_ref().map(Config::stored);
-        let change = TargetChange { after: Config::sent(properties.clone()), before, key: &self.key };
+        let change = TargetChange {
+            after: Config::sent(properties.clone()),
+            before,
+            key: &self.key,
+            hints: &self.hints,
+        };
         refusal_to_connect(&self.host, &change, true).map(|refusal| message(label.as_str(), &refusal))
     }
 }

@@ -94,6 +94,7 @@ impl Observer {
                 observations: &BTreeMap::new(),
                 imports: &Imports::new(),
                 catalog: &*self.catalog,
+                hints: self.catalog.hints(),
                 key: &self.key,
                 incomplete: false,
             });

@@ -18,6 +18,7 @@ pub(crate) struct HostChecker {
     pub(super) clock: Arc<dyn Clock>,
     pub(super) conventions: &'static dyn StackConventions,
     pub(super) key: InstanceKey,
+    pub(super) catalog: Arc<TypeCatalog>,
     pub(super) host: Option<Arc<HostAccess>>,
 }
 
@@ -160,6 +161,7 @@ impl Pipeline {
             clock: services.clock.clone(),
             conventions,
             key: services.key.clone(),
+            catalog: services.catalog.clone(),
             host: services.host.clone(),
         });
         let locks = Arc::new(LockChecker {

@@ -440,6 +440,7 @@ impl FormaPlanner {
             observations: &BTreeMap::new(),
             imports: &BTreeMap::new(),
             catalog: &*self.catalog,
+            hints: self.catalog.hints(),
             key: &self.key,
             incomplete: false,
         });

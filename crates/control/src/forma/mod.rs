@@ -76,6 +76,7 @@ pub(crate) struct FormaStacks {
     key: InstanceKey,
     /// Finds the current permissions of a policy's author.
     authenticator: Arc<Authenticator>,
+    catalog: Arc<TypeCatalog>,
 }
 
 impl FormaStacks {
@@ -85,6 +86,7 @@ impl FormaStacks {
             clock: services.clock.clone(),
             key: services.key.clone(),
             authenticator: services.authenticator.clone(),
+            catalog: services.catalog.clone(),
         }
     }
 }

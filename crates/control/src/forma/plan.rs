@@ -127,6 +127,7 @@ impl FormaPlanInput {
             observations: &self.observed,
             imports: &self.imports,
             catalog: &*planner.catalog,
+            hints: planner.catalog.hints(),
             key: &planner.key,
             incomplete: false,
         }

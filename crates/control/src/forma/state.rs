@@ -5,7 +5,6 @@ use super::address::{Address, find};
 use super::origin::Origin;
 use super::stacks::NamedStack;
 use super::start::show_or_start;
-use super::unmanaged::is_owner_only;
 use crate::access::stacks::{DESTROY, PLAN, stack_request};
 use crate::deploy::{AssessRequest, Clearance, Effects, FrontEndWarnings, HIDDEN_RESOURCE, Intent, Purpose};
 use crate::query::Query;
@@ -13,7 +12,8 @@ use crate::state_edit::StateEdit;
 use crate::{AppliedForma, ControlError, Principal, RequestOptions, access};
 use formwork_core_model::{
     Cause, Certainty, DeletionPolicy, Diagnostic, DiagnosticCode, Json, Mode, NativeId, Object,
-    OperationKind, Path, ProjectId, Row, RowId, RowStatus, Stored, TARGET_STACK, TypeName, WireCode,
+    OperationKind, Path, PluginHints, ProjectId, Row, RowId, RowStatus, Stored, TARGET_STACK, TypeName,
+    WireCode, mask,
 };
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
@@ -119,23 +119,51 @@ fn retained(mut row: Row) -> Row {
     row
 }
 
-/// The warning for a file whose content only the state knows to be secret, and which discovery would therefore read.
-fn exposed_content(row: &Row) -> Option<Diagnostic> {
+/// The provider's response for an object, with its secrets masked. So are the sizes and checksums of secret content,
+/// since they let anyone test a guess.
+pub(crate) fn shown_attributes(object: &Object, hints: &PluginHints) -> Json {
+    let properties = object.sent.masked();
+    let mut attributes = object.echo.masked();
+    let guessed = hints.guessed_contents(&member_names(&properties), &member_names(&attributes));
+    for content in hints.contents(&object.type_name).iter().chain(&guessed) {
+        if !content.spelling_paths().iter().any(|path| path.get(&properties) == Some(&mask())) {
+            continue;
+        }
+        for key in content.derived_keys() {
+            if let Some(value) = attributes.get_mut(key).filter(|value| !value.is_null()) {
+                *value = mask();
+            }
+        }
+    }
+    attributes
+}
+
+fn member_names(value: &Json) -> Vec<&str> {
+    value.as_object().into_iter().flatten().map(|(name, _)| name.as_str()).collect()
+}
+
+/// The warning for a content that only the state knows to be secret, and which discovery would therefore read.
+fn exposed_content(row: &Row, hints: &PluginHints) -> Option<Diagnostic> {
     let object = row.current.as_ref()?;
-    let (_, [text, base64, _]) = formwork_planner::checksum_of(&object.type_name)?;
     let is_secret =
-        |path: &Path| matches!(object.sent.at(path), Some(Stored::Leaf(it)) if it.digest().is_some());
-    let is_private = Path::of(["mode"]).get(&object.echo.masked()).is_some_and(is_owner_only);
-    ([text, base64].iter().any(is_secret) && !is_private).then(|| {
-        let message = format!(
-            "`{}` has secret content, which discovery can show and store once the file is unmanaged",
-            row.label
-        );
-        Diagnostic::warning(DiagnosticCode::ExposedCredential, Path::root(), message).hint(format!(
-            "run `chmod 600` on `{}`, or apply it with `secretContent` first",
-            object.native_id
-        ))
-    })
+        |path: &Path| matches!(object.sent.at(path), Some(Stored::Leaf(leaf)) if leaf.digest().is_some());
+    let content = hints.contents(&object.type_name).iter().find(|content| {
+        content.property_paths().iter().any(is_secret) && !content.is_owner_only(&object.echo)
+    })?;
+    let noun = object.type_name.as_str().rsplit("::").next().unwrap_or_default().to_lowercase();
+    let message = format!(
+        "`{}` has secret content, which discovery can show and store once the {noun} is unmanaged",
+        row.label
+    );
+    let mut remedies = Vec::new();
+    if content.mode.is_some() {
+        remedies.push(format!("run `chmod 600` on `{}`", object.native_id));
+    }
+    if let Some(secret) = &content.secret_property {
+        remedies.push(format!("apply it with `{secret}` first"));
+    }
+    let warning = Diagnostic::warning(DiagnosticCode::ExposedCredential, Path::root(), message);
+    Some(if remedies.is_empty() { warning } else { warning.hint(remedies.join(", or ")) })
 }
 
 impl State {
@@ -204,7 +232,9 @@ impl State {
             let may_plan = access::may(p, &stack_request(PLAN, &project, stack));
             Ok(vec![StateEntry {
                 properties: object.map(|object| object.sent.masked()),
-                attributes: object.filter(|_| may_plan).map(|object| object.echo.masked()),
+                attributes: object
+                    .filter(|_| may_plan)
+                    .map(|object| shown_attributes(object, self.catalog.hints())),
                 ..entry(listed)
             }])
         })
@@ -253,7 +283,7 @@ impl State {
         };
         let planned_from: Vec<(String, Vec<Row>)> = all.iter().map(to_plan).collect();
         let mut prepared = self.planner.plan_destroy(&project, &planned_from, &going).await?;
-        warnings.extend(chosen.iter().filter_map(|(_, row)| exposed_content(row)));
+        warnings.extend(chosen.iter().filter_map(|(_, row)| exposed_content(row, self.catalog.hints())));
         for step in &mut Arc::make_mut(&mut prepared.plan).steps {
             step.cause =
                 Cause::of(format!("`{}` is removed from the state; its object stays", step.label), None);

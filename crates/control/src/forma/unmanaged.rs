@@ -7,8 +7,8 @@ use crate::deploy::Clearance;
 use crate::deploy::import_calls::Instances;
 use crate::deploy::scopes::{Location, Scopes};
 use formwork_core_model::{
-    Action, Json, Label, NativeId, Plan, ProjectId, ResourceDesired, Row, RowRef, StackId, Stored,
-    TARGET_TYPE, TargetName, TypeName, sha256_hex, target_stack,
+    Action, ContentHint, Label, NativeId, Plan, PluginHints, ProjectId, ResourceDesired, Row, RowRef,
+    StackId, Stored, TARGET_TYPE, TargetName, TypeName, sha256_hex, target_stack,
 };
 use formwork_engine::Discovered;
 use formwork_planner::{Import, ImportKey, PlanOutput};
@@ -23,12 +23,6 @@ const FOUND: &str = "forma_found";
 
 /// The maximum number of records that one query lists.
 const MAX_RECORDS: usize = 1_000_000;
-
-/// The type of a LOCAL file.
-pub(crate) const LOCAL_FILE: &str = "LOCAL::FS::File";
-
-/// The properties of a LOCAL file that tell of its content.
-const CONTENT: [&str; 4] = ["content", "contentBase64", "sha256", "size"];
 
 /// The stored record of an unmanaged object that discovery found.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -113,6 +107,9 @@ impl FormaStacks {
         let records = self.reader.objects(&records(project, None)).await?.items;
         let mut docs: Vec<UnmanagedDoc> = records.iter().filter_map(UnmanagedDoc::read).collect();
         docs.retain(|doc| !reaped.contains(&doc.target));
+        for doc in &mut docs {
+            withhold_content(doc, self.catalog.hints());
+        }
         let key = |doc: &UnmanagedDoc| (doc.target.clone(), doc.type_name.clone(), doc.native_id.clone());
         docs.sort_by_cached_key(key);
         Ok(docs)
@@ -168,11 +165,9 @@ impl UnmanagedDoc {
         Ok(scopes.owners(location, &self.type_name, &self.native_id).await?.is_empty())
     }
 
-    /// Parses a record. One of an unknown shape is ignored.
+    /// Parses a record. One of an unknown shape is ignored. Pass it to [`withhold_content`] before showing its properties.
     pub(crate) fn read(record: &StoredObject) -> Option<Self> {
-        let mut doc = serde_json::from_value(record.doc.clone()).ok()?;
-        withhold_content(&mut doc);
-        Some(doc)
+        serde_json::from_value(record.doc.clone()).ok()
     }
 
     pub(crate) fn record(&self, project: &ProjectId) -> NewObject {
@@ -188,24 +183,24 @@ impl UnmanagedDoc {
     }
 }
 
-/// Removes the content of a file that only its owner may read, and returns whether there was any. The plugin lists none,
-/// but those of earlier releases did.
-pub(crate) fn withhold_content(doc: &mut UnmanagedDoc) -> bool {
-    let (true, Stored::Plain(Json::Object(properties))) =
-        (doc.type_name.as_str() == LOCAL_FILE, &mut doc.properties)
-    else {
+/// Removes each content that only the object's owner may read, and returns whether there was any. A plugin may list it
+/// all the same, and the records of earlier releases have it.
+pub(crate) fn withhold_content(doc: &mut UnmanagedDoc, hints: &PluginHints) -> bool {
+    let private =
+        hints.contents(&doc.type_name).iter().filter(|content| content.is_owner_only(&doc.properties));
+    let withheld: BTreeSet<&str> =
+        private.flat_map(ContentHint::revealing_keys).map(String::as_str).collect();
+    if withheld.is_empty() {
         return false;
-    };
-    let count = properties.len();
-    if properties.get("mode").is_some_and(is_owner_only) {
-        properties.retain(|name, _| !CONTENT.contains(&name.as_str()));
     }
-    properties.len() < count
-}
-
-/// Whether a file's `mode` lets only its owner read it.
-pub(super) fn is_owner_only(mode: &Json) -> bool {
-    mode.as_str().and_then(|mode| u32::from_str_radix(mode, 8).ok()).is_some_and(|mode| mode & 0o044 == 0)
+    let mut members = doc.properties.members().unwrap_or_default();
+    let count = members.len();
+    members.retain(|(name, _)| !withheld.contains(&**name));
+    if members.len() == count {
+        return false;
+    }
+    doc.properties = Stored::object(members.into_iter().collect());
+    true
 }
 
 /// The id of the record of a found object.

@@ -112,6 +112,7 @@ impl Formations {
             observations: &BTreeMap::new(),
             imports: &BTreeMap::new(),
             catalog: &*self.catalog,
+            hints: self.catalog.hints(),
             key: &self.key,
             incomplete: false,
         });

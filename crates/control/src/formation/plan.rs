@@ -318,6 +318,7 @@ impl Formations {
             observations: &observed,
             imports: &imports,
             catalog: &*self.catalog,
+            hints: self.catalog.hints(),
             key: &self.key,
             incomplete: !plan_input.strict && !missing.is_empty(),
         };

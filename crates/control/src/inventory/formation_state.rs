@@ -1,7 +1,7 @@
 //! The resources of a formation, as entries of the state.
 
 use super::Inventory;
-use crate::forma::state::{Listed, entry, find_row};
+use crate::forma::state::{Listed, entry, find_row, shown_attributes};
 use crate::formation::Formations;
 use crate::{ControlError, Principal, StateEntry, access};
 use formwork_core_model::{Row, StackId};
@@ -31,7 +31,7 @@ impl Inventory {
             let object = row.current.as_ref().filter(|_| may_plan);
             Ok(vec![StateEntry {
                 properties: object.map(|object| object.sent.masked()),
-                attributes: object.map(|object| object.echo.masked()),
+                attributes: object.map(|object| shown_attributes(object, self.catalog.hints())),
                 ..entry(listed)
             }])
         })

@@ -19,6 +19,7 @@ pub use lookups::Lookups;
 pub use stats::Stats;
 pub use vitals::{Monitoring, Vitals};
 
+use crate::TypeCatalog;
 use crate::background::HealthMonitor;
 use crate::deploy::Pipeline;
 use crate::forma::FormaStacks;
@@ -34,6 +35,7 @@ pub struct Inventory {
     health: Arc<HealthMonitor>,
     reader: Arc<dyn Reader>,
     pipeline: Arc<Pipeline>,
+    catalog: Arc<TypeCatalog>,
 }
 
 impl Inventory {
@@ -50,6 +52,7 @@ impl Inventory {
             health: health.clone(),
             reader: services.reader.clone(),
             pipeline: pipeline.clone(),
+            catalog: services.catalog.clone(),
         }
     }
 }

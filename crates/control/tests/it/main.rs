@@ -7,6 +7,7 @@ mod architecture;
 mod assessments;
 mod contents;
 mod effects;
+mod hints;
 mod lifecycle;
 mod locks;
 mod misspelt_stacks;

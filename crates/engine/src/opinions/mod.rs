@@ -126,7 +126,9 @@ impl Observer {
             let private = opener.private(plugin, row, (type_name, &target.name, native_id)).await?;
             request = request.with_object(native_id.clone(), private);
             request.prior_properties = Some(without_secrets(prior));
-            places.extend(opener.row(row).map(secret_places).unwrap_or_default());
+            places.extend(
+                opener.row(row).map(|row| secret_places(row, self.registry.hints())).unwrap_or_default(),
+            );
         }
         let ask = |context: CallContext| {
             let request = request.clone();

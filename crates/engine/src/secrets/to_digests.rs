@@ -2,10 +2,9 @@
 
 use crate::secrets::redact::OperationRedactor;
 use formwork_core_model::{
-    Certainty, Digest, InputLeaf, InputPart, Inputs, InstanceKey, Json, Path, Row, Segment, Stored,
-    StoredLeaf, digest_of,
+    Certainty, Digest, InputLeaf, InputPart, Inputs, InstanceKey, Json, Path, PluginHints, Row, Segment,
+    Stored, StoredLeaf, digest_of,
 };
-use formwork_planner::checksum_of;
 use indexmap::IndexMap;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,51 +14,62 @@ pub(crate) type SecretPlaces = BTreeSet<Path>;
 /// The paths of the secrets in a row's objects and open intent.
 ///
 /// An observation and a guard's read use the same paths, so that their fingerprints agree.
-pub(crate) fn secret_places(row: &Row) -> SecretPlaces {
+pub(crate) fn secret_places(row: &Row, hints: &PluginHints) -> SecretPlaces {
     let objects = row.current.iter().chain(&row.deposed);
     let kept = objects.flat_map(|object| [&object.sent, &object.echo]);
-    with_checksum(
-        row,
-        kept.chain(row.intent.iter().map(|intent| &intent.sent)).flat_map(digest_places).collect(),
-    )
+    let places = kept.chain(row.intent.iter().map(|intent| &intent.sent)).flat_map(digest_places).collect();
+    with_contents(row, hints, places)
 }
 
 /// The paths of the secrets in the response to a row's open intent. Once it has written plain content, neither that nor
-/// its checksum is secret any longer.
-pub(crate) fn places_after_write(row: &Row) -> SecretPlaces {
-    let mut places = secret_places(row);
-    if let Some(((checksum, contents), intent)) = checksum_of(&row.type_name).zip(row.intent.as_ref()) {
-        let sent: Vec<Stored> = contents.iter().filter_map(|path| intent.sent.at(path)).collect();
-        let is_unchanged =
-            |path: &Path| row.current.as_ref().is_some_and(|it| it.sent.at(path) == intent.sent.at(path));
-        if !sent.is_empty()
-            && sent.iter().all(|it| digest_places(it).is_empty())
-            && !contents.iter().all(is_unchanged)
-        {
-            places.retain(|path| *path != checksum && !contents.contains(path));
-        }
+/// its checksums are secret any longer.
+pub(crate) fn places_after_write(row: &Row, hints: &PluginHints) -> SecretPlaces {
+    let mut places = secret_places(row, hints);
+    let Some(intent) = &row.intent else { return places };
+    let is_unchanged =
+        |path: &Path| row.current.as_ref().is_some_and(|object| object.sent.at(path) == intent.sent.at(path));
+    let mut plain = SecretPlaces::new();
+    let mut others = SecretPlaces::new();
+    for content in hints.contents(&row.type_name) {
+        let spellings = content.spelling_paths();
+        let sent: Vec<Stored> = spellings.iter().filter_map(|path| intent.sent.at(path)).collect();
+        let writes_plain = !sent.is_empty()
+            && sent.iter().all(|value| digest_places(value).is_empty())
+            && !spellings.iter().all(is_unchanged);
+        let paths = if writes_plain { &mut plain } else { &mut others };
+        paths.extend(spellings);
+        paths.extend(content.checksum_paths());
     }
+    // A checksum may cover two contents, of which one is still secret.
+    places.retain(|path| !plain.contains(path) || others.contains(path));
     places
 }
 
-/// Adds the paths of the row's checksum and of every spelling of its content, if that is at one of the places.
+/// Adds the paths of the checksums and of every spelling of each of the row's contents that is at one of the places.
 ///
 /// A checksum that an earlier release stored in the clear stays so until the content changes. As a secret it would look
 /// changed to the resources that refer to it, which may replace them.
-pub(crate) fn with_checksum(row: &Row, mut places: SecretPlaces) -> SecretPlaces {
-    let found =
-        checksum_of(&row.type_name).filter(|(_, contents)| contents.iter().any(|it| places.contains(it)));
-    let Some((checksum, contents)) = found else { return places };
-    let content = |sent: &Stored| contents.each_ref().map(|path| sent.at(path).map(|it| it.comparable()));
-    let stays_clear = row.current.as_ref().is_some_and(|object| {
-        object.certainty == Certainty::Certain
-            && matches!(object.echo.at(&checksum), Some(Stored::Plain(_)))
-            && row.intent.as_ref().is_none_or(|intent| content(&intent.sent) == content(&object.sent))
-    });
-    if !stays_clear {
-        places.insert(checksum);
+pub(crate) fn with_contents(row: &Row, hints: &PluginHints, mut places: SecretPlaces) -> SecretPlaces {
+    for content in hints.contents(&row.type_name) {
+        let spellings = content.spelling_paths();
+        if !spellings.iter().any(|path| places.contains(path)) {
+            continue;
+        }
+        let values = |sent: &Stored| -> Vec<Option<Json>> {
+            spellings.iter().map(|path| sent.at(path).map(|value| value.comparable())).collect()
+        };
+        for checksum in content.checksum_paths() {
+            let stays_clear = row.current.as_ref().is_some_and(|object| {
+                object.certainty == Certainty::Certain
+                    && matches!(object.echo.at(&checksum), Some(Stored::Plain(_)))
+                    && row.intent.as_ref().is_none_or(|intent| values(&intent.sent) == values(&object.sent))
+            });
+            if !stays_clear {
+                places.insert(checksum);
+            }
+        }
+        places.extend(spellings);
     }
-    places.extend(contents);
     places
 }
 
@@ -262,7 +272,14 @@ mod tests {
         let sent = |text: &str| {
             concealed(json!({ "content": text }), &[], &[Path::of(["content"])], "unrelated-text")
         };
-        let mut row = Row::new("row".into(), "stack".into(), "Label".into(), "LOCAL::FS::File".into(), 0);
+        let mut row = Row::new("row".into(), "stack".into(), "Label".into(), "ACME::Store::Blob".into(), 0);
+        let mut hints = PluginHints::default();
+        let content = formwork_core_model::ContentHint {
+            properties: vec!["content".to_owned()],
+            checksums: vec!["sha256".to_owned()],
+            ..Default::default()
+        };
+        hints.add_content(row.type_name.clone(), content);
         row.current = Some(Object {
             native_id: "n".into(),
             type_name: row.type_name.clone(),
@@ -275,7 +292,7 @@ mod tests {
             certainty: Certainty::Certain,
         });
         let checksum = Path::of(["sha256"]);
-        assert!(!secret_places(&row).contains(&checksum));
+        assert!(!secret_places(&row, &hints).contains(&checksum));
         for (content, is_secret) in [("old", false), ("new", true)] {
             row.intent = Some(OpenIntent {
                 operation: "op".into(),
@@ -293,7 +310,7 @@ mod tests {
                 native_id: None,
                 request_id: None,
             });
-            assert_eq!(secret_places(&row).contains(&checksum), is_secret, "{content}");
+            assert_eq!(secret_places(&row, &hints).contains(&checksum), is_secret, "{content}");
         }
     }
 

@@ -8,8 +8,8 @@
 use formwork_core_model::{
     Catalog, Concurrency, DeletionPolicy, Desired, Entry, Expr, ExprLeaf, ImmutableRule, InstanceKey, Kind,
     LookupRule, Matching, Mode, NativeId, OnFailure, OperationKind, OperationStatus, Ownership, Path,
-    PlanOverrides, PropertySchema, Ref, Replacement, ResourceDesired, RetryRule, Row, RowRef, Schema,
-    SecretKeeping, SourceMap, StackDesired, StackId, StackKey, Timestamp, TypeCapabilities, TypeName,
+    PlanOverrides, PluginHints, PropertySchema, Ref, Replacement, ResourceDesired, RetryRule, Row, RowRef,
+    Schema, SecretKeeping, SourceMap, StackDesired, StackId, StackKey, Timestamp, TypeCapabilities, TypeName,
     TypeRules, WriteOnlyRule,
 };
 use formwork_engine::{
@@ -235,6 +235,7 @@ impl Host {
             observations: &observations,
             imports: &BTreeMap::new(),
             catalog: &*self.types,
+            hints: &PluginHints::default(),
             key: &self.key,
             incomplete: false,
         };

@@ -1,6 +1,7 @@
 //! Type descriptors, as the `@formae` package's extractor writes them. See `docs/reference/formae-modules.md` for the
 //! keys.
 
+use formwork_core_model::ContentHint;
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 
@@ -28,6 +29,9 @@ pub struct ResourceDescriptor {
     /// The write-only keys that are not secret, with dotted paths for nested objects.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_secret: Vec<String>,
+    /// The values that have several spellings, or attributes that reveal them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub contents: Vec<ContentHint>,
     /// The name in Pkl of each key that isn't nested.
     pub names: IndexMap<String, String>,
     /// The keys, not nested, that must have a value and have one if none is declared.

@@ -29,6 +29,11 @@ fn add_older(newer: &mut ResourceDescriptor, older: ResourceDescriptor) {
     let gone: Vec<String> = gone.collect();
     newer.not_secret.extend(older.not_secret.into_iter().filter(|key| gone.contains(key)));
     newer.schema.fields.extend(gone);
+    for content in older.contents {
+        if !newer.contents.contains(&content) {
+            newer.contents.push(content);
+        }
+    }
     for (hints, older) in
         [(&mut newer.schema.hints, older.schema.hints), (&mut newer.member_hints, older.member_hints)]
     {

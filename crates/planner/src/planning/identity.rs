@@ -5,7 +5,6 @@ use super::case::Case;
 use super::draft::Draft;
 use super::request_index::{Referent, RequestIndex};
 use crate::change::{Bag, Member};
-use crate::checksum::checksum_of;
 use crate::secrecy::Secrecy;
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, ExprLeaf, Part, Path, Planned, PlannedLeaf, Ref, RefPath, Segment, Stored,
@@ -127,10 +126,12 @@ impl RequestIndex<'_> {
                     || rules.capabilities().credential_outputs.contains(name)
             });
             let type_name = node.map(|it| &it.resource.type_name).or(object.map(|(it, _)| &it.type_name));
-            let sources = match type_name.and_then(checksum_of) {
-                Some((checksum, contents)) if checksum == path => contents.to_vec(),
-                _ => vec![path.clone()],
-            };
+            let mut sources = vec![path.clone()];
+            for content in type_name.into_iter().flat_map(|name| self.request.hints.contents(name)) {
+                if content.checksum_paths().contains(&path) {
+                    sources.extend(content.spelling_paths());
+                }
+            }
             let mut is_kept = node.is_none();
             if let Some(node) = node {
                 let mut leaves = leaves_in(&node.resource.properties, &sources);

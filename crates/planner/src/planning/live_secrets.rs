@@ -4,11 +4,10 @@
 //! whose property is becoming secret has that in the clear.
 
 use super::request_index::RequestIndex;
-use crate::checksum::checksum_of;
 use crate::{Import, ImportKey, Imports, PlanRequest, secret_paths};
 use formwork_core_model::{
-    Action, Diagnostics, Digest, Expr, ExprLeaf, InstanceKey, Json, Part, Patch, Path, Planned, PlannedLeaf,
-    Ref, RowRef, Segment, Step, Stored, StoredLeaf, TypeName, digest_of,
+    Action, ContentHint, Diagnostics, Digest, Expr, ExprLeaf, InstanceKey, Json, Part, Patch, Path, Planned,
+    PlannedLeaf, Ref, RowRef, Segment, Step, Stored, StoredLeaf, digest_of,
 };
 use std::collections::BTreeMap;
 
@@ -22,12 +21,14 @@ struct Declared {
 }
 
 impl Declared {
-    /// Adds every spelling of secret content, and its checksum.
-    fn with_content(mut self, type_name: &TypeName) -> Self {
-        if let Some((checksum, contents)) = checksum_of(type_name)
-            && contents.iter().any(|it| self.places.contains(it))
-        {
-            self.places.extend(contents.into_iter().chain([checksum]));
+    /// Adds every spelling of secret content, and its checksums.
+    fn with_contents(mut self, contents: &[ContentHint]) -> Self {
+        for content in contents {
+            let spellings = content.spelling_paths();
+            if spellings.iter().any(|path| self.places.contains(path)) {
+                self.places.extend(spellings);
+                self.places.extend(content.checksum_paths());
+            }
         }
         self
     }
@@ -113,6 +114,7 @@ pub(super) fn concealed_imports(request: &PlanRequest<'_>) -> Option<Imports> {
                 declared.listed.push((path.clone(), digest_of(request.key, secret.expose())));
             }
         });
+        let contents = request.hints.contents(&object.type_name);
         if let Some(rules) = &world.kind(node.kind).rules {
             let has_value = |path: &Path| {
                 !matches!(
@@ -121,10 +123,10 @@ pub(super) fn concealed_imports(request: &PlanRequest<'_>) -> Option<Imports> {
                 )
             };
             let implied = secret_paths(&**rules, &Path::root(), &object.echo.comparable());
-            let contents = checksum_of(&object.type_name).map(|(_, [_, _, secret])| secret);
-            declared.places.extend(implied.into_iter().chain(contents).filter(has_value));
+            let secret_spellings = contents.iter().filter_map(ContentHint::secret_path);
+            declared.places.extend(implied.into_iter().chain(secret_spellings).filter(has_value));
         }
-        let declared = declared.with_content(&object.type_name);
+        let declared = declared.with_contents(contents);
         let observed = object.observed.iter_mut().map(|(seen, _)| seen);
         for value in observed.chain([&mut object.sent, &mut object.echo]) {
             declared.conceal(value, &Path::root(), request.key);
@@ -172,7 +174,10 @@ pub(super) fn conceal_old_values(world: &RequestIndex<'_>, steps: &mut [Step]) {
             PlannedLeaf::Unknown { .. } | PlannedLeaf::Kept(_) => {}
         });
         if !declared.places.is_empty() || !declared.listed.is_empty() {
-            by_row.insert(step.row.clone(), declared.with_content(&step.type_name));
+            by_row.insert(
+                step.row.clone(),
+                declared.with_contents(world.request.hints.contents(&step.type_name)),
+            );
         }
     }
     for step in steps {

@@ -77,7 +77,14 @@ impl Draft<'_, '_> {
                 declared.find(|it| it.type_name.as_str() == TARGET_TYPE && it.label.as_str() == new.as_str());
             let path = target.map(|it| it.path.clone()).unwrap_or_default();
             let place = target.and_then(|it| world.request.desired.source_map.place(&it.path));
-            let hint = "if the new address is a copy, such as a restored snapshot, say so in its configuration (POSTGRES: `cloneName`)";
+            let settings = world.request.hints.clone_settings();
+            let examples: Vec<String> =
+                settings.map(|(namespace, setting)| format!("{namespace}: `{setting}`")).collect();
+            let examples =
+                if examples.is_empty() { String::new() } else { format!(" ({})", examples.join("; ")) };
+            let hint = format!(
+                "if the new address is a copy, such as a restored snapshot, say so in its configuration{examples}"
+            );
             self.found.push(
                 Diagnostic::warning(DiagnosticCode::AmbiguousName, path, message)
                     .refined(ErrorCode::SameScope)

@@ -5,6 +5,7 @@ use super::{Findings, Mistake, Root};
 use crate::installed::{MANIFEST, is_name};
 use crate::manifest::PluginKind;
 use crate::packages;
+use formwork_core_model::HostSetting;
 use formwork_forma::package;
 use pkl_core::{Evaluator, Handle, ModuleSource, Session};
 use pkl_project::Version;
@@ -16,7 +17,7 @@ const UNUSED: &str = "defaultReap";
 /// The fields that a resource plugin cannot be loaded without.
 const REQUIRED: [&str; 3] = ["name", "version", "namespace"];
 /// The fields that hold a string.
-const STRING_FIELDS: [&str; 10] = [
+const STRING_FIELDS: [&str; 11] = [
     UNUSED,
     "name",
     "type",
@@ -27,6 +28,7 @@ const STRING_FIELDS: [&str; 10] = [
     "summary",
     "description",
     "category",
+    "cloneSetting",
 ];
 
 /// Checks a plugin's manifest, and returns its namespace if that can be read.
@@ -98,6 +100,7 @@ impl Fields {
         {
             mistakes.insert(wrong(root, "namespaces", &error));
         }
+        mistakes.extend(host_settings_mistake(root, session, module));
         fields
     }
 
@@ -161,6 +164,19 @@ fn wrong(root: &Root, field: &str, error: &pkl_core::Error) -> Mistake {
         Some(_) => format!("`{field}`: {}", mistake.message),
     };
     Mistake { message, ..mistake }
+}
+
+/// The reason why loading the plugin would reject its `hostSettings`, if there is one.
+fn host_settings_mistake(root: &Root, session: &mut Session<'_, '_>, module: Handle) -> Option<Mistake> {
+    let settings = session.find_property(module, "hostSettings").transpose()?;
+    let mistake = match settings.and_then(|settings| session.export(settings)) {
+        Ok(tree) => {
+            let error = pkl_core::from_tree::<Option<Vec<HostSetting>>>(&tree).err()?;
+            Mistake::of_file(MANIFEST, error.to_string())
+        }
+        Err(error) => root.mistake(MANIFEST, &error),
+    };
+    Some(Mistake { message: format!("`hostSettings`: {}", mistake.message), ..mistake })
 }
 
 /// The result of reading a field that must be a string.

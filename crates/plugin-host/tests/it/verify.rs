@@ -67,6 +67,19 @@ fn the_plugins_of_this_repository_have_no_mistakes() {
     }
 }
 
+#[test]
+fn a_hint_that_would_protect_nothing_is_a_mistake() {
+    let misspelt = one(&format!("@formae.ContentHint {{ properties = List(\"nmae\") }}{THING}"));
+    assert!(misspelt.contains("names `nmae`, which is not one of its keys"), "{misspelt}");
+    let setting = "hostSettings = new Listing { new Dynamic { key = \"Dir\"; kind = \"folder\" } }\n";
+    let plain = format!("name = \"fake\"\nversion = \"0.1.0\"\nnamespace = \"FAKE\"\n{setting}");
+    let amending = format!("{MANIFEST}hostSettings {{ new {{ key = \"Dir\"; kind = \"folder\" }} }}\n");
+    for manifest in [plain, amending] {
+        let told = told(&[("formae-plugin.pkl", &manifest), ("schema/pkl/a.pkl", &schema(THING))]);
+        assert!(told.contains("`hostSettings`: ") && told.contains("folder"), "{told}");
+    }
+}
+
 /// A manifest key that has no effect is reported with its source location.
 #[test]
 fn a_key_of_a_manifest_that_nothing_uses_is_a_mistake() {

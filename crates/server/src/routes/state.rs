@@ -122,28 +122,7 @@ pub(super) fn entry(entry: control::StateEntry) -> wire::StateEntry {
     view.status = as_text(&serde_json::json!(entry.status));
     view.deletion_policy = as_text(&serde_json::json!(entry.deletion_policy));
     (view.properties, view.attributes) = (entry.properties, entry.attributes);
-    if let Some((properties, attributes)) = view.properties.as_ref().zip(view.attributes.as_mut()) {
-        mask_checksums(properties, attributes);
-    }
     view
-}
-
-/// Masks the size and the checksums of an object whose content is secret, since they let anyone test a guess. Its
-/// plugin gets the content as plain text, and cannot know.
-fn mask_checksums(properties: &serde_json::Value, attributes: &mut serde_json::Value) {
-    let mask = formwork_core_model::mask();
-    let mut declared = properties.as_object().into_iter().flatten();
-    if !declared.any(|(name, value)| name.starts_with("content") && *value == mask) {
-        return;
-    }
-    for (name, value) in attributes.as_object_mut().into_iter().flatten() {
-        let lower = name.to_ascii_lowercase();
-        let is_checksum =
-            ["sha1", "sha256", "sha512", "md5", "crc32", "crc64"].iter().any(|it| lower.contains(it));
-        if (is_checksum || name == "size" || name == "etag") && !value.is_null() {
-            value.clone_from(&mask);
-        }
-    }
 }
 
 async fn remove(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {

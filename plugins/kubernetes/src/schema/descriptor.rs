@@ -77,6 +77,7 @@ fn outline(resource: Resource) -> ResourceDescriptor {
         },
         member_hints: IndexMap::new(),
         not_secret: Vec::new(),
+        contents: Vec::new(),
         names: IndexMap::new(),
         defaults: Vec::new(),
         outputs: outputs.map(str::to_owned).collect(),

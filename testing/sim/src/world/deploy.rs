@@ -8,7 +8,7 @@ use crate::judge::Invariant;
 use crate::ready::ready;
 use formwork_core_model::{
     Diagnostics, Entry, Observation, OperationId, OperationKind, OperationRecord, OperationStatus, Plan,
-    PlanHash, Row, RowId, RowRef, RowStatus, SecretSlots, StepId, Stored, canonical,
+    PlanHash, PluginHints, Row, RowId, RowRef, RowStatus, SecretSlots, StepId, Stored, canonical,
 };
 use formwork_engine_core::{Operation, OperationSpec};
 use formwork_planner::{PlanOutput, PlanRequest};
@@ -96,6 +96,7 @@ impl World {
             observations: &observations,
             imports: &BTreeMap::new(),
             catalog: &self.catalog,
+            hints: &PluginHints::default(),
             key: &self.key,
             incomplete: false,
         })

@@ -72,7 +72,7 @@ async fn run_trial(
 ) -> Result<TrialReport, PluginError> {
     usable(plugins, staged)?;
     let trial = Trial::new(plugins.clone(), plugins.registrations(), scenarios)?;
-    trial.overhearing(listener).run(limit).await.map_err(PluginError::Bench)
+    trial.with_hints(plugins.hints()).overhearing(listener).run(limit).await.map_err(PluginError::Bench)
 }
 
 fn read_scenarios(

@@ -1,11 +1,10 @@
-//! Reads the content of unmanaged LOCAL files for which discovery stores none. A file cannot be declared without it.
+//! Reads the content of unmanaged objects for which discovery stores none, if they cannot be declared without it.
 
 use super::{ExtractInput, Extractor};
 use crate::deploy::import::stand_in;
 use crate::deploy::{Effects, Purpose};
-use crate::forma::unmanaged::LOCAL_FILE;
 use crate::{ControlError, Principal};
-use formwork_core_model::{Observation, Path, ProjectId, RowId, target_stack};
+use formwork_core_model::{Observation, PluginHints, ProjectId, RowId, target_stack};
 use formwork_forma_model::extract::{FoundResource, Loss, from_stored};
 
 const NOT_ALLOWED: &str =
@@ -21,6 +20,7 @@ impl Extractor {
         project: &ProjectId,
         material: &mut ExtractInput,
     ) -> Result<(), ControlError> {
+        let lacks_content = |resource: &FoundResource| lacks_required_content(resource, self.catalog.hints());
         if !material.resources.iter().any(lacks_content) {
             return Ok(());
         }
@@ -61,10 +61,9 @@ impl Extractor {
     }
 }
 
-fn lacks_content(resource: &FoundResource) -> bool {
+fn lacks_required_content(resource: &FoundResource, hints: &PluginHints) -> bool {
+    let mut required = hints.contents(&resource.type_name).iter().filter(|content| content.required);
     resource.stack.is_none()
-        && resource.type_name.as_str() == LOCAL_FILE
-        && ["content", "contentBase64"]
-            .into_iter()
-            .all(|key| resource.properties.at(&Path::of([key])).is_none())
+        && required
+            .any(|content| content.property_paths().iter().all(|path| resource.properties.at(path).is_none()))
 }

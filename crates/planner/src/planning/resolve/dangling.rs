@@ -5,11 +5,12 @@
 use super::foreseen::{Foreseen, property};
 use super::{RefValue, Resolver, descend, subtree};
 use crate::change::View;
-use crate::checksum::{SECRET_CONTENT, checksum_of};
 use crate::opinion::is_within;
 use crate::planning::request_index::{Referent, RequestIndex};
 use formwork_core_model::module_call::{SECRET_MARKS, is_module};
-use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Object, Path, Ref, Segment, Stored, Visibility};
+use formwork_core_model::{
+    ContentHint, Diagnostic, DiagnosticCode, Json, Object, Path, Ref, Segment, Stored, TypeName, Visibility,
+};
 
 /// Why a reference has no value.
 #[derive(Clone, Copy)]
@@ -19,31 +20,69 @@ enum Gap {
     Member,
     /// It names a secret output of a module, and is not opaque.
     Secret,
-    /// It asks about the content of a file that has `secretContent`.
-    SecretFile,
+}
+
+impl Gap {
+    /// The end of the message about a reference with this gap, and the hint.
+    fn explain(self) -> (String, String) {
+        let remedy = "correct the reference, or give it a fallback with `.orElse(…)`".to_owned();
+        match self {
+            Self::Element(1) => ("does not exist: the list has 1 element".to_owned(), remedy),
+            Self::Element(count) => (format!("does not exist: the list has {count} elements"), remedy),
+            Self::Member => ("does not exist".to_owned(), remedy),
+            Self::Secret => ("is a secret".to_owned(), "add `.opaque` to the reference".to_owned()),
+        }
+    }
+}
+
+/// A content that is given in its secret spelling, so that its plugin reports nothing about it.
+struct Unreported<'a> {
+    type_name: &'a TypeName,
+    content: &'a ContentHint,
+}
+
+impl Unreported<'_> {
+    /// The end of the message about a reference to the content, and the hint.
+    fn explain(&self) -> (String, String) {
+        let noun = self.type_name.as_str().rsplit("::").next().unwrap_or_default().to_lowercase();
+        let article = if noun.starts_with(['a', 'e', 'i', 'o', 'u']) { "an" } else { "a" };
+        let secret = self.content.secret_property.as_deref().unwrap_or_default();
+        let plain = self.content.properties.first().map_or("", String::as_str);
+        let mode = self.content.mode.as_ref().map(|mode| format!(", with `{mode}` 0600")).unwrap_or_default();
+        (
+            format!("{article} {noun} with `{secret}` never reports"),
+            format!("remove the reference, or give that {noun} its secret as `{plain}`{mode}"),
+        )
+    }
 }
 
 impl RequestIndex<'_> {
-    /// Whether a reference asks for the content, size or checksum of a file that has `secretContent`.
+    /// Whether a reference asks for a content that is given in its secret spelling, or for its size or checksum.
     pub(crate) fn is_never_reported(&self, stack: usize, reference: &Ref) -> bool {
-        let is_asked = |path: Path| {
-            ["content", "contentBase64", "size", "sha256"].iter().any(|it| path == Path::of([*it]))
+        self.unreported(stack, reference).is_some()
+    }
+
+    fn unreported(&self, stack: usize, reference: &Ref) -> Option<Unreported<'_>> {
+        let asked = property(reference)?;
+        let find = |type_name, is_given: &dyn Fn(&Path) -> bool| {
+            let content = self.request.hints.contents(type_name).iter().find(|content| {
+                content.revealing_keys().any(|key| asked == Path::of([key.as_str()]))
+                    && content.secret_path().is_some_and(|secret| is_given(&secret))
+            })?;
+            Some(Unreported { type_name, content })
         };
-        if !property(reference).is_some_and(is_asked) {
-            return false;
-        }
-        let secret = Path::of([SECRET_CONTENT]);
         match self.find(stack, &reference.to) {
             Referent::Node(node) => {
                 let resource = self.node(node).resource;
-                checksum_of(&resource.type_name).is_some()
-                    && resource.properties.at(&secret).is_some_and(|it| it.as_plain() != Some(&Json::Null))
+                find(&resource.type_name, &|secret| {
+                    resource.properties.at(secret).is_some_and(|value| value.as_plain() != Some(&Json::Null))
+                })
             }
-            Referent::Row(row) => self.row_object(row).is_some_and(|(object, _)| {
-                checksum_of(&object.type_name).is_some()
-                    && matches!(object.sent.at(&secret), Some(Stored::Leaf(_)))
-            }),
-            Referent::Nothing | Referent::Several => false,
+            Referent::Row(row) => {
+                let (object, _) = self.row_object(row)?;
+                find(&object.type_name, &|secret| matches!(object.sent.at(secret), Some(Stored::Leaf(_))))
+            }
+            Referent::Nothing | Referent::Several => None,
         }
     }
 }
@@ -52,24 +91,14 @@ impl Resolver<'_, '_> {
     /// Resolves a reference that has no fallback, and reports it if it is known to have no value.
     pub(super) fn required(&mut self, reference: &Ref, path: &Path) -> RefValue {
         let known = self.known(reference);
-        let unreported = self.world.is_never_reported(self.stack, reference).then_some(Gap::SecretFile);
-        if matches!(known, RefValue::Value(_)) && unreported.is_none() {
-            return known;
-        }
         // A response leaves out secret members.
         let counts = |gap: &Gap| reference.visibility == Visibility::Clear || matches!(gap, Gap::Element(_));
-        let Some(gap) = unreported.or_else(|| self.gap_of(reference).filter(counts)) else { return known };
-        let remedy = "correct the reference, or give it a fallback with `.orElse(…)`";
-        let (why, hint) = match gap {
-            Gap::Element(1) => ("does not exist: the list has 1 element".to_owned(), remedy),
-            Gap::Element(count) => (format!("does not exist: the list has {count} elements"), remedy),
-            Gap::Member => ("does not exist".to_owned(), remedy),
-            Gap::Secret => ("is a secret".to_owned(), "add `.opaque` to the reference"),
-            Gap::SecretFile => (
-                "a file with `secretContent` never reports".to_owned(),
-                "remove the reference, or give that file its secret as `content`, with `mode` 0600",
-            ),
+        let explanation = match self.world.unreported(self.stack, reference) {
+            Some(unreported) => Some(unreported.explain()),
+            None if matches!(known, RefValue::Value(_)) => None,
+            None => self.gap_of(reference).filter(counts).map(Gap::explain),
         };
+        let Some((why, hint)) = explanation else { return known };
         let message = format!("`{}.{path}` refers to `{reference}`, which {why}", self.resource.label);
         let full = self.resource.properties_path.join(path);
         let place = self.world.request.desired.source_map.place(&full);

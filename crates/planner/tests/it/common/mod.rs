@@ -7,7 +7,9 @@ pub mod notation;
 pub mod render;
 pub mod table;
 
-use formwork_core_model::{Desired, Diagnostics, InstanceKey, Observation, OperationKind, Row, RowId};
+use formwork_core_model::{
+    Desired, Diagnostics, InstanceKey, Observation, OperationKind, PluginHints, Row, RowId,
+};
 use formwork_planner::{Imports, MoveFacts, PlanOutput, PlanRequest, check, plan};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,6 +45,7 @@ impl Request {
             observations: &self.observations,
             imports: &self.imports,
             catalog: &catalog,
+            hints: &PluginHints::default(),
             key: &key,
             incomplete: self.incomplete,
         })?;

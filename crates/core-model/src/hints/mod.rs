@@ -1,0 +1,102 @@
+//! The facts about plugins' types and targets that the core needs to protect secrets and the server's machine.
+//!
+//! The core names no plugin. Schemas and manifests declare these facts, and the plugin host collects them.
+//!
+//! **Architecture invariant:** no plan pins a hint, and no hint depends on a plugin's process. They therefore hold for
+//! an operation that an earlier release planned, and for a plugin that does not start.
+
+mod content;
+mod host;
+
+pub use content::{ContentHint, ContentNames};
+pub use host::{HostCase, HostSetting, HostSettingKind, HostUse};
+
+use crate::{Object, Path, Stored, TypeName};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The hints of all plugins. They can only be added to, so no plugin can take away the protection of another.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PluginHints {
+    contents: BTreeMap<TypeName, Vec<ContentHint>>,
+    content_names: Vec<ContentNames>,
+    /// By namespace, in upper case.
+    host_settings: BTreeMap<String, Vec<HostSetting>>,
+    confined: BTreeSet<String>,
+    nesting: BTreeSet<String>,
+    clone_settings: BTreeMap<String, String>,
+}
+
+impl PluginHints {
+    /// Adds a content of a type.
+    pub fn add_content(&mut self, type_name: TypeName, content: ContentHint) {
+        let contents = self.contents.entry(type_name).or_default();
+        if !contents.contains(&content) {
+            contents.push(content);
+        }
+    }
+
+    /// Adds names by which a content is guessed in any type.
+    pub fn add_content_names(&mut self, names: ContentNames) {
+        self.content_names.push(names);
+    }
+
+    /// Adds a setting of a namespace's targets that names a part of the server's machine.
+    pub fn add_host_setting(&mut self, namespace: &str, setting: HostSetting) {
+        let settings = self.host_settings.entry(namespace.to_ascii_uppercase()).or_default();
+        if !settings.contains(&setting) {
+            settings.push(setting);
+        }
+    }
+
+    /// Records that a namespace's targets reach the server's machine only through their host settings, so the operator
+    /// need not allow the plugin as a whole. This is trust in a plugin, so it must never come from the plugin itself.
+    pub fn trust_as_confined(&mut self, namespace: &str) {
+        self.confined.insert(namespace.to_ascii_uppercase());
+    }
+
+    /// Records that a namespace's targets configure other plugins, under the key `Targets`. Each must be allowed too.
+    pub fn add_nested_targets(&mut self, namespace: &str) {
+        self.nesting.insert(namespace.to_ascii_uppercase());
+    }
+
+    /// Adds the setting with which a namespace's target says that its server is a copy of another.
+    pub fn add_clone_setting(&mut self, namespace: &str, setting: &str) {
+        self.clone_settings.insert(namespace.to_ascii_uppercase(), setting.to_owned());
+    }
+
+    /// The contents that a type declares.
+    pub fn contents(&self, type_name: &TypeName) -> &[ContentHint] {
+        self.contents.get(type_name).map_or(&[], Vec::as_slice)
+    }
+
+    /// The contents that the names of an object's properties and attributes suggest.
+    pub fn guessed_contents(&self, properties: &[&str], attributes: &[&str]) -> Vec<ContentHint> {
+        self.content_names.iter().map(|names| names.guess(properties, attributes)).collect()
+    }
+
+    /// The paths of an object's checksums of which the state has only digests.
+    pub fn secret_checksums(&self, object: &Object) -> Vec<Path> {
+        let checksums = self.contents(&object.type_name).iter().flat_map(ContentHint::checksum_paths);
+        checksums.filter(|path| matches!(object.echo.at(path), Some(Stored::Leaf(_)))).collect()
+    }
+
+    /// The settings of a namespace's targets that name a part of the server's machine.
+    pub fn host_settings(&self, namespace: &str) -> &[HostSetting] {
+        self.host_settings.get(&namespace.to_ascii_uppercase()).map_or(&[], Vec::as_slice)
+    }
+
+    /// Whether a namespace is [trusted as confined](Self::trust_as_confined).
+    pub fn is_confined(&self, namespace: &str) -> bool {
+        self.confined.contains(&namespace.to_ascii_uppercase())
+    }
+
+    /// Whether a namespace has [nested targets](Self::add_nested_targets).
+    pub fn nests_targets(&self, namespace: &str) -> bool {
+        self.nesting.contains(&namespace.to_ascii_uppercase())
+    }
+
+    /// Each namespace that has a [clone setting](Self::add_clone_setting), with that setting.
+    pub fn clone_settings(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.clone_settings.iter().map(|(namespace, setting)| (namespace.as_str(), setting.as_str()))
+    }
+}

@@ -1,0 +1,112 @@
+//! The hints for plugins that declare none: builds of LOCAL, K8S and POSTGRES from before the hints, and providers.
+//!
+//! They also apply if such a plugin is broken, disabled or missing, since its targets and rows may still exist.
+
+use formwork_core_model::{
+    ContentHint, ContentNames, HostCase, HostSetting, HostSettingKind, HostUse, PluginHints,
+};
+
+const LOCAL: &str = "LOCAL";
+const K8S: &str = "K8S";
+const POSTGRES: &str = "POSTGRES";
+
+/// The names that Terraform providers use, as in `local_file` and `aws_s3_object`.
+const USUAL_NAMES: ContentNames = ContentNames {
+    prefix: "content",
+    checksum_words: &["sha1", "sha256", "sha512", "md5", "crc32", "crc64"],
+    derived: &["size", "etag"],
+};
+
+/// Adds the defaults, apart from those of the namespaces whose plugin `is_built_in`, and so declares its own.
+pub(super) fn add(hints: &mut PluginHints, is_built_in: impl Fn(&str) -> bool) {
+    hints.add_content_names(USUAL_NAMES);
+    hints.add_nested_targets("TERRAFORM");
+    for (namespace, setting) in [(LOCAL, root()), (K8S, kubeconfig()), (POSTGRES, socket())] {
+        hints.trust_as_confined(namespace);
+        if !is_built_in(namespace) {
+            hints.add_host_setting(namespace, setting);
+        }
+    }
+    if !is_built_in(LOCAL) {
+        hints.add_content("LOCAL::FS::File".into(), file_content());
+    }
+    if !is_built_in(POSTGRES) {
+        hints.add_clone_setting(POSTGRES, "cloneName");
+    }
+}
+
+fn file_content() -> ContentHint {
+    ContentHint {
+        properties: strings(&["content", "contentBase64"]),
+        secret_property: Some("secretContent".to_owned()),
+        checksums: strings(&["sha256"]),
+        sizes: strings(&["size"]),
+        mode: Some("mode".to_owned()),
+        required: true,
+    }
+}
+
+fn root() -> HostSetting {
+    HostSetting {
+        root_of: strings(&["LOCAL::FS::*"]),
+        ..HostSetting::new("Root", HostSettingKind::Directory)
+    }
+}
+
+fn kubeconfig() -> HostSetting {
+    let cloud_login = HostCase {
+        uses: HostUse::Account,
+        kept_with: strings(&[
+            "Auth.Endpoint",
+            "Auth.CertificateAuthority",
+            "Auth.ClusterName",
+            "Auth.ClusterOcid",
+            "Auth.Region",
+            "Auth.ServiceName",
+            "Auth.ClusterId",
+        ]),
+        ..in_modes(&["EKS", "GKE", "AKS", "OCI", "OVH"])
+    };
+    let service_account = HostCase {
+        entry: Some("in-cluster".to_owned()),
+        summary: Some("uses the server's service account".to_owned()),
+        ..in_modes(&["InCluster"])
+    };
+    let own_kubeconfig = HostCase {
+        when_unset: true,
+        entry: Some("default".to_owned()),
+        summary: Some("uses the server's own kubeconfig".to_owned()),
+        ..in_modes(&["", "Kubeconfig"])
+    };
+    HostSetting {
+        summary: Some("uses a kubeconfig file on the server".to_owned()),
+        kept_with: strings(&["Auth.Type", "Auth.Context"]),
+        mode_key: Some("Auth.Type".to_owned()),
+        cases: vec![
+            HostCase { uses: HostUse::Nothing, ..in_modes(&["Endpoint"]) },
+            cloud_login,
+            service_account,
+            own_kubeconfig,
+            in_modes(&["", "Kubeconfig"]),
+        ],
+        ..HostSetting::new("Auth.Kubeconfig", HostSettingKind::File)
+    }
+}
+
+fn socket() -> HostSetting {
+    let with_tls = HostCase { uses: HostUse::Nothing, ..in_modes(&["require", "verify-ca", "verify-full"]) };
+    HostSetting {
+        kept_with: strings(&["Port", "User"]),
+        mode_key: Some("SslMode".to_owned()),
+        cases: vec![with_tls, HostCase::default()],
+        ..HostSetting::new("Host", HostSettingKind::Socket)
+    }
+}
+
+fn in_modes(modes: &[&str]) -> HostCase {
+    HostCase { modes: strings(modes), ..HostCase::default() }
+}
+
+fn strings(texts: &[&str]) -> Vec<String> {
+    texts.iter().map(|text| (*text).to_owned()).collect()
+}
