@@ -153,7 +153,11 @@ impl Caller {
         let parent = Platform::srn_parent(&type_name).map(|parent| record.text(parent).unwrap_or("*"));
         let srn_type = Platform::srn_type(&type_name).unwrap_or(&record.type_name);
         let context = if self.principal.subject.asks_for_tags() {
-            Context::of_properties(&shown_properties(record))
+            match shown_properties(record) {
+                // A damaged object must not escape a denial that names one of its tags.
+                Json::Null => Context::unknown(),
+                shown => Context::of_properties(&shown),
+            }
         } else {
             Context::new()
         };
@@ -190,7 +194,7 @@ impl Runtime {
         principal.via.causes.clone_from(&stored.lineage.causes);
         for id in &stored.lineage.policy_ids {
             // A policy that is gone allows nothing.
-            let document = self.reader.object(id).await?.as_ref().and_then(policy_document);
+            let document = self.reader.object(id).await?.as_ref().map_or(Ok(None), policy_document)?;
             narrow(&mut principal, id, document.as_ref());
         }
         for boundary in &stored.lineage.boundaries {

@@ -7,7 +7,7 @@ use formwork_model::{Json, WireCode};
 use formwork_platform::PlatformError;
 use formwork_secret::Redactor;
 use formwork_server::{Refusal, status_of};
-use formwork_store_core::{DomainError, DomainFailure, StoreError};
+use formwork_store_core::{DomainError, DomainFailure, StoreError, UnreadableRecord};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -144,7 +144,14 @@ macro_rules! through_control {
     )+};
 }
 
-through_control!(StoreError, DomainError, DomainFailure, PlatformError, formwork_identity::IdentityError);
+through_control!(
+    UnreadableRecord,
+    StoreError,
+    DomainError,
+    DomainFailure,
+    PlatformError,
+    formwork_identity::IdentityError
+);
 
 impl From<Error> for Refusal {
     fn from(Error { status, code, message, meta, .. }: Error) -> Self {

@@ -6,7 +6,7 @@ use crate::{Code, Error, Record, Result, Runtime, Tx};
 use formwork_http::Method;
 use formwork_model::{Json, ProjectId};
 use formwork_platform::records::{iso, new_id};
-use formwork_store_core::{NewObject, ObjectChange, StoredObject, UniqueKey};
+use formwork_store_core::{NewObject, ObjectChange, StoredObject, UniqueKey, encode_over};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::sync::Arc;
@@ -150,8 +150,7 @@ impl Occurrence {
 }
 
 fn change(tx: &mut Tx<'_>, record: &Record, change: impl FnOnce(&mut Exception)) -> Result<StoredObject> {
-    let mut exception =
-        Exception::deserialize(&record.doc).map_err(|_| Error::internal("an exception is unreadable"))?;
+    let mut exception: Exception = record.decode()?;
     if exception.status == Status::Resolved {
         let message = format!("Exception '{}' is already resolved.", record.id);
         return Err(Error::new(Code::ExceptionAlreadyResolved, message));
@@ -162,7 +161,7 @@ fn change(tx: &mut Tx<'_>, record: &Record, change: impl FnOnce(&mut Exception))
         id: record.id.clone(),
         expected_version: Some(record.version),
         keys: (exception.status == Status::Open).then(|| exception.first.key()).into_iter().collect(),
-        doc: json!(exception),
+        doc: encode_over(&exception, &record.doc),
         links: Vec::new(),
     })?)
 }

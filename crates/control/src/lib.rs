@@ -41,6 +41,7 @@ mod blocking;
 mod catalog;
 mod control;
 mod conventions;
+mod damaged;
 mod deploy;
 mod engine;
 mod environment;

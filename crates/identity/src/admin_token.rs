@@ -1,22 +1,33 @@
 //! The admin tokens of data directories. A directory registers its token whenever it opens the store, so deleting the
 //! record would not revoke it. A revoked token therefore leaves a mark, and its id is never used again.
 
-use crate::tokens::{self, TokenRecord};
+use crate::tokens::{self, TokenDoc, TokenRecord, digest_key, is_admin_id};
 use crate::{Authenticator, IdentityError};
-use formwork_model::{Digest, Json, Secret, Timestamp};
+use formwork_model::{Digest, Secret, Timestamp};
 use formwork_secret::{hex, random_bytes};
-use formwork_store_core::{DomainError, DomainTx, ListQuery, NewObject, ObjectChange, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, Record, StoredRecord};
+use serde::{Deserialize, Serialize};
 
 /// The id of a store's first such token. All later ones have a suffix.
 pub(crate) const ADMIN: &str = "token_local_admin";
-/// The object type of the marks.
-const REVOKED: &str = "revoked_token";
-/// The field with the digest of [`Home::place`].
-const PLACE: &str = "home";
-/// The field with [`Home::id`].
-const DIRECTORY_ID: &str = "directory_id";
 /// How many tokens are read at a time.
 const BATCH: usize = 500;
+
+/// The mark of a revoked token. Its id holds the token's digest.
+#[derive(Serialize, Deserialize)]
+struct RevocationMark {
+    token_id: String,
+}
+
+impl Record for RevocationMark {
+    const TYPE: &'static str = "revoked_token";
+}
+
+/// The part of a token's record that its mark needs.
+#[derive(Deserialize)]
+struct TokenDigest {
+    digest: Digest,
+}
 
 /// The data directory that a token is in.
 #[derive(Clone, Debug, Default)]
@@ -34,7 +45,7 @@ pub struct Home {
 }
 
 /// The result of registering a token.
-#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Registration {
     /// The token works.
     Accepted {
@@ -49,8 +60,7 @@ pub enum Registration {
 
 /// A data directory's token that the store does not yet have in this form.
 pub struct AdminToken {
-    object: NewObject,
-    digest: Digest,
+    doc: TokenDoc,
     is_new_directory: bool,
     /// Whether the token already works, and only the description of its directory has changed.
     pub is_known: bool,
@@ -76,15 +86,16 @@ impl Authenticator {
             host: home.host.clone(),
             directory: home.path.clone(),
         };
-        let mut object = self.new_token(&record, token);
-        object.doc[PLACE] = self.key.digest(home.place.as_bytes()).short().into();
-        object.doc[DIRECTORY_ID] = home.id.as_str().into();
-        let (key, digest) = self.token_key(token);
-        let known = self.reader.find_object(None, tokens::TYPE, &key).await?;
-        if known.as_ref().is_some_and(|known| known.doc == object.doc) {
+        let mut doc = self.token_doc(&record, token);
+        doc.home = Some(self.key.digest(home.place.as_bytes()).short());
+        doc.directory_id = Some(home.id.clone());
+        let known = self.reader.find_object(None, tokens::TYPE, &digest_key(&doc.digest)).await?;
+        let is_known = known.is_some();
+        // A damaged record is registered again, which replaces it.
+        if matches!(TokenDoc::decode_found(known), Ok(Some(known)) if known.doc == doc) {
             return Ok(None);
         }
-        Ok(Some(AdminToken { object, digest, is_new_directory: home.is_new, is_known: known.is_some() }))
+        Ok(Some(AdminToken { doc, is_new_directory: home.is_new, is_known }))
     }
 }
 
@@ -98,50 +109,46 @@ impl AdminToken {
     /// # Errors
     /// A fault of the store.
     pub fn register(self, tx: &mut dyn DomainTx) -> Result<Registration, DomainError> {
-        let Self { mut object, digest, is_new_directory, .. } = self;
-        if tx.get(&mark_id(&digest))?.is_some() {
+        let Self { doc, is_new_directory, .. } = self;
+        if tx.get(&mark_id(&doc.digest))?.is_some() {
             return Ok(Registration::Revoked);
         }
-        if let Some(known) = tx.find(None, tokens::TYPE, &object.keys[0])? {
-            let NewObject { doc, keys, links, .. } = object;
-            let change = ObjectChange { id: known.id, expected_version: None, doc, keys, links };
-            return Ok(Registration::Accepted { id: tx.update(change)?.id, replaced: Vec::new() });
+        if let Some(known) = tx.find(None, tokens::TYPE, &digest_key(&doc.digest))? {
+            let id = known.id.clone();
+            doc.update(tx, &known.into())?;
+            return Ok(Registration::Accepted { id, replaced: Vec::new() });
         }
         let all = admin_tokens(tx)?;
-        let shares = |other: &&StoredObject, field: &str| other.doc[field] == object.doc[field];
-        let predecessor = all.iter().rev().find(|other| is_new_directory && shares(other, PLACE));
-        let replaced: Vec<&StoredObject> = all.iter().filter(|other| shares(other, DIRECTORY_ID)).collect();
-        if let Some(predecessor) = predecessor {
-            object.id.clone_from(&predecessor.id);
-        } else if !all.is_empty() || tx.list(&query(REVOKED, 1, 0))?.total > 0 {
-            object.id = format!("{ADMIN}_{}", hex(&random_bytes::<8>()));
-        }
+        let predecessor = all.iter().rev().find(|other| is_new_directory && other.doc.home == doc.home);
+        let replaced: Vec<_> =
+            all.iter().filter(|other| other.doc.directory_id == doc.directory_id).collect();
+        let id = if let Some(predecessor) = predecessor {
+            predecessor.id.clone()
+        } else if !all.is_empty() || tx.list(&RevocationMark::query().page(1, 0))?.total > 0 {
+            format!("{ADMIN}_{}", hex(&random_bytes::<8>()))
+        } else {
+            ADMIN.to_owned()
+        };
         for earlier in replaced.iter().copied().chain(predecessor) {
             revoke(tx, &earlier.id)?;
         }
-        let id = tx.insert(object)?.id;
+        doc.insert(tx, &id, None)?;
         let replaced =
             replaced.iter().map(|earlier| earlier.id.clone()).filter(|earlier| *earlier != id).collect();
         Ok(Registration::Accepted { id, replaced })
     }
 }
 
-/// Revokes any token for good. Returns whether it existed.
+/// Revokes any token for good, even a damaged one. Returns whether it existed.
 ///
 /// # Errors
 /// A fault of the store.
 pub fn revoke(tx: &mut dyn DomainTx, id: &str) -> Result<bool, DomainError> {
     let Some(object) = tx.get(id)? else { return Ok(false) };
-    let digest = serde_json::from_value::<Digest>(object.doc["digest"].clone());
-    if let (true, Ok(digest)) = (TokenRecord::from(object).is_local_admin(), digest) {
-        tx.insert(NewObject {
-            id: mark_id(&digest),
-            type_name: REVOKED.to_owned(),
-            project: None,
-            doc: Json::from_iter([("token_id", id)]),
-            keys: Vec::new(),
-            links: Vec::new(),
-        })?;
+    if is_admin_id(id)
+        && let Ok(TokenDigest { digest }) = object.decode()
+    {
+        RevocationMark { token_id: id.to_owned() }.insert(tx, &mark_id(&digest), None)?;
     }
     tx.delete(id)
 }
@@ -150,19 +157,21 @@ fn mark_id(digest: &Digest) -> String {
     format!("revoked_{}", digest.hex())
 }
 
-fn query(type_name: &str, limit: usize, offset: usize) -> ListQuery {
-    ListQuery { type_name: type_name.to_owned(), projects: Vec::new(), linked: None, limit, offset }
-}
-
 /// The tokens of all data directories, oldest first.
-fn admin_tokens(tx: &mut dyn DomainTx) -> Result<Vec<StoredObject>, DomainError> {
-    let (mut found, mut offset) = (Vec::new(), 0);
-    loop {
-        let page = tx.list(&query(tokens::TYPE, BATCH, offset))?.items;
+fn admin_tokens(tx: &mut dyn DomainTx) -> Result<Vec<StoredRecord<TokenDoc>>, DomainError> {
+    let mut found = Vec::new();
+    for offset in (0..).step_by(BATCH) {
+        let page = tx.list(&TokenDoc::query().page(BATCH, offset))?.items;
         if page.is_empty() {
-            return Ok(found);
+            break;
         }
-        offset += page.len();
-        found.extend(page.into_iter().filter(|token| TokenRecord::from(token.clone()).is_local_admin()));
+        // Other tokens are not decoded, so that a damaged one does not lock the operator out.
+        for object in page.into_iter().filter(|object| is_admin_id(&object.id)) {
+            let token = TokenDoc::decode(object)?;
+            if token.doc.made_by.is_none() {
+                found.push(token);
+            }
+        }
     }
+    Ok(found)
 }

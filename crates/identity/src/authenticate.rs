@@ -5,14 +5,14 @@ use crate::attempts::Attempts;
 use crate::chain::{Credential, Limits, ORPHANED, Owner, Rejection, Standing};
 use crate::logins::{self, LoginRecord, Proof};
 use crate::passwords::Passwords;
-use crate::sign_on::{Grant, Rule, SignedOn};
-use crate::tokens::{self, TokenRecord};
+use crate::sign_on::{Grant, RuleDoc, SignedOn};
+use crate::tokens::{TokenDoc, TokenRecord, digest_key};
 use crate::users::UserRecord;
 use crate::{Principal, Role, Via, jwt};
 use async_trait::async_trait;
 use formwork_iam::{Layer, Policy, PolicyDocument, Subject};
-use formwork_model::{ActorId, Digest, InstanceKey, Json, ProjectId, Secret, Timestamp};
-use formwork_store_core::{Reader, StoreError, StoredObject};
+use formwork_model::{ActorId, InstanceKey, Json, ProjectId, Secret, Timestamp};
+use formwork_store_core::{Reader, Record as _, StoreError, StoredObject, UnreadableRecord};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -46,10 +46,10 @@ pub trait Directory: Send + Sync {
     fn api_key_type(&self) -> &'static str;
 
     /// The API key in an object, if it is one.
-    fn api_key(&self, object: &StoredObject) -> Option<ApiKey>;
+    fn api_key(&self, object: &StoredObject) -> Result<Option<ApiKey>, UnreadableRecord>;
 
     /// The policy document in an object, if it is a policy.
-    fn policy_document(&self, object: &StoredObject) -> Option<Json>;
+    fn policy_document(&self, object: &StoredObject) -> Result<Option<Json>, UnreadableRecord>;
 }
 
 /// Checks credentials against one store, and builds the records of new ones.
@@ -138,13 +138,13 @@ impl Authenticator {
     /// [`InvalidToken`] if the actor or one of its creators is gone or has expired; faults of the store.
     pub async fn resume(&self, actor: &ActorId, now: Timestamp) -> Result<Principal, IdentityError> {
         let object = self.reader.object(actor.as_str()).await?.ok_or(InvalidToken)?;
-        if let Some(credential) = self.credential(&object) {
+        if let Some(credential) = self.credential(&object)? {
             return Ok(self.principal_of(credential, now).await?);
         }
-        if let Some(user) = UserRecord::from_object(object.clone()) {
+        if let Some(user) = UserRecord::decode_found(Some(object.clone()))? {
             return Ok(self.principal_of_user(user, Limits::default(), now).await?);
         }
-        let rule = Rule::from_object(object).ok_or(InvalidToken)?;
+        let rule = RuleDoc::decode_found(Some(object))?.ok_or(InvalidToken)?;
         let layers = self.denies_beside(&rule).await?.into_iter().collect();
         let grant = self.grant_of_rule(rule).await?;
         let mut principal = granted(actor, grant, None, Limits { layers, ..Limits::default() })?;
@@ -178,8 +178,7 @@ impl Authenticator {
         let actor = &login.actor;
         let mut principal = match login.proof {
             Proof::Link { .. } => {
-                let token =
-                    self.reader.object(actor.as_str()).await?.filter(|it| it.type_name == tokens::TYPE);
+                let token = TokenDoc::load(&*self.reader, actor.as_str()).await?;
                 token.map(TokenRecord::from).filter(TokenRecord::is_local_admin).ok_or(InvalidToken)?;
                 principal(actor, Role::Admin, Layer::Admin, limits)
             }
@@ -203,7 +202,7 @@ impl Authenticator {
     }
 
     async fn user(&self, id: &ActorId) -> Result<UserRecord, IdentityError> {
-        self.reader.object(id.as_str()).await?.and_then(UserRecord::from_object).ok_or(InvalidToken)
+        UserRecord::load(&*self.reader, id.as_str()).await?.ok_or(InvalidToken)
     }
 
     /// The token record of a plaintext.
@@ -211,12 +210,9 @@ impl Authenticator {
     /// The token is looked up by its digest under the instance key, which an attacker can't
     /// compute, so the lookup's timing tells nothing; the digests are compared in constant time.
     async fn token_of(&self, bearer: &Secret<String>) -> Result<Option<TokenRecord>, IdentityError> {
-        let (key, digest) = self.token_key(bearer);
-        let found = self.reader.find_object(None, tokens::TYPE, &key).await?;
-        let known = found.filter(|found| {
-            serde_json::from_value::<Digest>(found.doc["digest"].clone()).is_ok_and(|stored| stored == digest)
-        });
-        Ok(known.map(TokenRecord::from))
+        let digest = self.token_digest(bearer);
+        let found = TokenDoc::find(&*self.reader, None, &digest_key(&digest)).await?;
+        Ok(found.filter(|found| found.doc.digest == digest).map(TokenRecord::from))
     }
 
     /// The principal of a key or token. Only a user or a data directory can own one, and never a CI job.
@@ -229,7 +225,7 @@ impl Authenticator {
         let principal = match self.follow(credential, now).await? {
             (Owner::Directory(id), limits) => principal(&id, Role::Admin, Layer::Admin, limits),
             (Owner::Other(object), limits) => {
-                let user = UserRecord::from_object(object).ok_or(ORPHANED)?;
+                let user = UserRecord::decode_found(Some(object))?.ok_or(ORPHANED)?;
                 self.principal_of_user(user, limits, now).await?
             }
         };
@@ -263,7 +259,7 @@ impl Authenticator {
         let mut policies = Vec::with_capacity(ids.len());
         for id in ids {
             let Some(object) = self.reader.object(id).await? else { continue };
-            let Some(document) = self.directory.policy_document(&object) else { continue };
+            let Some(document) = self.directory.policy_document(&object)? else { continue };
             let document = PolicyDocument::parse(&document);
             if let Err(error) = &document {
                 tracing::warn!(

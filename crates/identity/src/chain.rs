@@ -5,7 +5,7 @@ use crate::tokens::{self, TokenRecord};
 use crate::{ApiKey, Authenticator, IdentityError};
 use formwork_iam::Layer;
 use formwork_model::{ActorId, ProjectId, Timestamp};
-use formwork_store_core::{ListQuery, StoreError, StoredObject};
+use formwork_store_core::{ListQuery, StoreError, StoredObject, UnreadableRecord};
 use std::collections::HashMap;
 
 /// How many keys and tokens may have made each other. A key that a formation mints is owned by the
@@ -55,6 +55,12 @@ impl From<IdentityError> for Rejection {
 
 impl From<StoreError> for Rejection {
     fn from(error: StoreError) -> Self {
+        Self::Fault(error.into())
+    }
+}
+
+impl From<UnreadableRecord> for Rejection {
+    fn from(error: UnreadableRecord) -> Self {
         Self::Fault(error.into())
     }
 }
@@ -135,11 +141,11 @@ impl Limits {
 
 impl Authenticator {
     /// The credential that an object is; `None` if it is none.
-    pub(crate) fn credential(&self, object: &StoredObject) -> Option<Credential> {
+    pub(crate) fn credential(&self, object: &StoredObject) -> Result<Option<Credential>, UnreadableRecord> {
         if object.type_name == tokens::TYPE {
-            return Some(Credential::Token(object.clone().into()));
+            return Ok(Some(Credential::Token(TokenRecord::decode(object.clone())?)));
         }
-        self.directory.api_key(object).map(Credential::Key)
+        Ok(self.directory.api_key(object)?.map(Credential::Key))
     }
 
     /// Follows the creators of a credential to its owner.
@@ -169,7 +175,7 @@ impl Authenticator {
             }
             let creator = credential.creator().ok_or(ORPHANED)?;
             let object = self.reader.object(creator.as_str()).await?.ok_or(ORPHANED)?;
-            match self.credential(&object) {
+            match self.credential(&object)? {
                 Some(made_it) => credential = made_it,
                 None => return Ok((Owner::Other(object), limits)),
             }
@@ -182,8 +188,8 @@ impl Authenticator {
     /// # Errors
     /// Faults of the store.
     pub async fn standing(&self, id: &str, now: Timestamp) -> Result<Standing, IdentityError> {
-        let found = self.reader.object(id).await?.and_then(|object| self.credential(&object));
-        let Some(credential) = found else { return Ok(Standing::Orphaned) };
+        let Some(object) = self.reader.object(id).await? else { return Ok(Standing::Orphaned) };
+        let Some(credential) = self.credential(&object)? else { return Ok(Standing::Orphaned) };
         match self.principal_of(credential, now).await {
             Ok(_) => Ok(Standing::Active),
             Err(Rejection::Dead(standing)) => Ok(standing),
@@ -199,18 +205,19 @@ impl Authenticator {
     pub async fn dependents(&self, id: &str, now: Timestamp) -> Result<Vec<String>, IdentityError> {
         let mut by_creator: HashMap<String, Vec<String>> = HashMap::new();
         for type_name in [self.directory.api_key_type(), tokens::TYPE] {
-            let mut query = ListQuery {
-                type_name: type_name.to_owned(),
-                projects: Vec::new(),
-                linked: None,
-                limit: BATCH,
-                offset: 0,
-            };
+            let mut query = ListQuery::of_type(type_name).page(BATCH, 0);
             loop {
                 let page = self.reader.objects(&query).await?.items;
-                let unexpired = |credential: &Credential| credential.expires_at().is_none_or(|end| now < end);
-                for credential in page.iter().filter_map(|object| self.credential(object)).filter(unexpired) {
-                    if let Some(creator) = credential.creator() {
+                for object in &page {
+                    // A damaged credential does not work, and must not keep any from being revoked.
+                    let credential = self.credential(object).unwrap_or_else(|error| {
+                        tracing::warn!("{error}");
+                        None
+                    });
+                    if let Some(credential) = credential
+                        && credential.expires_at().is_none_or(|end| now < end)
+                        && let Some(creator) = credential.creator()
+                    {
                         by_creator.entry(creator.to_string()).or_default().push(credential.id().to_owned());
                     }
                 }

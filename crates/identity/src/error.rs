@@ -1,6 +1,6 @@
 //! How authentication fails.
 
-use formwork_store_core::StoreError;
+use formwork_store_core::{StoreError, UnreadableRecord};
 
 /// A rejected credential, or a fault while checking or storing one.
 #[derive(Debug, thiserror::Error)]
@@ -34,4 +34,10 @@ pub enum IdentityError {
     /// The store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
+}
+
+impl From<UnreadableRecord> for IdentityError {
+    fn from(error: UnreadableRecord) -> Self {
+        Self::Store(error.into())
+    }
 }

@@ -4,7 +4,7 @@ use crate::sign_on::SignedOn;
 use crate::{Authenticator, IdentityError, jwt};
 use formwork_model::{ActorId, Secret, Timestamp};
 use formwork_secret::{hex, random_bytes};
-use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject, StoredObject, UniqueKey};
+use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject, Record, UniqueKey};
 use hmac::Mac as _;
 use serde::{Deserialize, Serialize};
 
@@ -68,10 +68,12 @@ pub struct LoginRecord {
     key: String,
 }
 
-impl LoginRecord {
-    /// The login of an object; `None` if it is none.
-    pub fn from_object(object: StoredObject) -> Option<Self> {
-        serde_json::from_value(object.doc).ok().filter(|_| object.type_name == TYPE)
+impl Record for LoginRecord {
+    const TYPE: &'static str = TYPE;
+    const REMEDY: &'static str = "end it with `formwork delete-login`";
+
+    fn links(&self) -> Vec<Link> {
+        vec![holder_link(&self.actor)]
     }
 }
 
@@ -112,18 +114,12 @@ impl PendingLogin {
         }
         let mut expires_at = now.plus(proof.lifetime_millis());
         if let Proof::Link { from: Some(origin) } = &proof {
-            let origin = tx.get(origin)?.and_then(LoginRecord::from_object);
-            expires_at = expires_at.min(origin.map_or(now, |origin| origin.expires_at));
+            let origin = LoginRecord::load_in(tx, origin)?;
+            expires_at = expires_at.min(origin.map_or(now, |origin| origin.doc.expires_at));
         }
         let record = LoginRecord { id, actor, proof, source, created_at: now, expires_at, key };
-        tx.insert(NewObject {
-            id: record.id.clone(),
-            type_name: TYPE.to_owned(),
-            project: None,
-            doc: serde_json::json!(record),
-            keys: vec![digest],
-            links: vec![holder_link(&record.actor)],
-        })?;
+        // The digest of the token is only a key, and no part of the document.
+        tx.insert(NewObject { keys: vec![digest], ..record.new_object(&record.id, None) })?;
         Ok(record)
     }
 }
@@ -156,7 +152,7 @@ impl Authenticator {
             return Ok(None);
         }
         let Proof::Link { from: Some(origin) } = &login.proof else { return Ok(Some(login)) };
-        let origin = self.reader.object(origin).await?.and_then(LoginRecord::from_object);
+        let origin = LoginRecord::load(&*self.reader, origin).await?.map(|origin| origin.doc);
         Ok(origin.filter(|origin| self.is_current(origin, now)))
     }
 
@@ -165,8 +161,8 @@ impl Authenticator {
         &self,
         bearer: &Secret<String>,
     ) -> Result<Option<LoginRecord>, IdentityError> {
-        let found = self.reader.find_object(None, TYPE, &self.login_digest(bearer.expose())).await?;
-        Ok(found.and_then(LoginRecord::from_object))
+        let found = LoginRecord::find(&*self.reader, None, &self.login_digest(bearer.expose())).await?;
+        Ok(found.map(|login| login.doc))
     }
 
     /// Unlike the digests of tokens and keys, this changes with the instance key, so a rotation ends all logins.
@@ -184,20 +180,14 @@ impl Authenticator {
 
 /// A page of the logins of one user or rule, or of all, oldest first.
 pub fn query(holder: Option<&ActorId>, limit: usize, offset: usize) -> ListQuery {
-    ListQuery {
-        type_name: TYPE.to_owned(),
-        projects: Vec::new(),
-        linked: holder.map(holder_link),
-        limit,
-        offset,
-    }
+    LoginRecord::query().linked(holder.map(holder_link)).page(limit, offset)
 }
 
 fn holder_link(holder: &ActorId) -> Link {
     Link { field: HOLDER.to_owned(), to: holder.to_string() }
 }
 
-/// Deletes the expired logins of one page. Returns how many of that page stay.
+/// Deletes the expired and the damaged logins of one page. Returns how many of that page stay.
 ///
 /// # Errors
 /// A fault of the store.
@@ -209,12 +199,15 @@ pub fn prune(
 ) -> Result<usize, DomainError> {
     let mut kept = 0;
     for object in tx.list(&query(None, limit, offset))?.items {
-        let id = object.id.clone();
-        if LoginRecord::from_object(object).is_some_and(|login| now < login.expires_at) {
-            kept += 1;
-        } else {
-            tx.delete(&id)?;
+        match LoginRecord::from_document(&object.id, &object.doc) {
+            Ok(login) if now < login.expires_at => {
+                kept += 1;
+                continue;
+            }
+            Ok(_) => {}
+            Err(error) => tracing::warn!(%error, "deleting a login that cannot be read"),
         }
+        tx.delete(&object.id)?;
     }
     Ok(kept)
 }

@@ -10,7 +10,8 @@ use crate::{
 use formwork_iam::{Context, Srn, decide};
 use formwork_model::{InstanceKey, Json, Secret, Timestamp};
 use formwork_store_core::{
-    DomainError, DomainTx, MemOptions, MemStore, NewObject, Store as _, StoreError, StoredObject,
+    DomainError, DomainTx, MemOptions, MemStore, NewObject, Record as _, Store as _, StoreError,
+    StoredObject, UnreadableRecord,
 };
 use serde_json::json;
 use std::sync::Arc;
@@ -32,12 +33,12 @@ impl Directory for Plain {
         "api_key"
     }
 
-    fn api_key(&self, _: &StoredObject) -> Option<ApiKey> {
-        None
+    fn api_key(&self, _: &StoredObject) -> Result<Option<ApiKey>, UnreadableRecord> {
+        Ok(None)
     }
 
-    fn policy_document(&self, object: &StoredObject) -> Option<Json> {
-        Some(object.doc.clone())
+    fn policy_document(&self, object: &StoredObject) -> Result<Option<Json>, UnreadableRecord> {
+        Ok(Some(object.doc.clone()))
     }
 }
 
@@ -74,7 +75,7 @@ impl World {
             policy_ids: Vec::new(),
             project: None,
         };
-        world.write(move |tx| tx.insert(rule.object("rule_1"))).await;
+        world.write(move |tx| rule.insert(tx, "rule_1", None)).await;
         world
     }
 
@@ -199,7 +200,7 @@ async fn the_work_of_a_job_keeps_the_denies_of_each_rule_that_may_have_matched_i
         let rule = |id: &str, conditions: &Json, role, policy_ids| {
             let conditions = serde_json::from_value(conditions.clone()).expect("maps");
             let (name, provider) = (id.to_owned(), "idp_2".to_owned());
-            RuleDoc { name, provider, conditions, role, policy_ids, project: None }.object(id)
+            RuleDoc { name, provider, conditions, role, policy_ids, project: None }.new_object(id, None)
         };
         let own = json!({ "StringEquals": { "repository_id": "42", "ref": "main" } });
         let deny = json!({ "effect": "Deny", "action": ["tools:GetTool"], "resource": ["*"] });
@@ -260,7 +261,7 @@ async fn a_signed_login_of_a_release_lasts_until_it_expires_or_the_password_chan
     assert_eq!(world.who(&signed(&key, &admin), NOW).await, None, "it cannot name a token");
     world
         .write(|tx| {
-            let mut user = tx.get("user_1")?.and_then(UserRecord::from_object).expect("stored");
+            let mut user = UserRecord::decode_found(tx.get("user_1")?)?.expect("stored");
             user.end_signed_logins(NOW.plus(1));
             tx.update(user.into_change())
         })

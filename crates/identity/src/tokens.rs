@@ -3,7 +3,10 @@
 use crate::Authenticator;
 use crate::admin_token::ADMIN;
 use formwork_model::{ActorId, Digest, ProjectId, Secret, Timestamp};
-use formwork_store_core::{DomainError, DomainTx, Link, NewObject, StoredObject, UniqueKey};
+use formwork_store_core::{
+    DomainError, DomainTx, Link, NewObject, Record, StoredObject, StoredRecord, UniqueKey, UnreadableRecord,
+};
+use serde::{Deserialize, Serialize};
 
 /// The object type of the records.
 pub const TYPE: &str = "token";
@@ -50,46 +53,92 @@ pub struct TokenRecord {
 impl TokenRecord {
     /// Whether it is the token of a data directory, which has no creator.
     pub fn is_local_admin(&self) -> bool {
-        let suffix = self.id.strip_prefix(ADMIN);
-        self.made_by.is_none() && suffix.is_some_and(|suffix| suffix.is_empty() || suffix.starts_with('_'))
+        self.made_by.is_none() && is_admin_id(&self.id)
+    }
+
+    /// Decodes the object of a token.
+    ///
+    /// # Errors
+    /// It is damaged.
+    pub fn decode(object: StoredObject) -> Result<Self, UnreadableRecord> {
+        TokenDoc::decode(object).map(Self::from)
     }
 }
 
-impl From<StoredObject> for TokenRecord {
-    fn from(object: StoredObject) -> Self {
-        Self {
-            name: object.doc["name"].as_str().unwrap_or_default().to_owned(),
-            project_id: object.doc["project_id"].as_str().map(ProjectId::from),
-            made_by: object.doc["made_by"].as_str().map(ActorId::from),
-            expires_at: object.doc["expires_at"].as_i64().map(Timestamp),
-            host: object.doc["host"].as_str().map(str::to_owned),
-            directory: object.doc["directory"].as_str().map(str::to_owned),
-            id: object.id,
-            created_at: object.created_at,
-        }
+/// Whether an id has the form of those that data directories get.
+pub(crate) fn is_admin_id(id: &str) -> bool {
+    id.strip_prefix(ADMIN).is_some_and(|suffix| suffix.is_empty() || suffix.starts_with('_'))
+}
+
+/// The document of a token's record.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct TokenDoc {
+    name: String,
+    /// It must be present, if only as null: without it a token would reach every project.
+    #[serde(deserialize_with = "Option::deserialize")]
+    project_id: Option<ProjectId>,
+    /// It must be present too: without it a token could pass for a data directory's.
+    #[serde(deserialize_with = "Option::deserialize")]
+    pub(crate) made_by: Option<ActorId>,
+    pub(crate) digest: Digest,
+    expires_at: Option<Timestamp>,
+    host: Option<String>,
+    directory: Option<String>,
+    /// For a data directory's token: the digest of [`Home::place`](crate::admin_token::Home::place).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) home: Option<String>,
+    /// For a data directory's token: [`Home::id`](crate::admin_token::Home::id).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) directory_id: Option<String>,
+}
+
+impl Record for TokenDoc {
+    const TYPE: &'static str = TYPE;
+    const REMEDY: &'static str = "revoke it with `formwork delete-token`";
+
+    fn keys(&self) -> Vec<UniqueKey> {
+        vec![digest_key(&self.digest)]
     }
+
+    fn links(&self) -> Vec<Link> {
+        self.project_id.iter().map(scope_link).collect()
+    }
+}
+
+impl From<StoredRecord<TokenDoc>> for TokenRecord {
+    fn from(StoredRecord { id, doc, created_at, .. }: StoredRecord<TokenDoc>) -> Self {
+        let TokenDoc { name, project_id, made_by, expires_at, host, directory, .. } = doc;
+        Self { id, name, project_id, made_by, created_at, expires_at, host, directory }
+    }
+}
+
+/// The key by which a token is found.
+pub(crate) fn digest_key(digest: &Digest) -> UniqueKey {
+    UniqueKey { key: "digest".to_owned(), value: digest.hex() }
 }
 
 impl Authenticator {
-    pub(crate) fn token_key(&self, token: &Secret<String>) -> (UniqueKey, Digest) {
-        let digest = self.key.digest(token.expose().as_bytes());
-        (UniqueKey { key: "digest".to_owned(), value: digest.hex() }, digest)
+    pub(crate) fn token_digest(&self, token: &Secret<String>) -> Digest {
+        self.key.digest(token.expose().as_bytes())
+    }
+
+    pub(crate) fn token_doc(&self, record: &TokenRecord, token: &Secret<String>) -> TokenDoc {
+        TokenDoc {
+            name: record.name.clone(),
+            project_id: record.project_id.clone(),
+            made_by: record.made_by.clone(),
+            digest: self.token_digest(token),
+            expires_at: record.expires_at,
+            host: record.host.clone(),
+            directory: record.directory.clone(),
+            home: None,
+            directory_id: None,
+        }
     }
 
     /// The object that stores a new token.
     pub fn new_token(&self, record: &TokenRecord, token: &Secret<String>) -> NewObject {
-        let (key, digest) = self.token_key(token);
-        NewObject {
-            id: record.id.clone(),
-            type_name: TYPE.to_owned(),
-            project: None,
-            doc: serde_json::json!({
-                "name": record.name, "project_id": record.project_id, "made_by": record.made_by, "digest": digest,
-                "expires_at": record.expires_at, "host": record.host, "directory": record.directory,
-            }),
-            keys: vec![key],
-            links: record.project_id.iter().map(scope_link).collect(),
-        }
+        self.token_doc(record, token).new_object(&record.id, None)
     }
 }
 

@@ -3,7 +3,10 @@
 use crate::sign_on::SignedOn;
 use crate::{Authenticator, IdentityError, Role, passwords};
 use formwork_model::{ActorId, Secret, Timestamp};
-use formwork_store_core::{DomainError, DomainTx, NewObject, ObjectChange, StoredObject, UniqueKey};
+use formwork_store_core::{
+    DomainError, DomainTx, NewObject, ObjectChange, Original, Reader, Record, StoreError, StoredObject,
+    StoredRecord, UniqueKey, UnreadableRecord,
+};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::sync::Arc;
@@ -124,23 +127,17 @@ impl UserDoc {
             signed_logins_ended_at: None,
         }
     }
+}
 
-    fn key(&self) -> UniqueKey {
-        match &self.external {
+impl Record for UserDoc {
+    const TYPE: &'static str = TYPE;
+    const REMEDY: &'static str = "delete it with `formwork delete-user`";
+
+    fn keys(&self) -> Vec<UniqueKey> {
+        vec![match &self.external {
             Some(external) => identity_key(&external.issuer, &external.subject),
             None => name_key(&self.username),
-        }
-    }
-
-    fn into_object(self, id: String) -> NewObject {
-        NewObject {
-            id,
-            type_name: TYPE.to_owned(),
-            project: None,
-            keys: vec![self.key()],
-            doc: serde_json::json!(self),
-            links: Vec::new(),
-        }
+        }]
     }
 }
 
@@ -149,22 +146,31 @@ impl UserDoc {
 pub struct UserRecord {
     pub(crate) doc: UserDoc,
     id: ActorId,
-    version: u64,
+    original: Original,
     created_at: Timestamp,
     updated_at: Timestamp,
 }
 
+impl From<StoredRecord<UserDoc>> for UserRecord {
+    fn from(StoredRecord { id, doc, created_at, updated_at, original, .. }: StoredRecord<UserDoc>) -> Self {
+        Self { doc, id: id.into(), original, created_at, updated_at }
+    }
+}
+
 impl UserRecord {
-    /// The user of an object; `None` if it is none.
-    pub fn from_object(object: StoredObject) -> Option<Self> {
-        let doc = serde_json::from_value(object.doc).ok().filter(|_| object.type_name == TYPE)?;
-        Some(Self {
-            doc,
-            id: object.id.into(),
-            version: object.version,
-            created_at: object.created_at,
-            updated_at: object.updated_at,
-        })
+    /// Decodes the object of a user.
+    pub fn decode(object: StoredObject) -> Result<Self, UnreadableRecord> {
+        UserDoc::decode(object).map(Self::from)
+    }
+
+    /// Decodes the result of a lookup; `None` if it found no user.
+    pub fn decode_found(found: Option<StoredObject>) -> Result<Option<Self>, UnreadableRecord> {
+        Ok(UserDoc::decode_found(found)?.map(Self::from))
+    }
+
+    /// The user with this id.
+    pub async fn load(reader: &dyn Reader, id: &str) -> Result<Option<Self>, StoreError> {
+        Ok(Self::decode_found(reader.object(id).await?)?)
     }
 
     /// The user's id.
@@ -227,13 +233,7 @@ impl UserRecord {
 
     /// The write that stores the changes. It fails if the record has changed since it was read.
     pub fn into_change(self) -> ObjectChange {
-        ObjectChange {
-            id: self.id.to_string(),
-            expected_version: Some(self.version),
-            keys: vec![self.doc.key()],
-            doc: serde_json::json!(self.doc),
-            links: Vec::new(),
-        }
+        self.doc.change(&self.original)
     }
 
     /// The user without the password hash.
@@ -251,8 +251,8 @@ impl UserRecord {
 }
 
 /// The record for a new service account.
-pub fn new_service_account(id: String, name: String, role: Role) -> NewObject {
-    UserDoc::new(name, role).into_object(id)
+pub fn new_service_account(id: &str, name: String, role: Role) -> NewObject {
+    UserDoc::new(name, role).new_object(id, None)
 }
 
 /// Records the sign-in of a person, and returns the user's id. At the first sign-in the user is created with `new_id`.
@@ -266,14 +266,15 @@ pub fn record_sign_in(
     now: Timestamp,
 ) -> Result<ActorId, DomainError> {
     let Person { issuer, subject, name, signed_on, role } = person;
-    let known = tx.find(None, TYPE, &identity_key(&issuer, &subject))?.and_then(UserRecord::from_object);
+    let known = UserDoc::find_in(tx, None, &identity_key(&issuer, &subject))?;
     let external = Some(External { issuer, subject, signed_on, signed_in_at: now });
     let doc = UserDoc { external, ..UserDoc::new(name, role) };
-    let stored = match known {
-        Some(user) => tx.update(UserRecord { doc, ..user }.into_change())?,
-        None => tx.insert(doc.into_object(new_id))?,
+    let Some(known) = known else {
+        doc.insert(tx, &new_id, None)?;
+        return Ok(new_id.into());
     };
-    Ok(stored.id.into())
+    doc.update(tx, &known.original)?;
+    Ok(known.id.into())
 }
 
 /// Stores the claims of a person whom no rule matches, if they are a user, so that their keys and tokens stop working.
@@ -282,11 +283,11 @@ pub fn record_sign_in(
 /// A fault of the store.
 pub fn record_refusal(tx: &mut dyn DomainTx, person: Person) -> Result<(), DomainError> {
     let key = identity_key(&person.issuer, &person.subject);
-    let Some(mut user) = tx.find(None, TYPE, &key)?.and_then(UserRecord::from_object) else { return Ok(()) };
+    let Some(mut user) = UserDoc::find_in(tx, None, &key)? else { return Ok(()) };
     if let Some(external) = &mut user.doc.external {
         external.signed_on = person.signed_on;
     }
-    tx.update(user.into_change()).map(drop)
+    user.update(tx)
 }
 
 impl Authenticator {
@@ -296,7 +297,7 @@ impl Authenticator {
     /// Those of [`hash_password`](Self::hash_password).
     pub async fn new_user(&self, id: String, new: NewUser) -> Result<NewObject, IdentityError> {
         let password = Some(self.hash_password(&new.username, new.password).await?);
-        Ok(UserDoc { password, ..UserDoc::new(new.username, new.role) }.into_object(id))
+        Ok(UserDoc { password, ..UserDoc::new(new.username, new.role) }.new_object(&id, None))
     }
 
     /// Checks a user's new password against the rules, and hashes it.
@@ -329,7 +330,7 @@ impl Authenticator {
         }
         self.limits.attempt(username, source, now)?;
         let found = self.reader.find_object(None, TYPE, &name_key(username)).await?;
-        let user = found.and_then(UserRecord::from_object);
+        let user = UserRecord::decode_found(found)?;
         let kept = user.as_ref().and_then(|user| user.doc.password.clone()).map(|hash| hash.0);
         let same = self.passwords.verify(password, kept).await?;
         let Some(user) = user.filter(|_| same) else {

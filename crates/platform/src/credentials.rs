@@ -2,16 +2,20 @@
 
 use crate::document::Document;
 use formwork_core_model::Json;
-use formwork_store_core::StoredObject;
+use formwork_store_core::{StoredObject, UnreadableRecord};
 
 const POLICY: &str = "policy";
 
-/// What a policy's object says; `None` if it is no policy.
-pub fn policy_document(object: &StoredObject) -> Option<Json> {
+/// The statements in a policy's object; `None` if it is no policy.
+///
+/// # Errors
+/// The policy is damaged.
+pub fn policy_document(object: &StoredObject) -> Result<Option<Json>, UnreadableRecord> {
     if object.type_name != POLICY {
-        return None;
+        return Ok(None);
     }
-    Document::of(object).ok()?.properties.get("document").cloned()
+    let document = Document::of(object)?.properties.get("document").cloned();
+    document.map(Some).ok_or_else(|| UnreadableRecord::at(object, "properties.document"))
 }
 
 /// The properties of an object, its secrets left out; null if it is not one of the platform's.

@@ -6,7 +6,7 @@ use formwork_core_model::{
     Digest, InstanceKey, Json, Path, Sealed, Segment, WireCode, canonical_bytes, digest_of,
 };
 use formwork_secret::Secret;
-use formwork_store_core::{DomainError, StoredObject};
+use formwork_store_core::{StoredObject, UnreadableRecord};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
 use std::collections::BTreeSet;
@@ -40,9 +40,9 @@ impl Document {
     /// The document of an object.
     ///
     /// # Errors
-    /// [`DomainError::Fault`] if it is not one of ours.
-    pub(crate) fn of(object: &StoredObject) -> Result<Self, DomainError> {
-        Self::deserialize(&object.doc).map_err(|error| DomainError::Fault(Box::new(error)))
+    /// It is damaged, or not one of ours.
+    pub(crate) fn of(object: &StoredObject) -> Result<Self, UnreadableRecord> {
+        object.decode()
     }
 
     pub(crate) fn to_json(&self) -> Json {

@@ -18,7 +18,9 @@ use formwork_core_model::{
     as_text, mask, same,
 };
 use formwork_secret::Secret;
-use formwork_store_core::{DomainError, DomainTx, Link, NewObject, ObjectChange, StoredObject, UniqueKey};
+use formwork_store_core::{
+    DomainError, DomainTx, Link, NewObject, ObjectChange, StoredObject, UniqueKey, encode_over,
+};
 use serde_json::Map;
 use std::collections::BTreeSet;
 
@@ -149,7 +151,7 @@ pub(crate) fn update_without(
     let change = ObjectChange {
         id: object.id.clone(),
         expected_version: Some(object.version),
-        doc: doc.to_json(),
+        doc: encode_over(&doc, &object.doc),
         keys,
         links,
     };

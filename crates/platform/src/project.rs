@@ -6,7 +6,9 @@ use crate::{
     rest::{members, refuse_unknown},
 };
 use formwork_core_model::{DiagnosticCode, Json, Path, ProjectId, WireCode};
-use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, ObjectChange, StoredObject, UniqueKey};
+use formwork_store_core::{
+    DomainError, DomainTx, Link, ListQuery, ObjectChange, StoredObject, UniqueKey, UnreadableRecord,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
 use std::collections::BTreeSet;
@@ -65,8 +67,8 @@ impl ProjectSettings {
     ///
     /// # Errors
     /// A project that can't be read.
-    pub fn of(project: &StoredObject) -> Result<Self, DomainError> {
-        Self::deserialize(&project.doc).map_err(|error| DomainError::Fault(Box::new(error)))
+    pub fn of(project: &StoredObject) -> Result<Self, UnreadableRecord> {
+        project.decode()
     }
 
     /// The settings of a project within a transaction; those of none are the defaults.
@@ -75,7 +77,7 @@ impl ProjectSettings {
     /// A fault of the store.
     pub(crate) fn within(tx: &mut dyn DomainTx, project: &ProjectId) -> Result<Self, DomainError> {
         let found = tx.get(project.as_str())?.filter(|object| object.type_name == TYPE);
-        found.map_or_else(|| Ok(Self::default()), |object| Self::of(&object))
+        Ok(found.as_ref().map(Self::of).transpose()?.unwrap_or_default())
     }
 
     fn links(&self) -> Vec<Link> {

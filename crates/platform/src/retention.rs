@@ -24,16 +24,18 @@ impl Platform {
         let mut purged = 0;
         let mut offset = 0;
         loop {
-            let query = ListQuery {
-                type_name: project::TYPE.to_owned(),
-                projects: Vec::new(),
-                linked: None,
-                limit: PROJECTS,
-                offset,
-            };
+            let query = ListQuery::of_type(project::TYPE).page(PROJECTS, offset);
             let page = self.store.reader().objects(&query).await?;
             for object in &page.items {
-                let Some(days) = ProjectSettings::of(object)?.trace_content_retention_days else { continue };
+                let settings = match ProjectSettings::of(object) {
+                    Ok(settings) => settings,
+                    // The other projects' content still expires.
+                    Err(error) => {
+                        tracing::warn!("{error}");
+                        continue;
+                    }
+                };
+                let Some(days) = settings.trace_content_retention_days else { continue };
                 let kept = i64::try_from(days.saturating_mul(DAY_MILLIS)).unwrap_or(i64::MAX);
                 let before = Timestamp(now.0.saturating_sub(kept));
                 purged += self.purge_project(&object.id.as_str().into(), before).await?;

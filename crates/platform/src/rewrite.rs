@@ -3,7 +3,7 @@
 
 use crate::{PlatformCatalog, document::Document, work::lifecycle};
 use formwork_core_model::{InstanceKey, Path};
-use formwork_store_core::{DomainError, DomainTx, ObjectChange, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, ObjectChange, StoredObject, encode_over};
 
 /// Writes the object's document as `change` leaves it, with the keys and links that come of it.
 ///
@@ -23,7 +23,7 @@ pub(crate) fn rewrite(
     let changed = tx.update(ObjectChange {
         id: object.id.clone(),
         expected_version: Some(object.version),
-        doc: document.to_json(),
+        doc: encode_over(&document, &object.doc),
         keys: entry.map(|entry| entry.kind().keys(properties)).unwrap_or_default(),
         links: entry.map(|entry| entry.links(properties, &document.system)).unwrap_or_default(),
     })?;

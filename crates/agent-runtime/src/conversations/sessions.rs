@@ -190,8 +190,7 @@ async fn send(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     body.entry("project_id").or_insert_with(|| json!(session.project));
     let made = runtime.control.resources().create(&caller.principal, &"message".into(), body.into()).await?;
     let mut shown = made.shown;
-    let Session { auto_generate, message_delay_seconds: Whole(delay), .. } =
-        session.properties().unwrap_or_default();
+    let Session { auto_generate, message_delay_seconds: Whole(delay), .. } = session.properties()?;
     if made.existed || !auto_generate {
         return Ok(Reply::Json(if made.existed { 200 } else { 201 }, shown));
     }

@@ -4,14 +4,12 @@
 //! therefore never see the same count.
 
 use crate::tools::Scope;
-use crate::{Error, Result, Tx};
+use crate::{Result, Tx};
 use formwork_model::{ProjectId, Timestamp};
-use formwork_store_core::{Link, NewObject, ObjectChange};
+use formwork_store_core::{Link, NewObject, ObjectChange, Record};
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use std::collections::BTreeMap;
 
-const TYPE: &str = "tool_call_count";
 const MINUTE: i64 = 60_000;
 const QUARTER: i64 = 15 * MINUTE;
 
@@ -30,6 +28,10 @@ struct Tally {
     total: u64,
     minutes: BTreeMap<i64, u64>,
     quarters: BTreeMap<i64, u64>,
+}
+
+impl Record for Tally {
+    const TYPE: &'static str = "tool_call_count";
 }
 
 impl Tally {
@@ -65,9 +67,8 @@ fn change(
     calls: i64,
 ) -> Result<Counts> {
     let id = format!("{}.tool_calls", run.as_deref().unwrap_or(project.as_str()));
-    let stored = tx.raw.get(&id)?;
-    let tally = stored.as_ref().map(|stored| Tally::deserialize(&stored.doc)).transpose();
-    let mut tally = tally.map_err(|_| Error::internal(format!("'{id}' is unreadable")))?.unwrap_or_default();
+    let (tally, original) = Tally::load_in(tx.raw, &id)?.map(|stored| (stored.doc, stored.original)).unzip();
+    let mut tally = tally.unwrap_or_default();
     tally.forget_before(at);
     let (last_hour, last_day) = (tally.minutes.values().sum(), tally.quarters.values().sum());
     let before = Counts { last_hour, last_day, of_run: Some(tally.total) };
@@ -77,13 +78,10 @@ fn change(
     tally.add(at, calls);
     // A run's count is deleted with the run.
     let links = run.map(|to| Link { field: "orchestration_run_id".to_owned(), to }).into_iter().collect();
-    let (doc, keys) = (json!(tally), Vec::new());
-    if stored.is_some() {
-        tx.raw.update(ObjectChange { id, expected_version: None, doc, keys, links })?;
-    } else {
-        let (type_name, project) = (TYPE.to_owned(), Some(project.clone()));
-        tx.raw.insert(NewObject { id, type_name, project, doc, keys, links })?;
-    }
+    match original {
+        Some(original) => tx.raw.update(ObjectChange { links, ..tally.change(&original) })?,
+        None => tx.raw.insert(NewObject { links, ..tally.new_object(&id, Some(project)) })?,
+    };
     Ok(before)
 }
 

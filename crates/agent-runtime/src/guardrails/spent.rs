@@ -69,7 +69,7 @@ async fn sum(scope: &Scope<'_>, millis: u64, run: Option<&str>) -> Result<Option
             if now.since(event.created_at) > millis {
                 return Ok(Some((tokens, cost)));
             }
-            let Ok(event) = Event::deserialize(&event.doc) else { return Ok(None) };
+            let event: Event = event.decode()?;
             let in_tokens = event.components.iter().filter(|component| component.unit.contains("token"));
             tokens = in_tokens.filter_map(|it| it.quantity.as_u64()).fold(tokens, u64::saturating_add);
             cost = cost.zip(event.cost_usd).map(|(sum, more)| sum + more);

@@ -81,8 +81,14 @@ async fn stored(
 ) -> Result<Vec<Option<Vec<f32>>>> {
     let wholes: BTreeSet<&str> = passages.iter().map(|passage| passage.whole.record.id.as_str()).collect();
     let records = parts(runtime, project, (TYPE, WHOLE), wholes.into_iter().collect()).await?;
-    let stored = records.iter().filter_map(|record| Stored::deserialize(&record.doc).ok());
-    let by_digest: HashMap<String, String> = stored.map(|it| (it.digest, it.vector)).collect();
+    let mut by_digest = HashMap::new();
+    for record in &records {
+        match record.decode::<Stored>() {
+            Ok(stored) => drop(by_digest.insert(stored.digest, stored.vector)),
+            // The passage is embedded again.
+            Err(error) => tracing::warn!("{error}"),
+        }
+    }
     let vector = |passage: &Passage| {
         let bytes = BASE64_STANDARD.decode(by_digest.get(&digest(model, &passage.text))?).ok()?;
         Some(bytes.as_chunks::<4>().0.iter().map(|number| f32::from_le_bytes(*number)).collect())

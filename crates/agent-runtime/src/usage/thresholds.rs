@@ -9,7 +9,7 @@ use crate::{Error, Record, Result, Runtime, Tx};
 use formwork_http::Method;
 use formwork_model::{ProjectId, Timestamp};
 use formwork_platform::records::{iso, new_id};
-use formwork_store_core::{NewObject, ObjectChange};
+use formwork_store_core::{NewObject, ObjectChange, encode_over};
 use serde::{Deserialize, Serialize};
 use serde_json::{Number, json};
 use std::sync::Arc;
@@ -46,7 +46,8 @@ pub(super) fn check(tx: &mut Tx<'_>, project: &ProjectId, now: Timestamp) -> Res
             "threshold_id": record.id, "project_id": project, "metric": threshold.metric, "window": threshold.window,
             "window_key": key, "threshold": threshold.level, "observed_value": used,
         });
-        let doc = json!(Threshold { last_fired_at: Some(iso(now)), fired_window_key: key, ..threshold });
+        let fired = Threshold { last_fired_at: Some(iso(now)), fired_window_key: key, ..threshold };
+        let doc = encode_over(&fired, &record.doc);
         let (id, expected_version) = (record.id.clone(), Some(record.version));
         tx.raw.update(ObjectChange { id, expected_version, doc, keys: Vec::new(), links: Vec::new() })?;
         let name = "usage.threshold_crossed";

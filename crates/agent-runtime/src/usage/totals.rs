@@ -4,11 +4,9 @@ use super::window::{Metric, Window};
 use crate::{Result, Runtime, Tx};
 use formwork_model::{ProjectId, Timestamp};
 use formwork_platform::records::new_id;
-use formwork_store_core::{NewObject, ObjectChange, StoredObject, UniqueKey};
+use formwork_store_core::{NewObject, ObjectChange, Record, StoredRecord, UniqueKey};
+use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, json};
-
-const TYPE: &str = "usage_total";
 
 /// What a project, agent, actor or key has used in one window.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -36,9 +34,16 @@ fn unique(subject: &str) -> UniqueKey {
     UniqueKey { key: "subject".to_owned(), value: subject.to_owned() }
 }
 
-/// Totals are stored under their window's key, so those of a past window are never read.
-fn within(object: Option<&StoredObject>, window: Window, now: Timestamp) -> Total {
-    object.and_then(|it| Total::deserialize(&it.doc[window.key(now)]).ok()).unwrap_or_default()
+/// A subject's totals, by the key of their window. Those of a past window are never read.
+#[derive(Default, Serialize, Deserialize)]
+struct Totals(IndexMap<String, Total>);
+
+impl Record for Totals {
+    const TYPE: &'static str = "usage_total";
+}
+
+fn within(totals: Option<&StoredRecord<Totals>>, window: Window, now: Timestamp) -> Total {
+    totals.and_then(|totals| totals.doc.0.get(&window.key(now))).cloned().unwrap_or_default()
 }
 
 /// What a subject has used in the current window.
@@ -49,8 +54,8 @@ pub(super) async fn read(
     window: Window,
     now: Timestamp,
 ) -> Result<Total> {
-    let object = runtime.reader.find_object(Some(project), TYPE, &unique(subject)).await?;
-    Ok(within(object.as_ref(), window, now))
+    let totals = Totals::find(&*runtime.reader, Some(project), &unique(subject)).await?;
+    Ok(within(totals.as_ref(), window, now))
 }
 
 /// The same, in a transaction.
@@ -61,7 +66,7 @@ pub(super) fn get(
     window: Window,
     now: Timestamp,
 ) -> Result<Total> {
-    Ok(within(tx.raw.find(Some(project), TYPE, &unique(subject))?.as_ref(), window, now))
+    Ok(within(Totals::find_in(tx.raw, Some(project), &unique(subject))?.as_ref(), window, now))
 }
 
 /// Adds to each of a subject's current windows.
@@ -72,7 +77,7 @@ pub(super) fn add(
     now: Timestamp,
     more: &Total,
 ) -> Result<()> {
-    let old = tx.raw.find(Some(project), TYPE, &unique(subject))?;
+    let old = Totals::find_in(tx.raw, Some(project), &unique(subject))?;
     let sum = |window: Window| {
         let so_far = within(old.as_ref(), window, now);
         let total = Total {
@@ -81,15 +86,14 @@ pub(super) fn add(
             cost_usd: so_far.cost_usd + more.cost_usd,
             unpriced: so_far.unpriced.saturating_add(more.unpriced),
         };
-        (window.key(now), json!(total))
+        (window.key(now), total)
     };
-    let doc = Window::ALL.into_iter().map(sum).collect::<Map<_, _>>().into();
-    let (keys, links) = (vec![unique(subject)], Vec::new());
-    if let Some(StoredObject { id, version, .. }) = old {
-        tx.raw.update(ObjectChange { id, expected_version: Some(version), doc, keys, links })?;
-    } else {
-        let (id, type_name, project) = (new_id("total"), TYPE.to_owned(), Some(project.clone()));
-        tx.raw.insert(NewObject { id, type_name, project, doc, keys, links })?;
-    }
+    let totals = Totals(Window::ALL.into_iter().map(sum).collect());
+    // The subject is only a key, and no part of the document.
+    let keys = vec![unique(subject)];
+    match old {
+        Some(old) => tx.raw.update(ObjectChange { keys, ..totals.change(&old.original) })?,
+        None => tx.raw.insert(NewObject { keys, ..totals.new_object(&new_id("total"), Some(project)) })?,
+    };
     Ok(())
 }

@@ -191,6 +191,8 @@ impl Access {
             _ if !asks_for_tags => Context::new(),
             Target::New(properties) => Context::of_properties(properties),
             Target::Planned(declared) => declared.context().unwrap_or_default(),
+            // A damaged object must not escape a denial that names one of its tags.
+            Target::Stored(_) if shown.is_null() => Context::unknown(),
             Target::Stored(_) => Context::of_properties(&shown),
             Target::Named(_) => Context::new(),
         };

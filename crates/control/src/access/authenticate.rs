@@ -7,7 +7,7 @@ use formwork_core_model::{Json, ProjectId, Secret};
 use formwork_engine::Clock;
 use formwork_identity::{ApiKey, Authenticator, Directory, Standing};
 use formwork_platform::{ApiKeyRecord, Platform, policy_document};
-use formwork_store_core::{StoreError, StoredObject};
+use formwork_store_core::{StoreError, StoredObject, UnreadableRecord};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
@@ -62,11 +62,11 @@ impl Directory for PlatformDirectory {
         ApiKeyRecord::TYPE
     }
 
-    fn api_key(&self, object: &StoredObject) -> Option<ApiKey> {
-        ApiKeyRecord::of(object).map(api_key)
+    fn api_key(&self, object: &StoredObject) -> Result<Option<ApiKey>, UnreadableRecord> {
+        Ok(ApiKeyRecord::of(object)?.map(api_key))
     }
 
-    fn policy_document(&self, object: &StoredObject) -> Option<Json> {
+    fn policy_document(&self, object: &StoredObject) -> Result<Option<Json>, UnreadableRecord> {
         policy_document(object)
     }
 }

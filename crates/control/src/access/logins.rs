@@ -2,6 +2,7 @@
 
 use super::Authoriser;
 use super::authorise::{AccessRequest, may};
+use crate::damaged::reported;
 use crate::services::Services;
 use crate::{ControlError, Principal, UserView, ids};
 use formwork_core_model::{ActorId, Json, Timestamp, WireCode};
@@ -11,7 +12,7 @@ use formwork_identity::logins::{self, BATCH, TYPE};
 use formwork_identity::sign_on::SignedOn;
 use formwork_identity::users::{UserRecord, record_sign_in};
 use formwork_identity::{Authenticator, IssuedLogin, LoginRecord, Person, Proof};
-use formwork_store_core::{AuditRecord, DomainError, DomainTx, Page, Reader, Store};
+use formwork_store_core::{AuditRecord, DomainError, DomainTx, Page, Reader, Record as _, Store};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
@@ -130,9 +131,10 @@ impl Logins {
             let holder = holder.or((!sees_all).then_some(&p.actor));
             let (now, mut found) = (self.clock.now(), Page { items: Vec::new(), total: 0 });
             for start in (0..).step_by(BATCH) {
-                let page = self.reader.objects(&logins::query(holder, BATCH, start)).await?.items;
+                let page =
+                    LoginRecord::list(&*self.reader, &logins::query(holder, BATCH, start)).await?.items;
                 let is_last = page.len() < BATCH;
-                for login in page.into_iter().filter_map(LoginRecord::from_object) {
+                for login in page.into_iter().map(|login| login.doc) {
                     if (sees_all || is_own(p, &login))
                         && self.authenticator.proving_login(login.clone(), now).await?.is_some()
                     {
@@ -161,14 +163,19 @@ impl Logins {
                 (CURRENT, None) => return self.end_signed_logins(p).await,
                 _ => id,
             };
-            let found = self.reader.object(id).await?.and_then(LoginRecord::from_object);
-            let record = if found.as_ref().is_some_and(|login| is_own(p, login)) {
+            let found = self.reader.object(id).await?.filter(|object| object.type_name == TYPE);
+            // An admin can end a damaged login too.
+            let login =
+                found.as_ref().and_then(|object| reported(LoginRecord::from_document(id, &object.doc)));
+            let record = if login.as_ref().is_some_and(|login| is_own(p, login)) {
                 own_decision(p, self.clock.now(), DELETE, id)
             } else {
                 let question = AccessRequest::global(DELETE, Srn::global(TYPE, id));
                 let permit = self.authoriser.permit(p, &question, id).await?;
-                let login = found.ok_or_else(|| ControlError::not_found("Login", id))?;
-                permit.record(id, serde_json::json!({ "holder": login.actor }))
+                if found.is_none() {
+                    return Err(ControlError::not_found("Login", id));
+                }
+                permit.record(id, serde_json::json!({ "holder": login.map(|login| login.actor) }))
             };
             let id = id.to_owned();
             let job = Box::new(move |tx: &mut dyn DomainTx| {
@@ -184,7 +191,7 @@ impl Logins {
     async fn end_signed_logins(&self, p: &Principal) -> Result<(), ControlError> {
         let (id, record) = (p.actor.clone(), own_decision(p, self.clock.now(), DELETE, CURRENT));
         let job = Box::new(move |tx: &mut dyn DomainTx| {
-            let Some(mut user) = tx.get(id.as_str())?.and_then(UserRecord::from_object) else {
+            let Some(mut user) = UserRecord::decode_found(tx.get(id.as_str())?)? else {
                 let message = "The credential is not a login. Revoke it with `formwork delete-token` or `formwork delete-api-key`.";
                 return Err(super::users::refused(WireCode::ValidationFailed, message.to_owned()));
             };
@@ -202,7 +209,7 @@ impl Logins {
     /// The store fails.
     pub fn identity<'a>(&'a self, p: &'a Principal) -> BoxFuture<'a, Result<Identity, ControlError>> {
         Box::pin(async move {
-            let user = self.reader.object(p.owner.as_str()).await?.and_then(UserRecord::from_object);
+            let user = UserRecord::load(&*self.reader, p.owner.as_str()).await?;
             let actor = self.reader.object(p.actor.as_str()).await?;
             let credential = match actor.as_ref().map(|actor| actor.type_name.as_str()) {
                 _ if p.via.is_job => "job",

@@ -4,7 +4,8 @@ use crate::ControlError;
 use crate::services::Services;
 use formwork_core_model::{ProjectId, Timestamp};
 use formwork_platform::ProjectSettings;
-use formwork_store_core::{ListQuery, Reader, StoredObject};
+use formwork_store_core::{ListQuery, Reader, Record, StoredObject, StoredRecord, UniqueKey};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -28,12 +29,25 @@ pub struct Project {
     pub updated_at: Timestamp,
 }
 
+/// The part of a project's record that is not one of the platform's settings.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct ProjectDoc {
+    pub(crate) name: String,
+}
+
+impl Record for ProjectDoc {
+    const TYPE: &'static str = TYPE;
+
+    fn keys(&self) -> Vec<UniqueKey> {
+        vec![UniqueKey { key: "name".to_owned(), value: self.name.clone() }]
+    }
+}
+
 impl Project {
     pub(crate) fn of(object: StoredObject) -> Result<Self, ControlError> {
         let settings = ProjectSettings::of(&object)?;
-        let name = object.doc["name"].as_str().unwrap_or_default().to_owned();
-        let (created_at, updated_at) = (object.created_at, object.updated_at);
-        Ok(Self { id: object.id.into(), name, settings, created_at, updated_at })
+        let StoredRecord { id, doc, created_at, updated_at, .. } = ProjectDoc::decode(object)?;
+        Ok(Self { id: id.into(), name: doc.name, settings, created_at, updated_at })
     }
 }
 
@@ -117,5 +131,5 @@ pub(crate) fn missing(id: &ProjectId) -> ControlError {
 }
 
 pub(crate) fn all(limit: usize, offset: usize) -> ListQuery {
-    ListQuery { type_name: TYPE.to_owned(), projects: Vec::new(), linked: None, limit, offset }
+    ProjectDoc::query().page(limit, offset)
 }

@@ -29,7 +29,7 @@ impl Users {
             check_text("name", &name, MAX_USERNAME_CHARS)?;
             let id = ids::mint("user");
             let record = permit.record(&id, serde_json::json!({ "username": name, "role": role }));
-            self.insert_user(new_service_account(id, name, role), record, |_| Ok(())).await
+            self.insert_user(new_service_account(&id, name, role), record, |_| Ok(())).await
         })
     }
 }
@@ -40,7 +40,7 @@ impl Authoriser {
     pub(crate) async fn demand_service_account(&self, p: &Principal, id: &str) -> Result<(), ControlError> {
         let question = AccessRequest::global("users:UseServiceAccount", Srn::global(TYPE, id));
         let _ = self.permit(p, &question, id).await?;
-        let found = self.store.reader().object(id).await?.and_then(UserRecord::from_object);
+        let found = UserRecord::load(&*self.store.reader(), id).await?;
         match found.map(|user| user.kind()) {
             Some(UserKind::ServiceAccount) => Ok(()),
             Some(_) => Err(ControlError::validation(format!(

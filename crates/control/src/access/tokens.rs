@@ -2,6 +2,7 @@
 
 use super::Authoriser;
 use super::authorise::{AccessRequest, Permit, demand_project};
+use crate::damaged::reported;
 use crate::input::check_name;
 use crate::services::Services;
 use crate::{ControlError, Principal, ids};
@@ -165,7 +166,7 @@ impl Tokens {
             });
             self.store.domain(None, None, job).await?;
             let made = self.reader.object(&id).await?.ok_or_else(|| ControlError::not_found("Token", &id))?;
-            Ok((made.into(), token))
+            Ok((TokenRecord::decode(made)?, token))
         })
     }
 
@@ -184,9 +185,10 @@ impl Tokens {
                 return Ok(Page { items: Vec::new(), total: 0 });
             }
             let linked = p.scope.as_ref().map(scope_link);
-            let query = ListQuery { type_name: TYPE.to_owned(), projects: Vec::new(), linked, limit, offset };
+            let query = ListQuery::of_type(TYPE).linked(linked).page(limit, offset);
             let page = self.reader.objects(&query).await?;
-            Ok(Page { items: page.items.into_iter().map(TokenRecord::from).collect(), total: page.total })
+            let items = page.items.into_iter().map(TokenRecord::decode).collect::<Result<_, _>>()?;
+            Ok(Page { items, total: page.total })
         })
     }
 
@@ -202,15 +204,15 @@ impl Tokens {
     ) -> BoxFuture<'a, Result<Vec<String>, ControlError>> {
         Box::pin(async move {
             let permit = self.permit_token(p, "tokens:DeleteToken", id).await?;
-            let found = self
-                .reader
-                .object(id)
-                .await?
-                .filter(|object| object.type_name == TYPE)
-                .map(TokenRecord::from);
-            let found = found.filter(|token| p.scope.is_none() || token.project_id == p.scope);
-            let token = found.ok_or_else(|| ControlError::not_found("Token", id))?;
-            if token.is_local_admin() && id == p.actor.as_str() {
+            let missing = || ControlError::not_found("Token", id);
+            let found = self.reader.object(id).await?.filter(|object| object.type_name == TYPE);
+            // A damaged token can be revoked too. Its project is unknown, so not by a confined caller.
+            let token = reported(TokenRecord::decode(found.ok_or_else(missing)?));
+            let project = token.as_ref().and_then(|token| token.project_id.clone());
+            if p.scope.is_some() && project != p.scope {
+                return Err(missing());
+            }
+            if token.is_some_and(|token| token.is_local_admin()) && id == p.actor.as_str() {
                 return Err(ControlError::validation(
                     "The data directory's own token cannot revoke itself: local commands would be locked out \
                      until the agent restarts. To replace it, delete the file `admin.token` and restart the \
@@ -218,11 +220,11 @@ impl Tokens {
                 ));
             }
             let ended = self.authenticator.dependents(id, self.clock.now()).await?;
-            let detail =
-                serde_json::json!({ "project_id": token.project_id, "credentials_ended": ended.len() });
+            let detail = serde_json::json!({ "project_id": project, "credentials_ended": ended.len() });
             let record = permit.record(id, detail);
+            let id = id.to_owned();
             let job = Box::new(move |tx: &mut dyn DomainTx| {
-                revoke(tx, &token.id)?;
+                revoke(tx, &id)?;
                 tx.audit(record).map(|()| Json::Null)
             });
             self.store.domain(None, None, job).await?;

@@ -5,6 +5,7 @@ use super::Users;
 use super::authorise::AccessRequest;
 use super::logins::own_decision;
 use super::users::{all, refused, stored_user};
+use crate::damaged::reported;
 use crate::{ControlError, Principal, Role, UserKind, UserView};
 use formwork_core_model::{ActorId, Json, Secret, WireCode};
 use formwork_iam::Srn;
@@ -79,7 +80,7 @@ impl Users {
     ) -> BoxFuture<'a, Result<Vec<String>, ControlError>> {
         Box::pin(async move {
             let mut record = own_decision(p, self.clock.now(), "users:ChangePassword", p.owner.as_str());
-            let user = self.reader.object(p.actor.as_str()).await?.and_then(UserRecord::from_object);
+            let user = UserRecord::load(&*self.reader, p.actor.as_str()).await?;
             let refusal = if let Some(user) = user {
                 demand_local(&user)?;
                 match self.authenticator.verify_password(user.username(), current, source, record.at).await {
@@ -114,15 +115,24 @@ impl Users {
         Box::pin(async move {
             let question = AccessRequest::global("users:DeleteUser", Srn::global(TYPE, id));
             let permit = self.authoriser.permit(p, &question, id).await?;
-            let user = self.user(id).await?;
+            let found = self.reader.object(id).await?.filter(|object| object.type_name == TYPE);
+            // A damaged user can be deleted too.
+            let user =
+                reported(UserRecord::decode(found.ok_or_else(|| ControlError::not_found("User", id))?));
             let ended = self.authenticator.dependents(id, self.clock.now()).await?;
-            let detail = serde_json::json!({ "username": user.username(), "credentials_ended": ended.len() });
-            let (record, caller) = (permit.record(id, detail), Caller::of(p));
+            let username = user.as_ref().map(UserRecord::username);
+            let detail = serde_json::json!({ "username": username, "credentials_ended": ended.len() });
+            let record = permit.record(id, detail);
+            let caller = Caller::of(p);
+            let id = ActorId::from(id);
             let job = Box::new(move |tx: &mut dyn DomainTx| {
-                let user = stored_user(tx, user.id().as_str())?;
-                tx.delete(user.id().as_str())?;
-                logins::end_all_of(tx, user.id())?;
-                caller.demand_an_admin_left(tx, &user)?;
+                // A damaged user cannot log in, and so is not the last admin.
+                let user = if user.is_some() { Some(stored_user(tx, id.as_str())?) } else { None };
+                tx.delete(id.as_str())?;
+                logins::end_all_of(tx, &id)?;
+                if let Some(user) = user {
+                    caller.demand_an_admin_left(tx, &user)?;
+                }
                 tx.audit(record).map(|()| Json::Null)
             });
             self.store.domain(None, None, job).await?;
@@ -214,8 +224,9 @@ impl Caller {
             return Ok(());
         }
         // An owner that is not a user is a data directory's token.
-        let owner = tx.get(self.owner.as_str())?.map(UserRecord::from_object);
-        if owner.is_some_and(|user| user.is_none_or(|user| user.role() == Role::Admin)) {
+        if let Some(owner) = tx.get(self.owner.as_str())?
+            && UserRecord::decode_found(Some(owner))?.is_none_or(|user| user.role() == Role::Admin)
+        {
             return Ok(());
         }
         for offset in (0..).step_by(BATCH) {
@@ -223,9 +234,11 @@ impl Caller {
             if page.is_empty() {
                 break;
             }
-            let mut users = page.into_iter().filter_map(UserRecord::from_object);
-            if users.any(|user| user.role() == Role::Admin && user.kind() == UserKind::Password) {
-                return Ok(());
+            for object in page {
+                let user = UserRecord::decode(object)?;
+                if user.role() == Role::Admin && user.kind() == UserKind::Password {
+                    return Ok(());
+                }
             }
         }
         let message = format!(

@@ -125,8 +125,8 @@ impl Users {
         Box::pin(async move {
             access::demand(p, &AccessRequest::global("users:ListUsers", Srn::any_global(TYPE)))?;
             let page = self.reader.objects(&all(limit, offset)).await?;
-            let items = page.items.into_iter().filter_map(UserRecord::from_object).map(UserRecord::view);
-            Ok(Page { items: items.collect(), total: page.total })
+            let views = page.items.into_iter().map(|object| UserRecord::decode(object).map(UserRecord::view));
+            Ok(Page { items: views.collect::<Result<_, _>>()?, total: page.total })
         })
     }
 
@@ -198,7 +198,7 @@ impl Users {
             let seen = user.clone();
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 // The password may have changed during the check, and this login would outlive that change.
-                let user = tx.get(seen.id().as_str())?.and_then(UserRecord::from_object);
+                let user = UserRecord::decode_found(tx.get(seen.id().as_str())?)?;
                 if !user.is_some_and(|user| user.has_password_of(&seen)) {
                     return Err(refused(WireCode::Unauthorized, IdentityError::InvalidLogin.to_string()));
                 }
@@ -215,7 +215,7 @@ impl Users {
     }
 
     pub(crate) async fn user(&self, id: &str) -> Result<UserRecord, ControlError> {
-        let found = self.reader.object(id).await?.and_then(UserRecord::from_object);
+        let found = UserRecord::load(&*self.reader, id).await?;
         found.ok_or_else(|| ControlError::not_found("User", id))
     }
 
@@ -242,12 +242,12 @@ impl Users {
 }
 
 pub(super) fn all(limit: usize, offset: usize) -> ListQuery {
-    ListQuery { type_name: TYPE.to_owned(), projects: Vec::new(), linked: None, limit, offset }
+    ListQuery::of_type(TYPE).page(limit, offset)
 }
 
 /// A user as a transaction sees it.
 pub(super) fn stored_user(tx: &mut dyn DomainTx, id: &str) -> Result<UserRecord, DomainError> {
-    let found = tx.get(id)?.and_then(UserRecord::from_object);
+    let found = UserRecord::decode_found(tx.get(id)?)?;
     found.ok_or_else(|| refused(WireCode::ResourceNotFound, format!("User '{id}' not found.")))
 }
 
@@ -256,7 +256,7 @@ fn already_completed() -> DomainError {
 }
 
 pub(super) fn demand_policy(tx: &mut dyn DomainTx, id: &str) -> Result<(), DomainError> {
-    match tx.get(id)?.as_ref().and_then(formwork_platform::policy_document) {
+    match tx.get(id)?.as_ref().map_or(Ok(None), formwork_platform::policy_document)? {
         Some(_) => Ok(()),
         None => Err(refused(WireCode::PolicyNotFound, format!("Policy not found: {id}"))),
     }

@@ -4,18 +4,17 @@
 //! target's row, so a change to the target resets it and a late sample is dropped.
 
 use crate::ControlError;
+use crate::damaged::{reported, to_replace};
 use crate::deploy::Pipeline;
 use crate::services::Services;
 use formwork_core_model::{Generation, Json, Path, ProjectId, Row, RowId, Timestamp};
 use formwork_engine::{Clock, Reachability};
 use formwork_store_core::{
-    DomainError, DomainTx, ListQuery, NewObject, ObjectWrite, Reader, Store, StoreError, StoredObject,
+    DomainError, DomainTx, ObjectWrite, Reader, Record, Store, StoreError, StoredObject,
 };
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// The object type of the records.
-const HEALTH: &str = "forma_target_health";
 /// How long a target may be unreachable by default, in milliseconds.
 const DEFAULT_PATIENCE: u64 = 86_400_000;
 /// The longest gap between two samples that counts towards an outage, in milliseconds. During a longer one the target
@@ -117,11 +116,16 @@ impl Samples {
             HealthState::Unreachable
         }
     }
+}
 
-    /// Parses a record. One with an unknown format counts as missing.
-    fn read(record: StoredObject) -> Option<Self> {
-        serde_json::from_value(record.doc).ok()
-    }
+impl Record for Samples {
+    const TYPE: &'static str = "forma_target_health";
+    const REMEDY: &'static str = "replace it with `formwork sync`";
+}
+
+/// Whether a record has an outage or is damaged. Deleting either is safe, since it only delays a reaping.
+fn may_have_outage(record: &StoredObject) -> bool {
+    reported(Samples::from_document(&record.id, &record.doc)).is_none_or(|samples| samples.outage.is_some())
 }
 
 /// How long a target may be unreachable before it is reaped, in milliseconds. `None` means forever, which is also the
@@ -145,26 +149,17 @@ pub(crate) fn forgotten(target: &RowId) -> ObjectWrite {
 
 /// Forgets the outages of all targets, so that none is reaped for the time before a restore.
 pub(super) fn forget_outages(tx: &mut dyn DomainTx) -> Result<(), DomainError> {
-    let query = ListQuery {
-        type_name: HEALTH.to_owned(),
-        projects: Vec::new(),
-        linked: None,
-        limit: usize::MAX,
-        offset: 0,
-    };
-    for record in tx.list(&query)?.items {
-        let id = record.id.clone();
-        if Samples::read(record).is_some_and(|samples| samples.outage.is_some()) {
-            tx.delete(&id)?;
+    for record in tx.list(&Samples::query())?.items {
+        if may_have_outage(&record) {
+            tx.delete(&record.id)?;
         }
     }
     Ok(())
 }
 
-/// Whether a target was unreachable when it was last sampled.
+/// Whether a target was unreachable when it was last sampled, or its record is damaged.
 pub(crate) async fn has_outage(reader: &dyn Reader, target: &RowId) -> Result<bool, StoreError> {
-    let samples = reader.object(&record_id(target)).await?.and_then(Samples::read);
-    Ok(samples.is_some_and(|samples| samples.outage.is_some()))
+    Ok(reader.object(&record_id(target)).await?.as_ref().is_some_and(may_have_outage))
 }
 
 /// Records whether targets answer reads, and reports their health.
@@ -187,7 +182,7 @@ impl HealthMonitor {
 
     /// The health of a target.
     pub(crate) async fn of_target(&self, target: &Row) -> Result<TargetHealth, ControlError> {
-        let samples = self.reader.object(&record_id(&target.id)).await?.and_then(Samples::read);
+        let samples = Samples::load(&*self.reader, &record_id(&target.id)).await?.map(|record| record.doc);
         let samples = samples.filter(|it| it.generation == target.generation || target.is_reaped());
         let state = samples.map(|samples| samples.state(patience(target), self.clock.now()));
         Ok(TargetHealth {
@@ -212,17 +207,9 @@ impl HealthMonitor {
         let project = project.clone();
         let patience = patience(target);
         let job = Box::new(move |tx: &mut dyn DomainTx| {
-            let before = tx.get(&id)?.and_then(Samples::read);
+            let (before, original) = to_replace::<Samples>(tx.get(&id)?);
             let after = before.map_or(sample, |before| before.and(sample, patience));
-            tx.delete(&id)?;
-            tx.insert(NewObject {
-                id: id.clone(),
-                type_name: HEALTH.to_owned(),
-                project: Some(project.clone()),
-                doc: serde_json::json!(after),
-                keys: Vec::new(),
-                links: Vec::new(),
-            })?;
+            after.write(&id, Some(&project), original.as_ref()).apply(tx)?;
             Ok(Json::Null)
         });
         self.store.domain(None, None, job).await?;

@@ -5,10 +5,11 @@
 //! a stack.
 
 use crate::ControlError;
+use crate::damaged::to_replace;
 use crate::instance::Instance;
 use crate::services::Services;
-use formwork_core_model::{Json, OwnerId, Timestamp};
-use formwork_store_core::{DomainTx, NewObject, ObjectChange, Reader, Store};
+use formwork_core_model::{OwnerId, Timestamp};
+use formwork_store_core::{DomainTx, Reader, Record, Store};
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,11 +32,11 @@ impl LeaseTable {
     fn held_by(&self, owner: &OwnerId) -> BTreeSet<String> {
         self.0.iter().filter(|(_, (holder, _))| holder == owner).map(|(job, _)| job.clone()).collect()
     }
+}
 
-    /// A record that can't be read counts as empty, and is replaced.
-    fn read(doc: &Json) -> Self {
-        Self::deserialize(doc).unwrap_or_default()
-    }
+impl Record for LeaseTable {
+    const TYPE: &'static str = ID;
+    const REMEDY: &'static str = "the next claim replaces it";
 }
 
 /// Assigns each background job to one of the agents that share a store.
@@ -68,33 +69,16 @@ impl JobLeases {
             let claimant = owner.clone();
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 let now = tx.now()?;
-                let found = tx.get(ID)?.map(|record| record.doc);
-                let mut leases = found.as_ref().map(LeaseTable::read).unwrap_or_default();
+                let (before, original) = to_replace::<LeaseTable>(tx.get(ID)?);
+                let mut leases = before.clone().unwrap_or_default();
                 leases.claim(&claimant, &wanted, now, now.plus(ttl_millis));
-                let answer = serde_json::json!(leases);
-                let id = ID.to_owned();
-                let doc = answer.clone();
-                let keys = Vec::new();
-                let links = Vec::new();
-                match found {
-                    Some(found) if found == answer => {}
-                    Some(_) => {
-                        _ = tx.update(ObjectChange { id, expected_version: None, doc, keys, links })?;
-                    }
-                    None => {
-                        tx.insert(NewObject {
-                            id,
-                            type_name: ID.to_owned(),
-                            project: None,
-                            doc,
-                            keys,
-                            links,
-                        })?;
-                    }
+                if before.as_ref() != Some(&leases) {
+                    leases.write(ID, None, original.as_ref()).apply(tx)?;
                 }
-                Ok(answer)
+                Ok(serde_json::json!(leases))
             });
-            Ok(LeaseTable::read(&self.store.domain(None, None, job).await?).held_by(owner))
+            let leases = self.store.domain(None, None, job).await?;
+            Ok(LeaseTable::from_document(ID, &leases)?.held_by(owner))
         })
     }
 

@@ -1,7 +1,7 @@
 //! Creating, listing, changing and deleting projects.
 
 use crate::access::authorise::AccessRequest;
-use crate::access::projects::{Project, TYPE, all, missing};
+use crate::access::projects::{Project, ProjectDoc, TYPE, all, missing};
 use crate::access::stacks::{APPLY, DESTROY, LIST, PLAN, STACK_SRN_TYPE};
 use crate::access::{Authoriser, ProjectRecords};
 use crate::input::check_name;
@@ -12,7 +12,7 @@ use formwork_engine::Clock;
 use formwork_iam::{Context, Srn};
 use formwork_platform::{Platform, ProjectChange};
 use formwork_store_core::{
-    AuditRecord, DomainError, DomainTx, ListQuery, NewObject, Page, Reader, Store, UniqueKey,
+    AuditRecord, DomainError, DomainTx, ListQuery, NewObject, Page, Reader, Record as _, Store, UniqueKey,
 };
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
@@ -252,13 +252,8 @@ async fn insert_project(
 
 /// Fails if a project has any object of a type.
 fn demand_none(tx: &mut dyn DomainTx, project: &ProjectId, type_name: &str) -> Result<(), DomainError> {
-    let query = ListQuery {
-        type_name: type_name.to_owned(),
-        projects: vec![project.clone()],
-        linked: (type_name == "formation").then(crate::formation::live_link),
-        limit: 1,
-        offset: 0,
-    };
+    let live = (type_name == "formation").then(crate::formation::live_link);
+    let query = ListQuery::of_type(type_name).in_project(project).linked(live).page(1, 0);
     let total = tx.list(&query)?.total;
     if total == 0 {
         return Ok(());
@@ -290,12 +285,5 @@ fn project_request<'a>(action: &'a str, id: &'a ProjectId) -> AccessRequest<'a> 
 
 /// The record of a new project.
 fn named(name: &str) -> NewObject {
-    NewObject {
-        id: ids::mint("proj"),
-        type_name: TYPE.to_owned(),
-        project: None,
-        doc: serde_json::json!({ "name": name }),
-        keys: vec![UniqueKey { key: "name".to_owned(), value: name.to_owned() }],
-        links: Vec::new(),
-    }
+    ProjectDoc { name: name.to_owned() }.new_object(&ids::mint("proj"), None)
 }

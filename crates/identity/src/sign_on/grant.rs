@@ -1,10 +1,10 @@
 //! Turns the rules that match into permissions.
 
-use super::{MOST_RULES, Rule, SignedOn, rules_of};
+use super::{MOST_RULES, Rule, RuleDoc, SignedOn, rules_of};
 use crate::{Authenticator, IdentityError, Role};
 use formwork_iam::{Layer, Policy, PolicyDocument};
 use formwork_model::ProjectId;
-use formwork_store_core::StoreError;
+use formwork_store_core::Record as _;
 use std::cmp::Reverse;
 use std::sync::Arc;
 
@@ -65,13 +65,7 @@ impl Authenticator {
     }
 
     async fn rules(&self, provider: &str) -> Result<Vec<Rule>, IdentityError> {
-        let mut rules = Vec::new();
-        for object in self.reader.objects(&rules_of(provider, MOST_RULES)).await?.items {
-            let record = object.id.clone();
-            let unreadable = || StoreError::Unreadable { record, reason: "it is not a rule".to_owned() };
-            rules.push(Rule::from_object(object).ok_or_else(unreadable)?);
-        }
-        Ok(rules)
+        Ok(RuleDoc::list(&*self.reader, &rules_of(provider, MOST_RULES)).await?.items)
     }
 
     /// A rule with a project counts only there. The admin role is a policy that allows everything if it has to give way

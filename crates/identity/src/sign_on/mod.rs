@@ -12,6 +12,6 @@ pub use claims::{Claims, GroupsOmitted, SignedOn};
 pub use conditions::{Conditions, InvalidConditions};
 pub use grant::Grant;
 pub use records::{
-    Audience, MOST_RULES, PROVIDER, PeopleClient, Provider, ProviderDoc, RULE, Record, Rule, RuleDoc,
-    name_key, rules_of,
+    Audience, MOST_RULES, PROVIDER, PeopleClient, Provider, ProviderDoc, RULE, Rule, RuleDoc, name_key,
+    rules_of,
 };

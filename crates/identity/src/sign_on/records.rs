@@ -2,9 +2,8 @@
 
 use super::Conditions;
 use crate::Role;
-use formwork_model::{ProjectId, Sealed, Timestamp};
-use formwork_store_core::{Link, ListQuery, NewObject, StoredObject, UniqueKey};
-use serde::de::DeserializeOwned;
+use formwork_model::{ProjectId, Sealed};
+use formwork_store_core::{Link, ListQuery, Record, StoredRecord, UniqueKey};
 use serde::{Deserialize, Serialize};
 
 /// The object type of identity providers.
@@ -14,25 +13,10 @@ pub const RULE: &str = "sign_on_rule";
 /// The most rules of one provider. Every request of its logins evaluates all of them.
 pub const MOST_RULES: usize = 1_000;
 
-/// A stored provider or rule.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Record<D> {
-    /// Its id.
-    pub id: String,
-    /// Its document.
-    pub doc: D,
-    /// The version that was read.
-    pub version: u64,
-    /// When it was created.
-    pub created_at: Timestamp,
-    /// When it last changed.
-    pub updated_at: Timestamp,
-}
-
 /// A stored identity provider.
-pub type Provider = Record<ProviderDoc>;
+pub type Provider = StoredRecord<ProviderDoc>;
 /// A stored sign-on rule.
-pub type Rule = Record<RuleDoc>;
+pub type Rule = StoredRecord<RuleDoc>;
 
 /// An OpenID provider whose tokens are accepted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,30 +72,6 @@ pub struct RuleDoc {
     pub project: Option<ProjectId>,
 }
 
-impl<D: DeserializeOwned> Record<D> {
-    fn of(type_name: &str, object: StoredObject) -> Option<Self> {
-        if object.type_name != type_name {
-            return None;
-        }
-        let StoredObject { id, doc, version, created_at, updated_at, .. } = object;
-        Some(Self { id, doc: serde_json::from_value(doc).ok()?, version, created_at, updated_at })
-    }
-}
-
-impl Provider {
-    /// The provider in an object, if it is one.
-    pub fn from_object(object: StoredObject) -> Option<Self> {
-        Self::of(PROVIDER, object)
-    }
-}
-
-impl Rule {
-    /// The rule in an object, if it is one.
-    pub fn from_object(object: StoredObject) -> Option<Self> {
-        Self::of(RULE, object)
-    }
-}
-
 impl ProviderDoc {
     /// The key by which the provider of an issuer's jobs, or of its people, is found.
     pub fn issuer_key(issuer: &str, for_people: bool) -> UniqueKey {
@@ -126,31 +86,27 @@ impl ProviderDoc {
             Audience::Jobs { .. } => None,
         }
     }
+}
 
-    /// The object that stores it.
-    pub fn object(&self, id: &str) -> NewObject {
-        NewObject {
-            id: id.to_owned(),
-            type_name: PROVIDER.to_owned(),
-            project: None,
-            doc: serde_json::to_value(self).unwrap_or_default(),
-            keys: vec![name_key(&self.name), Self::issuer_key(&self.issuer, self.client().is_some())],
-            links: Vec::new(),
-        }
+impl Record for ProviderDoc {
+    const TYPE: &'static str = PROVIDER;
+    const REMEDY: &'static str = "delete it with `formwork delete-identity-provider`";
+
+    fn keys(&self) -> Vec<UniqueKey> {
+        vec![name_key(&self.name), Self::issuer_key(&self.issuer, self.client().is_some())]
     }
 }
 
-impl RuleDoc {
-    /// The object that stores it.
-    pub fn object(&self, id: &str) -> NewObject {
-        NewObject {
-            id: id.to_owned(),
-            type_name: RULE.to_owned(),
-            project: None,
-            doc: serde_json::to_value(self).unwrap_or_default(),
-            keys: vec![name_key(&self.name)],
-            links: vec![provider_link(&self.provider)],
-        }
+impl Record for RuleDoc {
+    const TYPE: &'static str = RULE;
+    const REMEDY: &'static str = "delete it with `formwork delete-sign-on-rule`";
+
+    fn keys(&self) -> Vec<UniqueKey> {
+        vec![name_key(&self.name)]
+    }
+
+    fn links(&self) -> Vec<Link> {
+        vec![provider_link(&self.provider)]
     }
 }
 
@@ -161,8 +117,7 @@ pub fn name_key(name: &str) -> UniqueKey {
 
 /// The query for the oldest rules of a provider.
 pub fn rules_of(provider: &str, limit: usize) -> ListQuery {
-    let linked = Some(provider_link(provider));
-    ListQuery { type_name: RULE.to_owned(), projects: Vec::new(), linked, limit, offset: 0 }
+    RuleDoc::query().linked(provider_link(provider)).page(limit, 0)
 }
 
 fn provider_link(provider: &str) -> Link {

@@ -13,7 +13,7 @@ use crate::{
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use formwork_core_model::{Json, ProjectId, TypeName, WireCode};
 use formwork_secret::Secret;
-use formwork_store_core::{DomainError, DomainJob, DomainTx, NewObject, StoredObject};
+use formwork_store_core::{DomainError, DomainJob, DomainTx, NewObject, StoredObject, UnreadableRecord};
 use serde_json::{Map, json};
 use std::sync::Arc;
 
@@ -93,8 +93,8 @@ impl Platform {
         let text = |name: &str| file.masked().get(name).and_then(Json::as_str).map(str::to_owned);
         let document = file.system.get(FILE_DOCUMENT).and_then(Json::as_str);
         let bytes = match (reader.object(&content_id(id)).await?, document) {
-            (Some(content), _) => decoded(&content),
-            (None, Some(document)) => reader.object(document).await?.and_then(|document| text_of(&document)),
+            (Some(content), _) => Some(decoded(&content)?),
+            (None, Some(document)) => reader.object(document).await?.as_ref().map_or(Ok(None), text_of)?,
             (None, None) => None,
         };
         let none = || Refusal::new(WireCode::ResourceNotFound, format!("File '{id}' has no bytes"));
@@ -141,11 +141,12 @@ fn split(mut members: Map<String, Json>) -> Result<(Vec<u8>, Map<String, Json>),
     Ok((bytes, members))
 }
 
-fn text_of(document: &StoredObject) -> Option<Vec<u8>> {
-    let shown = Document::of(document).ok()?.masked();
-    shown.get(CONTENT)?.as_str().map(|text| text.as_bytes().to_vec())
+fn text_of(document: &StoredObject) -> Result<Option<Vec<u8>>, UnreadableRecord> {
+    let shown = Document::of(document)?.masked();
+    Ok(shown[CONTENT].as_str().map(|text| text.as_bytes().to_vec()))
 }
 
-fn decoded(content: &StoredObject) -> Option<Vec<u8>> {
-    BASE64_STANDARD.decode(content.doc[BASE64].as_str()?).ok()
+fn decoded(content: &StoredObject) -> Result<Vec<u8>, UnreadableRecord> {
+    let bytes = content.doc[BASE64].as_str().and_then(|text| BASE64_STANDARD.decode(text).ok());
+    bytes.ok_or_else(|| UnreadableRecord::at(content, BASE64))
 }

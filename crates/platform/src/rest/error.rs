@@ -2,7 +2,7 @@
 
 use crate::{Refusal, failure::Failed};
 use formwork_core_model::{Json, WireCode};
-use formwork_store_core::{DomainError, StoreError};
+use formwork_store_core::{DomainError, StoreError, UnreadableRecord};
 
 /// Why a REST call was refused. The HTTP status belongs to the server, which has one table for all
 /// wire codes.
@@ -44,5 +44,11 @@ impl From<Failed> for PlatformError {
 impl From<DomainError> for PlatformError {
     fn from(error: DomainError) -> Self {
         Failed::of(error.into(), None).into()
+    }
+}
+
+impl From<UnreadableRecord> for PlatformError {
+    fn from(error: UnreadableRecord) -> Self {
+        Self::Store(error.into())
     }
 }

@@ -3,15 +3,18 @@
 
 use super::check_texts;
 use crate::{
-    Definition, Extra, Findings, Node, Platform, PlatformType, Refusal, RestRoute, UpdateMode,
-    document::Document, scene::Scene, view::iso,
+    Definition, Extra, Findings, Node, Platform, PlatformType, Refusal, RestRoute, UpdateMode, scene::Scene,
+    view::iso,
 };
 use formwork_core_model::{
-    ActorId, DiagnosticCode, Digest, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema,
-    Timestamp, WireCode,
+    ActorId, DiagnosticCode, Digest, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, Timestamp,
+    WireCode,
 };
 use formwork_secret::{Secret, hex, random_bytes};
-use formwork_store_core::{DomainError, DomainTx, NewObject, StoreError, StoredObject, UniqueKey};
+use formwork_store_core::{
+    DomainError, DomainTx, Record, StoreError, StoredObject, UniqueKey, UnreadableRecord,
+};
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
 
 pub(super) struct ApiKey;
@@ -27,8 +30,6 @@ const MAX_LIFETIME: u64 = 3_650 * 86_400;
 /// How much of a key is shown.
 const SHOWN: usize = 8;
 
-/// The record by which a key is found: it is global, since whoever signs in names no project.
-const DIGEST_RECORD: &str = "api_key_digest";
 const DIGEST: &str = "digest";
 
 static ROUTE: RestRoute = RestRoute {
@@ -169,7 +170,12 @@ impl PlatformType for ApiKey {
             scene.system.insert(EXPIRES_AT.to_owned(), json!(tx.now()?.plus(millis)));
         }
         scene.system.insert(KEY_PREFIX.to_owned(), json!(&key.expose()[..SHOWN]));
-        tx.insert(digest_record(scene.key, scene.id, &key))?;
+        let digest = scene.key.digest(key.expose().as_bytes());
+        KeyDigest { api_key_id: scene.id.to_owned(), digest }.insert(
+            tx,
+            &digest_record_id(scene.id),
+            None,
+        )?;
         scene.reveal(KEY, key);
         Ok(())
     }
@@ -191,21 +197,42 @@ fn digest_record_id(id: &str) -> String {
     format!("{id}.{DIGEST}")
 }
 
-fn digest_key(key: &InstanceKey, plain: &Secret<String>) -> (UniqueKey, Digest) {
-    let digest = key.digest(plain.expose().as_bytes());
-    (UniqueKey { key: DIGEST.to_owned(), value: digest.hex() }, digest)
+fn digest_key(digest: &Digest) -> UniqueKey {
+    UniqueKey { key: DIGEST.to_owned(), value: digest.hex() }
 }
 
-fn digest_record(key: &InstanceKey, id: &str, plain: &Secret<String>) -> NewObject {
-    let (unique, digest) = digest_key(key, plain);
-    NewObject {
-        id: digest_record_id(id),
-        type_name: DIGEST_RECORD.to_owned(),
-        project: None,
-        doc: json!({ "api_key_id": id, "digest": digest }),
-        keys: vec![unique],
-        links: Vec::new(),
+/// The record by which a key is found. It is global, since whoever signs in names no project.
+#[derive(Serialize, Deserialize)]
+struct KeyDigest {
+    api_key_id: String,
+    digest: Digest,
+}
+
+impl Record for KeyDigest {
+    const TYPE: &'static str = "api_key_digest";
+    const REMEDY: &'static str = "revoke its key with `formwork delete-api-key`";
+
+    fn keys(&self) -> Vec<UniqueKey> {
+        vec![digest_key(&self.digest)]
     }
+}
+
+/// The parts of a key's document that authentication reads.
+#[derive(Deserialize)]
+struct KeyDocument {
+    properties: KeyProperties,
+    system: KeySystem,
+}
+
+#[derive(Deserialize)]
+struct KeyProperties {
+    policy_ids: Option<Vec<String>>,
+}
+
+#[derive(Deserialize)]
+struct KeySystem {
+    user_id: ActorId,
+    expires_at: Option<Timestamp>,
 }
 
 /// A key that somebody signed in with.
@@ -230,23 +257,22 @@ impl ApiKeyRecord {
     /// The member of a request that names the service account of a new key.
     pub const SERVICE_ACCOUNT: &str = "service_account_id";
 
-    /// What an API key's object says; `None` if it is none, or names no owner or project.
-    pub fn of(object: &StoredObject) -> Option<Self> {
+    /// The key in an object; `None` if it is no API key.
+    ///
+    /// # Errors
+    /// The key is damaged.
+    pub fn of(object: &StoredObject) -> Result<Option<Self>, UnreadableRecord> {
         if object.type_name != NAME {
-            return None;
+            return Ok(None);
         }
-        let document = Document::of(object).ok()?;
-        let owner = document.system.get(USER_ID)?.as_str()?;
-        let ids = document.properties.get("policy_ids").and_then(Json::as_array);
-        // An id that is none counts too: left out, it would leave the key without a limit.
-        let ids = ids.into_iter().flatten().map(|id| id.as_str().unwrap_or_default().to_owned());
-        Some(Self {
+        let KeyDocument { properties, system } = object.decode()?;
+        Ok(Some(Self {
             id: object.id.clone(),
-            owner: owner.into(),
-            project: object.project.clone()?,
-            policy_ids: ids.collect(),
-            expires_at: expires_at(&document.system),
-        })
+            owner: system.user_id,
+            project: object.project.clone().ok_or_else(|| UnreadableRecord::at(object, "project"))?,
+            policy_ids: properties.policy_ids.unwrap_or_default(),
+            expires_at: system.expires_at,
+        }))
     }
 }
 
@@ -258,12 +284,11 @@ impl Platform {
     /// # Errors
     /// Faults of the store.
     pub async fn find_api_key(&self, plain: &Secret<String>) -> Result<Option<ApiKeyRecord>, StoreError> {
-        let (unique, digest) = digest_key(&self.key, plain);
+        let digest = self.key.digest(plain.expose().as_bytes());
         let reader = self.store.reader();
-        let Some(found) = reader.find_object(None, DIGEST_RECORD, &unique).await? else { return Ok(None) };
-        let stored: Option<Digest> = serde_json::from_value(found.doc["digest"].clone()).ok();
-        let id = found.doc["api_key_id"].as_str().filter(|_| stored == Some(digest));
-        let Some(id) = id else { return Ok(None) };
-        Ok(reader.object(id).await?.as_ref().and_then(ApiKeyRecord::of))
+        let found = KeyDigest::find(&*reader, None, &digest_key(&digest)).await?;
+        let Some(found) = found.filter(|found| found.doc.digest == digest) else { return Ok(None) };
+        let Some(key) = reader.object(&found.doc.api_key_id).await? else { return Ok(None) };
+        Ok(ApiKeyRecord::of(&key)?)
     }
 }

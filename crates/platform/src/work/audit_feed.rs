@@ -10,7 +10,7 @@ use super::queue::{self, Kind};
 use super::upgraded::{acts_at, lacks_mark};
 use crate::{document::Document, draft::CHANGED_BY, rewrite::rewrite, view::iso};
 use formwork_core_model::{ActorId, InstanceKey, Json, Timestamp};
-use formwork_store_core::{AuditRecord, DomainError, DomainTx, ObjectWrite, StoredObject};
+use formwork_store_core::{AuditRecord, DomainError, DomainTx, ObjectWrite, StoredObject, UnreadableRecord};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
 
@@ -27,8 +27,9 @@ pub struct Cursor {
 
 impl Cursor {
     /// The cursor of a webhook that asks for audit entries.
-    pub fn of(webhook: &StoredObject) -> Option<Self> {
-        Self::deserialize(&webhook.doc["system"][CURSOR]).ok()
+    pub fn of(webhook: &StoredObject) -> Result<Option<Self>, UnreadableRecord> {
+        Option::deserialize(&webhook.doc["system"][CURSOR])
+            .map_err(|_| UnreadableRecord::at(webhook, "system.audit_cursor"))
     }
 
     /// Whether a reader that goes back from the newest entry stops at this one.
@@ -98,7 +99,7 @@ pub fn pass_on(
     records: &[AuditRecord],
     permitted: Option<&ActorId>,
 ) -> Result<(), DomainError> {
-    let (Some(last), Some(cursor), Some(project)) = (records.last(), Cursor::of(webhook), &webhook.project)
+    let (Some(last), Some(cursor), Some(project)) = (records.last(), Cursor::of(webhook)?, &webhook.project)
     else {
         return Ok(());
     };

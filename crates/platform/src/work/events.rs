@@ -117,7 +117,11 @@ pub(super) fn listens(
 
 /// Whether a webhook's policy lets an event through. One that is gone or unreadable lets nothing through.
 pub(super) fn is_allowed(id: &str, policy: Option<&StoredObject>, event: &Event<'_>) -> bool {
-    let document = policy.and_then(policy_document);
+    // An error would fail every write of the project that causes an event.
+    let document = policy.map_or(Ok(None), policy_document).unwrap_or_else(|error| {
+        tracing::warn!("{error}");
+        None
+    });
     let document = document.and_then(|document| PolicyDocument::parse(&document).ok()).map(Arc::new);
     let subject = Subject::new(Layer::Policies(vec![Policy { id: id.to_owned(), document }]));
     let srn = Srn::new(event.project, event.resource_type, event.resource_id);

@@ -42,15 +42,21 @@ pub async fn subscriptions(
     key: &InstanceKey,
     event: &Event<'_>,
 ) -> Result<Vec<Subscription>, StoreError> {
-    let (type_name, projects) = ("webhook".to_owned(), vec![event.project.clone()]);
-    let query = ListQuery { type_name, projects, linked: None, limit: usize::MAX, offset: 0 };
+    let query = ListQuery::of_type("webhook").in_project(event.project);
     let mut found = Vec::new();
     for webhook in reader.objects(&query).await?.items {
         let Some(subscriber) = webhook.doc["system"][SUBSCRIBER].as_str().map(ActorId::from) else {
             continue;
         };
-        // A damaged webhook must not keep an operation from ending.
-        let Ok(Some(listener)) = listens(key, &webhook, event.name, FAMILY) else { continue };
+        let listener = match listens(key, &webhook, event.name, FAMILY) {
+            Ok(Some(listener)) => listener,
+            Ok(None) => continue,
+            // A damaged webhook must not keep an operation from ending.
+            Err(error) => {
+                tracing::warn!("{error}");
+                continue;
+            }
+        };
         if let Some(id) = &listener.policy_id
             && !is_allowed(id, reader.object(id).await?.as_ref(), event)
         {

@@ -8,14 +8,12 @@
 //! A paused entry links to another name, which no process takes work from. It stays paused whatever else is written to
 //! it, until it is removed or resumed.
 
-use formwork_core_model::{Json, ProjectId, Timestamp};
+use formwork_core_model::{ProjectId, Timestamp};
 use formwork_store_core::{
-    DomainError, DomainTx, Link, ListQuery, NewObject, Reader, StoreError, StoredObject, UniqueKey,
+    DomainError, DomainTx, Link, NewObject, Reader, Record, StoreError, UniqueKey, encode_over,
 };
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 
-const TYPE: &str = "queue_entry";
 /// The name that paused entries link to.
 const PAUSED: &str = "queue:paused";
 
@@ -103,39 +101,44 @@ fn parse_id(id: &str) -> Option<(Timestamp, &str)> {
     Some((Timestamp(due.parse().ok()?), record))
 }
 
-fn entry_of(object: &StoredObject) -> Result<Entry, DomainError> {
-    Entry::deserialize(&object.doc).map_err(|error| DomainError::Fault(Box::new(error)))
+impl Record for Entry {
+    const TYPE: &'static str = "queue_entry";
+
+    fn keys(&self) -> Vec<UniqueKey> {
+        vec![key_of(&self.record)]
+    }
+
+    fn links(&self) -> Vec<Link> {
+        let lane = if self.paused { PAUSED } else { self.kind.lane() };
+        let lanes = [lane.to_owned()].into_iter().chain(self.counts_in.as_ref().map(running_in));
+        lanes.map(|to| Link { field: "queue".to_owned(), to }).collect()
+    }
 }
 
 /// The entry of a record, if it has one.
 pub fn get(tx: &mut dyn DomainTx, record: &str) -> Result<Option<Entry>, DomainError> {
-    tx.find(None, TYPE, &key_of(record))?.as_ref().map(entry_of).transpose()
+    Ok(Entry::find_in(tx, None, &key_of(record))?.map(|entry| entry.doc))
 }
 
 /// The same outside a transaction.
 pub async fn read(reader: &dyn Reader, record: &str) -> Result<Option<Entry>, StoreError> {
-    Ok(reader.find_object(None, TYPE, &key_of(record)).await?.as_ref().map(entry_of).transpose()?)
+    Ok(Entry::find(reader, None, &key_of(record)).await?.map(|entry| entry.doc))
 }
 
 /// Writes an entry in place of the one that its record has.
 pub fn write(tx: &mut dyn DomainTx, entry: &Entry) -> Result<(), DomainError> {
-    remove(tx, &entry.record)?;
-    tx.insert(object_of(entry)).map(drop)
+    let mut object = object_of(entry);
+    // The id holds the time, so the entry cannot be updated in place.
+    if let Some(earlier) = tx.find(None, Entry::TYPE, &key_of(&entry.record))? {
+        object.doc = encode_over(entry, &earlier.doc);
+        tx.delete(&earlier.id)?;
+    }
+    tx.insert(object).map(drop)
 }
 
 /// The object that stores an entry.
 pub(super) fn object_of(entry: &Entry) -> NewObject {
-    let lane = if entry.paused { PAUSED } else { entry.kind.lane() };
-    let lanes = [lane.to_owned()].into_iter().chain(entry.counts_in.as_ref().map(running_in));
-    let doc: Json = json!(entry);
-    NewObject {
-        id: id_of(entry.due, &entry.record),
-        type_name: TYPE.to_owned(),
-        project: None,
-        doc,
-        keys: vec![key_of(&entry.record)],
-        links: lanes.map(|to| Link { field: "queue".to_owned(), to }).collect(),
-    }
+    entry.new_object(&id_of(entry.due, &entry.record), None)
 }
 
 /// Makes a record due at a time. Any claim on it ends.
@@ -162,9 +165,7 @@ pub(crate) fn of_kind(tx: &mut dyn DomainTx, kind: Kind) -> Result<Vec<Entry>, D
 }
 
 fn listed(tx: &mut dyn DomainTx, linked: Option<Link>) -> Result<Vec<Entry>, DomainError> {
-    let query =
-        ListQuery { type_name: TYPE.to_owned(), projects: Vec::new(), linked, limit: usize::MAX, offset: 0 };
-    tx.list(&query)?.items.iter().map(entry_of).collect()
+    Ok(Entry::list_in(tx, &Entry::query().linked(linked))?.map(|entry| entry.doc).items)
 }
 
 /// Makes a record due now.
@@ -175,7 +176,7 @@ pub fn push(tx: &mut dyn DomainTx, kind: Kind, record: &str) -> Result<(), Domai
 
 /// Takes a record out of the queue. Any claim on it ends.
 pub fn remove(tx: &mut dyn DomainTx, record: &str) -> Result<(), DomainError> {
-    if let Some(found) = tx.find(None, TYPE, &key_of(record))? {
+    if let Some(found) = tx.find(None, Entry::TYPE, &key_of(record))? {
         tx.delete(&found.id)?;
     }
     Ok(())

@@ -2,14 +2,14 @@
 
 use super::providers::{MOST_PROVIDERS, registration};
 use super::unfinished::Stage;
-use super::{SignIn, all, refused};
+use super::{SignIn, refused};
 use crate::ControlError;
 use formwork_core_model::{Json, Secret, WireCode, name_problem};
-use formwork_identity::sign_on::{PROVIDER, Provider, SignedOn};
+use formwork_identity::sign_on::{Provider, ProviderDoc, SignedOn};
 use formwork_identity::{IssuedLogin, Person, Role, users};
 use formwork_oidc::{Attempt, RelyingParty};
 use formwork_secret::{hex, random_bytes};
-use formwork_store_core::{DomainTx, UniqueKey};
+use formwork_store_core::{DomainTx, Record as _, UniqueKey};
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
@@ -103,7 +103,7 @@ impl SignIn {
             let attempt = self.attempt(browser, callback.state);
             // An unknown state is not counted as a failure: it cannot be guessed, and any web page can send one.
             let record = self.unfinished.find(&self.key_of(&attempt)).await?.ok_or_else(unknown_sign_in)?;
-            let Stage::AtProvider { provider, destination } = &record.stage else {
+            let Stage::AtProvider { provider, destination } = &record.doc.stage else {
                 return Err(unknown_sign_in());
             };
             if !self.unfinished.end(&record).await? {
@@ -123,8 +123,8 @@ impl SignIn {
 
     /// The providers that sign in people: at least one.
     pub(super) async fn providers_of_people(&self) -> Result<Vec<Provider>, ControlError> {
-        let stored = self.reader.objects(&all(PROVIDER, MOST_PROVIDERS, 0)).await?.items;
-        let mut providers: Vec<_> = stored.into_iter().filter_map(Provider::from_object).collect();
+        let query = ProviderDoc::query().page(MOST_PROVIDERS, 0);
+        let mut providers = ProviderDoc::list(&*self.reader, &query).await?.items;
         providers.retain(|provider| provider.doc.client().is_some());
         if providers.is_empty() {
             return Err(ControlError::new(
@@ -161,7 +161,7 @@ impl SignIn {
             let error: String = error.chars().filter(|it| !it.is_control()).take(MOST_ERROR_CHARS).collect();
             refused("access_denied", format!("The identity provider did not sign you in: {error}"))
         })?;
-        let provider = self.reader.object(provider).await?.and_then(Provider::from_object);
+        let provider = ProviderDoc::load(&*self.reader, provider).await?;
         let provider = provider.ok_or_else(no_such_provider)?;
         let client = provider.doc.client().ok_or_else(no_such_provider)?;
         let registration = registration(&self.key, &provider, client)?;

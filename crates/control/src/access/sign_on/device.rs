@@ -2,7 +2,7 @@
 //!
 //! The person signs in at the provider for each code. A login cannot confirm one, or it could renew itself for ever.
 
-use super::unfinished::{LIFETIME_SECONDS, Record, Stage};
+use super::unfinished::{LIFETIME_SECONDS, SignInRecord, Stage};
 use super::{SignIn, SignedIn, refused};
 use crate::ControlError;
 use formwork_core_model::Secret;
@@ -99,18 +99,18 @@ impl SignIn {
                 typed.chars().filter(char::is_ascii_alphanumeric).map(|it| it.to_ascii_uppercase()).collect();
             let waiting = async {
                 let found = self.unfinished.find(&self.unfinished.key(USER_CODE, &letters)).await?;
-                found.filter(|record| matches!(record.stage, Stage::Waiting)).ok_or_else(wrong_code)
+                found.filter(|record| matches!(record.doc.stage, Stage::Waiting)).ok_or_else(wrong_code)
             };
             // A right code forgives nothing: a person could alternate guesses with codes of their own.
             let account = format!("codes of {} {}", person.issuer, person.subject);
             let mut device = self.limited(&account, source, waiting).await?;
             let request = DeviceRequest {
                 user_code: displayed(&letters),
-                source: device.source.clone(),
+                source: device.doc.source.clone(),
                 name: person.name.clone(),
             };
             let Some(confirmed) = decision else { return Ok(request) };
-            device.stage = if confirmed { Stage::Confirmed(person) } else { Stage::Declined };
+            device.doc.stage = if confirmed { Stage::Confirmed(person) } else { Stage::Declined };
             if self.unfinished.hand_over(&activation, device).await? {
                 Ok(request)
             } else {
@@ -137,13 +137,13 @@ impl SignIn {
             else {
                 return self.limited(DEVICE_CODE, source, std::future::ready(Err(over()))).await;
             };
-            if matches!(record.stage, Stage::Waiting) {
+            if matches!(record.doc.stage, Stage::Waiting) {
                 return Err(refused("authorization_pending", "The code has not been confirmed yet."));
             }
             if !self.unfinished.end(&record).await? {
                 return Err(over());
             }
-            let Stage::Confirmed(person) = record.stage else {
+            let Stage::Confirmed(person) = record.doc.stage else {
                 return Err(refused("access_denied", "The sign-in was declined in the browser."));
             };
             let person = self.admitted(person, source).await?;
@@ -152,9 +152,12 @@ impl SignIn {
         })
     }
 
-    async fn activation(&self, secret: &Secret<String>) -> Result<Option<(Record, Person)>, ControlError> {
+    async fn activation(
+        &self,
+        secret: &Secret<String>,
+    ) -> Result<Option<(SignInRecord, Person)>, ControlError> {
         let found = self.unfinished.find(&self.unfinished.key(ACTIVATION, secret.expose())).await?;
-        Ok(found.and_then(|record| match record.stage.clone() {
+        Ok(found.and_then(|record| match record.doc.stage.clone() {
             Stage::Activating(person) => Some((record, person)),
             _ => None,
         }))

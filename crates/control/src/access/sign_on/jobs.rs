@@ -4,8 +4,9 @@ use super::providers::MOST_ISSUER_CHARS;
 use super::{SignIn, SignedIn, refused};
 use crate::ControlError;
 use formwork_core_model::{Json, Secret};
-use formwork_identity::sign_on::{PROVIDER, Provider, ProviderDoc, Rule, SignedOn};
+use formwork_identity::sign_on::{Provider, ProviderDoc, Rule, SignedOn};
 use formwork_oidc::{OidcError, Refusal, RelyingParty, Unverified, is_acceptable_issuer};
+use formwork_store_core::Record as _;
 use futures_util::future::BoxFuture;
 
 /// The claims that may name a job's repository, for which its failures are counted.
@@ -85,8 +86,7 @@ impl SignIn {
         if issuer.chars().count() > MOST_ISSUER_CHARS || !is_acceptable_issuer(issuer) {
             return Ok(None);
         }
-        let found = self.reader.find_object(None, PROVIDER, &ProviderDoc::issuer_key(issuer, false)).await?;
-        Ok(found.and_then(Provider::from_object))
+        Ok(ProviderDoc::find(&*self.reader, None, &ProviderDoc::issuer_key(issuer, false)).await?)
     }
 }
 

@@ -6,6 +6,7 @@ use crate::{ControlError, Principal};
 use formwork_core_model::{Secret, WireCode};
 use formwork_identity::{IssuedLogin, LoginRecord, Proof, TokenRecord, tokens};
 use formwork_secret::{hex, random_bytes};
+use formwork_store_core::Record as _;
 use futures_util::future::BoxFuture;
 
 /// How long the code of a link works.
@@ -37,9 +38,9 @@ impl SignIn {
         let credential = self.reader.object(p.via.login_id.as_deref().unwrap_or(p.actor.as_str())).await?;
         let origin = match credential {
             Some(token) if token.type_name == tokens::TYPE => {
-                TokenRecord::from(token).is_local_admin().then_some(None)
+                TokenRecord::decode(token)?.is_local_admin().then_some(None)
             }
-            other => other.and_then(LoginRecord::from_object).and_then(|login| match login.proof {
+            other => LoginRecord::decode_found(other)?.and_then(|login| match login.doc.proof {
                 Proof::Password | Proof::Person(_) => Some(Some(login.id)),
                 Proof::Link { from } => Some(from),
                 Proof::Job(_) => None,
@@ -69,7 +70,7 @@ impl SignIn {
             // An unknown code is not counted as a failure: it cannot be guessed.
             let found = self.unfinished.find(&self.unfinished.key(LINK, code.expose())).await?;
             let record = found.ok_or_else(unknown)?;
-            let Stage::Link { actor, from } = &record.stage else { return Err(unknown()) };
+            let Stage::Link { actor, from } = &record.doc.stage else { return Err(unknown()) };
             let origin = self.reader.object(from.as_deref().unwrap_or(actor.as_str())).await?;
             if !self.unfinished.end(&record).await? || origin.is_none() {
                 return Err(unknown());

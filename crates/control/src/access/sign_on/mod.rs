@@ -25,9 +25,7 @@ use formwork_engine::Clock;
 use formwork_identity::sign_on::name_key;
 use formwork_identity::{Authenticator, IssuedLogin};
 use formwork_oidc::OidcError;
-use formwork_store_core::{
-    AuditRecord, DomainError, DomainTx, ListQuery, NewObject, ObjectChange, Reader, Store, StoredObject,
-};
+use formwork_store_core::{AuditRecord, Reader, Store, StoredObject};
 use std::sync::Arc;
 use unfinished::Unfinished;
 
@@ -112,10 +110,6 @@ impl From<OidcError> for ControlError {
     }
 }
 
-fn all(type_name: &str, limit: usize, offset: usize) -> ListQuery {
-    ListQuery { type_name: type_name.to_owned(), projects: Vec::new(), linked: None, limit, offset }
-}
-
 /// The provider or rule with this id, or else with this name.
 async fn named(
     reader: &dyn Reader,
@@ -126,13 +120,4 @@ async fn named(
         Some(object) => Ok(Some(object)),
         None => Ok(reader.find_object(None, type_name, &name_key(name)).await?),
     }
-}
-
-/// Inserts an object, or replaces the version that was read.
-fn put(tx: &mut dyn DomainTx, object: NewObject, version: Option<u64>) -> Result<(), DomainError> {
-    if version.is_none() {
-        return tx.insert(object).map(drop);
-    }
-    let NewObject { id, doc, keys, links, .. } = object;
-    tx.update(ObjectChange { id, expected_version: version, doc, keys, links }).map(drop)
 }

@@ -1,17 +1,20 @@
 //! Creating, listing, changing and deleting identity providers.
 
-use super::{all, named, put};
+use super::named;
 use crate::access::Authoriser;
 use crate::access::authorise::{AccessRequest, Permit};
 use crate::access::users::refused;
+use crate::damaged::reported;
 use crate::input::{check_name, check_text};
 use crate::services::Services;
 use crate::{ControlError, Principal, access, ids};
 use formwork_core_model::{InstanceKey, Json, Secret, WireCode};
 use formwork_iam::Srn;
-use formwork_identity::sign_on::{Audience, PROVIDER, PeopleClient, Provider, ProviderDoc, Rule, rules_of};
+use formwork_identity::sign_on::{
+    Audience, PROVIDER, PeopleClient, Provider, ProviderDoc, RuleDoc, rules_of,
+};
 use formwork_oidc::{Registration, is_acceptable_issuer};
-use formwork_store_core::{DomainTx, Page, Reader, Store};
+use formwork_store_core::{DomainTx, Original, Page, Reader, Record as _, Store};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
@@ -74,7 +77,7 @@ impl IdentityProviders {
     /// # Errors
     /// The store fails.
     pub fn has_any(&self) -> BoxFuture<'_, Result<bool, ControlError>> {
-        Box::pin(async move { Ok(self.reader.objects(&all(PROVIDER, 1, 0)).await?.total > 0) })
+        Box::pin(async move { Ok(self.reader.objects(&ProviderDoc::query().page(1, 0)).await?.total > 0) })
     }
 
     /// Creates a provider. It is not contacted before the first sign-in.
@@ -118,8 +121,7 @@ impl IdentityProviders {
     ) -> BoxFuture<'a, Result<Page<Provider>, ControlError>> {
         Box::pin(async move {
             access::demand(p, &asking("ListIdentityProviders", "*"))?;
-            let Page { items, total } = self.reader.objects(&all(PROVIDER, limit, offset)).await?;
-            Ok(Page { items: items.into_iter().filter_map(Provider::from_object).collect(), total })
+            Ok(ProviderDoc::list(&*self.reader, &ProviderDoc::query().page(limit, offset)).await?)
         })
     }
 
@@ -147,29 +149,33 @@ impl IdentityProviders {
         change: ProviderChange,
     ) -> BoxFuture<'a, Result<Provider, ControlError>> {
         Box::pin(async move {
-            let (permit, Provider { id, mut doc, version, .. }) =
+            let (permit, Provider { id, mut doc, original, .. }) =
                 self.permitted(p, "UpdateIdentityProvider", id).await?;
             doc.name = name.unwrap_or(doc.name);
-            self.save(permit, &id, Some(version), doc, change).await
+            self.save(permit, &id, Some(original), doc, change).await
         })
     }
 
-    /// Deletes a provider that has no rules.
+    /// Deletes a provider that has no rules, even a damaged one.
     ///
     /// # Errors
     /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`, `VALIDATION_FAILED`.
     pub fn delete<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
-            let (permit, Provider { id, doc, .. }) = self.permitted(p, "DeleteIdentityProvider", id).await?;
-            let record = permit.record(&id, serde_json::json!({ "name": doc.name, "issuer": doc.issuer }));
+            let found = named(&*self.reader, PROVIDER, id).await?;
+            let id = found.as_ref().map_or(id, |object| &object.id).to_owned();
+            let permit = self.authoriser.permit(p, &asking("DeleteIdentityProvider", &id), &id).await?;
+            let object = found.ok_or_else(|| ControlError::not_found("Identity provider", &id))?;
+            let doc = reported(ProviderDoc::from_document(&id, &object.doc));
+            let (name, issuer) = doc.map(|doc| (doc.name, doc.issuer)).unzip();
+            let record = permit.record(&id, serde_json::json!({ "name": name, "issuer": issuer }));
             let job = Box::new(move |tx: &mut dyn DomainTx| {
-                let Page { items, total } = tx.list(&rules_of(&id, 5))?;
+                let Page { items, total } = RuleDoc::list_in(tx, &rules_of(&id, 5))?;
                 if total > 0 {
-                    let rules = items.into_iter().filter_map(Rule::from_object);
-                    let names: Vec<_> = rules.map(|rule| format!("'{}'", rule.doc.name)).collect();
+                    let names: Vec<_> = items.iter().map(|rule| format!("'{}'", rule.doc.name)).collect();
                     let message = format!(
                         "The identity provider '{}' still has {total} sign-on rule(s), such as {}. Delete them first.",
-                        doc.name,
+                        name.as_ref().unwrap_or(&id),
                         names.join(", "),
                     );
                     return Err(refused(WireCode::ValidationFailed, message));
@@ -199,7 +205,7 @@ impl IdentityProviders {
         &self,
         permit: Permit,
         id: &str,
-        version: Option<u64>,
+        original: Option<Original>,
         mut doc: ProviderDoc,
         change: ProviderChange,
     ) -> Result<Provider, ControlError> {
@@ -214,19 +220,20 @@ impl IdentityProviders {
             }
             Audience::Jobs { .. } => check_unchanged(&change)?,
         }
-        let (record, object) = (permit.record(id, detail), doc.object(id));
+        let record = permit.record(id, detail);
+        let own_id = id.to_owned();
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             let key = ProviderDoc::issuer_key(&doc.issuer, doc.client().is_some());
-            let other = tx.find(None, PROVIDER, &key)?.filter(|other| other.id != object.id);
-            if let Some(other) = other.and_then(Provider::from_object) {
+            let other = tx.find(None, PROVIDER, &key)?.filter(|other| other.id != own_id);
+            if let Some(other) = ProviderDoc::decode_found(other)? {
                 let message = format!("The identity provider '{}' already has this issuer.", other.doc.name);
                 return Err(refused(WireCode::NameConflict, message));
             }
-            if version.is_none() && tx.list(&all(PROVIDER, 1, 0))?.total >= MOST_PROVIDERS {
+            if original.is_none() && tx.list(&ProviderDoc::query().page(1, 0))?.total >= MOST_PROVIDERS {
                 let message = format!("There can be at most {MOST_PROVIDERS} identity providers.");
                 return Err(refused(WireCode::ValidationFailed, message));
             }
-            put(tx, object, version)?;
+            doc.write(&own_id, None, original.as_ref()).apply(tx)?;
             tx.audit(record).map(|()| Json::Null)
         });
         self.store.domain(None, None, job).await?;
@@ -264,7 +271,7 @@ impl IdentityProviders {
 
 /// The provider with this id or name.
 pub(super) async fn provider(reader: &dyn Reader, id: &str) -> Result<Provider, ControlError> {
-    let found = named(reader, PROVIDER, id).await?.and_then(Provider::from_object);
+    let found = ProviderDoc::decode_found(named(reader, PROVIDER, id).await?)?;
     found.ok_or_else(|| ControlError::not_found("Identity provider", id))
 }
 

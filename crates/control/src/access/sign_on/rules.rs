@@ -1,10 +1,11 @@
 //! Creating, listing, changing and deleting sign-on rules.
 
+use super::named;
 use super::providers::provider;
-use super::{all, named, put};
 use crate::access::Authoriser;
 use crate::access::authorise::{AccessRequest, Permit, demand_project};
 use crate::access::users::{MAX_POLICIES, demand_policy, refused};
+use crate::damaged::reported;
 use crate::input::check_name;
 use crate::services::Services;
 use crate::{ControlError, Principal, Role, access, ids};
@@ -12,7 +13,7 @@ use formwork_core_model::{Json, ProjectId, WireCode};
 use formwork_iam::Srn;
 use formwork_identity::logins;
 use formwork_identity::sign_on::{Audience, Conditions, MOST_RULES, Provider, RULE, Rule, RuleDoc, rules_of};
-use formwork_store_core::{DomainTx, Page, Reader, Store};
+use formwork_store_core::{DomainTx, Original, Page, Reader, Record as _, Store};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
@@ -91,8 +92,7 @@ impl SignOnRules {
     ) -> BoxFuture<'a, Result<Page<Rule>, ControlError>> {
         Box::pin(async move {
             access::demand(p, &asking("ListSignOnRules", "*"))?;
-            let Page { items, total } = self.reader.objects(&all(RULE, limit, offset)).await?;
-            Ok(Page { items: items.into_iter().filter_map(Rule::from_object).collect(), total })
+            Ok(RuleDoc::list(&*self.reader, &RuleDoc::query().page(limit, offset)).await?)
         })
     }
 
@@ -119,19 +119,23 @@ impl SignOnRules {
         change: RuleChange,
     ) -> BoxFuture<'a, Result<Rule, ControlError>> {
         Box::pin(async move {
-            let (permit, Rule { id, doc, version, .. }) = self.permitted(p, "UpdateSignOnRule", id).await?;
-            self.save(permit, &id, Some(version), doc, change).await
+            let (permit, Rule { id, doc, original, .. }) = self.permitted(p, "UpdateSignOnRule", id).await?;
+            self.save(permit, &id, Some(original), doc, change).await
         })
     }
 
-    /// Deletes a rule, with the logins of the CI jobs that act as it.
+    /// Deletes a rule, even a damaged one, with the logins of the CI jobs that act as it.
     ///
     /// # Errors
     /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`.
     pub fn delete<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
-            let (permit, Rule { id, doc, .. }) = self.permitted(p, "DeleteSignOnRule", id).await?;
-            let record = permit.record(&id, serde_json::json!({ "name": doc.name }));
+            let found = named(&*self.reader, RULE, id).await?;
+            let id = found.as_ref().map_or(id, |object| &object.id).to_owned();
+            let permit = self.authoriser.permit(p, &asking("DeleteSignOnRule", &id), &id).await?;
+            let object = found.ok_or_else(|| ControlError::not_found("Sign-on rule", &id))?;
+            let name = reported(RuleDoc::from_document(&id, &object.doc)).map(|doc| doc.name);
+            let record = permit.record(&id, serde_json::json!({ "name": name }));
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 tx.delete(&id)?;
                 logins::end_all_of(tx, &id.as_str().into())?;
@@ -143,7 +147,7 @@ impl SignOnRules {
     }
 
     async fn rule(&self, id: &str) -> Result<Rule, ControlError> {
-        let found = named(&*self.reader, RULE, id).await?.and_then(Rule::from_object);
+        let found = RuleDoc::decode_found(named(&*self.reader, RULE, id).await?)?;
         found.ok_or_else(|| ControlError::not_found("Sign-on rule", id))
     }
 
@@ -165,7 +169,7 @@ impl SignOnRules {
         &self,
         permit: Permit,
         id: &str,
-        version: Option<u64>,
+        original: Option<Original>,
         doc: RuleDoc,
         change: RuleChange,
     ) -> Result<Rule, ControlError> {
@@ -173,19 +177,20 @@ impl SignOnRules {
         let new_project = change.project.clone().filter(|project| project.as_str() != ALL_PROJECTS);
         let doc = changed(doc, change);
         check(&doc, &provider(&*self.reader, &doc.provider).await?)?;
-        let (record, object) = (permit.record(id, serde_json::json!(doc)), doc.object(id));
+        let record = permit.record(id, serde_json::json!(doc));
+        let write = doc.write(id, None, original.as_ref());
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             if tx.get(&doc.provider)?.is_none() {
                 let message = format!("Identity provider '{}' not found.", doc.provider);
                 return Err(refused(WireCode::ResourceNotFound, message));
             }
-            if version.is_none() && tx.list(&rules_of(&doc.provider, 1))?.total >= MOST_RULES {
+            if original.is_none() && tx.list(&rules_of(&doc.provider, 1))?.total >= MOST_RULES {
                 let message = format!("An identity provider can have at most {MOST_RULES} rules.");
                 return Err(refused(WireCode::ValidationFailed, message));
             }
             new_policies.iter().try_for_each(|policy| demand_policy(tx, policy))?;
             new_project.iter().try_for_each(|project| demand_project(tx, project))?;
-            put(tx, object, version)?;
+            write.apply(tx)?;
             tx.audit(record).map(|()| Json::Null)
         });
         self.store.domain(None, None, job).await?;

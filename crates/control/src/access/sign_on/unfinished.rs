@@ -3,7 +3,8 @@
 //! Anyone can begin one, so they expire and are limited in number. A record holds only digests of the secrets that lead
 //! to it.
 
-use super::{Destination, LINK_SECONDS, all, put};
+use super::{Destination, LINK_SECONDS};
+use crate::damaged::reported;
 use crate::services::Services;
 use crate::{ControlError, ids};
 use formwork_core_model::{ActorId, InstanceKey, Json, Timestamp, WireCode};
@@ -11,7 +12,7 @@ use formwork_engine::Clock;
 use formwork_identity::Person;
 use formwork_secret::hex;
 use formwork_store_core::{
-    DomainError, DomainTx, Link, ListQuery, NewObject, Reader, Store, StoredObject, UniqueKey,
+    DomainError, DomainTx, Link, ListQuery, Reader, Record, Store, StoredRecord, UniqueKey,
 };
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -45,33 +46,29 @@ pub(super) enum Stage {
 }
 
 /// A stored sign-in.
+pub(super) type SignInRecord = StoredRecord<SignInDoc>;
+
+/// The document of a sign-in.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Record {
+pub(super) struct SignInDoc {
     id: String,
     pub(super) stage: Stage,
     /// The address that began it.
     pub(super) source: String,
     expires_at: Timestamp,
     keys: Vec<UniqueKey>,
-    #[serde(skip)]
-    version: Option<u64>,
 }
 
-impl Record {
-    fn current(object: StoredObject, now: Timestamp) -> Option<Self> {
-        let record: Self = serde_json::from_value(object.doc).ok()?;
-        (now < record.expires_at).then_some(Self { version: Some(object.version), ..record })
+impl Record for SignInDoc {
+    const TYPE: &'static str = TYPE;
+    const REMEDY: &'static str = "sign in again";
+
+    fn keys(&self) -> Vec<UniqueKey> {
+        self.keys.clone()
     }
 
-    fn object(&self) -> NewObject {
-        NewObject {
-            id: self.id.clone(),
-            type_name: TYPE.to_owned(),
-            project: None,
-            doc: serde_json::json!(self),
-            keys: self.keys.clone(),
-            links: vec![source_link(&self.source)],
-        }
+    fn links(&self) -> Vec<Link> {
+        vec![source_link(&self.source)]
     }
 }
 
@@ -112,38 +109,42 @@ impl Unfinished {
         let now = self.clock.now();
         let seconds = if matches!(stage, Stage::Link { .. }) { LINK_SECONDS } else { LIFETIME_SECONDS };
         let expires_at = now.plus(seconds * 1_000);
-        let record =
-            Record { id: ids::mint(TYPE), stage, source: source.to_owned(), expires_at, keys, version: None };
+        let record = SignInDoc { id: ids::mint(TYPE), stage, source: source.to_owned(), expires_at, keys };
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             make_room(tx, &record.source, now)?;
-            tx.insert(record.object()).map(|_| Json::Null)
+            record.insert(tx, &record.id, None).map(|()| Json::Null)
         });
         self.store.domain(None, None, job).await?;
         Ok(())
     }
 
     /// The sign-in with this key, unless it has expired.
-    pub(super) async fn find(&self, key: &UniqueKey) -> Result<Option<Record>, ControlError> {
-        let found = self.reader.find_object(None, TYPE, key).await?;
-        Ok(found.and_then(|object| Record::current(object, self.clock.now())))
+    pub(super) async fn find(&self, key: &UniqueKey) -> Result<Option<SignInRecord>, ControlError> {
+        let found = SignInDoc::find(&*self.reader, None, key).await?;
+        Ok(found.filter(|record| self.clock.now() < record.doc.expires_at))
     }
 
     /// Deletes a sign-in. Of several requests that do so at once, only one gets `true`.
-    pub(super) async fn end(&self, record: &Record) -> Result<bool, ControlError> {
+    pub(super) async fn end(&self, record: &SignInRecord) -> Result<bool, ControlError> {
         let id = record.id.clone();
         let job = Box::new(move |tx: &mut dyn DomainTx| tx.delete(&id).map(Json::Bool));
         Ok(self.store.domain(None, None, job).await? == Json::Bool(true))
     }
 
     /// Ends one sign-in and stores the new stage of another. Returns `false`, and changes nothing, if either has moved on.
-    pub(super) async fn hand_over(&self, ended: &Record, changed: Record) -> Result<bool, ControlError> {
+    pub(super) async fn hand_over(
+        &self,
+        ended: &SignInRecord,
+        changed: SignInRecord,
+    ) -> Result<bool, ControlError> {
         let ended = ended.id.clone();
         let job = Box::new(move |tx: &mut dyn DomainTx| {
-            let is_as_read = tx.get(&changed.id)?.map(|object| object.version) == changed.version;
+            let is_as_read =
+                tx.get(&changed.id)?.map(|object| object.version) == Some(changed.original.version());
             if !is_as_read || !tx.delete(&ended)? {
                 return Ok(Json::Bool(false));
             }
-            put(tx, changed.object(), changed.version).map(|()| Json::Bool(true))
+            changed.update(tx).map(|()| Json::Bool(true))
         });
         Ok(self.store.domain(None, None, job).await? == Json::Bool(true))
     }
@@ -155,7 +156,8 @@ fn source_link(source: &str) -> Link {
 
 /// Deletes expired records, and enforces both limits.
 fn make_room(tx: &mut dyn DomainTx, source: &str, now: Timestamp) -> Result<(), DomainError> {
-    let of_source = ListQuery { linked: Some(source_link(source)), ..all(TYPE, PRUNED_BY_EACH, 0) };
+    let oldest_few = SignInDoc::query().page(PRUNED_BY_EACH, 0);
+    let of_source = oldest_few.clone().linked(source_link(source));
     if let Some(oldest) = prune(tx, &of_source, now, MOST_OF_SOURCE)? {
         let seconds = (oldest.expires_at.0 - now.0).div_euclid(1_000) + 1;
         return Err(DomainError::Refused {
@@ -166,27 +168,27 @@ fn make_room(tx: &mut dyn DomainTx, source: &str, now: Timestamp) -> Result<(), 
             meta: Some(serde_json::json!({ "retry_after_seconds": seconds })),
         });
     }
-    if let Some(oldest) = prune(tx, &all(TYPE, PRUNED_BY_EACH, 0), now, MOST)? {
+    if let Some(oldest) = prune(tx, &oldest_few, now, MOST)? {
         tx.delete(&oldest.id)?;
     }
     Ok(())
 }
 
-/// Deletes the expired records at the start of a list. Returns the oldest that stays if the list still has `most`.
+/// Deletes the expired and the damaged records at the start of a list. Returns the oldest that stays if the list still has `most`.
 fn prune(
     tx: &mut dyn DomainTx,
     query: &ListQuery,
     now: Timestamp,
     most: usize,
-) -> Result<Option<Record>, DomainError> {
+) -> Result<Option<SignInDoc>, DomainError> {
     let page = tx.list(query)?;
     let mut total = page.total;
     for object in page.items {
-        let id = object.id.clone();
-        if let Some(oldest) = Record::current(object, now) {
+        let record = reported(SignInDoc::from_document(&object.id, &object.doc));
+        if let Some(oldest) = record.filter(|record| now < record.expires_at) {
             return Ok((total >= most).then_some(oldest));
         }
-        tx.delete(&id)?;
+        tx.delete(&object.id)?;
         total -= 1;
     }
     Ok(None)

@@ -12,7 +12,7 @@ use crate::{
     rewrite::{clear, rewrite},
 };
 use formwork_core_model::{ActorId, InstanceKey, Json, WireCode};
-use formwork_store_core::{DomainError, DomainTx, NewObject, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, NewObject, StoredObject, encode_over};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
 
@@ -82,7 +82,8 @@ impl Ingestion {
         id: &str,
         system: &mut Map<String, Json>,
     ) -> Result<(), DomainError> {
-        system.insert(STATE.to_owned(), json!(self));
+        let state = encode_over(self, system.get(STATE).unwrap_or(&Json::Null));
+        system.insert(STATE.to_owned(), state);
         match self.status {
             Status::Pending => queue::push(tx, Kind::Ingestion, id),
             Status::Processing => Ok(()),
