@@ -2,14 +2,14 @@
 
 use crate::deploy::StackConventions;
 use crate::forma::policies::users_of;
-use crate::forma::stacks::{StackRecord, all_stacks, stack_ids};
-use crate::formation::{FORMATION, FormationRecord, live_link};
+use crate::forma::stacks::{all_stacks, stack_ids};
+use crate::formation::live_formations;
 use crate::services::Services;
 use crate::{ControlError, Principal, SettingChange, access};
 use async_trait::async_trait;
 use formwork_core_model::{Json, Plan, ProjectId, StackId};
 use formwork_forma_model::{Annotations, is_forma_stack, stack_id};
-use formwork_store_core::{ListQuery, Reader};
+use formwork_store_core::Reader;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -40,12 +40,10 @@ impl StackConventions for FrontEndConventions {
         project: &ProjectId,
     ) -> Result<BTreeMap<StackId, String>, ControlError> {
         let mut names = BTreeMap::new();
-        for object in all_stacks(reader, project).await? {
-            let record = StackRecord::read(&object)?;
+        for record in all_stacks(reader, project).await? {
             names.insert(record.id, record.doc.label);
         }
-        for object in reader.objects(&live_formations(project)).await?.items {
-            let record = FormationRecord::from_object(object)?;
+        for record in live_formations(reader, project).await? {
             names.insert(record.id, record.doc.name);
         }
         Ok(names)
@@ -66,7 +64,7 @@ impl StackConventions for FrontEndConventions {
             return Ok(Vec::new());
         }
         let stacks = all_stacks(reader, &plan.project).await?;
-        let stacks = stacks.iter().map(StackRecord::read).collect::<Result<Vec<_>, _>>()?;
+
         Ok(changed.iter().flat_map(|change| users_of(&change.name, &stacks)).map(str::to_owned).collect())
     }
 
@@ -108,8 +106,7 @@ impl FormationNames {
         project: &ProjectId,
         is_named: &(dyn Fn(&str) -> bool + Sync),
     ) -> Result<Option<String>, ControlError> {
-        for object in self.reader.objects(&live_formations(project)).await?.items {
-            let record = FormationRecord::from_object(object)?;
+        for record in live_formations(&*self.reader, project).await? {
             if (is_named(&record.doc.name) || is_named(record.id.as_str()))
                 && access::may(p, &record.question("formations:GetFormation"))
             {
@@ -118,9 +115,4 @@ impl FormationNames {
         }
         Ok(None)
     }
-}
-
-fn live_formations(project: &ProjectId) -> ListQuery {
-    let (type_name, projects) = (FORMATION.to_owned(), vec![project.clone()]);
-    ListQuery { type_name, projects, linked: Some(live_link()), limit: usize::MAX, offset: 0 }
 }

@@ -12,7 +12,9 @@ use async_trait::async_trait;
 use formwork_core_model::{Action, Json, OperationId, OperationKind, OperationStatus, ProjectId, StackId};
 use formwork_engine::{Ending, Hooks, Reach};
 use formwork_engine_core::resolve_outputs;
-use formwork_store_core::{ListQuery, ObjectWrite, Reader, StoreError};
+use formwork_store_core::{
+    ListQuery, ObjectChange, ObjectWrite, Reader, Record as _, StoreError, StoredRecord,
+};
 use std::sync::Arc;
 
 /// The engine's hook for the end of an operation. It also runs on recovery, so it uses nothing from the
@@ -35,20 +37,16 @@ impl Hooks for Finisher {
                 }
                 continue;
             }
-            let Ok(mut doc) = serde_json::from_value::<FormationDoc>(object.doc) else {
-                return Err(StoreError::Unreadable {
-                    record: object.id,
-                    reason: "the formation's record has an unknown format".to_owned(),
-                });
-            };
+            let StoredRecord { mut doc, project, original, .. } = FormationDoc::decode(object)?;
             // If this operation is not the pending one, its end has already been recorded.
             let Some(pending) = doc.pending.take().filter(|pending| pending.operation == *ending.operation)
             else {
                 continue;
             };
             close(&mut doc, &stack.id, pending, ending);
-            writes.extend(self.history(&mut doc, &stack.id, object.project.as_ref(), ending).await?);
-            writes.push(doc.update(&stack.id, None));
+            writes.extend(self.history(&mut doc, &stack.id, project.as_ref(), ending).await?);
+            writes
+                .push(ObjectWrite::Update(ObjectChange { expected_version: None, ..doc.change(&original) }));
         }
         writes.extend(adopted(ending));
         writes.extend(crate::deploy::host::host_check_done(ending));
@@ -62,8 +60,7 @@ impl Hooks for Finisher {
     async fn stacks(&self, project: &ProjectId) -> Result<Vec<StackId>, StoreError> {
         let mut stacks = Vec::new();
         for (type_name, linked) in [(forma::STACK, None), (FORMATION, Some(live_link()))] {
-            let (type_name, projects) = (type_name.to_owned(), vec![project.clone()]);
-            let query = ListQuery { type_name, projects, linked, limit: usize::MAX, offset: 0 };
+            let query = ListQuery::of_type(type_name).in_project(project).linked(linked);
             stacks.extend(self.reader.objects(&query).await?.items.into_iter().map(|it| StackId::new(it.id)));
         }
         Ok(stacks)

@@ -1,21 +1,53 @@
 //! The record of the place that has a target's resources, and its comparison with the scope that a plugin reports.
 
-use formwork_core_model::{Failure, Json, Path, ProjectId, Row, RowId, Stored, canonical_bytes, sha256_hex};
+use formwork_core_model::{Failure, Path, ProjectId, Row, RowId, Stored, canonical_bytes, sha256_hex};
 use formwork_plugin::Scope;
-use formwork_store_core::{DomainError, DomainTx, NewObject, ObjectWrite, Reader, StoreError, StoredObject};
-use serde_json::json;
-
-/// The store's object type for these records.
-const TYPE: &str = "target_scope";
+use formwork_store_core::{
+    DomainError, DomainTx, NewObject, ObjectWrite, Original, Reader, Record, StoreError, StoredObject,
+    UnreadableRecord,
+};
+use serde::{Deserialize, Serialize};
 
 /// The scope that is recorded beside a target's row. The default records nothing.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, Eq)]
 pub struct ScopeRecord {
     /// The place that has the target's resources. It is never empty.
     pub scope: Option<Scope>,
     /// Whether a user has accepted credentials with which the plugin cannot tell the scope.
     pub allows_unknown: bool,
     next: Option<Next>,
+    /// The stored record that it comes from.
+    original: Option<Original>,
+}
+
+/// Compares what two records say, wherever they come from.
+impl PartialEq for ScopeRecord {
+    fn eq(&self, other: &Self) -> bool {
+        self.scope == other.scope && self.allows_unknown == other.allows_unknown && self.next == other.next
+    }
+}
+
+/// The stored form of a [`ScopeRecord`].
+#[derive(Serialize, Deserialize)]
+struct ScopeDoc {
+    /// It must be present, if only as null: without it any place would be accepted.
+    #[serde(deserialize_with = "Option::deserialize")]
+    scope: Option<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    allows_unknown: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next: Option<NextDoc>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct NextDoc {
+    after: String,
+    scope: Option<String>,
+}
+
+impl Record for ScopeDoc {
+    const TYPE: &'static str = "target_scope";
+    const REMEDY: &'static str = "check where its target leads, and apply with `--take-over`";
 }
 
 /// The scope of a target after a running operation has reconfigured it. Until then, calls go to the old place.
@@ -51,7 +83,7 @@ impl ScopeRecord {
     /// # Errors
     /// The store fails.
     pub async fn read(reader: &dyn Reader, target: &RowId) -> Result<Self, StoreError> {
-        Ok(Self::parse(reader.object(&record_id(target)).await?))
+        Ok(Self::parse(reader.object(&record_id(target)).await?)?)
     }
 
     /// Reads the record that holds for a target's configuration.
@@ -60,6 +92,23 @@ impl ScopeRecord {
     /// The store fails.
     pub async fn of(reader: &dyn Reader, target: &Row) -> Result<Self, StoreError> {
         Ok(Self::read(reader, &target.id).await?.settled(target))
+    }
+
+    /// Like [`of`](Self::of), for a request that may replace the record. A damaged one names a place that no target leads
+    /// to, so only a takeover accepts the present one.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub async fn to_replace(reader: &dyn Reader, target: &Row) -> Result<Self, StoreError> {
+        match Self::parse(reader.object(&record_id(&target.id)).await?) {
+            Ok(record) => Ok(record.settled(target)),
+            Err(error) => Ok(Self::new(Some(Scope::new(format!("the damaged record {}", error.id))))),
+        }
+    }
+
+    /// The write that deletes a target's record.
+    pub fn deletion(target: &RowId) -> ObjectWrite {
+        ObjectWrite::Delete { id: record_id(target) }
     }
 
     /// The record that holds for a target's configuration, without a pending change. A deleted target has none.
@@ -97,8 +146,9 @@ impl ScopeRecord {
 
     /// The writes that store it in place of a target's record.
     pub fn writes(&self, project: &ProjectId, target: &RowId) -> Vec<ObjectWrite> {
-        let delete = ObjectWrite::Delete { id: record_id(target) };
-        std::iter::once(delete).chain(self.object(project, target).map(ObjectWrite::Insert)).collect()
+        std::iter::once(Self::deletion(target))
+            .chain(self.object(project, target).map(ObjectWrite::Insert))
+            .collect()
     }
 
     /// Stores it in place of a target's record.
@@ -125,7 +175,7 @@ impl ScopeRecord {
         (target, properties): (&RowId, &Stored),
         scope: Scope,
     ) -> Result<(), DomainError> {
-        let mut record = Self::parse(tx.get(&record_id(target))?);
+        let mut record = Self::parse(tx.get(&record_id(target))?)?;
         let place = match &mut record.next {
             Some(next) if next.after != config_digest(properties) => &mut next.scope,
             _ => &mut record.scope,
@@ -137,33 +187,30 @@ impl ScopeRecord {
         record.store(tx, project, target)
     }
 
-    fn parse(stored: Option<StoredObject>) -> Self {
-        let Some(StoredObject { doc, .. }) = stored else { return Self::default() };
-        let scope = |doc: &Json| doc["scope"].as_str().map(Scope::new);
-        let after = doc["next"]["after"].as_str();
-        Self {
-            scope: scope(&doc),
-            allows_unknown: doc["allows_unknown"] == true,
-            next: after.map(|after| Next { after: after.to_owned(), scope: scope(&doc["next"]) }),
-        }
+    fn parse(stored: Option<StoredObject>) -> Result<Self, UnreadableRecord> {
+        let Some(record) = ScopeDoc::decode_found(stored)? else { return Ok(Self::default()) };
+        let ScopeDoc { scope, allows_unknown, next } = record.doc;
+        Ok(Self {
+            scope: scope.map(Scope::new),
+            allows_unknown,
+            next: next.map(|next| Next { after: next.after, scope: next.scope.map(Scope::new) }),
+            original: Some(record.original),
+        })
     }
 
     fn object(&self, project: &ProjectId, target: &RowId) -> Option<NewObject> {
-        let mut doc = json!({ "scope": self.scope.as_ref().map(Scope::as_str) });
-        if self.allows_unknown {
-            doc["allows_unknown"] = true.into();
+        if *self == Self::default() {
+            return None;
         }
-        if let Some(Next { after, scope }) = &self.next {
-            doc["next"] = json!({ "after": after, "scope": scope.as_ref().map(Scope::as_str) });
+        let text = |scope: &Option<Scope>| scope.as_ref().map(|scope| scope.as_str().to_owned());
+        let next =
+            self.next.as_ref().map(|next| NextDoc { after: next.after.clone(), scope: text(&next.scope) });
+        let doc = ScopeDoc { scope: text(&self.scope), allows_unknown: self.allows_unknown, next };
+        let mut object = doc.new_object(&record_id(target), Some(project));
+        if let Some(original) = &self.original {
+            object.doc = original.rewritten(&doc);
         }
-        (*self != Self::default()).then(|| NewObject {
-            id: record_id(target),
-            type_name: TYPE.to_owned(),
-            project: Some(project.clone()),
-            doc,
-            keys: Vec::new(),
-            links: Vec::new(),
-        })
+        Some(object)
     }
 }
 
@@ -178,6 +225,7 @@ fn config_digest(target: &Stored) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::json;
 
     #[test]
     fn an_announced_scope_holds_only_once_the_configuration_has_changed() {

@@ -6,6 +6,7 @@ use super::nested_roots::{NestedRoot, Root};
 use crate::access::actors::system_principal;
 use crate::access::stacks::stack_request;
 use crate::access::{Authoriser, ProjectRecords};
+use crate::damaged::reported;
 use crate::deploy::scopes::Scopes;
 use crate::deploy::{Effect, Effects, Pipeline, Purpose};
 use crate::forma::reaped::ReapedTargets;
@@ -17,7 +18,7 @@ use formwork_core_model::{
     TypeName, WireCode, target_stack,
 };
 use formwork_engine::{Clock, DiscoverRequest, Undiscovered};
-use formwork_store_core::{DomainTx, NewObject, Reader, Store};
+use formwork_store_core::{DomainTx, NewObject, Reader, Record as _, Store, encode_over};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -244,7 +245,8 @@ impl Discovery {
         target: &Row,
     ) -> Result<DiscoverRequest, ControlError> {
         let found = self.reader.objects(&records(project, Some(target.label.as_str()))).await?.items;
-        let found = found.iter().filter_map(UnmanagedDoc::read);
+        // This scan replaces a damaged record.
+        let found = found.iter().map(UnmanagedDoc::read).filter_map(reported);
         let mut labels: BTreeMap<_, _> =
             found.map(|doc| ((doc.type_name, doc.native_id), doc.label)).collect();
         let mut managed = BTreeSet::new();
@@ -276,23 +278,30 @@ impl Discovery {
         docs: &[UnmanagedDoc],
     ) -> Result<(), ControlError> {
         let query = records(project, Some(target.label.as_str()));
-        let found: Vec<NewObject> = docs.iter().map(|doc| doc.record(project)).collect();
         let catalog = self.catalog.clone();
+        let mut new: BTreeMap<String, (UnmanagedDoc, NewObject)> = BTreeMap::new();
+        for doc in docs {
+            let object = doc.record(project);
+            new.insert(object.id.clone(), (doc.clone(), object));
+        }
         let job = Box::new(move |tx: &mut dyn DomainTx| {
-            let mut new: BTreeMap<&str, &NewObject> = found.iter().map(|it| (it.id.as_str(), it)).collect();
             for record in tx.list(&query)?.items {
-                if new.get(record.id.as_str()).is_some_and(|new| new.doc == record.doc) {
-                    new.remove(record.id.as_str());
-                } else if serde_json::from_value::<UnmanagedDoc>(record.doc.clone()).ok().is_none_or(
-                    |mut doc| {
-                        complete.contains(&doc.type_name) || withhold_content(&mut doc, catalog.hints())
-                    },
-                ) {
+                if let Some((doc, object)) = new.get_mut(&record.id) {
+                    object.doc = encode_over(doc, &record.doc);
+                    if object.doc == record.doc {
+                        new.remove(&record.id);
+                        continue;
+                    }
+                }
+                let stored = reported(UnmanagedDoc::from_document(&record.id, &record.doc));
+                if stored.is_none_or(|mut doc| {
+                    complete.contains(&doc.type_name) || withhold_content(&mut doc, catalog.hints())
+                }) {
                     tx.delete(&record.id)?;
                 }
             }
-            for record in new.into_values() {
-                tx.insert(record.clone())?;
+            for (_, object) in new.into_values() {
+                tx.insert(object)?;
             }
             Ok(Json::Null)
         });

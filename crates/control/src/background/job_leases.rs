@@ -99,7 +99,7 @@ mod tests {
             let owner = OwnerId::from(owner);
             let wanted = wanted.iter().map(|&job| job.to_owned()).collect();
             leases.claim(&owner, &wanted, Timestamp(now), Timestamp(now + 15));
-            leases = LeaseTable::read(&serde_json::json!(leases));
+            leases = LeaseTable::from_document(ID, &serde_json::json!(leases)).expect("leases");
             leases.held_by(&owner).into_iter().collect::<Vec<_>>().join(" ")
         };
         assert_eq!(claim("a", &["sync"], 0), "sync");

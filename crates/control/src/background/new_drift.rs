@@ -28,7 +28,7 @@ pub(super) async fn record(
         return Ok(());
     }
     let reader = store.reader();
-    let known = KnownDrift::load(&*reader, &stack.id).await?;
+    let known = KnownDrift::load_to_update(&*reader, &stack.id).await?;
     if known.is_empty() && seen.values().all(|(_, seen)| *seen == Seen::AsApplied) {
         return Ok(());
     }

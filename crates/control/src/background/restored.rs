@@ -14,7 +14,7 @@ use formwork_core_model::{ActorId, InstanceKey, Json, ProjectId, WireCode};
 use formwork_iam::Srn;
 use formwork_platform::work::restored as records;
 use formwork_store_core::{
-    DomainError, DomainTx, Record as _, RestoreRecord, RestoreStage, Store, StoredObject,
+    DomainError, DomainTx, Record as _, RestoreRecord, RestoreStage, Store, StoredObject, StoredRecord,
 };
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
@@ -59,18 +59,22 @@ impl PausedWork {
     /// The kind of a stack's policies.
     pub const STACK_POLICY: &str = "stack_policy";
 
-    fn of_stack((object, doc): (StoredObject, StackDoc)) -> Self {
+    fn of_stack(StoredRecord { id, project, doc, .. }: StoredRecord<StackDoc>) -> Self {
         let details = [("name".to_owned(), json!(doc.label)), ("policies".to_owned(), json!(doc.policies))];
         Self {
             kind: Self::STACK_POLICY.to_owned(),
-            id: object.id,
-            project_id: object.project,
+            id,
+            project_id: project,
             details: details.into_iter().collect(),
         }
     }
 
     fn of_record(object: StoredObject) -> Self {
-        let shown = formwork_platform::records::shown(&object).unwrap_or_default();
+        let shown = formwork_platform::records::shown(&object).unwrap_or_else(|error| {
+            // It is listed without details, so that an operator learns of it.
+            tracing::warn!("{error}");
+            Json::Null
+        });
         let member =
             |name: &&str| Some(((*name).to_owned(), shown.get(name).filter(|it| !it.is_null())?.clone()));
         let details = SHOWN.iter().filter_map(member).collect();
@@ -161,7 +165,7 @@ pub fn pause_restored<'a>(
         let key = key.clone();
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             if advance(tx, RestoreStage::Unpaused, RestoreStage::Paused)? {
-                for (stack, _) in stacks::with_policies(tx)? {
+                for stack in stacks::with_policies(tx)? {
                     stacks::change(tx, &stack.id, |doc| doc.policies_paused = true)?;
                 }
                 records::pause(tx, &key)?;
@@ -188,7 +192,7 @@ fn advance(tx: &mut dyn DomainTx, from: RestoreStage, to: RestoreStage) -> Resul
 
 fn paused(tx: &mut dyn DomainTx) -> Result<Vec<PausedWork>, DomainError> {
     let mut stacks = stacks::with_policies(tx)?;
-    stacks.retain(|(_, doc)| doc.policies_paused);
+    stacks.retain(|stack| stack.doc.policies_paused);
     let records = records::paused(tx)?.into_iter().map(PausedWork::of_record);
     Ok(stacks.into_iter().map(PausedWork::of_stack).chain(records).collect())
 }

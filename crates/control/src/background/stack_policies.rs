@@ -85,15 +85,21 @@ impl StackPolicies {
             let mut there = BTreeSet::new();
             for project in self.projects.ids().await? {
                 let mut named = None;
-                for stack in self.stacks.stack_records(&project, &Query::default(), "stack").await? {
+                for stack in self.stacks.readable_stacks(&project).await? {
                     there.insert(stack.id.clone());
                     if stack.doc.policies.is_empty() || stack.doc.policies_paused {
                         continue;
                     }
                     if named.is_none() {
-                        named = Some(self.stacks.policies_in(&project).await?);
+                        let read = self.stacks.policies_in(&project).await;
+                        // A damaged named policy must not stop the policies of other projects.
+                        if let Err(error) = &read {
+                            let error = error as &dyn std::error::Error;
+                            tracing::warn!(%project, error, "cannot read the named policies");
+                        }
+                        named = Some(read);
                     }
-                    let Some(named) = &named else { continue };
+                    let Some(Ok(named)) = &named else { continue };
                     let policies = named.acting_on(&stack.doc);
                     if let Some((actor, outcome)) = self.act_on(&project, &stack, &policies, timers).await? {
                         let project = project.clone();

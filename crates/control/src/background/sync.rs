@@ -206,7 +206,7 @@ impl Syncer {
         p: &Principal,
         project: &ProjectId,
     ) -> Result<(Vec<StackRef>, Vec<Candidate>), ControlError> {
-        let stacks = self.watched.looked_at(p, project, &Query::default()).await?;
+        let stacks = self.watched.readable(p, project).await?;
         let reaped = self.stacks.reaped(project).await?;
         let mut candidates = Vec::new();
         for stack in &stacks {

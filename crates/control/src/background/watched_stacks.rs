@@ -1,15 +1,17 @@
 //! The stacks and formations that syncs and drift reports cover.
 
 use crate::access::stacks::{PLAN, stack_request};
+use crate::damaged::reported;
 use crate::deploy::Effect;
 use crate::forma::FormaStacks;
-use crate::formation::{FORMATION, FormationRecord, live_link};
+use crate::forma::stacks::StackRecord;
+use crate::formation::{FormationRecord, live_formations, live_in};
 use crate::query::Query;
 use crate::services::Services;
 use crate::{ControlError, Principal, access};
 use formwork_core_model::{ProjectId, StackId};
 use formwork_forma_model::is_forma_stack;
-use formwork_store_core::{ListQuery, Reader};
+use formwork_store_core::Reader;
 use std::sync::Arc;
 
 /// The id and name of a stack or formation whose objects are to be read.
@@ -47,26 +49,41 @@ impl WatchedStacks {
         project: &ProjectId,
         query: &Query,
     ) -> Result<Vec<StackRef>, ControlError> {
-        let mut found = Vec::new();
-        for stack in self.stacks.stack_records(project, query, "stack").await? {
-            if access::may(p, &stack_request(PLAN, project, &stack.doc.label)) {
-                found.push(StackRef { id: stack.id, name: stack.doc.label });
-            }
-        }
-        let formations = ListQuery {
-            type_name: FORMATION.to_owned(),
-            projects: vec![project.clone()],
-            linked: Some(live_link()),
-            limit: usize::MAX,
-            offset: 0,
-        };
-        for object in self.reader.objects(&formations).await?.items {
-            let record = FormationRecord::from_object(object)?;
-            let is_asked_for = query.allows("stack", &record.doc.name);
-            if is_asked_for && access::may(p, &record.question("formations:PlanFormation")) {
-                found.push(StackRef { id: record.id, name: record.doc.name });
-            }
-        }
-        Ok(found)
+        let stacks = self.stacks.stack_records(project, query, "stack").await?;
+        let mut formations = live_formations(&*self.reader, project).await?;
+        formations.retain(|formation| query.allows("stack", &formation.doc.name));
+        Ok(plannable(p, project, stacks, formations))
     }
+
+    /// The same for background work, which logs a damaged record and goes on with the others.
+    pub(crate) async fn readable(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+    ) -> Result<Vec<StackRef>, ControlError> {
+        let stacks = self.stacks.readable_stacks(project).await?;
+        let objects = self.reader.objects(&live_in(project)).await?.items;
+        let formations = objects.into_iter().map(FormationRecord::decode).filter_map(reported).collect();
+        Ok(plannable(p, project, stacks, formations))
+    }
+}
+
+fn plannable(
+    p: &Principal,
+    project: &ProjectId,
+    stacks: Vec<StackRecord>,
+    formations: Vec<FormationRecord>,
+) -> Vec<StackRef> {
+    let mut found = Vec::new();
+    for stack in stacks {
+        if access::may(p, &stack_request(PLAN, project, &stack.doc.label)) {
+            found.push(StackRef { id: stack.id, name: stack.doc.label });
+        }
+    }
+    for formation in formations {
+        if access::may(p, &formation.question("formations:PlanFormation")) {
+            found.push(StackRef { id: formation.id, name: formation.doc.name });
+        }
+    }
+    found
 }

@@ -20,21 +20,22 @@ use formwork_core_model::{
 use formwork_engine::Ending;
 use formwork_planner::{Move, Question};
 use formwork_plugin::CallContext;
-use formwork_store_core::{AuditRecord, NewObject, ObjectWrite, Reader};
+use formwork_store_core::{AuditRecord, DomainError, ObjectWrite, Reader, Record, StoreError};
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The object type of the record of an operation's targets that are still to be checked. It holds the stored properties
-/// of each, by label.
-const HOST_CHECK: &str = "host_check";
 /// The action of a refusal in the audit log.
 const REACH_HOST: &str = "targets:ReachHost";
 
-type Unchecked = BTreeMap<String, Option<Stored>>;
+impl Record for UncheckedTargets {
+    const TYPE: &'static str = "host_check";
+    const REMEDY: &'static str = "repeat the request, since the record ends with its operation";
+}
 
-/// The targets of a plan that [`HostGuard`] must check during the run.
-#[derive(Default)]
-pub(super) struct UncheckedTargets(Unchecked);
+/// The targets of a plan that [`HostGuard`] must check during the run, each with its stored properties, by label.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct UncheckedTargets(BTreeMap<String, Option<Stored>>);
 
 impl UncheckedTargets {
     /// The write that records them for an operation, if there are any.
@@ -42,14 +43,7 @@ impl UncheckedTargets {
         if self.0.is_empty() {
             return None;
         }
-        Some(ObjectWrite::Insert(NewObject {
-            id: record_id(operation),
-            type_name: HOST_CHECK.to_owned(),
-            project: None,
-            doc: serde_json::json!(self.0),
-            keys: Vec::new(),
-            links: Vec::new(),
-        }))
+        Some(ObjectWrite::Insert(self.new_object(&record_id(operation), None)))
     }
 }
 
@@ -167,7 +161,7 @@ impl HostChecker {
             effects.map(|it| (&it.type_name, &it.target.name)).collect(),
         )
         .await?;
-        let (mut unchecked, mut refused) = (Unchecked::new(), None);
+        let (mut unchecked, mut refused) = (BTreeMap::new(), None);
         for step in plan.steps.iter().filter(|step| stores_target(step)) {
             let row = rows.iter().find(|row| matches!(&step.row, RowRef::Existing(id) if *id == row.id));
             let (label, before) = (step.label.as_str(), row.and_then(sent));
@@ -246,8 +240,11 @@ pub(crate) struct HostGuard {
 impl TargetGuard for HostGuard {
     async fn objection(&self, context: &CallContext, properties: &Json) -> Option<String> {
         let (operation, label) = context.operation.as_ref().zip(context.label.as_ref())?;
-        let mut unchecked: Unchecked = match self.reader.object(&record_id(operation)).await {
-            Ok(record) => serde_json::from_value(record?.doc).ok()?,
+        let mut unchecked = match UncheckedTargets::load(&*self.reader, &record_id(operation)).await {
+            Ok(record) => record?.doc.0,
+            Err(StoreError::Object(DomainError::Unreadable(error))) => {
+                return Some(format!("Cannot check the target `{label}`. {error}"));
+            }
             Err(error) => return Some(format!("Cannot check the target `{label}`: {error}. Apply again.")),
         };
         let before = unchecked.remove(label.as_str())?.as_ref().map(Config::stored);
@@ -313,4 +310,29 @@ fn record_id(operation: &OperationId) -> String {
 
 fn message(label: &str, refusal: &Refusal) -> String {
     format!("The target `{label}` {}.", refusal.reason)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_core_model::Timestamp;
+    use formwork_store_core::{DomainTx, MemOptions, MemStore, Store as _};
+
+    #[tokio::test]
+    async fn a_damaged_record_refuses_the_targets_of_its_operation() {
+        let store = MemStore::new(MemOptions::default());
+        let key = InstanceKey::from_bytes([1; 32]);
+        let guard = HostGuard { host: Arc::default(), hints: Arc::default(), reader: store.reader(), key };
+        let mut context = CallContext::observing("project".into(), "actor".into(), Timestamp(0));
+        context.operation = Some("op".into());
+        context.label = Some("here".into());
+        assert_eq!(guard.objection(&context, &Json::Null).await, None);
+
+        let mut object = UncheckedTargets(BTreeMap::new()).new_object(&record_id(&"op".into()), None);
+        object.doc = "here".into();
+        let job = Box::new(|tx: &mut dyn DomainTx| tx.insert(object).map(|_| Json::Null));
+        store.domain(None, None, job).await.expect("stored");
+        let objection = guard.objection(&context, &Json::Null).await.expect("refused");
+        assert!(objection.contains("record `hck_op` cannot be read"), "{objection}");
+    }
 }

@@ -1,8 +1,9 @@
 //! The drift of a stack that syncs have already found. It distinguishes new drift, and remembers deleted objects, of
 //! which a row has no observation.
 
+use crate::damaged::to_replace;
 use formwork_core_model::{Generation, NativeId, ProjectId, Row, RowId, StackId, Timestamp};
-use formwork_store_core::{NewObject, ObjectChange, ObjectWrite, Reader, StoreError};
+use formwork_store_core::{ObjectWrite, Original, Reader, Record, StoreError};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -30,12 +31,24 @@ pub(crate) enum Seen {
     Gone,
 }
 
+#[derive(Serialize, Deserialize)]
+struct DriftDoc {
+    findings: BTreeMap<RowId, Finding>,
+}
+
+impl Record for DriftDoc {
+    const TYPE: &'static str = "known_drift";
+    const REMEDY: &'static str = "replace it with `formwork sync`";
+}
+
 /// The record of one stack or formation.
 pub(crate) struct KnownDrift {
     id: String,
     /// `None` until it is first written.
-    version: Option<u64>,
+    original: Option<Original>,
     findings: BTreeMap<RowId, Finding>,
+    /// Whether it must be replaced, even if a sync finds nothing.
+    is_damaged: bool,
 }
 
 fn record_id(stack: &StackId) -> String {
@@ -43,13 +56,20 @@ fn record_id(stack: &StackId) -> String {
 }
 
 impl KnownDrift {
-    /// Reads the record. An unreadable one counts as empty, and the next sync replaces it.
+    /// Reads the record. A stack without one has no findings.
     pub(crate) async fn load(reader: &dyn Reader, stack: &StackId) -> Result<Self, StoreError> {
         let id = record_id(stack);
-        let object = reader.object(&id).await?;
-        let version = object.as_ref().map(|it| it.version);
-        let findings = object.and_then(|mut it| serde_json::from_value(it.doc["findings"].take()).ok());
-        Ok(Self { id, version, findings: findings.unwrap_or_default() })
+        let record = DriftDoc::load(reader, &id).await?;
+        let (findings, original) = record.map(|record| (record.doc.findings, record.original)).unzip();
+        Ok(Self { id, original, findings: findings.unwrap_or_default(), is_damaged: false })
+    }
+
+    /// Reads the record for a sync, which replaces a damaged one.
+    pub(crate) async fn load_to_update(reader: &dyn Reader, stack: &StackId) -> Result<Self, StoreError> {
+        let id = record_id(stack);
+        let (doc, original) = to_replace::<DriftDoc>(reader.object(&id).await?);
+        let is_damaged = doc.is_none() && original.is_some();
+        Ok(Self { id, original, findings: doc.map(|doc| doc.findings).unwrap_or_default(), is_damaged })
     }
 
     /// The write that deletes the record, with its stack.
@@ -62,9 +82,9 @@ impl KnownDrift {
         self.findings.get(&row.id).filter(|it| it.is_gone && it.is_about(row)).map(|it| it.since)
     }
 
-    /// Whether there is no finding.
+    /// Whether there is neither a finding nor damage.
     pub(crate) fn is_empty(&self) -> bool {
-        self.findings.is_empty()
+        self.findings.is_empty() && !self.is_damaged
     }
 
     /// Returns the write that records a sync, and the rows whose drift is new; `None` if nothing differs. `rows` are all of
@@ -93,17 +113,9 @@ impl KnownDrift {
             };
             findings.insert(row.id.clone(), finding);
         }
-        if findings == self.findings {
+        if findings == self.findings && !self.is_damaged {
             return None;
         }
-        let Self { id, version, .. } = self;
-        let (doc, keys, links) = (serde_json::json!({ "findings": findings }), Vec::new(), Vec::new());
-        let write = if version.is_some() {
-            ObjectWrite::Update(ObjectChange { id, expected_version: version, doc, keys, links })
-        } else {
-            let (type_name, project) = ("known_drift".to_owned(), Some(project.clone()));
-            ObjectWrite::Insert(NewObject { id, type_name, project, doc, keys, links })
-        };
-        Some((write, new))
+        Some((DriftDoc { findings }.write(&self.id, Some(project), self.original.as_ref()), new))
     }
 }

@@ -9,7 +9,7 @@ use crate::ControlError;
 use formwork_core_model::{Action, Json, Plan, ProjectId, Row, RowId, RowRef, Step, TARGET_TYPE};
 use formwork_engine::{Ending, ScopeRecord};
 use formwork_plugin::Scope;
-use formwork_store_core::{DomainTx, ObjectWrite, Reader, StoreError};
+use formwork_store_core::{DomainError, DomainTx, ObjectWrite, Reader, StoreError};
 use std::collections::BTreeSet;
 
 impl Locator {
@@ -70,7 +70,7 @@ impl Locator {
             }
             let step = plan.steps.iter().find(|step| configures(step) && step.label.as_str() == name);
             if let Some(target) = rows.iter().find(|row| is_target_named(row, name)) {
-                let before = ScopeRecord::of(&*self.reader, target).await?;
+                let before = ScopeRecord::to_replace(&*self.reader, target).await?;
                 let (mut after, next) = with_arrival(before.clone(), arrival);
                 if step.is_some() && (is_released || next.is_some()) {
                     after = after.until_reconfigured(target, next);
@@ -127,7 +127,17 @@ pub(crate) async fn scope_records(
         let Some(target) = (ending.rows)(&step.row).filter(|row| seen.insert(row.id.clone())) else {
             continue;
         };
-        let stored = ScopeRecord::read(reader, &target.id).await?;
+        let stored = match ScopeRecord::read(reader, &target.id).await {
+            // A damaged record must not keep the operation from ending. It stays as long as its target does.
+            Err(StoreError::Object(DomainError::Unreadable(error))) => {
+                tracing::warn!("{error}");
+                if target.current.is_none() {
+                    writes.push(ScopeRecord::deletion(&target.id));
+                }
+                continue;
+            }
+            stored => stored?,
+        };
         let settled = stored.clone().settled(target);
         if settled != stored {
             writes.extend(settled.writes(&ending.plan.project, &target.id));

@@ -16,6 +16,7 @@ use formwork_core_model::{
 use formwork_engine::{Endpoint, ScopeRecord, Share, Standing};
 use formwork_plugin::Scope;
 use formwork_rules::Law;
+use formwork_store_core::StoreError;
 use futures_util::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -154,7 +155,7 @@ impl Locator {
         if declared.is_none() && !is_used || declaration.is_none() && target.is_reaped() {
             return Ok(None);
         }
-        let record = ScopeRecord::of(&*self.reader, target).await?;
+        let record = self.scope_record(target, state.take_over).await?;
         let mut finding = self.find(project, target, &record, declared.as_ref()).await?;
         if let Finding::Redirected { recorded, now, .. } = &finding {
             let is_readdressed = match &declared {
@@ -209,6 +210,15 @@ impl Locator {
         Ok(())
     }
 
+    /// A target's record. A damaged one is an error, unless a takeover replaces it.
+    async fn scope_record(&self, target: &Row, take_over: bool) -> Result<ScopeRecord, StoreError> {
+        if take_over {
+            ScopeRecord::to_replace(&*self.reader, target).await
+        } else {
+            ScopeRecord::of(&*self.reader, target).await
+        }
+    }
+
     /// Checks a target with its stored configuration. `approved` is the place that a saved plan was made for.
     async fn find_stored(
         &self,
@@ -218,7 +228,7 @@ impl Locator {
         approved: Option<Arrival>,
     ) -> Result<(String, Finding), ControlError> {
         let name = target.label.to_string();
-        let record = ScopeRecord::of(&*self.reader, target).await?;
+        let record = self.scope_record(target, take_over).await?;
         let approved = approved.filter(|it| it.from == record.scope.as_ref().and_then(known));
         let finding = match approved {
             // The engine compares the target with this scope before its first call.

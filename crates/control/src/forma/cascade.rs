@@ -16,6 +16,7 @@ use formwork_core_model::{
 };
 use formwork_forma_model::{Forma, stack_id};
 use formwork_planner::KnownStacks;
+use formwork_store_core::{Record as _, UnreadableRecord};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The rows that a plan changes although the forma does not declare them.
@@ -261,22 +262,18 @@ impl FormaStacks {
         if let Some(known) = known {
             return Ok(Some(known.key.clone()));
         }
-        let record = self.reader.object(stack.as_str()).await?;
-        let record = record.filter(|record| record.type_name == super::STACK);
-        let doc = record.as_ref().map(StackDoc::read).transpose()?;
-        Ok(doc.map(|doc| StackKey::new(desired.project.clone(), doc.label)))
+        let record = StackDoc::load(&*self.reader, stack.as_str()).await?;
+        Ok(record.map(|record| StackKey::new(desired.project.clone(), record.doc.label)))
     }
 
     pub(super) async fn name_of_stack(&self, stack: &StackId) -> Result<String, ControlError> {
         if is_target_stack(stack) {
             return Ok(TARGET_STACK.to_owned());
         }
-        let record = self.reader.object(stack.as_str()).await?;
-        let name = record.and_then(|record| {
-            let name = record.doc.get("label").or_else(|| record.doc.get("name"));
-            name.and_then(Json::as_str).map(str::to_owned)
-        });
-        Ok(name.unwrap_or_else(|| stack.to_string()))
+        let Some(record) = self.reader.object(stack.as_str()).await? else { return Ok(stack.to_string()) };
+        let member = if record.type_name == super::STACK { "label" } else { "name" };
+        let name = record.doc[member].as_str().ok_or_else(|| UnreadableRecord::at(&record, member))?;
+        Ok(name.to_owned())
     }
 }
 

@@ -375,8 +375,8 @@ impl Formae {
         }
         let forma = if let DestroySelector::Declared(forma) = &request.what { Some(&**forma) } else { None };
         let origin = Origin::of(&request.options);
-        let mut warnings = origin.check(Mode::Reconcile, &NamedStack::docs(&stacks)?, forma)?;
-        warnings.extend(origin.check_reached(&NamedStack::docs(&reached)?)?);
+        let mut warnings = origin.check(Mode::Reconcile, &NamedStack::docs(&stacks), forma)?;
+        warnings.extend(origin.check_reached(&NamedStack::docs(&reached))?);
         Ok(warnings)
     }
 }

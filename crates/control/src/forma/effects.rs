@@ -2,7 +2,7 @@
 
 use super::guests::version_for_guests;
 use super::plan::stack_labels;
-use super::policies::{PolicyDoc, effective};
+use super::policies::{POLICY_ID_PREFIX, PolicyDoc, effective};
 use super::settings::SettingChange;
 use super::stacks::StackDoc;
 use super::{FormaPlanner, FormaStacks};
@@ -13,7 +13,7 @@ use crate::{ControlError, Principal, Role};
 use formwork_core_model::{Json, Mode, ProjectId, Row, StackId, is_target_stack, same};
 use formwork_forma_model::{Forma, is_forma_stack, stack_id};
 use formwork_identity::IdentityError;
-use formwork_store_core::{NewObject, ObjectChange, ObjectWrite};
+use formwork_store_core::{NewObject, ObjectChange, ObjectWrite, Record as _, encode_over};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -159,18 +159,21 @@ impl FormaStacks {
             else {
                 continue;
             };
-            if !is_forma_stack(&StackId::from(id.as_str())) {
-                let Ok(policy) = PolicyDoc::deserialize(&*doc) else { continue };
+            if id.starts_with(POLICY_ID_PREFIX) {
+                let policy = PolicyDoc::from_document(id, doc)?;
                 edits.named.insert(policy.label.clone(), Some(policy.policy.clone()));
-                *doc = serde_json::json!(PolicyDoc { author: Some(author.clone()), ..policy });
+                *doc = encode_over(&PolicyDoc { author: Some(author.clone()), ..policy }, doc);
                 continue;
             }
-            let Ok(stack) = StackDoc::deserialize(&*doc) else { continue };
-            let before = self.reader.object(id).await?.as_ref().map(StackDoc::read).transpose()?;
+            if !is_forma_stack(&StackId::from(id.as_str())) {
+                continue;
+            }
+            let stack = StackDoc::from_document(id, doc)?;
+            let before = StackDoc::load(&*self.reader, id).await?.map(|record| record.doc);
             if before.unwrap_or_default().policies != stack.policies {
                 edits.attached.insert(stack.label.clone(), stack.policies.clone());
                 let policy_author = author.is_limited.then(|| author.clone());
-                *doc = serde_json::json!(StackDoc { policy_author, ..stack });
+                *doc = encode_over(&StackDoc { policy_author, ..stack }, doc);
             }
         }
         if !(edits.named.is_empty() && edits.attached.is_empty()) {
@@ -195,13 +198,16 @@ impl FormaStacks {
             else {
                 continue;
             };
-            if !is_forma_stack(&StackId::from(id.as_str())) {
-                let Ok(policy) = PolicyDoc::deserialize(&*doc) else { continue };
+            if id.starts_with(POLICY_ID_PREFIX) {
+                let policy = PolicyDoc::from_document(id, doc)?;
                 let for_guests = version_for_guests(p, &policy, (&named, &stacks)).await?;
-                *doc = serde_json::json!(PolicyDoc { for_guests, ..policy });
+                *doc = encode_over(&PolicyDoc { for_guests, ..policy }, doc);
                 continue;
             }
-            let Ok(mut stack) = StackDoc::deserialize(&*doc) else { continue };
+            if !is_forma_stack(&StackId::from(id.as_str())) {
+                continue;
+            }
+            let mut stack = StackDoc::from_document(id, doc)?;
             let before = stacks.iter().find(|it| it.doc.label == stack.label);
             let mut labels: BTreeSet<String> = stack.shared_policies().map(str::to_owned).collect();
             stack.guest_of.retain(|label, _| labels.contains(label));
@@ -214,7 +220,7 @@ impl FormaStacks {
                 let version = self.version_as_guest(p, &label, (&named, &stacks)).await?;
                 stack.guest_of.extend(version.map(|version| (label, version)));
             }
-            *doc = serde_json::json!(stack);
+            *doc = encode_over(&stack, doc);
         }
         Ok(())
     }
@@ -242,7 +248,7 @@ impl FormaStacks {
         counts: fn(&Json) -> bool,
     ) -> Result<Vec<Author>, ControlError> {
         let Some(record) = self.known_stack(project, stack).await?.record else { return Ok(Vec::new()) };
-        let doc = StackDoc::read(&record)?;
+        let doc = record.doc;
         let mut named = self.policy_docs(project).await?;
         named.retain(|it| counts(&it.policy) && doc.shared_policies().any(|label| label == it.label));
         let mut authors: Vec<Author> = named.into_iter().filter_map(|it| it.author).collect();

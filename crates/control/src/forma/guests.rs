@@ -96,7 +96,7 @@ impl FormaStacks {
         project: &ProjectId,
         stacks: &[NamedStack],
     ) -> Result<Vec<Diagnostic>, ControlError> {
-        let mut guests = NamedStack::docs(stacks)?;
+        let mut guests = NamedStack::docs(stacks);
         guests.retain(|stack| !stack.guest_of.is_empty());
         if guests.is_empty() {
             return Ok(Vec::new());

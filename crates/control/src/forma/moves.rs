@@ -9,6 +9,7 @@ use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, Json, LookupRule, Mode, NativeId, Path, Plan, Planned, StackKey, Step,
 };
 use formwork_forma_model::stack_id;
+use formwork_store_core::Record as _;
 use std::collections::BTreeSet;
 
 /// The most creates per plan that are checked for an object that another stack manages. Each costs a query.
@@ -75,9 +76,10 @@ impl FormaPlanner {
                 if is_planned || owner.target() != Some(&step.target.name) {
                     continue;
                 }
-                let record = self.reader.object(owner.stack.as_str()).await?;
-                let Some(record) = record.filter(|record| record.type_name == super::STACK) else { continue };
-                let stack = StackDoc::read(&record)?.label;
+                let Some(record) = StackDoc::load(&*self.reader, owner.stack.as_str()).await? else {
+                    continue;
+                };
+                let stack = record.doc.label;
                 if stack_id(&plan.project, &stack) != owner.stack || !p.sees_stack(&stack) {
                     continue;
                 }

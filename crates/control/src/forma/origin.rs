@@ -251,7 +251,7 @@ impl FormaStacks {
         }
         request
             .origin()
-            .check_reached(&NamedStack::docs(&self.stacks_labelled(&plan.project, &labels).await?)?)
+            .check_reached(&NamedStack::docs(&self.stacks_labelled(&plan.project, &labels).await?))
     }
 }
 

@@ -226,7 +226,7 @@ impl FormaPlanner {
         self.demand_stacks(p, project, request, &stacks).await?;
         kept.extend(request.origin().check(
             request.mode,
-            &NamedStack::docs(&stacks)?,
+            &NamedStack::docs(&stacks),
             Some(&request.forma),
         )?);
         ReapedTargets::among(&targets).demand_declared(&request.forma)?;
@@ -246,7 +246,7 @@ impl FormaPlanner {
         kept.extend(self.exclude(&request.forma.selection, &mut input).await?);
         self.load(p, &mut input).await?;
         let replacements = still_replaced(replacements, &input.desired);
-        kept.extend(safeguards::inherit(request, &stacks, &mut input)?);
+        kept.extend(safeguards::inherit(request, &stacks, &mut input));
         if request.mode == Mode::Patch {
             kept.extend(self.complete_patch(&mut input).await?);
             self.load(p, &mut input).await?;

@@ -152,7 +152,7 @@ impl Formae {
             used: used(&prepared.plan, &prepared.rows),
             records: prepared.records,
             observed: prepared.observed.into_values().collect(),
-            owners: Owners::of(&request.origin(), NamedStack::docs(&stacks)?),
+            owners: Owners::of(&request.origin(), NamedStack::docs(&stacks)),
             places: places.arrivals(),
             partial_texts: prepared.partial_texts,
             effects: p.effects(),
@@ -251,7 +251,7 @@ impl Formae {
             if let Some(owners) = &rest.owners {
                 owners.demand_unchanged(&NamedStack::docs(
                     &self.stacks.stacks_labelled(&project, &labels).await?,
-                )?)?;
+                ))?;
             }
             let mut rows = Vec::new();
             for stack in &rest.stacks {

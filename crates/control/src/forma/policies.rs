@@ -7,14 +7,14 @@ use super::settings::SettingChange;
 use super::stacks::{NamedStack, RecordChanges, StackRecord};
 use crate::query::Query;
 use crate::{ApplyForma, ControlError};
-use formwork_core_model::{Json, Plan, ProjectId, WireCode, sha256_hex};
+use formwork_core_model::{Json, Plan, ProjectId, sha256_hex};
 use formwork_forma_model::Forma;
-use formwork_store_core::{Link, ListQuery, NewObject, ObjectChange, ObjectWrite, StoredObject, UniqueKey};
+use formwork_store_core::{Link, NewObject, ObjectChange, ObjectWrite, Record, UniqueKey};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The object type of the records.
-const POLICY: &str = "forma_policy";
+/// The start of the ids of the records.
+pub(super) const POLICY_ID_PREFIX: &str = "pol_";
 
 /// The stored record of a policy.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -30,12 +30,15 @@ pub(super) struct PolicyDoc {
     pub(super) for_guests: Option<GuestVersion>,
 }
 
-impl PolicyDoc {
-    fn read(record: &StoredObject) -> Result<Self, ControlError> {
-        serde_json::from_value(record.doc.clone()).map_err(|_| {
-            let message = format!("The record of policy '{}' can't be read.", record.id);
-            ControlError::new(WireCode::InternalError, message)
-        })
+impl Record for PolicyDoc {
+    const TYPE: &'static str = "forma_policy";
+
+    fn keys(&self) -> Vec<UniqueKey> {
+        vec![UniqueKey { key: "label".to_owned(), value: self.label.clone() }]
+    }
+
+    fn links(&self) -> Vec<Link> {
+        vec![listed()]
     }
 }
 
@@ -75,9 +78,8 @@ impl FormaStacks {
                 author: None,
                 for_guests: None,
             };
-            let record = self.reader.object(&id).await?;
-            let before = record.as_ref().map(PolicyDoc::read).transpose()?.map(|doc| doc.policy);
-            let values = [before.as_ref(), Some(&after.policy)];
+            let record = PolicyDoc::load(&*self.reader, &id).await?;
+            let values = [record.as_ref().map(|record| &record.doc.policy), Some(&after.policy)];
             let place = forma.source_map.place(&policy.path);
             let Some(mut change) = SettingChange::policy(None, values, &BTreeMap::new(), place) else {
                 continue;
@@ -85,25 +87,7 @@ impl FormaStacks {
             let stacks = self.stack_records(project, &Query::default(), "stack").await?;
             change.name_users(&users_of(&policy.label, &stacks).collect::<Vec<_>>());
             settings.push(change);
-            let doc = serde_json::to_value(&after).unwrap_or_default();
-            let keys = vec![UniqueKey { key: "label".to_owned(), value: after.label }];
-            writes.push(match record {
-                None => ObjectWrite::Insert(NewObject {
-                    id,
-                    type_name: POLICY.to_owned(),
-                    project: Some(project.clone()),
-                    doc,
-                    keys,
-                    links: vec![listed()],
-                }),
-                Some(record) => ObjectWrite::Update(ObjectChange {
-                    id,
-                    expected_version: Some(record.version),
-                    doc,
-                    keys,
-                    links: vec![listed()],
-                }),
-            });
+            writes.push(after.write(&id, Some(project), record.as_ref().map(|record| &record.original)));
         }
         Ok(RecordChanges { writes, settings })
     }
@@ -131,8 +115,8 @@ impl FormaStacks {
         let RecordChanges { mut writes, mut settings } = RecordChanges::default();
         for policy in forma.policies.iter().filter(|policy| !used.contains(&*policy.label)) {
             let id = id_of(project, &policy.label);
-            if let Some(record) = self.reader.object(&id).await? {
-                let before = PolicyDoc::read(&record)?.policy;
+            if let Some(record) = PolicyDoc::load(&*self.reader, &id).await? {
+                let before = record.doc.policy;
                 settings.extend(SettingChange::policy(None, [Some(&before), None], &BTreeMap::new(), None));
                 writes.push(ObjectWrite::Delete { id });
             }
@@ -149,15 +133,8 @@ impl FormaStacks {
     }
 
     pub(super) async fn policy_docs(&self, project: &ProjectId) -> Result<Vec<PolicyDoc>, ControlError> {
-        let query = ListQuery {
-            type_name: POLICY.to_owned(),
-            projects: vec![project.clone()],
-            linked: Some(listed()),
-            limit: usize::MAX,
-            offset: 0,
-        };
-        let records = self.reader.objects(&query).await?.items;
-        records.iter().map(PolicyDoc::read).collect()
+        let query = PolicyDoc::query().in_project(project).linked(listed());
+        Ok(PolicyDoc::list(&*self.reader, &query).await?.map(|record| record.doc).items)
     }
 }
 
@@ -187,7 +164,7 @@ fn listed() -> Link {
 }
 
 fn id_of(project: &ProjectId, label: &str) -> String {
-    format!("pol_{}", &sha256_hex(format!("{project}\n{label}").as_bytes())[..24])
+    format!("{POLICY_ID_PREFIX}{}", &sha256_hex(format!("{project}\n{label}").as_bytes())[..24])
 }
 
 /// The policies of a stack, with references to shared policies resolved.

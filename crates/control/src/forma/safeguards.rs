@@ -2,7 +2,7 @@
 
 use super::FormaPlanner;
 use super::plan::FormaPlanInput;
-use super::stacks::{NamedStack, StackDoc};
+use super::stacks::NamedStack;
 use crate::deploy::Clearance;
 use crate::deploy::import::target_stand_in;
 use crate::deploy::import_calls::Instances;
@@ -24,7 +24,7 @@ pub(super) fn inherit(
     request: &ApplyForma,
     stacks: &[NamedStack],
     input: &mut FormaPlanInput,
-) -> Result<Vec<Diagnostic>, ControlError> {
+) -> Vec<Diagnostic> {
     let forma = &request.forma;
     let is_patch = request.mode == Mode::Patch;
     let declared: HashMap<&Path, _> = forma.resources.iter().map(|it| (&it.path, it)).collect();
@@ -35,7 +35,7 @@ pub(super) fn inherit(
         if own.is_some() && !is_patch {
             continue;
         }
-        let stored = known.record.as_ref().map(StackDoc::read).transpose()?.unwrap_or_default().safeguards;
+        let stored = known.doc().map(|doc| doc.safeguards).unwrap_or_default();
         let rows = input.rows.iter().filter(|row| is_patch && row.stack == stack.id && row.current.is_some());
         let mut rows: HashMap<_, &Row> = rows.map(|row| ((&row.type_name, row.label.clone()), row)).collect();
         for resource in &mut stack.resources {
@@ -65,7 +65,7 @@ pub(super) fn inherit(
             );
         }
     }
-    Ok(warnings)
+    warnings
 }
 
 /// The error for a failed plan, with the planner's template hints reworded for a forma.

@@ -122,7 +122,7 @@ impl State {
             // The right to plan is not enough: a plan shows no secret.
             let p = &self.pipeline.authoriser.clear(p, project, Purpose::Apply, reading.into()).await?;
             let named = self.stacks.known_stack(project, stack).await?;
-            let doc = named.record.as_ref().map(StackDoc::read).transpose()?.unwrap_or_default();
+            let doc = named.doc().cloned().unwrap_or_default();
             let not_found = || {
                 let message = format!("The stack '{stack}' has no secret output '{name}'.");
                 ControlError::new(WireCode::ResourceNotFound, message)

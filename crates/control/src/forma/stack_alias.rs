@@ -14,6 +14,7 @@ use formwork_core_model::{
     ProjectId, StackDesired, StackKey, TypeName,
 };
 use formwork_forma_model::{Forma, Stack};
+use formwork_store_core::{ObjectWrite, Record as _};
 use std::collections::BTreeSet;
 
 /// A rename that has not happened yet, or that an earlier apply did not finish.
@@ -46,10 +47,9 @@ impl FormaStacks {
             let has_resources = || forma.resources.iter().any(|it| it.stack == stack.label);
             let Some(alias) = stack.alias.as_deref().filter(|_| has_resources()) else { continue };
             let Some(old) = self.known_stack(project, alias).await?.record else { continue };
-            let rename = StackRename { from: StackRecord::read(&old)?, to: stack.label.to_string() };
+            let rename = StackRename { from: old, to: stack.label.to_string() };
             let new = self.known_stack(project, &stack.label).await?.record;
-            let would_merge = match new.as_ref().map(StackDoc::read).transpose()?.map(|doc| doc.renamed_from)
-            {
+            let would_merge = match new.map(|record| record.doc.renamed_from) {
                 None => false,
                 Some(Some(former)) if former == rename.former() => false,
                 // The rename is finished, and another stack has taken the old label since.
@@ -137,16 +137,14 @@ impl FormaStacks {
             ])
         });
         let moves: Vec<[Address<'_>; 2]> = moves.collect();
-        for object in all_stacks(&*self.reader, &plan.project).await? {
-            let StackRecord { id, mut doc, .. } = StackRecord::read(&object)?;
+        for StackRecord { id, mut doc, original, .. } in all_stacks(&*self.reader, &plan.project).await? {
             let label = doc.label.clone();
             if doc.outputs.is_empty() || is_renamed(&label) || named.iter().any(|it| it.label == label) {
                 continue;
             }
             if self.follow_outputs((&plan.project, &id), &mut doc.outputs, &moves) {
                 warnings.extend(p.sees_stack(&label).then(|| outputs_follow(&label)));
-                let stack = NamedStack { label, id, record: Some(object), inherited: None };
-                changes.writes.push(stack.write(&plan.project, &doc));
+                changes.writes.push(ObjectWrite::Update(doc.change(&original)));
             }
         }
         Ok(warnings)

@@ -5,6 +5,7 @@ use super::effects::Author;
 use super::guests::GuestVersion;
 use super::settings::SettingChange;
 use crate::access::stacks::stack_request;
+use crate::damaged::reported;
 use crate::query::Query;
 use crate::{ApplyForma, ControlError, EnvironmentName, Principal, access};
 use formwork_core_model::{
@@ -14,7 +15,8 @@ use formwork_core_model::{
 use formwork_engine::Ending;
 use formwork_forma_model::{Forma, Safeguards, Stack, stack_id};
 use formwork_store_core::{
-    Link, ListQuery, NewObject, ObjectChange, ObjectWrite, Reader, StoreError, StoredObject, UniqueKey,
+    Link, ListQuery, ObjectWrite, Original, Reader, Record, StoreError, StoredObject, StoredRecord,
+    UniqueKey, UnreadableRecord,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -119,12 +121,17 @@ impl StackDoc {
     pub(super) fn shared_policies(&self) -> impl Iterator<Item = &str> {
         self.policies.iter().filter_map(|policy| policy["$ref"].as_str()?.strip_prefix("policy://"))
     }
+}
 
-    pub(crate) fn read(object: &StoredObject) -> Result<Self, ControlError> {
-        serde_json::from_value(object.doc.clone()).map_err(|_| {
-            let message = format!("The record of stack '{}' can't be read.", object.id);
-            ControlError::new(formwork_core_model::WireCode::InternalError, message)
-        })
+impl Record for StackDoc {
+    const TYPE: &'static str = STACK;
+
+    fn keys(&self) -> Vec<UniqueKey> {
+        vec![UniqueKey { key: "label".to_owned(), value: self.label.clone() }]
+    }
+
+    fn links(&self) -> Vec<Link> {
+        vec![listed()]
     }
 }
 
@@ -144,7 +151,7 @@ fn attached(mut policies: Vec<Json>, more: Vec<Json>) -> Vec<Json> {
 pub(crate) struct NamedStack {
     pub(crate) label: String,
     pub(crate) id: StackId,
-    pub(crate) record: Option<StoredObject>,
+    pub(crate) record: Option<StackRecord>,
     /// For a stack that a rename creates, the record that it starts from.
     pub(super) inherited: Option<StackDoc>,
 }
@@ -153,35 +160,24 @@ impl NamedStack {
     /// The time from which its TTL counts; `None` for a new stack.
     pub(super) fn created_at(&self) -> Option<Timestamp> {
         match &self.record {
-            Some(record) => Some(StackRecord::read(record).ok()?.created_at),
+            Some(record) => Some(record.created_at),
             None => Some(self.inherited.as_ref()?.renamed_from.as_ref()?.created_at),
         }
     }
 
+    /// The document of its record, if it exists.
+    pub(crate) fn doc(&self) -> Option<&StackDoc> {
+        self.record.as_ref().map(|record| &record.doc)
+    }
+
     /// The records of those of these stacks that exist.
-    pub(crate) fn docs(stacks: &[Self]) -> Result<Vec<StackDoc>, ControlError> {
-        stacks.iter().filter_map(|stack| stack.record.as_ref()).map(StackDoc::read).collect()
+    pub(crate) fn docs(stacks: &[Self]) -> Vec<StackDoc> {
+        stacks.iter().filter_map(Self::doc).cloned().collect()
     }
 
     /// The write that creates or replaces its record. It fails if the record has changed since it was read.
     pub(super) fn write(&self, project: &ProjectId, doc: &StackDoc) -> ObjectWrite {
-        let id = self.id.to_string();
-        let doc = serde_json::to_value(doc).unwrap_or_default();
-        let keys = vec![UniqueKey { key: "label".to_owned(), value: self.label.clone() }];
-        let links = vec![listed()];
-        match &self.record {
-            None => {
-                let (type_name, project) = (STACK.to_owned(), Some(project.clone()));
-                ObjectWrite::Insert(NewObject { id, type_name, project, doc, keys, links })
-            }
-            Some(record) => ObjectWrite::Update(ObjectChange {
-                id,
-                expected_version: Some(record.version),
-                doc,
-                keys,
-                links,
-            }),
-        }
+        doc.write(self.id.as_str(), Some(project), self.record.as_ref().map(|record| &record.original))
     }
 }
 
@@ -197,15 +193,22 @@ pub(crate) struct RecordChanges {
 pub(crate) struct StackRecord {
     pub(crate) id: StackId,
     pub(crate) doc: StackDoc,
+    /// The time from which its TTL counts.
     pub(crate) created_at: Timestamp,
+    pub(super) original: Original,
 }
 
 impl StackRecord {
-    pub(crate) fn read(object: &StoredObject) -> Result<Self, ControlError> {
-        let doc = StackDoc::read(object)?;
+    pub(crate) fn decode(object: StoredObject) -> Result<Self, UnreadableRecord> {
+        StackDoc::decode(object).map(Self::from)
+    }
+}
+
+impl From<StoredRecord<StackDoc>> for StackRecord {
+    fn from(StoredRecord { id, doc, created_at, original, .. }: StoredRecord<StackDoc>) -> Self {
         // A rename must not extend a TTL.
-        let created_at = doc.renamed_from.as_ref().map_or(object.created_at, |former| former.created_at);
-        Ok(Self { id: StackId::from(object.id.as_str()), doc, created_at })
+        let created_at = doc.renamed_from.as_ref().map_or(created_at, |former| former.created_at);
+        Self { id: id.into(), doc, created_at, original }
     }
 }
 
@@ -218,17 +221,22 @@ impl FormaStacks {
         query: &Query,
         field: &str,
     ) -> Result<Vec<StackRecord>, ControlError> {
-        let objects = match query.only(field) {
+        let mut records = match query.only(field) {
             Some(labels) => self.stacks_named(project, labels).await?,
             None => all_stacks(&*self.reader, project).await?,
         };
-        let mut records = Vec::new();
-        for object in &objects {
-            let record = StackRecord::read(object)?;
-            if query.allows(field, &record.doc.label) {
-                records.push(record);
-            }
-        }
+        records.retain(|record| query.allows(field, &record.doc.label));
+        records.sort_by(|left, right| left.doc.label.cmp(&right.doc.label));
+        Ok(records)
+    }
+
+    /// The stacks of a project that can be read, ordered by label. The others are logged, so that background work goes on.
+    pub(crate) async fn readable_stacks(
+        &self,
+        project: &ProjectId,
+    ) -> Result<Vec<StackRecord>, ControlError> {
+        let objects = self.reader.objects(&stacks_of(project)).await?.items;
+        let mut records: Vec<_> = objects.into_iter().map(StackRecord::decode).filter_map(reported).collect();
         records.sort_by(|left, right| left.doc.label.cmp(&right.doc.label));
         Ok(records)
     }
@@ -237,12 +245,12 @@ impl FormaStacks {
         &self,
         project: &ProjectId,
         labels: Vec<&str>,
-    ) -> Result<Vec<StoredObject>, ControlError> {
-        let mut objects = Vec::new();
+    ) -> Result<Vec<StackRecord>, ControlError> {
+        let mut records = Vec::new();
         for label in BTreeSet::from_iter(labels) {
-            objects.extend(self.known_stack(project, label).await?.record);
+            records.extend(self.known_stack(project, label).await?.record);
         }
-        Ok(objects)
+        Ok(records)
     }
 
     /// The desired stacks, and the existing stacks that a forma declares or gives outputs without resources.
@@ -272,7 +280,7 @@ impl FormaStacks {
         label: &str,
     ) -> Result<NamedStack, ControlError> {
         let id = stack_id(project, label);
-        let record = self.reader.object(id.as_str()).await?;
+        let record = StackDoc::load(&*self.reader, id.as_str()).await?.map(StackRecord::from);
         Ok(NamedStack { label: label.to_owned(), id, record, inherited: None })
     }
 
@@ -291,7 +299,7 @@ impl FormaStacks {
     /// The writes that update stack records to match a forma. `shared` holds the named policies.
     ///
     /// # Errors
-    /// A record that can't be read; `VALIDATION_FAILED` if outputs would be lost to a mistake in the forma.
+    /// `VALIDATION_FAILED` if outputs would be lost to a mistake in the forma.
     pub(super) fn record_writes(
         &self,
         project: &ProjectId,
@@ -305,7 +313,7 @@ impl FormaStacks {
         let mode = request.mode;
         for stack @ NamedStack { label, id, record, inherited } in known {
             let declared = forma.stacks.iter().find(|stack| *stack.label == **label);
-            let before = record.as_ref().map(StackDoc::read).transpose()?.or_else(|| inherited.clone());
+            let before = stack.doc().or(inherited.as_ref()).cloned();
             let mut after = StackDoc::declared(label, declared, mode, before.as_ref());
             after.outputs.extend(super::outputs::declared(forma, label));
             after.outputs.extend(self.sealed_outputs(forma, (label, id), before.as_ref()));
@@ -381,15 +389,12 @@ pub(crate) async fn emptied(
 pub(crate) async fn all_stacks(
     reader: &dyn Reader,
     project: &ProjectId,
-) -> Result<Vec<StoredObject>, ControlError> {
-    let query = ListQuery {
-        type_name: STACK.to_owned(),
-        projects: vec![project.clone()],
-        linked: Some(listed()),
-        limit: usize::MAX,
-        offset: 0,
-    };
-    Ok(reader.objects(&query).await?.items)
+) -> Result<Vec<StackRecord>, ControlError> {
+    Ok(StackDoc::list(reader, &stacks_of(project)).await?.map(StackRecord::from).items)
+}
+
+fn stacks_of(project: &ProjectId) -> ListQuery {
+    StackDoc::query().in_project(project).linked(listed())
 }
 
 /// The ids of the stacks of a project, ordered by label.
@@ -397,8 +402,7 @@ pub(crate) async fn stack_ids(
     reader: &dyn Reader,
     project: &ProjectId,
 ) -> Result<Vec<StackId>, ControlError> {
-    let objects = all_stacks(reader, project).await?;
-    let mut records = objects.iter().map(StackRecord::read).collect::<Result<Vec<_>, _>>()?;
+    let mut records = all_stacks(reader, project).await?;
     records.sort_by(|left, right| left.doc.label.cmp(&right.doc.label));
     Ok(records.into_iter().map(|record| record.id).collect())
 }

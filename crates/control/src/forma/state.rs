@@ -270,7 +270,7 @@ impl State {
         let p = &self.pipeline.authoriser.clear(p, &project, Purpose::Destroy, effects).await?;
         let known = self.stacks.stacks_labelled(&project, &stacks).await?;
         let mut warnings =
-            Origin::of(&request.options).check(Mode::Reconcile, &NamedStack::docs(&known)?, None)?;
+            Origin::of(&request.options).check(Mode::Reconcile, &NamedStack::docs(&known), None)?;
         let going: BTreeSet<RowId> = chosen.iter().map(|(_, row)| row.id.clone()).collect();
         let all = self.stacks.stack_rows(&project).await?;
         demand_unreferenced(p, &all, &going)?;

@@ -80,7 +80,7 @@ impl State {
             self.pipeline.locks.demand_idle(p, &stack.id).await?;
         }
         let origin = Origin::of(&request.options);
-        let warnings = origin.check(Mode::Reconcile, &NamedStack::docs(&known)?, None)?;
+        let warnings = origin.check(Mode::Reconcile, &NamedStack::docs(&known), None)?;
         let prepared = self.planned_move(p, &project, source, to, &origin).await?;
         let request = AssessRequest { clearance: p, options: &request.options, intent };
         let assessed = self.pipeline.assessor.assess(prepared, request, &FrontEndWarnings(warnings)).await?;
@@ -163,7 +163,7 @@ impl State {
         let mut changes = RecordChanges::default();
         for (label, after) in &docs {
             let stack = self.stacks.known_stack(project, label).await?;
-            let before = stack.record.as_ref().map(StackDoc::read).transpose()?;
+            let before = stack.doc().cloned();
             if before.as_ref() != Some(after) && !(is_last && label == from.stack) {
                 changes.writes.push(stack.write(project, after));
             }

@@ -13,13 +13,11 @@ use formwork_core_model::{
 use formwork_engine::Discovered;
 use formwork_planner::{Import, ImportKey, PlanOutput};
 use formwork_store_core::{
-    Link, ListQuery, NewObject, ObjectWrite, Reader, StoreError, StoredObject, UniqueKey,
+    Link, ListQuery, NewObject, ObjectWrite, Reader, Record, StoreError, StoredObject, UniqueKey,
+    UnreadableRecord,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-
-/// The object type of the records.
-const FOUND: &str = "forma_found";
 
 /// The maximum number of records that one query lists.
 const MAX_RECORDS: usize = 1_000_000;
@@ -105,7 +103,7 @@ impl FormaStacks {
     pub(crate) async fn found_docs(&self, project: &ProjectId) -> Result<Vec<UnmanagedDoc>, ControlError> {
         let reaped = self.reaped(project).await?;
         let records = self.reader.objects(&records(project, None)).await?.items;
-        let mut docs: Vec<UnmanagedDoc> = records.iter().filter_map(UnmanagedDoc::read).collect();
+        let mut docs: Vec<UnmanagedDoc> = records.iter().map(UnmanagedDoc::read).collect::<Result<_, _>>()?;
         docs.retain(|doc| !reaped.contains(&doc.target));
         for doc in &mut docs {
             withhold_content(doc, self.catalog.hints());
@@ -133,8 +131,8 @@ impl FormaStacks {
         for name in names {
             for key in ["label", "native_id"] {
                 let key = key_at(key, target, &resource.type_name, name.as_str());
-                let record = self.reader.find_object(Some(project), FOUND, &key).await?;
-                let Some(doc) = record.as_ref().and_then(UnmanagedDoc::read) else { continue };
+                let record = self.reader.find_object(Some(project), UnmanagedDoc::TYPE, &key).await?;
+                let Some(doc) = record.as_ref().map(UnmanagedDoc::read).transpose()? else { continue };
                 if doc.is_unmanaged(project, scopes).await? {
                     return Ok(Some(doc.native_id));
                 }
@@ -165,21 +163,27 @@ impl UnmanagedDoc {
         Ok(scopes.owners(location, &self.type_name, &self.native_id).await?.is_empty())
     }
 
-    /// Parses a record. One of an unknown shape is ignored. Pass it to [`withhold_content`] before showing its properties.
-    pub(crate) fn read(record: &StoredObject) -> Option<Self> {
-        serde_json::from_value(record.doc.clone()).ok()
+    /// Decodes a record. Pass it to [`withhold_content`] before showing its properties.
+    pub(crate) fn read(record: &StoredObject) -> Result<Self, UnreadableRecord> {
+        Self::from_document(&record.id, &record.doc)
     }
 
     pub(crate) fn record(&self, project: &ProjectId) -> NewObject {
+        self.new_object(&found_id(project, &self.target, &self.type_name, &self.native_id), Some(project))
+    }
+}
+
+impl Record for UnmanagedDoc {
+    const TYPE: &'static str = "forma_found";
+    const REMEDY: &'static str = "replace it with `formwork discover`";
+
+    fn keys(&self) -> Vec<UniqueKey> {
         let key = |key, value| key_at(key, &self.target, &self.type_name, value);
-        NewObject {
-            id: found_id(project, &self.target, &self.type_name, &self.native_id),
-            type_name: FOUND.to_owned(),
-            project: Some(project.clone()),
-            doc: serde_json::to_value(self).unwrap_or_default(),
-            keys: vec![key("label", &self.label), key("native_id", self.native_id.as_str())],
-            links: vec![at_target(self.target.as_str())],
-        }
+        vec![key("label", &self.label), key("native_id", self.native_id.as_str())]
+    }
+
+    fn links(&self) -> Vec<Link> {
+        vec![at_target(self.target.as_str())]
     }
 }
 
@@ -216,9 +220,7 @@ pub(crate) fn found_id(
 
 /// The query for the records of a project, or of one of its targets.
 pub(crate) fn records(project: &ProjectId, target: Option<&str>) -> ListQuery {
-    let type_name = FOUND.to_owned();
-    let projects = vec![project.clone()];
-    ListQuery { type_name, projects, linked: target.map(at_target), limit: MAX_RECORDS, offset: 0 }
+    UnmanagedDoc::query().in_project(project).linked(target.map(at_target)).page(MAX_RECORDS, 0)
 }
 
 /// The writes that delete the records of a target.

@@ -125,7 +125,7 @@ impl Formations {
             };
             let doc = FormationDoc::creating(&request.name, request.metadata, pending);
             let doc = FormationDoc { environment: request.options.environment.clone(), ..doc };
-            prepared.records.push(doc.insert(&stack, &project));
+            prepared.records.push(doc.creation(&stack, &project));
             let deploy = Deploy { formation: stack, operation };
             let checks = DeployChecks { formations: self, new_name: Some(&request.name) };
             self.start_formation(p, prepared, &request.options, &checks, deploy).await
@@ -193,7 +193,7 @@ impl Formations {
             }),
             ..existing.doc.clone()
         };
-        prepared.records.push(doc.update(id, Some(existing.version)));
+        prepared.records.push(existing.replaced_by(&doc));
         let deploy = Deploy { formation: id.clone(), operation };
         let checks = DeployChecks { formations: self, new_name: None };
         self.start_formation(p, prepared, &request.options, &checks, deploy).await

@@ -54,7 +54,7 @@ impl Formations {
                 }),
                 ..existing.doc.clone()
             };
-            prepared.records.push(doc.update(id, Some(existing.version)));
+            prepared.records.push(existing.replaced_by(&doc));
             let checks = DeleteChecks { formations: self, record: &existing };
             self.start_formation(p, prepared, options, &checks, Deploy { formation: id.clone(), operation })
                 .await

@@ -6,15 +6,12 @@ use super::record::{FormationDoc, FormationRecord, open_template};
 use super::{FormationRecords, FormationViews};
 use crate::{ControlError, Principal, TemplateInput, access};
 use formwork_core_model::{ActorId, Json, OperationId, ProjectId, Sealed, StackId, Timestamp, WireCode};
-use formwork_store_core::{NewObject, ObjectWrite, Page, StoredObject};
+use formwork_store_core::{ObjectWrite, Page, Record};
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 /// How many revisions of a formation are kept.
 const MAX_REVISIONS: u64 = 100;
-
-/// The object type of revisions.
-const TYPE: &str = "formation_revision";
 
 /// A revision, with its secrets masked.
 #[derive(Clone, Debug)]
@@ -48,6 +45,10 @@ struct RevisionDoc {
     at: Timestamp,
 }
 
+impl Record for RevisionDoc {
+    const TYPE: &'static str = "formation_revision";
+}
+
 /// The deploy that creates a revision.
 pub(crate) struct RevisionSource<'a> {
     pub(crate) operation: &'a OperationId,
@@ -73,14 +74,7 @@ pub(crate) fn keep_revision(
         actor: deployed.actor,
         at: deployed.at,
     };
-    let insert = ObjectWrite::Insert(NewObject {
-        id: object_id(id, doc.revision),
-        type_name: TYPE.to_owned(),
-        project: project.cloned(),
-        doc: serde_json::to_value(kept).unwrap_or_default(),
-        keys: Vec::new(),
-        links: Vec::new(),
-    });
+    let insert = ObjectWrite::Insert(kept.new_object(&object_id(id, doc.revision), project));
     let outlived = doc.revision.checked_sub(MAX_REVISIONS).filter(|number| *number > 0);
     let forget = outlived.map(|number| ObjectWrite::Delete { id: object_id(id, number) });
     std::iter::once(insert).chain(forget).collect()
@@ -121,8 +115,8 @@ impl FormationViews {
             let mut items = Vec::new();
             for number in numbers.rev().skip(offset).take(limit) {
                 // A deploy may have pruned this revision since the record was read.
-                if let Some(object) = self.reader.object(&object_id(id, number)).await? {
-                    items.push(view(id, read(&object)?));
+                if let Some(revision) = RevisionDoc::load(&*self.reader, &object_id(id, number)).await? {
+                    items.push(view(id, revision.doc));
                 }
             }
             Ok(Page { items, total })
@@ -169,19 +163,13 @@ impl FormationRecords {
     }
 
     async fn revision(&self, record: &FormationRecord, number: u64) -> Result<RevisionDoc, ControlError> {
-        let object = self.reader.object(&object_id(&record.id, number)).await?;
+        let revision = RevisionDoc::load(&*self.reader, &object_id(&record.id, number)).await?;
         let missing = || {
             let message = format!("Formation '{}' has no revision {number}.", record.id);
             ControlError::new(WireCode::ResourceNotFound, message)
         };
-        read(&object.ok_or_else(missing)?)
+        Ok(revision.ok_or_else(missing)?.doc)
     }
-}
-
-fn read(object: &StoredObject) -> Result<RevisionDoc, ControlError> {
-    RevisionDoc::deserialize(&object.doc).map_err(|_| {
-        ControlError::new(WireCode::InternalError, format!("The revision '{}' can't be read.", object.id))
-    })
 }
 
 fn view(id: &StackId, doc: RevisionDoc) -> RevisionView {

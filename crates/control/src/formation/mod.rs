@@ -31,7 +31,9 @@ pub(crate) use plan::PLACEHOLDER_ID;
 pub use plan::{ObservePolicy, PlanFormation, PlannedFormation};
 pub use purge::{Purge, PurgedFormation};
 pub use record::FormationStatus;
-pub(crate) use record::{FormationDoc, FormationRecord, PendingDeploy, TYPE as FORMATION, live_link};
+pub(crate) use record::{
+    FormationDoc, FormationRecord, PendingDeploy, TYPE as FORMATION, live_formations, live_in, live_link,
+};
 pub use saved::SavedPlanView;
 pub use source_lines::MaskedSource;
 pub use validate::{ValidateFormation, Validation};

@@ -3,13 +3,13 @@
 //! from the store.
 
 use super::Formations;
-use super::record::{FormationDoc, FormationRecord, TYPE};
+use super::record::{FormationDoc, FormationRecord};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
 use crate::{ControlError, Principal, TemplateInput, access};
 use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Json, Path, StackId};
 use formwork_iam::Srn;
-use formwork_store_core::{DomainError, DomainTx, ListQuery};
+use formwork_store_core::{DomainError, DomainTx, Record as _};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
 
@@ -81,17 +81,10 @@ impl Formations {
     async fn formations_to_purge(&self) -> Result<Vec<PurgedFormation>, ControlError> {
         let mut found = Vec::new();
         for offset in (0..).step_by(BATCH) {
-            let query = ListQuery {
-                type_name: TYPE.to_owned(),
-                projects: Vec::new(),
-                linked: None,
-                limit: BATCH,
-                offset,
-            };
-            let page = self.reader.objects(&query).await?;
+            let page = self.reader.objects(&FormationDoc::query().page(BATCH, offset)).await?;
             let last = page.items.len() < BATCH;
             for object in page.items {
-                found.extend(self.exposed(FormationRecord::from_object(object)?)?);
+                found.extend(self.exposed(FormationRecord::decode(object)?)?);
             }
             if last {
                 break;
@@ -144,13 +137,12 @@ pub(super) fn without(outputs: Json, names: &BTreeSet<String>) -> Json {
 
 /// Removes outputs from a record, unless a deploy has started since and will rewrite them.
 fn purge(tx: &mut dyn DomainTx, formation: &PurgedFormation) -> Result<(), DomainError> {
-    let Some(object) = tx.get(formation.id.as_str())? else { return Ok(()) };
-    let Ok(mut doc) = serde_json::from_value::<FormationDoc>(object.doc) else { return Ok(()) };
-    if doc.pending.is_some() {
+    let Some(mut record) = FormationDoc::load_in(tx, formation.id.as_str())? else { return Ok(()) };
+    if record.doc.pending.is_some() {
         return Ok(());
     }
-    doc.outputs = doc.outputs.map(|outputs| without(outputs, &formation.outputs));
-    tx.update(doc.change(&formation.id, Some(object.version))).map(drop)
+    record.doc.outputs = record.doc.outputs.map(|outputs| without(outputs, &formation.outputs));
+    record.update(tx)
 }
 
 #[cfg(test)]

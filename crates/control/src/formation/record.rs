@@ -9,7 +9,10 @@ use formwork_core_model::{
     Failure, InstanceKey, Json, OperationId, OperationKind, ProjectId, Sealed, StackId, WireCode,
 };
 use formwork_iam::Srn;
-use formwork_store_core::{Link, NewObject, ObjectChange, ObjectWrite, StoredObject, UniqueKey};
+use formwork_store_core::{
+    Link, ListQuery, ObjectWrite, Original, Reader, Record, StoredObject, StoredRecord, UniqueKey,
+    UnreadableRecord,
+};
 use serde::{Deserialize, Serialize};
 
 /// The object type of formation records.
@@ -97,30 +100,23 @@ pub(crate) struct PendingDeploy {
 pub(crate) struct FormationRecord {
     pub(crate) id: StackId,
     pub(crate) project: ProjectId,
-    pub(crate) version: u64,
     pub(crate) doc: FormationDoc,
+    pub(crate) original: Original,
     pub(crate) created_at: formwork_core_model::Timestamp,
     pub(crate) updated_at: formwork_core_model::Timestamp,
 }
 
 impl FormationRecord {
-    /// Reads a stored record.
-    pub(crate) fn from_object(object: StoredObject) -> Result<Self, ControlError> {
-        let unreadable = |_| {
-            ControlError::new(
-                WireCode::InternalError,
-                format!("The record of formation '{}' can't be read.", object.id),
-            )
-        };
-        let doc = serde_json::from_value(object.doc.clone()).map_err(unreadable)?;
-        Ok(Self {
-            id: object.id.as_str().into(),
-            project: object.project.unwrap_or_else(|| "".into()),
-            version: object.version,
-            doc,
-            created_at: object.created_at,
-            updated_at: object.updated_at,
-        })
+    /// Decodes the object of a formation.
+    pub(crate) fn decode(object: StoredObject) -> Result<Self, UnreadableRecord> {
+        let project = object.project.clone().ok_or_else(|| UnreadableRecord::at(&object, "project"))?;
+        let StoredRecord { id, doc, created_at, updated_at, original, .. } = FormationDoc::decode(object)?;
+        Ok(Self { id: id.into(), project, doc, original, created_at, updated_at })
+    }
+
+    /// The write that stores another document. It fails if the record has changed since it was read.
+    pub(crate) fn replaced_by(&self, doc: &FormationDoc) -> ObjectWrite {
+        ObjectWrite::Update(doc.change(&self.original))
     }
 
     /// The access request for an action on this formation.
@@ -162,32 +158,13 @@ impl FormationDoc {
     }
 
     /// The write that creates the record.
-    pub(crate) fn insert(&self, id: &StackId, project: &ProjectId) -> ObjectWrite {
-        ObjectWrite::Insert(NewObject {
-            id: id.to_string(),
-            type_name: TYPE.to_owned(),
-            project: Some(project.clone()),
-            doc: serde_json::to_value(self).unwrap_or_default(),
-            keys: self.keys(),
-            links: self.links(),
-        })
+    pub(crate) fn creation(&self, id: &StackId, project: &ProjectId) -> ObjectWrite {
+        ObjectWrite::Insert(self.new_object(id.as_str(), Some(project)))
     }
+}
 
-    /// The write that changes the record.
-    pub(crate) fn update(&self, id: &StackId, expected_version: Option<u64>) -> ObjectWrite {
-        ObjectWrite::Update(self.change(id, expected_version))
-    }
-
-    /// The change of the record, as part of another transaction.
-    pub(crate) fn change(&self, id: &StackId, expected_version: Option<u64>) -> ObjectChange {
-        ObjectChange {
-            id: id.to_string(),
-            expected_version,
-            doc: serde_json::to_value(self).unwrap_or_default(),
-            keys: self.keys(),
-            links: self.links(),
-        }
-    }
+impl Record for FormationDoc {
+    const TYPE: &'static str = TYPE;
 
     /// A name is taken as long as its formation is not deleted.
     fn keys(&self) -> Vec<UniqueKey> {
@@ -203,6 +180,20 @@ impl FormationDoc {
 /// The link that lists the formations that are not deleted.
 pub(crate) fn live_link() -> Link {
     Link { field: "live".to_owned(), to: "formations".to_owned() }
+}
+
+/// The query for the formations of a project that are not deleted.
+pub(crate) fn live_in(project: &ProjectId) -> ListQuery {
+    FormationDoc::query().in_project(project).linked(live_link())
+}
+
+/// The formations of a project that are not deleted, oldest first.
+pub(crate) async fn live_formations(
+    reader: &dyn Reader,
+    project: &ProjectId,
+) -> Result<Vec<FormationRecord>, ControlError> {
+    let objects = reader.objects(&live_in(project)).await?.items;
+    Ok(objects.into_iter().map(FormationRecord::decode).collect::<Result<_, _>>()?)
 }
 
 fn template_aad(id: &StackId) -> Vec<u8> {

@@ -318,7 +318,7 @@ impl Formations {
             environment: request.environment.or_else(|| existing.doc.environment.clone()),
             ..existing.doc.clone()
         };
-        let record = doc.update(&stack, Some(existing.version));
+        let record = existing.replaced_by(&doc);
         Ok(Destination { rows: self.reader.rows(&stack).await?, stack, record })
     }
 
@@ -344,7 +344,7 @@ impl Formations {
         let pending = pending(operation, kind, template, request.resolved_parameters);
         let doc =
             FormationDoc { environment: request.environment, ..FormationDoc::creating(name, None, pending) };
-        let record = doc.insert(&stack, &saved.project);
+        let record = doc.creation(&stack, &saved.project);
         Ok(Destination { stack, rows: Vec::new(), record })
     }
 

@@ -75,7 +75,7 @@ impl FormationRecords {
     pub(crate) async fn get(&self, p: &Principal, id: &StackId) -> Result<FormationRecord, ControlError> {
         let missing = || ControlError::not_found("Formation", id.as_str());
         let object = self.reader.object(id.as_str()).await?.filter(|object| object.type_name == TYPE);
-        let record = FormationRecord::from_object(object.ok_or_else(missing)?)?;
+        let record = FormationRecord::decode(object.ok_or_else(missing)?)?;
         if record.doc.status == FormationStatus::Deleted || !access::sees(p, &record.project) {
             return Err(missing());
         }
@@ -159,7 +159,7 @@ impl FormationViews {
                 page_where(&*self.reader, query, |object| Ok(may_get(object))).await?
             };
             let items =
-                page.items.into_iter().map(|object| self.view(FormationRecord::from_object(object)?, None));
+                page.items.into_iter().map(|object| self.view(FormationRecord::decode(object)?, None));
             Ok(Page { items: items.collect::<Result<_, _>>()?, total: page.total })
         })
     }
@@ -191,7 +191,7 @@ impl FormationViews {
             let Some(object) = self.reader.find_object(Some(&project), TYPE, &key).await? else {
                 return Ok(None);
             };
-            let record = FormationRecord::from_object(object)?;
+            let record = FormationRecord::decode(object)?;
             let is_listed = record.doc.status != FormationStatus::Deleted
                 && access::may(p, &record.question("formations:GetFormation"));
             is_listed.then(|| self.view(record, None)).transpose()
@@ -244,7 +244,7 @@ impl FormationViews {
     }
 
     fn cached_masked_template(&self, record: &FormationRecord) -> Result<Arc<MaskedTemplate>, ControlError> {
-        if let Some(readable) = self.masked_templates.get(&record.id, record.version) {
+        if let Some(readable) = self.masked_templates.get(&record.id, record.original.version()) {
             return Ok(readable);
         }
         let (template, found) = self.check_and_mask(record.template(&self.key)?);
@@ -252,7 +252,7 @@ impl FormationViews {
         let credentials = outputs.map(|outputs| credential_outputs(&found, outputs)).unwrap_or_default();
         let readable = Arc::new(MaskedTemplate { template: Arc::new(template), credentials });
         let bytes = record.doc.template.as_ref().map_or(0, |sealed| sealed.as_str().len());
-        self.masked_templates.put(&record.id, record.version, &readable, bytes);
+        self.masked_templates.put(&record.id, record.original.version(), &readable, bytes);
         Ok(readable)
     }
 

@@ -145,15 +145,7 @@ impl History {
         if let Some(label) = stack.filter(|label| access::may(p, &stack_request(LIST, project, label))) {
             stacks.insert(stack_id(project, label), label.to_owned());
         }
-        let query = formwork_store_core::ListQuery {
-            type_name: crate::formation::FORMATION.to_owned(),
-            projects: vec![project.clone()],
-            linked: Some(crate::formation::live_link()),
-            limit: usize::MAX,
-            offset: 0,
-        };
-        for object in self.reader.objects(&query).await?.items {
-            let record = crate::formation::FormationRecord::from_object(object)?;
+        for record in crate::formation::live_formations(&*self.reader, project).await? {
             if access::may(p, &record.question("formations:GetFormation")) {
                 stacks.insert(record.id, record.doc.name);
             }

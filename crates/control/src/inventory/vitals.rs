@@ -6,7 +6,7 @@ use crate::access::authorise::AccessRequest;
 use crate::background::WatchedStacks;
 use crate::engine::RunningOperations;
 use crate::forma::FormaStacks;
-use crate::query::Query;
+
 use crate::services::Services;
 use crate::tally::Tally;
 use crate::{Census, ControlError, DriftChecks, Principal, access};
@@ -118,7 +118,7 @@ impl Monitoring {
             let p = system_principal("agent:metrics", &project);
             let reaped = self.stacks.reaped(&project).await?;
             let counts = |row: &&Row| row.type_name.as_str() != TARGET_TYPE && !reaped.hides(row);
-            for stack in self.watched.looked_at(&p, &project, &Query::default()).await? {
+            for stack in self.watched.readable(&p, &project).await? {
                 let rows = self.reader.rows(&stack.id).await?;
                 for object in rows.iter().filter(counts).filter_map(|row| row.current.as_ref()) {
                     census.managed += 1;

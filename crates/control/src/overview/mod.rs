@@ -13,14 +13,14 @@ use crate::deploy::approval::Requirements;
 use crate::deploy::known_drift::KnownDrift;
 use crate::forma::stacks::StackRecord;
 use crate::forma::{FormaStacks, expiry, policies};
-use crate::formation::{FORMATION, FormationRecord, live_link};
+use crate::formation::live_formations;
 use crate::operations::Operations;
 use crate::query::Query;
 use crate::services::Services;
 use crate::{CommandView, ControlError, DriftFound, Principal, ResourceDrift, access};
 use formwork_core_model::module_call::is_module;
 use formwork_core_model::{ProjectId, Row, StackId, Timestamp};
-use formwork_store_core::{HistoryKey, ListQuery, Reader};
+use formwork_store_core::{HistoryKey, Reader};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
@@ -130,15 +130,7 @@ impl Overview {
             let may_plan = access::may(p, &stack_request(PLAN, project, &name));
             all.push(Visible { id, name, record: Some(record), may_plan });
         }
-        let formations = ListQuery {
-            type_name: FORMATION.to_owned(),
-            projects: vec![project.clone()],
-            linked: Some(live_link()),
-            limit: usize::MAX,
-            offset: 0,
-        };
-        for object in self.reader.objects(&formations).await?.items {
-            let record = FormationRecord::from_object(object)?;
+        for record in live_formations(&*self.reader, project).await? {
             if access::may(p, &record.question("formations:GetFormation")) {
                 let may_plan = access::may(p, &record.question("formations:PlanFormation"));
                 all.push(Visible { id: record.id, name: record.doc.name, record: None, may_plan });

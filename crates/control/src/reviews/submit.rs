@@ -87,7 +87,7 @@ impl Reviews {
             let judged = self.authoriser.judged(p, &stack_request(PLAN, &project, stack), &id);
             let detail = serde_json::json!({ "review": "submitted", "plan_hash": doc.plan_hash });
             let audit = crate::access::authorise::Permit::implied(judged).record(&id, detail);
-            let record = ReviewRecord { id, project, version: 1, created_at: self.clock.now(), doc };
+            let record = ReviewRecord { id, project, original: None, created_at: self.clock.now(), doc };
             writes.extend(self.announce(&record, &required).await?);
             self.commit(writes, vec![audit]).await?;
             Ok(Review { plan: Some(plan), ..view(p, record, &required) })

@@ -6,6 +6,7 @@
 mod architecture;
 mod assessments;
 mod contents;
+mod damaged_records;
 mod effects;
 mod hints;
 mod lifecycle;

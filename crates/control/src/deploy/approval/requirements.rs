@@ -1,12 +1,10 @@
 //! The stacks and formations of a project that require approval. They are kept by name, so a requirement outlives a destroy.
 
 use crate::ControlError;
-use formwork_core_model::{ProjectId, WireCode};
-use formwork_store_core::{NewObject, ObjectChange, ObjectWrite, Reader};
+use formwork_core_model::ProjectId;
+use formwork_store_core::{ObjectWrite, Original, Reader, Record};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-
-const TYPE: &str = "approval_requirements";
 
 /// The approval that a change of a stack needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,11 +13,20 @@ pub struct Requirement {
     pub allow_self: bool,
 }
 
+#[derive(Serialize, Deserialize)]
+struct RequirementsDoc {
+    stacks: BTreeMap<String, Requirement>,
+}
+
+impl Record for RequirementsDoc {
+    const TYPE: &'static str = "approval_requirements";
+}
+
 /// The one record of a project's requirements.
 pub(crate) struct Requirements {
     project: ProjectId,
     /// `None` until it is first written.
-    version: Option<u64>,
+    original: Option<Original>,
     pub(crate) stacks: BTreeMap<String, Requirement>,
 }
 
@@ -29,29 +36,14 @@ impl Requirements {
     }
 
     pub(crate) async fn load(reader: &dyn Reader, project: &ProjectId) -> Result<Self, ControlError> {
-        let Some(mut object) = reader.object(&Self::id(project)).await? else {
-            return Ok(Self { project: project.clone(), version: None, stacks: BTreeMap::new() });
-        };
-        let damaged =
-            |_| ControlError::new(WireCode::InternalError, "The required approvals cannot be read.");
-        let stacks = serde_json::from_value(object.doc["stacks"].take()).map_err(damaged)?;
-        Ok(Self { project: project.clone(), version: Some(object.version), stacks })
+        let record = RequirementsDoc::load(reader, &Self::id(project)).await?;
+        let (stacks, original) = record.map(|record| (record.doc.stacks, record.original)).unzip();
+        Ok(Self { project: project.clone(), original, stacks: stacks.unwrap_or_default() })
     }
 
     /// The write that stores them. It fails if they have changed since they were read.
     pub(crate) fn write(&self) -> ObjectWrite {
-        let (id, doc) = (Self::id(&self.project), serde_json::json!({ "stacks": self.stacks }));
-        let (keys, links) = (Vec::new(), Vec::new());
-        if self.version.is_some() {
-            return ObjectWrite::Update(ObjectChange {
-                id,
-                expected_version: self.version,
-                doc,
-                keys,
-                links,
-            });
-        }
-        let (type_name, project) = (TYPE.to_owned(), Some(self.project.clone()));
-        ObjectWrite::Insert(NewObject { id, type_name, project, doc, keys, links })
+        let doc = RequirementsDoc { stacks: self.stacks.clone() };
+        doc.write(&Self::id(&self.project), Some(&self.project), self.original.as_ref())
     }
 }

@@ -3,7 +3,9 @@
 use super::Requirement;
 use crate::{ClientReport, ControlError};
 use formwork_core_model::{ActorId, OperationId, PlanHash, ProjectId, StackId, Timestamp, WireCode};
-use formwork_store_core::{ListQuery, ObjectChange, ObjectWrite, Reader, StoredObject};
+use formwork_store_core::{
+    ListQuery, ObjectWrite, Original, Reader, Record, StoredObject, StoredRecord, UnreadableRecord,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -91,6 +93,10 @@ pub(crate) struct ReviewDoc {
     pub(crate) reason: Option<String>,
 }
 
+impl Record for ReviewDoc {
+    const TYPE: &'static str = REVIEW;
+}
+
 impl ReviewDoc {
     /// Whether its decision meets a stack's requirement.
     pub(crate) fn satisfies(&self, stack: &str, requirement: Requirement) -> bool {
@@ -104,31 +110,31 @@ impl ReviewDoc {
 pub(crate) struct ReviewRecord {
     pub(crate) id: String,
     pub(crate) project: ProjectId,
-    pub(crate) version: u64,
+    /// `None` until it is first written.
+    pub(crate) original: Option<Original>,
     pub(crate) created_at: Timestamp,
     pub(crate) doc: ReviewDoc,
 }
 
 impl ReviewRecord {
     pub(crate) async fn load(reader: &dyn Reader, id: &str) -> Result<Option<Self>, ControlError> {
-        reader.object(id).await?.filter(|it| it.type_name == REVIEW).map(Self::read).transpose()
+        Ok(reader
+            .object(id)
+            .await?
+            .filter(|object| object.type_name == REVIEW)
+            .map(Self::read)
+            .transpose()?)
     }
 
-    pub(crate) fn read(object: StoredObject) -> Result<Self, ControlError> {
-        let StoredObject { id, project, doc, version, created_at, .. } = object;
-        let Some((project, doc)) = project.zip(serde_json::from_value(doc).ok()) else {
-            return Err(ControlError::new(
-                WireCode::InternalError,
-                format!("The review '{id}' cannot be read."),
-            ));
-        };
-        Ok(Self { id, project, version, created_at, doc })
+    pub(crate) fn read(object: StoredObject) -> Result<Self, UnreadableRecord> {
+        let project = object.project.clone().ok_or_else(|| UnreadableRecord::at(&object, "project"))?;
+        let StoredRecord { id, doc, created_at, original, .. } = ReviewDoc::decode(object)?;
+        Ok(Self { id, project, original: Some(original), created_at, doc })
     }
 
     /// Selects the reviews of a project, oldest first.
     pub(crate) fn all_of(project: &ProjectId) -> ListQuery {
-        let (type_name, projects) = (REVIEW.to_owned(), vec![project.clone()]);
-        ListQuery { type_name, projects, linked: None, limit: usize::MAX, offset: 0 }
+        ReviewDoc::query().in_project(project)
     }
 
     /// The ids of all objects of a review.
@@ -148,17 +154,11 @@ impl ReviewRecord {
 
     /// The writes that store a changed record, unless another request was first. A closed review keeps no secrets.
     pub(crate) fn writes(&self) -> Vec<ObjectWrite> {
-        let (id, doc) = (self.id.clone(), serde_json::json!(self.doc));
-        let change = ObjectChange {
-            id,
-            expected_version: Some(self.version),
-            doc,
-            keys: Vec::new(),
-            links: Vec::new(),
-        };
-        let request =
-            (!self.doc.status.is_open()).then(|| ObjectWrite::Delete { id: Self::request_id(&self.id) });
-        [ObjectWrite::Update(change)].into_iter().chain(request).collect()
+        let mut writes = vec![self.doc.write(&self.id, Some(&self.project), self.original.as_ref())];
+        if !self.doc.status.is_open() {
+            writes.push(ObjectWrite::Delete { id: Self::request_id(&self.id) });
+        }
+        writes
     }
 
     /// Fails unless it may be applied.

@@ -10,20 +10,23 @@ use super::{Clearance, Effect};
 use crate::ControlError;
 use crate::access::stacks::APPLY;
 use formwork_core_model::{Plan, ProjectId, Row, StackId, is_target_stack};
-use formwork_store_core::{ListQuery, NewObject, ObjectWrite, Reader};
-use serde::Deserialize;
+use formwork_store_core::{ObjectWrite, Reader, Record, StoredRecord};
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The object type of the records. A stack has at most one.
-const GUEST: &str = "target_guest";
 
 /// For each stack, the labels of the targets at which it became a guest. It may have left them since.
 pub(super) type Guests = BTreeMap<StackId, BTreeSet<String>>;
 
-#[derive(Deserialize)]
+/// The record of a stack that is a guest somewhere.
+#[derive(Serialize, Deserialize)]
 struct GuestDoc {
     stack: StackId,
     targets: BTreeSet<String>,
+}
+
+impl Record for GuestDoc {
+    const TYPE: &'static str = "target_guest";
+    const REMEDY: &'static str = "restore a backup, or have an admin destroy its stack";
 }
 
 /// A stack that gets its first object at a target.
@@ -36,11 +39,18 @@ struct Arrival<'p> {
 }
 
 pub(super) async fn guests(reader: &dyn Reader, project: &ProjectId) -> Result<Guests, ControlError> {
-    let (type_name, projects) = (GUEST.to_owned(), vec![project.clone()]);
-    let query = ListQuery { type_name, projects, linked: None, limit: usize::MAX, offset: 0 };
-    let records = reader.objects(&query).await?.items;
-    let docs = records.iter().filter_map(|record| GuestDoc::deserialize(&record.doc).ok());
-    Ok(docs.map(|doc| (doc.stack, doc.targets)).collect())
+    Ok(guests_in(&guest_records(reader, project).await?))
+}
+
+async fn guest_records(
+    reader: &dyn Reader,
+    project: &ProjectId,
+) -> Result<Vec<StoredRecord<GuestDoc>>, ControlError> {
+    Ok(GuestDoc::list(reader, &GuestDoc::query().in_project(project)).await?.items)
+}
+
+fn guests_in(records: &[StoredRecord<GuestDoc>]) -> Guests {
+    records.iter().map(|record| (record.doc.stack.clone(), record.doc.targets.clone())).collect()
 }
 
 /// The write that deletes a stack's record.
@@ -60,7 +70,8 @@ impl Clearance {
         if arrivals.is_empty() {
             return Ok(Vec::new());
         }
-        let before = guests(&*self.authoriser.reader, &self.project).await?;
+        let records = guest_records(&*self.authoriser.reader, &self.project).await?;
+        let before = guests_in(&records);
         let mut are_guests: BTreeMap<(&StackId, &str), bool> = BTreeMap::new();
         for arrival in &arrivals {
             let is_guest = self.is_guest(arrival, &before).await?;
@@ -75,16 +86,17 @@ impl Clearance {
         }
         let mut writes = Vec::new();
         for (stack, targets) in after {
-            writes.extend(before.contains_key(&stack).then(|| forgotten_guest(&stack)));
+            let earlier = records.iter().find(|record| record.doc.stack == stack);
+            if earlier.is_some() {
+                writes.push(forgotten_guest(&stack));
+            }
             if !targets.is_empty() {
-                writes.push(ObjectWrite::Insert(NewObject {
-                    id: record_id(&stack),
-                    type_name: GUEST.to_owned(),
-                    project: Some(self.project.clone()),
-                    doc: serde_json::json!({ "stack": stack, "targets": targets }),
-                    keys: Vec::new(),
-                    links: Vec::new(),
-                }));
+                let doc = GuestDoc { stack, targets };
+                let mut object = doc.new_object(&record_id(&doc.stack), Some(&self.project));
+                if let Some(earlier) = earlier {
+                    object.doc = earlier.original.rewritten(&doc);
+                }
+                writes.push(ObjectWrite::Insert(object));
             }
         }
         Ok(writes)

@@ -3,6 +3,7 @@
 use crate::{ControlError, Principal, Role};
 use formwork_core_model::{ActorId, Timestamp};
 use formwork_identity::{Authenticator, IdentityError};
+use formwork_store_core::Record;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -19,6 +20,12 @@ pub(crate) struct Keeper {
     /// Whether it no longer works. Only [`checked`](Self::checked) sets this.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_gone: bool,
+}
+
+/// As a record of its own, it names whoever last configured a target.
+impl Record for Keeper {
+    const TYPE: &'static str = "target_keeper";
+    const REMEDY: &'static str = "have an admin change or destroy its target";
 }
 
 impl Keeper {

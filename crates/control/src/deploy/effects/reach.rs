@@ -12,13 +12,22 @@ use formwork_core_model::{Action, OperationId, Plan, StackId, Step, Undo};
 use formwork_engine::Reach;
 use formwork_iam::Srn;
 use formwork_rules::Law;
-use formwork_store_core::{NewObject, ObjectWrite, Reader, StoreError};
-use serde::Deserialize as _;
+use formwork_store_core::{ObjectWrite, Reader, Record, StoreError};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// The object type of the records.
-const REACH: &str = "operation_reach";
 const PLAN_FORMATION: &str = "formations:PlanFormation";
+
+/// The record of an operation that may not read every stack.
+#[derive(Serialize, Deserialize)]
+struct ReachDoc {
+    stacks: BTreeSet<StackId>,
+}
+
+impl Record for ReachDoc {
+    const TYPE: &'static str = "operation_reach";
+    const REMEDY: &'static str = "repeat the request, since the record ends with its operation";
+}
 
 impl Clearance {
     /// Keeps the request from reading other stacks, because it acts for a limited caller who is not present.
@@ -62,22 +71,14 @@ impl Clearance {
             return Ok(None);
         }
         let Reach::Stacks(stacks) = self.reach().await? else { return Ok(None) };
-        Ok(Some(ObjectWrite::Insert(NewObject {
-            id: record_id(operation),
-            type_name: REACH.to_owned(),
-            project: None,
-            doc: serde_json::json!({ "stacks": stacks }),
-            keys: Vec::new(),
-            links: Vec::new(),
-        })))
+        Ok(Some(ObjectWrite::Insert(ReachDoc { stacks }.new_object(&record_id(operation), None))))
     }
 }
 
-/// The reach that an operation was started with. A damaged record allows nothing.
+/// The reach that an operation was started with.
 pub(crate) async fn stored_reach(reader: &dyn Reader, operation: &OperationId) -> Result<Reach, StoreError> {
-    Ok(reader.object(&record_id(operation)).await?.map_or(Reach::Project, |record| {
-        Reach::Stacks(BTreeSet::<StackId>::deserialize(&record.doc["stacks"]).unwrap_or_default())
-    }))
+    let record = ReachDoc::load(reader, &record_id(operation)).await?;
+    Ok(record.map_or(Reach::Project, |record| Reach::Stacks(record.doc.stacks)))
 }
 
 /// The write that removes the record of an operation that ends, if it may have one.
@@ -94,4 +95,23 @@ fn may_delete(plan: &Plan) -> bool {
 
 fn record_id(operation: &OperationId) -> String {
     format!("rch_{operation}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_core_model::Json;
+    use formwork_store_core::{DomainTx, MemOptions, MemStore, Store as _};
+
+    #[tokio::test]
+    async fn a_damaged_record_is_an_error() {
+        let store = MemStore::new(MemOptions::default());
+        let operation = OperationId::from("op");
+        let mut object = ReachDoc { stacks: BTreeSet::new() }.new_object(&record_id(&operation), None);
+        object.doc["stacks"] = "all".into();
+        let job = Box::new(|tx: &mut dyn DomainTx| tx.insert(object).map(|_| Json::Null));
+        store.domain(None, None, job).await.expect("stored");
+        let error = stored_reach(&*store.reader(), &operation).await.map(drop).expect_err("damaged");
+        assert!(error.to_string().contains("record `rch_op` cannot be read at `stacks`"), "{error}");
+    }
 }

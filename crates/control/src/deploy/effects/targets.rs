@@ -10,12 +10,10 @@ use crate::{ControlError, Principal};
 use formwork_core_model::{
     Action, Patch, Path, Plan, ProjectId, Row, StackId, Step, is_target_stack, sha256_hex, target_stack,
 };
-use formwork_store_core::{NewObject, ObjectWrite};
-use serde::Deserialize as _;
+use formwork_store_core::{ObjectWrite, Record as _};
+
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The object type of the records that name who last configured a target.
-const KEEPER: &str = "target_keeper";
 /// How many operations are searched for whoever configured a target that has no such record.
 const HISTORY: usize = 64;
 
@@ -86,9 +84,8 @@ impl EffectAuthoriser {
 
     /// Whoever last configured a target. Earlier releases kept no record, so for their targets the history decides.
     async fn keeper(&self, project: &ProjectId, label: &str) -> Result<Option<Keeper>, ControlError> {
-        if let Some(record) = self.reader.object(&keeper_id(project, label)).await? {
-            let Ok(keeper) = Keeper::deserialize(&record.doc) else { return Ok(None) };
-            return Ok(Some(keeper.checked(&self.authenticator, self.clock.now()).await?));
+        if let Some(record) = Keeper::load(&*self.reader, &keeper_id(project, label)).await? {
+            return Ok(Some(record.doc.checked(&self.authenticator, self.clock.now()).await?));
         }
         let stack = target_stack(project);
         let total = self.reader.operations(&stack, 1, 0).await?.total;
@@ -107,14 +104,9 @@ impl EffectAuthoriser {
 /// otherwise whoever first took a label would get the credentials that somebody else stored under it later.
 pub(in crate::deploy) fn keeper_writes(plan: &Plan, p: &Principal) -> Vec<ObjectWrite> {
     let record = |step: &Step| {
-        let object = NewObject {
-            id: keeper_id(&plan.project, step.label.as_str()),
-            type_name: KEEPER.to_owned(),
-            project: Some(plan.project.clone()),
-            doc: serde_json::json!(Keeper::of(p)),
-            keys: Vec::new(),
-            links: Vec::new(),
-        };
+        // Nothing is kept of an earlier record: it describes another credential.
+        let object =
+            Keeper::of(p).new_object(&keeper_id(&plan.project, step.label.as_str()), Some(&plan.project));
         [forgotten_keeper(&plan.project, step.label.as_str()), ObjectWrite::Insert(object)]
     };
     plan.steps.iter().filter(|step| configures(step)).flat_map(record).collect()

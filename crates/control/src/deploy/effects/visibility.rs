@@ -10,6 +10,7 @@ use formwork_core_model::{ProjectId, Row, StackId, is_target_stack, target_stack
 use formwork_engine_core::OtherOwner;
 use formwork_iam::Srn;
 use formwork_rules::Law;
+use formwork_store_core::UnreadableRecord;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -49,7 +50,9 @@ impl Clearance {
             return Ok(false);
         };
         Ok(if self.authoriser.conventions.shares_targets(&row.stack) {
-            record.doc["label"].as_str().is_some_and(|label| self.sees_stack(label))
+            self.sees_stack(
+                record.doc["label"].as_str().ok_or_else(|| UnreadableRecord::at(&record, "label"))?,
+            )
         } else {
             self.sees_formation(&row.stack)
         })

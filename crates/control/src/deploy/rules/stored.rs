@@ -1,12 +1,10 @@
 //! The rules that an admin has stored for a project. They are one record, so a project without any costs one read.
 
 use crate::ControlError;
-use formwork_core_model::{ProjectId, Timestamp, WireCode};
-use formwork_store_core::{DomainError, DomainTx, NewObject, ObjectChange, Reader};
+use formwork_core_model::{ProjectId, Timestamp};
+use formwork_store_core::{DomainError, DomainTx, Original, Reader, Record};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-
-const TYPE: &str = "plan_rules";
 
 /// The most rules of a project, and of a request.
 pub(crate) const MAX_RULES: usize = 50;
@@ -31,11 +29,20 @@ pub struct StoredRule {
     pub stored_at: Timestamp,
 }
 
+#[derive(Serialize, Deserialize)]
+struct RulesDoc {
+    rules: BTreeMap<String, StoredRule>,
+}
+
+impl Record for RulesDoc {
+    const TYPE: &'static str = "plan_rules";
+}
+
 /// The one record of a project's rules.
 pub(crate) struct StoredRules {
     project: ProjectId,
     /// `None` until it is first written.
-    version: Option<u64>,
+    original: Option<Original>,
     pub(crate) rules: BTreeMap<String, StoredRule>,
 }
 
@@ -45,26 +52,16 @@ impl StoredRules {
     }
 
     pub(crate) async fn load(reader: &dyn Reader, project: &ProjectId) -> Result<Self, ControlError> {
-        let Some(mut object) = reader.object(&Self::id(project)).await? else {
-            return Ok(Self { project: project.clone(), version: None, rules: BTreeMap::new() });
-        };
-        let damaged = |_| ControlError::new(WireCode::InternalError, "The stored rules cannot be read.");
-        let rules = serde_json::from_value(object.doc["rules"].take()).map_err(damaged)?;
-        Ok(Self { project: project.clone(), version: Some(object.version), rules })
+        let record = RulesDoc::load(reader, &Self::id(project)).await?;
+        let (rules, original) = record.map(|record| (record.doc.rules, record.original)).unzip();
+        Ok(Self { project: project.clone(), original, rules: rules.unwrap_or_default() })
     }
 
     /// Stores them. It fails if they have changed since they were read, or the project is gone.
     pub(crate) fn write(self, tx: &mut dyn DomainTx) -> Result<(), DomainError> {
         crate::access::authorise::demand_project(tx, &self.project)?;
-        let (id, doc) = (Self::id(&self.project), serde_json::json!({ "rules": self.rules }));
-        let (keys, links) = (Vec::new(), Vec::new());
-        if self.version.is_some() {
-            return tx
-                .update(ObjectChange { id, expected_version: self.version, doc, keys, links })
-                .map(drop);
-        }
-        let (type_name, project) = (TYPE.to_owned(), Some(self.project));
-        tx.insert(NewObject { id, type_name, project, doc, keys, links }).map(drop)
+        let doc = RulesDoc { rules: self.rules };
+        doc.write(&Self::id(&self.project), Some(&self.project), self.original.as_ref()).apply(tx)
     }
 }
 

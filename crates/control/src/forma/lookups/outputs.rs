@@ -6,7 +6,6 @@ use crate::ControlError;
 use crate::deploy::{Clearance, Effect, Effects};
 use crate::forma::FormaStacks;
 use crate::forma::outputs::{StackRows, references, refers_to_secret, resolved, row_of, shown};
-use crate::forma::stacks::StackDoc;
 use formwork_core_model::{Expr, ExprLeaf, Json, ProjectId, Ref, RefTarget, Stored, StoredLeaf, digest_of};
 use formwork_forma_model::{Lookup, stack_id, wire};
 use indexmap::IndexMap;
@@ -67,7 +66,7 @@ impl FormaStacks {
                 "apply that stack first, from a forma of its own. Within one forma, use references (`.res`)";
             return Err(too_early(&wanted.asked, "the stack was never applied, or was destroyed", hint));
         };
-        let doc = StackDoc::read(&record)?;
+        let doc = record.doc;
         let secret = Stored::Leaf(StoredLeaf::Digest(digest_of(&self.key, &Json::Null)));
         let (mut outputs, mut rows, mut elsewhere) = (IndexMap::new(), StackRows::new(), Vec::new());
         for (name, stored) in doc.outputs.iter().filter(|(name, it)| wanted.has(name) && !is_sealed(it)) {

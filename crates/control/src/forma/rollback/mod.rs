@@ -88,7 +88,7 @@ impl Formae {
     ) -> Result<(PreparedPlan, RollBackChecks<'a>), ControlError> {
         let origin = Origin::of(&request.options);
         let stack = self.stacks.known_stack(project, &request.stack).await?;
-        let docs = NamedStack::docs(std::slice::from_ref(&stack))?;
+        let docs = NamedStack::docs(std::slice::from_ref(&stack));
         let warnings = origin.check(Mode::Reconcile, &docs, None)?;
         let now = self.reader.rows(&stack.id).await?;
         let undone = past::undone(&*self.reader, project, &stack, (&now, &request.to)).await?;

@@ -3,13 +3,12 @@
 use super::output::one_file;
 use super::template::{Names, secret_parameter};
 use super::{ExtractForma, ExtractFormat, ExtractedForma, Extractor};
-use crate::formation::{FORMATION, FormationRecord, live_link};
+use crate::formation::{FormationRecord, live_in};
 use crate::query::{Query, SearchableRow};
 use crate::{ControlError, Principal, access};
 use formwork_core_model::{Json, Path, ProjectId, Row};
 use formwork_forma_model::extract::{Loss, Report};
 use formwork_formation::expression_kind;
-use formwork_store_core::ListQuery;
 use serde_json::Map;
 use serde_json::json;
 
@@ -57,13 +56,10 @@ impl Extractor {
         project: &ProjectId,
         query: &Query,
     ) -> Result<Vec<FormationRecord>, ControlError> {
-        let type_name = FORMATION.to_owned();
-        let projects = vec![project.clone()];
-        let live =
-            ListQuery { type_name, projects, linked: Some(live_link()), limit: MAX_FORMATIONS, offset: 0 };
+        let live = live_in(project).page(MAX_FORMATIONS, 0);
         let mut found = Vec::new();
         for object in self.reader.objects(&live).await?.items {
-            let record = FormationRecord::from_object(object)?;
+            let record = FormationRecord::decode(object)?;
             let passes =
                 |row: &Row| row.is_live() && query.passes(&SearchableRow { stack: &record.doc.name, row });
             if access::may(p, &record.question("formations:GetFormation"))
