@@ -8,7 +8,7 @@ use crate::{Code, Error, Record, Result, Runtime, StoredCaller, Tx};
 use formwork_model::{InstanceKey, Json, WireCode};
 use formwork_platform::ingested::{self, Ingestion, Status};
 use formwork_platform::records::new_id;
-use formwork_store_core::ListQuery;
+use formwork_store_core::{ListQuery, UnreadableRecord};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -79,13 +79,15 @@ impl Attempt {
     }
 
     /// A document's open attempt.
-    pub(crate) fn of(document: &Record) -> Option<Self> {
-        Self::deserialize(Ingestion::of(document)?.attempt).ok()
+    pub(crate) fn of(document: &Record) -> Result<Option<Self>> {
+        let Some(ingestion) = Ingestion::of(document)? else { return Ok(None) };
+        let attempt = Option::deserialize(ingestion.attempt);
+        Ok(attempt.map_err(|_| UnreadableRecord::at(document, "system.ingestion.attempt"))?)
     }
 
     /// Saves it as running.
     pub(crate) fn save(&self, tx: &mut Tx<'_>, document: &Record) -> Result<()> {
-        let before = Ingestion::of(document).unwrap_or_default();
+        let before = Ingestion::of(document)?.unwrap_or_default();
         Ingestion { status: Status::Processing, attempt: json!(self), ..before }
             .save(tx.raw, tx.key, document)?;
         Ok(())
@@ -100,7 +102,7 @@ impl Attempt {
 
 /// Ends a document's attempt with its text or its failure, and sends the events.
 pub(crate) fn finish(tx: &mut Tx<'_>, document: &Record, outcome: Result<(Pages, Chunking)>) -> Result<()> {
-    let before = Ingestion::of(document).unwrap_or_default();
+    let before = Ingestion::of(document)?.unwrap_or_default();
     let written = outcome.and_then(|(pages, chunking)| {
         if pages.count() == 0 {
             let message = "The file has no text. For a scan, add an ingestion rule with a converter and run \
@@ -142,7 +144,7 @@ fn chunks_of(document: &Record) -> ListQuery {
 /// What `get-document-status` shows. Chunks are written all at once, so progress is 0 or 100.
 pub(crate) async fn status(runtime: &Runtime, document: &Record) -> Result<Json> {
     let Ingestion { status, error, error_message, total_pages, skipped_pages, .. } =
-        Ingestion::of(document).unwrap_or_default();
+        Ingestion::of(document)?.unwrap_or_default();
     let (chunks, is_ready) =
         (runtime.reader.objects(&chunks_of(document)).await?.total, status == Status::Ready);
     let progress = (status != Status::Failed).then_some(if is_ready { 100 } else { 0 });

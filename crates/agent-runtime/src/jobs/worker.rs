@@ -5,6 +5,7 @@ use super::{audit_feed, deliveries, evals, runs, tasks, triggers};
 use crate::{Code, Record, Result, Runtime};
 use formwork_model::Timestamp;
 use formwork_platform::work::queue::{self, Kind};
+use formwork_store_core::UnreadableRecord;
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, join_all};
 use serde::Deserialize;
@@ -66,7 +67,15 @@ async fn take_due(runtime: &Runtime, kind: Kind, places: &Arc<Semaphore>) -> Res
 /// Works on a claimed record until it rests or the claim ends. After a fault the lease runs out, and the record comes
 /// up again. The future is boxed because a run waits for the runs that it starts.
 fn work(runtime: Arc<Runtime>, lease: Lease, record: Record) -> BoxFuture<'static, ()> {
-    Box::pin(crate::causes::scope(causes_of(&record), async move {
+    let causes = match causes_of(&record) {
+        Ok(causes) => causes,
+        // Without its causes, nothing would stop a loop of triggers.
+        Err(error) => {
+            tracing::error!("{error}");
+            return Box::pin(std::future::ready(()));
+        }
+    };
+    Box::pin(crate::causes::scope(causes, async move {
         let (runtime, lease) = (&*runtime, &lease);
         let working: BoxFuture<'_, Result<()>> = match lease.kind {
             Kind::Schedule => Box::pin(triggers::fire_scheduled(runtime, lease)),
@@ -90,14 +99,18 @@ fn work(runtime: Arc<Runtime>, lease: Lease, record: Record) -> BoxFuture<'stati
 }
 
 /// The event triggers that led to a record's work: those of a firing, of its caller, or of an ingestion's caller.
-fn causes_of(record: &Record) -> Vec<String> {
+fn causes_of(record: &Record) -> Result<Vec<String>, UnreadableRecord> {
     let places = [
         "/system/causes",
         "/system/caller/lineage/causes",
         "/system/ingestion/attempt/caller/lineage/causes",
     ];
-    let found = places.iter().find_map(|place| record.doc.pointer(place));
-    found.and_then(|causes| Vec::deserialize(causes).ok()).unwrap_or_default()
+    for place in places {
+        if let Some(causes) = record.doc.pointer(place) {
+            return Vec::deserialize(causes).map_err(|_| UnreadableRecord::at(record, place));
+        }
+    }
+    Ok(Vec::new())
 }
 
 /// The part of a run that says whether it waits for a person.

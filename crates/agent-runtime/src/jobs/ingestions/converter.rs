@@ -143,7 +143,7 @@ fn ended() -> Error {
 }
 
 fn open_attempt(document: &Record, id: &str) -> Result<Attempt> {
-    Attempt::of(document).filter(|open| open.id == id).ok_or_else(ended)
+    Attempt::of(document)?.filter(|open| open.id == id).ok_or_else(ended)
 }
 
 async fn download(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {

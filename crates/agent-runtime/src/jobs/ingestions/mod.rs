@@ -59,7 +59,7 @@ async fn answer(runtime: &Runtime, mut document: Record, wait: bool) -> Result<R
     if wait {
         document = worker::attend(runtime, &document, Duration::ZERO).await?.record;
     }
-    let status = Ingestion::of(&document).unwrap_or_default().status;
+    let status = Ingestion::of(&document)?.unwrap_or_default().status;
     let mut shown = document.shown()?;
     if let Some(members) = shown.as_object_mut() {
         members.shift_remove("content");
@@ -108,7 +108,7 @@ async fn reingest(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let (caller, wait, chunking) = (call.caller()?, call.flag("wait")?, call.body::<Chunking>()?);
     let document = runtime.named(&caller, DOCUMENT, call.id(0)).await?;
     let permit = runtime.authorise(&caller, INGEST, &document).await?;
-    if let Some(state) = Ingestion::of(&document) {
+    if let Some(state) = Ingestion::of(&document)? {
         ingested::check(&chunking.properties())?;
         Plan::of(&runtime, &document.project, &state.content_type).await?;
     }
@@ -117,7 +117,7 @@ async fn reingest(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         tx.audit(permit)?;
         let document = tx.get(&document.project, DOCUMENT, &document.id)?;
         // A document that was created from a text has no other source, so it is only cut again.
-        let Some(before) = Ingestion::of(&document) else {
+        let Some(before) = Ingestion::of(&document)? else {
             return tx.update(document, json!(chunking), &stored.actor);
         };
         tx.wake();

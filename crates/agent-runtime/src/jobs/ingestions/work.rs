@@ -29,7 +29,7 @@ pub(super) async fn bytes_of(runtime: &Runtime, project: &ProjectId, file: &str)
 
 pub(in crate::jobs) async fn carry_out(runtime: &Runtime, lease: &Lease) -> Result<()> {
     let started = lease.write(runtime, |tx, document| {
-        let failure = match Attempt::of(&document) {
+        let failure = match Attempt::of(&document)? {
             None => return Ok(queue::remove(tx.raw, &document.id).map(|()| None)?),
             Some(attempt) if attempt.is_deferred => {
                 Error::new(Code::ConversionTimeout, "The converter did not call back within 30 minutes.")
@@ -71,7 +71,7 @@ async fn text_of(
     document: &Record,
     attempt: &mut Attempt,
 ) -> Result<Converted> {
-    let content_type = Ingestion::of(document).unwrap_or_default().content_type;
+    let content_type = Ingestion::of(document)?.unwrap_or_default().content_type;
     let Plan { format, rule } = Plan::of(runtime, &document.project, &content_type).await?;
     let Backing { file_id } = document.system_part()?;
     let FileBytes { bytes, filename, .. } = bytes_of(runtime, &document.project, &file_id).await?;

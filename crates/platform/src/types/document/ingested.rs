@@ -12,7 +12,7 @@ use crate::{
     rewrite::{clear, rewrite},
 };
 use formwork_core_model::{ActorId, InstanceKey, Json, WireCode};
-use formwork_store_core::{DomainError, DomainTx, NewObject, StoredObject, encode_over};
+use formwork_store_core::{DomainError, DomainTx, NewObject, StoredObject, UnreadableRecord, encode_over};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
 
@@ -59,8 +59,9 @@ pub struct Ingestion {
 
 impl Ingestion {
     /// The state of a document; `None` if it was created from a text.
-    pub fn of(document: &StoredObject) -> Option<Self> {
-        Self::within(document.doc["system"].as_object()?)
+    pub fn of(document: &StoredObject) -> Result<Option<Self>, UnreadableRecord> {
+        Option::deserialize(&document.doc["system"][STATE])
+            .map_err(|_| UnreadableRecord::at(document, "system.ingestion"))
     }
 
     pub(super) fn within(system: &Map<String, Json>) -> Option<Self> {
