@@ -1,7 +1,7 @@
 //! Generates the documents that must match the code.
 
 use crate::{TaskError, error_index, formae, platform, protocol, root, wire, workspace};
-use formwork_model::{Catalog as _, ImmutableRule, Json, Kind, PropertySchema, TypeRules};
+use formwork_core_model::{Catalog as _, ImmutableRule, Json, Kind, PropertySchema, TypeRules};
 use formwork_platform::{Platform, rest_routes};
 use std::fmt::Write as _;
 use std::fs;

@@ -1,7 +1,7 @@
 //! The index of error codes, made from the pages that `formwork explain` prints.
 
 use crate::{TaskError, root};
-use formwork_model::ErrorCode;
+use formwork_core_model::ErrorCode;
 use std::fmt::Write as _;
 use std::fs;
 

@@ -1,7 +1,7 @@
 //! `@formae/platform.pkl`: the agent platform's types as classes, made from the definitions that serve templates.
 
+use formwork_core_model::{Catalog as _, Json, Kind, PropertySchema, Schema};
 use formwork_forma::platform::PREFIX;
-use formwork_model::{Catalog as _, Json, Kind, PropertySchema, Schema};
 use formwork_platform::Platform;
 use pkl_parser::{Interner, parse_module};
 use std::fmt::Write as _;

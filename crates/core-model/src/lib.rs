@@ -7,16 +7,20 @@
 //! counterpart.
 
 mod abilities;
+mod desired;
 mod hints;
 mod journal;
+mod lifecycle;
 pub mod module_call;
 mod moves;
 mod plan;
 mod row;
 mod step_inputs;
 
+pub use desired::{Dependency, Desired, PlanOverrides, ResourceDesired, StackDesired};
 pub use hints::{ContentHint, ContentNames, HostCase, HostSetting, HostSettingKind, HostUse, PluginHints};
 pub use journal::{Attempt, Entry, IntentKind, JOURNAL_VERSION, JournalEntry, Outcome};
+pub use lifecycle::Lifecycle;
 pub use moves::MoveSource;
 pub use plan::{
     Action, BaseRow, Cause, CauseKind, CauseLink, Condition, Guard, PLAN_FORMAT, Patch, PatchOp, PinnedType,

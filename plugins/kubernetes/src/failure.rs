@@ -1,6 +1,6 @@
 //! Why a call failed, and what an error response of the API server means.
 
-use formwork_model::{Json, OperationErrorCode as Code};
+use formwork_core_model::{Json, OperationErrorCode as Code};
 use formwork_plugin::{Operation, ProgressResult};
 use formwork_secret::Redactor;
 use std::time::Duration;

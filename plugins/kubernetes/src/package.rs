@@ -1,7 +1,7 @@
 //! The plugin as a program: its identity, its files and its `main`.
 
 use crate::{KubernetesPlugin, NAMESPACE, schema};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_plugin::About;
 use formwork_plugin::wire::{Announcement, Description};
 use serde_json::json;

@@ -7,7 +7,7 @@ use crate::helm::phase;
 use crate::kinds::{self, CUSTOM_RESOURCE};
 use crate::object::{Declared, Identity, Secrets, Type, observed};
 use async_trait::async_trait;
-use formwork_model::{Json, LookupRule, Path, Secret, TypeName, WireCode};
+use formwork_core_model::{Json, LookupRule, Path, Secret, TypeName, WireCode};
 use formwork_plugin::{
     CallContext, CallLimits, Contents, ContentsRequest, CreateRequest, DeleteReplacedRequest, DeleteRequest,
     LabelConfig, ListRequest, ListResult, Operation, OperationErrorCode, Opinion, PlanChangeRequest,

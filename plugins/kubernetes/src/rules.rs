@@ -3,7 +3,7 @@
 use crate::helm::phase::{self, Stage};
 use crate::kinds::{self, CUSTOM_RESOURCE};
 use crate::object::{Identity, Type, group_of};
-use formwork_model::{Expr, NativeId, Path, TextAt, Tier, TypeName};
+use formwork_core_model::{Expr, NativeId, Path, TextAt, Tier, TypeName};
 
 /// Custom resources are written once their definitions and webhooks exist, and are deleted while their operators run.
 /// They do not wait for workloads, which may need them to become ready, as a pod needs its certificate.
@@ -77,7 +77,7 @@ pub fn sensitive(type_name: &TypeName, properties: &Expr) -> Vec<Path> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::Json;
+    use formwork_core_model::Json;
     use serde_json::json;
 
     fn texts(properties: Json) -> impl Fn(&Path) -> Option<String> {

@@ -10,7 +10,7 @@ use crate::object::{
     properties, released,
 };
 use crate::{kinds, schema};
-use formwork_model::{Json, Path, TypeName};
+use formwork_core_model::{Json, Path, TypeName};
 use formwork_plugin::{CallContext, ChangeKind, Opinion, PlanChangeRequest, PropertyChange, Review};
 use kube::core::params::PostParams;
 use serde_json::json;

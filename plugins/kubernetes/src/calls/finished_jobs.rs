@@ -3,7 +3,7 @@
 use super::collection;
 use crate::connection::{Route, Session};
 use crate::object::{Identity, Readiness, items, text};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use kube::core::params::ListParams;
 use std::time::Duration;
 

@@ -6,7 +6,7 @@ use crate::connection::{Route, Session};
 use crate::failure::{Cause, Failure};
 use crate::kinds;
 use crate::object::{Identity, MANAGER, is_terminating, items, text};
-use formwork_model::{Json, same};
+use formwork_core_model::{Json, same};
 use kube::core::params::{DeleteParams, Patch, PatchParams};
 use serde_json::json;
 use std::time::Duration;

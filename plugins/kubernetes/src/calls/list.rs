@@ -5,7 +5,7 @@ use crate::connection::Session;
 use crate::failure::{Cause, Failure};
 use crate::kinds::Kind;
 use crate::object::{Identity, Secrets, Type, is_system, items, observed, text};
-use formwork_model::{Json, NativeId};
+use formwork_core_model::{Json, NativeId};
 use formwork_plugin::{ListRequest, ListResult};
 use kube::core::params::ListParams;
 use std::collections::BTreeSet;

@@ -23,7 +23,7 @@ use crate::connection::{Route, Session};
 use crate::failure::{Cause, Failure};
 use crate::kinds::{self, Kind};
 use crate::object::{Identity, Type, group_of, items, text};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use kube::core::params::{GetParams, ListParams};
 use kube::core::{ApiResource, DynamicObject, Request, Resource as _};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};

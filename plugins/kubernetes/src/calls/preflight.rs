@@ -8,7 +8,7 @@ use crate::kinds::{self, MINORS};
 use crate::object::{Type, manifest_of, text};
 use crate::schema;
 use crate::table::{Shape, TABLE};
-use formwork_model::Json;
+use formwork_core_model::Json;
 
 /// The cluster's minor version. A server that emulates an earlier one serves that one's kinds.
 pub(crate) async fn live_minor(session: &Session) -> Result<u32, Failure> {

@@ -8,7 +8,7 @@ use crate::object::{
     Identity, Readiness, Secrets, deletion, dropped, is_terminating, items, pod_trouble, properties,
     readiness, text, timeout, waits,
 };
-use formwork_model::{Json, NativeId, OperationErrorCode, Secret};
+use formwork_core_model::{Json, NativeId, OperationErrorCode, Secret};
 use formwork_plugin::{Operation, ProgressResult};
 use kube::core::params::ListParams;
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Tells the engine that the change was made, and that only the wait for it failed.
-const NOT_READY: &str = formwork_model::Failure::NOT_READY;
+const NOT_READY: &str = formwork_core_model::Failure::NOT_READY;
 /// How long a controller's error may last before the wait fails, in seconds.
 const STALL_SECONDS: u64 = 30;
 /// How many declarations are remembered. Those of cancelled waits are never asked for.
@@ -66,7 +66,7 @@ impl Wait {
         if self.operation != Operation::Create {
             return self.failed(format!("{message}; to run it again, apply with `--replace LABEL`"));
         }
-        let failure_meta = Some(serde_json::json!({ formwork_model::Failure::WAIT_AGAIN: false }));
+        let failure_meta = Some(serde_json::json!({ formwork_core_model::Failure::WAIT_AGAIN: false }));
         ProgressResult { failure_meta, ..self.failed(message.to_owned()) }
     }
 

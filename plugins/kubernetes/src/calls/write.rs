@@ -7,7 +7,7 @@ use crate::object::{
     Declared, Identity, MANAGER, TOKEN_ANNOTATION, Type, check_overwrite, group_of, is_terminating,
     is_unwritten, manifest_of, released, text,
 };
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_plugin::CallContext;
 use kube::core::params::{DeleteParams, Patch, PatchParams, Preconditions};
 use serde_json::json;

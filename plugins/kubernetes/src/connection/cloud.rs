@@ -2,7 +2,7 @@
 
 use super::target::{text, unusable};
 use crate::failure::Failure;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::json;
 
 /// The application that all AKS clusters with managed Microsoft Entra integration accept tokens for.

@@ -3,7 +3,7 @@
 use super::tls::{self, Identity};
 use super::{oidc, program, transport};
 use crate::failure::{Cause, Failure};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use http_body_util::{BodyExt as _, Limited};
 use kube::client::{AuthError, Body, ConfigExt as _};
 use kube::{Client, Config};

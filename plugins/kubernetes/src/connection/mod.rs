@@ -15,7 +15,7 @@ pub(crate) use servers::Servers;
 
 use crate::failure::Failure;
 use cluster::Cluster;
-use formwork_model::{Json, Secret, canonical_bytes, sha256_hex};
+use formwork_core_model::{Json, Secret, canonical_bytes, sha256_hex};
 use std::collections::HashMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};

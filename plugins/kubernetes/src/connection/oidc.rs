@@ -7,7 +7,7 @@ use super::program;
 use crate::failure::{Cause, Failure};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use kube::config::AuthInfo;
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};

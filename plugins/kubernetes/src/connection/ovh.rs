@@ -2,9 +2,9 @@
 
 use super::target::{text, unusable};
 use crate::failure::{Cause, Failure};
+use formwork_core_model::{Json, Secret};
 use formwork_http::header::{HeaderName, HeaderValue};
 use formwork_http::{Client, Limits, Method, Proxies, Request, Roots, parse_url, with_causes};
-use formwork_model::{Json, Secret};
 use kube::config::Kubeconfig;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;

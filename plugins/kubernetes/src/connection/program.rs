@@ -2,7 +2,7 @@
 
 use super::tls::Identity;
 use crate::failure::{Cause, Failure};
-use formwork_model::{Json, Secret};
+use formwork_core_model::{Json, Secret};
 use kube::config::{ExecConfig, Kubeconfig};
 use serde_json::json;
 use std::io;

@@ -2,7 +2,7 @@
 //! kubeconfig takes effect with the next call.
 
 use crate::failure::{Cause, Failure};
-use formwork_model::{Json, OperationId, Secret, canonical_bytes, sha256_hex};
+use formwork_core_model::{Json, OperationId, Secret, canonical_bytes, sha256_hex};
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
 

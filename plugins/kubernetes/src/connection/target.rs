@@ -5,7 +5,7 @@ use super::{cloud, oidc, ovh};
 use crate::failure::{Cause, Failure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use formwork_model::{Json, Secret};
+use formwork_core_model::{Json, Secret};
 use formwork_plugin::HostPaths;
 use kube::Config;
 use kube::config::{Context, KubeConfigOptions, Kubeconfig, KubeconfigError};

@@ -3,8 +3,8 @@
 use crate::failure::{Cause, Failure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use formwork_core_model::Secret;
 use formwork_http::Roots;
-use formwork_model::Secret;
 use kube::Config;
 use kube::client::ConfigExt as _;
 use kube::config::AuthInfo;

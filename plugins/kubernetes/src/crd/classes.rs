@@ -1,7 +1,7 @@
 //! Nested classes for the object schemas in a CRD.
 
 use crate::schema::doc_comment;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use pkl_data::identifier::in_source as quoted;
 use pkl_data::literal;
 use std::collections::{HashMap, HashSet};

@@ -10,7 +10,7 @@ use crate::object::group_of;
 use crate::openapi::OpenApi;
 use crate::schema::{self, doc_comment};
 use classes::Classes;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::json;
 use std::fmt::Write as _;
 

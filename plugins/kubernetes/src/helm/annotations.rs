@@ -1,7 +1,7 @@
 //! The annotations with which a chart tells Helm how to treat an object.
 
 use crate::object::text;
-use formwork_model::Json;
+use formwork_core_model::Json;
 
 /// The policy of a hook that names none.
 pub(crate) const BEFORE_CREATION: &str = "before-hook-creation";

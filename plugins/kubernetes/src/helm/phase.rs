@@ -5,7 +5,7 @@
 
 use crate::kinds::CUSTOM_RESOURCE;
 use crate::object::text;
-use formwork_model::{Json, NativeId, TypeName};
+use formwork_core_model::{Json, NativeId, TypeName};
 use serde::{Deserialize, Serialize};
 
 pub(crate) const API_VERSION: &str = "helm.formwork/v1";

@@ -9,7 +9,7 @@ use crate::object::{SECRET_FIELDS, text};
 use crate::schema::DECODED_DATA;
 use crate::sources::leaves::Leaves;
 use crate::sources::{Document, ObjectOptions, UNINSTALL};
-use formwork_model::{
+use formwork_core_model::{
     Expr, ExprLeaf, Json, Path, PathPattern, Ref, RefPath, RefTarget, Secret, Segment, StackKey, Visibility,
     canonical_bytes, sha256_hex,
 };

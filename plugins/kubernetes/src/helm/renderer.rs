@@ -10,7 +10,7 @@ use super::store::{Pin, Remote, Store};
 use super::values::Values;
 use crate::manifests::Manifest;
 use crate::sources::{Document, Rendered, Renderer, Request, error, warning};
-use formwork_model::{Diagnostic, Json, Path, sha256_hex};
+use formwork_core_model::{Diagnostic, Json, Path, sha256_hex};
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -65,8 +65,10 @@ fn diagnostic(setting: &str, label: &str, failure: HelmError) -> Box<Diagnostic>
 impl Charts {
     fn rendered(&self, request: &Request<'_>) -> Result<Rendered, Box<Diagnostic>> {
         let (settings, label) = (Settings::of(request)?, request.label);
-        let values =
-            request.settings.at(&Path::of(["values"])).unwrap_or_else(formwork_model::Expr::empty_object);
+        let values = request
+            .settings
+            .at(&Path::of(["values"]))
+            .unwrap_or_else(formwork_core_model::Expr::empty_object);
         let values = Values::of(&values).map_err(|reason| {
             let hint = "use a lookup, set the field with a rule, or put the value into a Secret that the chart can name";
             diagnostic("values", label, HelmError::from(reason).hint(hint))

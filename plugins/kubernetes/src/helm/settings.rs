@@ -4,7 +4,7 @@ use super::release::Crds;
 use super::store::Remote;
 use crate::kinds;
 use crate::sources::{Request, error};
-use formwork_model::{Diagnostic, Path, Segment};
+use formwork_core_model::{Diagnostic, Path, Segment};
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -152,7 +152,7 @@ fn origin(request: &Request<'_>, constraint: Option<String>) -> Result<Origin, D
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::{Expr, ExprLeaf, Secret};
+    use formwork_core_model::{Expr, ExprLeaf, Secret};
     use serde_json::json;
 
     #[test]

@@ -1,7 +1,7 @@
 //! Downloads charts, and keeps their archives by their digests.
 
 use super::program::{Helm, HelmError};
-use formwork_model::sha256_hex;
+use formwork_core_model::sha256_hex;
 use std::ffi::OsString;
 use std::fs;
 use std::os::unix::fs::DirBuilderExt as _;

@@ -1,6 +1,6 @@
 //! A chart's `values`, as the text that Helm reads from its standard input.
 
-use formwork_model::{Expr, ExprLeaf, Json, Path};
+use formwork_core_model::{Expr, ExprLeaf, Json, Path};
 use formwork_secret::Redactor;
 use std::fmt::Write as _;
 
@@ -85,7 +85,7 @@ fn text(values: &Json) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::{Ref, Secret};
+    use formwork_core_model::{Ref, Secret};
     use serde_json::json;
 
     #[test]

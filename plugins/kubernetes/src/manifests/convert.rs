@@ -5,8 +5,8 @@ use super::{Manifest, Place, Problem};
 use crate::helm::annotations;
 use crate::kinds::{self, CUSTOM_RESOURCE, EXTRA_FIELDS, Kind};
 use crate::schema;
+use formwork_core_model::{DeletionPolicy, Json, Path, Secret, Suggest, TargetName};
 use formwork_forma_model::extract::{FoundResource, Observed, ObservedLeaf};
-use formwork_model::{DeletionPolicy, Json, Path, Secret, Suggest, TargetName};
 use serde_json::Map;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -189,7 +189,7 @@ pub(crate) fn resource(
         group: None,
         alias: None,
         replace_order: None,
-        lifecycle: formwork_model::Lifecycle::default(),
+        lifecycle: formwork_core_model::Lifecycle::default(),
         deletion_policy: DeletionPolicy::default(),
         properties: Observed::Plain(properties),
     })

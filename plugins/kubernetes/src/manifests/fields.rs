@@ -2,7 +2,7 @@
 
 use crate::sources::leaves::is_marker;
 use crate::table::{Shape, TABLE};
-use formwork_model::{Json, Suggest};
+use formwork_core_model::{Json, Suggest};
 use serde_json::Map;
 
 /// The fields of `metadata` that the server sets.

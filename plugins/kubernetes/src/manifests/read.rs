@@ -1,7 +1,7 @@
 //! Reads the objects of a file as `kubectl` does: YAML 1.1 documents or JSON values, with lists flattened.
 
 use super::{Lines, Place, Problem};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use pkl_data::read::yaml;
 use pkl_data::tree::Tree;
 use serde_json::Map;

@@ -8,7 +8,7 @@ use super::{Type, is_secret, text};
 use crate::kinds::{self, EXTRA_FIELDS};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use formwork_model::{CHANGED_SECRETS, Json};
+use formwork_core_model::{CHANGED_SECRETS, Json};
 use serde_json::{Map, json};
 
 /// The manifest that `kubectl apply` last sent. For a Secret it has the values.

@@ -2,7 +2,7 @@
 
 use super::readiness::{Readiness, explained};
 use super::{items, text};
-use formwork_model::Json;
+use formwork_core_model::Json;
 
 /// Set by users: the conditions that make an object ready, such as `Synced, Degraded=False`.
 pub(super) const READY_ANNOTATION: &str = "formwork/ready-when";

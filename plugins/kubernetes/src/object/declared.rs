@@ -8,7 +8,7 @@ use crate::failure::Failure;
 use crate::kinds::{EXTRA_FIELDS, WAIT_FOR_READY};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use formwork_model::{Json, Path, Segment};
+use formwork_core_model::{Json, Path, Segment};
 use formwork_secret::Redactor;
 use serde_json::{Map, json};
 use std::time::Duration;

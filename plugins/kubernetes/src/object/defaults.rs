@@ -4,7 +4,7 @@
 //! were not written by server-side apply. A missing row only makes an extract longer.
 
 use super::text;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::Map;
 
 const CONTAINERS: &str = "containers initContainers";

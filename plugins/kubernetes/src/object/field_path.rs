@@ -2,7 +2,7 @@
 //! `spec.containers[name="web"].image`.
 
 use super::items;
-use formwork_model::{Json, Path, as_text};
+use formwork_core_model::{Json, Path, as_text};
 
 /// The longest start of a field's path that a manifest has.
 pub(super) fn find(field: &str, manifest: &Json) -> Path {

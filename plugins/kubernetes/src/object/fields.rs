@@ -4,7 +4,7 @@
 //! an item of a set, and `.` for the node itself. An atomic list or map has no children.
 
 use super::{items, text};
-use formwork_model::{Json, same};
+use formwork_core_model::{Json, same};
 
 /// The field manager of every write.
 pub(crate) const MANAGER: &str = "formwork";

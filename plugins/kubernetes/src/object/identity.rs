@@ -2,7 +2,7 @@
 
 use crate::failure::{Cause, Failure};
 use crate::kinds::{self, CUSTOM_RESOURCE, Kind};
-use formwork_model::{NativeId, TypeName};
+use formwork_core_model::{NativeId, TypeName};
 use std::fmt;
 
 /// A resource type of the plugin.
@@ -93,7 +93,7 @@ impl Identity {
 
     /// Rejects a namespace for an object that has none. The server would ignore it, so one object could be adopted under
     /// many ids, and the delete of one would remove the object of another.
-    pub(crate) fn check_scope(&self, live: &formwork_model::Json) -> Result<(), Failure> {
+    pub(crate) fn check_scope(&self, live: &formwork_core_model::Json) -> Result<(), Failure> {
         if self.namespace.is_empty() || live["metadata"]["namespace"].is_string() {
             return Ok(());
         }

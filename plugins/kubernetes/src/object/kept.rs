@@ -2,7 +2,7 @@
 
 use super::{Declared, Type, is_secret, items};
 use crate::kinds::EXTRA_FIELDS;
-use formwork_model::{Json, Path, Segment};
+use formwork_core_model::{Json, Path, Segment};
 
 impl Declared {
     /// Notes the paths of the declared `properties` whose live values stay.

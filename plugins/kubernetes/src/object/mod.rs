@@ -26,7 +26,7 @@ pub(crate) use readiness::{Readiness, deletion, pod_trouble, readiness};
 pub(crate) use release::released;
 pub(crate) use system::{RECORD_TYPE, is_applied_by_us, is_system};
 
-use formwork_model::Json;
+use formwork_core_model::Json;
 
 /// The fields that hold a Secret's values.
 pub(crate) const SECRET_FIELDS: [&str; 2] = ["data", "stringData"];

@@ -5,7 +5,7 @@ use crate::failure::{Cause, Failure};
 use crate::helm::generated::SECRET_TYPE;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use std::collections::BTreeMap;
 
 /// Set by users: `true` lets an adoption change the values of a Secret.

@@ -9,7 +9,7 @@ use super::defaults::is_default;
 use super::fields::{Selector, is_leaf};
 use super::{items, quantity};
 use crate::kinds::Kind;
-use formwork_model::{Json, Path};
+use formwork_core_model::{Json, Path};
 use serde_json::Map;
 
 /// How one object is projected.

@@ -1,6 +1,6 @@
 //! Quantities: the server answers `0.5` as `500m` and `1024Mi` as `1Gi`.
 
-use formwork_model::{Json, as_text};
+use formwork_core_model::{Json, as_text};
 
 /// Whether two values are the same quantity.
 pub(super) fn are_equal(one: &Json, other: &Json) -> bool {

@@ -2,7 +2,7 @@
 
 use super::{conditions, group_of, items, text};
 use crate::kinds;
-use formwork_model::Json;
+use formwork_core_model::Json;
 
 /// How far an object is. Each text is shown to the user.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@
 
 use super::fields::{MANAGER, child, entries, is_leaf, is_ours, merge};
 use super::{is_secret, secret_keys};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::{Map, json};
 
 /// Collections that several managers contribute to. When one is no longer declared, only the known entries go.

@@ -6,7 +6,7 @@
 use super::fields::{entries, is_ours};
 use super::{SECRET_FIELDS, Type, is_secret};
 use crate::kinds::EXTRA_FIELDS;
-use formwork_model::{CHANGED_SECRETS, Json};
+use formwork_core_model::{CHANGED_SECRETS, Json};
 use serde_json::json;
 
 /// The declared keys of a Secret, such as `data.ca.crt,stringData.password`. A key cannot contain a comma.

@@ -2,7 +2,7 @@
 
 use super::fields::{entries, is_ours, is_users};
 use super::{is_secret, is_terminating, items, text};
-use formwork_model::Json;
+use formwork_core_model::Json;
 
 const SYSTEM_NAMESPACES: [&str; 3] = ["kube-system", "kube-public", "kube-node-lease"];
 /// The `type` of the Secrets in which the plugin keeps the progress of a release.

@@ -6,7 +6,7 @@ use crate::connection::{self, Session};
 use crate::failure::{Cause, Failure};
 use crate::kinds;
 use crate::object::group_of;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_secret::Redactor;
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};

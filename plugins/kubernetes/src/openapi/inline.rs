@@ -1,7 +1,7 @@
 //! A kind's schema without references, as a CRD has it.
 
 use super::{OpenApi, Served, is_quantity, members, referred};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::{Map, json};
 
 /// How deep a schema is followed, and how many parts and bytes of one kind's. Beyond any, a value is untyped.

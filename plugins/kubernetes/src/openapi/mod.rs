@@ -8,7 +8,7 @@ pub use fetch::{Fetched, fetch};
 pub use rows::Rows;
 
 use crate::object::{items, text};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::Map;
 use std::collections::BTreeMap;
 

@@ -3,7 +3,7 @@
 use super::{KIND_KEY, OpenApi, Served, is_quantity, members, referred};
 use crate::object::{items, text};
 use crate::table::{self, Table};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::ops::RangeInclusive;

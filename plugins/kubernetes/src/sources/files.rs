@@ -2,8 +2,8 @@
 
 use super::{Document, Rendered, Renderer, Request, error, located, nothing, problem, warning};
 use crate::manifests::{self, Place};
+use formwork_core_model::{Diagnostic, Json};
 use formwork_diagnostics::text;
-use formwork_model::{Diagnostic, Json};
 use formwork_rules::Wildcards;
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};

@@ -4,7 +4,7 @@ use super::files::{shown, unreadable};
 use super::program::{self, Failure};
 use super::{Document, Rendered, Renderer, Request, error, problem};
 use crate::manifests;
-use formwork_model::Diagnostic;
+use formwork_core_model::Diagnostic;
 use std::collections::HashSet;
 use std::process::Command;
 

@@ -1,6 +1,6 @@
 //! Lets code for plain JSON handle values with secrets and references: each of those is replaced by a marker meanwhile.
 
-use formwork_model::{Expr, ExprLeaf, Json};
+use formwork_core_model::{Expr, ExprLeaf, Json};
 
 /// The start of a marker, which no name or label can contain. The leaf's number follows.
 const MARKER: &str = "\u{0}leaf ";

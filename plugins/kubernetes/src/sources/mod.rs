@@ -17,9 +17,11 @@ mod versions;
 
 use crate::kinds::MINORS;
 use crate::manifests::{Manifest, Place, Problem};
+use formwork_core_model::{
+    Diagnostic, DiagnosticCode, Expr, Json, Path, PathPattern, ReplaceOrder, sha256_hex,
+};
 use formwork_forma_model::expansion::{Expander, Expansion, SourceCall};
 use formwork_forma_model::wire;
-use formwork_model::{Diagnostic, DiagnosticCode, Expr, Json, Path, PathPattern, ReplaceOrder, sha256_hex};
 use serde_json::json;
 use std::collections::HashMap;
 use std::fmt;
@@ -167,7 +169,7 @@ fn located(diagnostic: Diagnostic, place: &Place, is_file: bool) -> Diagnostic {
         return diagnostic.note(format!("in: {place}"));
     }
     let (file, line) = (place.file.as_str().into(), u32::try_from(place.line).unwrap_or(u32::MAX));
-    diagnostic.at(Some(formwork_model::Place { file, line, column: 1, end_line: line, end_column: 2 }))
+    diagnostic.at(Some(formwork_core_model::Place { file, line, column: 1, end_line: line, end_column: 2 }))
 }
 
 /// Expands the sources of one forma.

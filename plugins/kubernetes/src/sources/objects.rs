@@ -7,12 +7,12 @@ use crate::kinds::{self, EXTRA_FIELDS, Kind, MINORS, WAIT_FOR_READY};
 use crate::manifests::{self, DEFAULT_NAMESPACE, Lines, Manifest, Options, Place};
 use crate::object::{SECRET_FIELDS, group_of, text};
 use crate::schema;
+use formwork_core_model::{
+    Diagnostic, Diagnostics, Expr, ExprLeaf, Json, Path, PathPattern, Secret, Selector, Suggest,
+};
 use formwork_forma_model::expansion::{Expanded, Origin};
 use formwork_forma_model::extract::FoundResource;
 use formwork_forma_model::{Safeguards, TypeSchema, secret};
-use formwork_model::{
-    Diagnostic, Diagnostics, Expr, ExprLeaf, Json, Path, PathPattern, Secret, Selector, Suggest,
-};
 use serde_json::json;
 use std::collections::HashMap;
 use std::fmt;

@@ -1,7 +1,7 @@
 //! The three ways to change a manifest: remove a path, merge an object, set a path.
 
 use crate::kinds::{Kind, ListType};
-use formwork_model::{Json, Selector};
+use formwork_core_model::{Json, Selector};
 use serde_json::Map;
 
 /// Removes what a path selects. Returns whether there was anything.

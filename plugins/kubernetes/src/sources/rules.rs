@@ -4,7 +4,9 @@ use super::leaves::{Leaves, is_marker};
 use super::objects::Object;
 use super::{Request, patch};
 use crate::object::{group_of, text};
-use formwork_model::{Diagnostic, DiagnosticCode, Json, Path, PathPattern, ReplaceOrder, Selector, Suggest};
+use formwork_core_model::{
+    Diagnostic, DiagnosticCode, Json, Path, PathPattern, ReplaceOrder, Selector, Suggest,
+};
 use formwork_rules::Wildcards;
 use indexmap::IndexMap;
 use serde::Deserialize;

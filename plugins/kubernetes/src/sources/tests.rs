@@ -1,8 +1,8 @@
 //! Sources from their settings to their resources.
 
 use super::*;
+use formwork_core_model::{DeletionPolicy, ExprLeaf, Secret, Severity};
 use formwork_forma_model::expansion::Expanded;
-use formwork_model::{DeletionPolicy, ExprLeaf, Secret, Severity};
 
 const WEB: &str = "apiVersion: apps/v1
 kind: Deployment

@@ -3,7 +3,7 @@
 //! A custom resource's label has no version. A built-in kind has a type only in its stable version, and only
 //! `HorizontalPodAutoscaler` has two of those.
 
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde_json::json;
 
 /// Rewrites an autoscaler of `autoscaling/v1` as the server stores it. One that keeps fields of the newer version in

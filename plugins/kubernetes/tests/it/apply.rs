@@ -1,7 +1,7 @@
 //! What creates and updates do to a live object, and what counts as drift.
 
 use crate::support::{Fixture, assert_fails, message, on_each_version, type_of};
-use formwork_model::{ClientToken, Json, OperationErrorCode as Code};
+use formwork_core_model::{ClientToken, Json, OperationErrorCode as Code};
 use serde_json::json;
 
 on_each_version!(

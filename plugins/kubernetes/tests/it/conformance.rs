@@ -1,7 +1,7 @@
 //! Kinds of each shape pass the conformance suite.
 
 use crate::support::{Fixture, PATIENCE, POLL, on_each_version, type_of};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_plugin_conformance::conformance::{Case, run};
 use serde_json::json;
 

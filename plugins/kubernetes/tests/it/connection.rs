@@ -2,7 +2,7 @@
 
 use crate::support::{Fixture, assert_fails, context, message};
 use base64::Engine as _;
-use formwork_model::{Json, OperationErrorCode as Code, Secret};
+use formwork_core_model::{Json, OperationErrorCode as Code, Secret};
 use formwork_plugin::{PluginError, ProgressResult, ResourcePlugin as _, Scope, ScopeRequest};
 use serde_json::json;
 use std::fs;

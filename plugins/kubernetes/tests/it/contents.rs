@@ -1,7 +1,7 @@
 //! The objects that go with a delete, and those that a replaced `StatefulSet` leaves.
 
 use crate::support::{Fixture, Made, PATIENCE, POLL, context};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_plugin::{
     Contents, ContentsRequest, DeleteReplacedRequest, DeleteRequest, Fate, ManagedObject, OperationStatus,
     ResourcePlugin as _,

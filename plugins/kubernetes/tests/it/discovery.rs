@@ -1,7 +1,7 @@
 //! Lists: what discovery finds, and reading many objects at once.
 
 use crate::support::{Fixture, context, on_each_version, type_of};
-use formwork_model::{Json, NativeId, TypeName};
+use formwork_core_model::{Json, NativeId, TypeName};
 use formwork_plugin::{ListRequest, ResourcePlugin as _};
 use formwork_plugin_kubernetes::kinds;
 use serde_json::json;

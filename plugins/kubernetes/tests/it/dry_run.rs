@@ -1,7 +1,7 @@
 //! What a plan learns from the server.
 
 use crate::support::{Fixture, on_each_version};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_plugin::Opinion;
 use serde_json::json;
 
@@ -111,8 +111,8 @@ async fn an_update_does_not_overwrite_the_value_of_a_secret_that_was_only_adopte
         resource_type: made.type_name,
         native_id: made.id,
         prior_properties: made.answer,
-        desired_properties: formwork_model::Secret::new(declared),
-        patch_document: formwork_model::Secret::new(json!([])),
+        desired_properties: formwork_core_model::Secret::new(declared),
+        patch_document: formwork_core_model::Secret::new(json!([])),
         target_config: fixture.config(),
         secret_paths: Vec::new(),
         kept_paths: Vec::new(),

@@ -1,7 +1,7 @@
 //! Real servers refuse a change at every path in the table of immutable fields.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_plugin_kubernetes::schema::IMMUTABLE;
 use formwork_plugin_kubernetes::{kinds, manifests};
 use formwork_rig::{Cluster, Part, or_skip};

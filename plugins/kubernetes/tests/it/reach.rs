@@ -1,7 +1,7 @@
 //! Clusters that kubectl reaches: through proxies, with unusual certificates, and while they throttle.
 
 use crate::support::{Fixture, assert_fails, context};
-use formwork_model::{Json, OperationErrorCode as Code, Secret};
+use formwork_core_model::{Json, OperationErrorCode as Code, Secret};
 use formwork_plugin::{
     CreateRequest, DeleteRequest, PluginError, ReadRequest, ResourcePlugin as _, Scope, ScopeRequest,
 };

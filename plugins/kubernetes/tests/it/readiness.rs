@@ -1,7 +1,7 @@
 //! Waits for rollouts, jobs and deletions. No pod runs, so the tests report the status of pods, as a kubelet would.
 
 use crate::support::{Fixture, assert_fails, context, message, on_each_version, type_of};
-use formwork_model::{Json, OperationErrorCode as Code};
+use formwork_core_model::{Json, OperationErrorCode as Code};
 use formwork_plugin::{DeleteRequest, OperationStatus, ResourcePlugin as _};
 use formwork_plugin_kubernetes::KubernetesPlugin;
 use serde_json::json;

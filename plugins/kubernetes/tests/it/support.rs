@@ -1,6 +1,6 @@
 //! A plugin, and a namespace of its own in a shared cluster.
 
-use formwork_model::{Json, NativeId, OperationErrorCode, Secret, Timestamp, TypeName};
+use formwork_core_model::{Json, NativeId, OperationErrorCode, Secret, Timestamp, TypeName};
 use formwork_plugin::{
     CallContext, CreateRequest, OperationStatus, Opinion, PlanChangeRequest, ProgressResult, ReadRequest,
     ResourcePlugin as _, StatusRequest, UpdateRequest,

@@ -1,7 +1,7 @@
 //! A cluster's own version: its OpenAPI, and the check of declarations against it.
 
 use crate::support::{Fixture, assert_fails, context, on_each_version, type_of};
-use formwork_model::{OperationErrorCode, Path, Secret};
+use formwork_core_model::{OperationErrorCode, Path, Secret};
 use formwork_plugin::{Opinion, PlanChangeRequest, ResourcePlugin as _};
 use formwork_plugin_kubernetes::{openapi, schema};
 use serde_json::json;

@@ -10,7 +10,7 @@ use super::handover::Handover;
 use crate::connection::Session;
 use crate::failure::Failure;
 use crate::object::{Identity, Type, group_of, text};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_plugin::{Contents, ContentsRequest, Fate, ManagedObject};
 use owners::Owners;
 use std::collections::{BTreeMap, BTreeSet};

@@ -8,7 +8,7 @@ use crate::calls::{find, list_all, resolve};
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
 use crate::object::{Identity, items, text};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use futures_util::future::try_join_all;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -7,7 +7,7 @@ use crate::calls::{escaped, list_all};
 use crate::connection::{Route, Session};
 use crate::failure::Failure;
 use crate::object::{Identity, Type, items, text};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_plugin::{Contents, ContentsRequest};
 use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};

@@ -9,7 +9,7 @@ use crate::helm::generated::{DRAWN, Entry, INDEX, SECRET_TYPE};
 use crate::object::Declared;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde::de::DeserializeOwned;
 
 fn decoded(value: &str) -> Option<String> {

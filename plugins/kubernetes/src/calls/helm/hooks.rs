@@ -9,7 +9,7 @@ use crate::failure::{Cause, Failure};
 use crate::helm::annotations::{BEFORE_CREATION, DISPOSABLE, events, hooks_of, is_deleted_at, is_kept};
 use crate::helm::phase::Spec;
 use crate::object::{Identity, MANAGER, Readiness, deletion, is_terminating, readiness, text};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use kube::core::params::PostParams;
 use std::time::Duration;
 use tokio::time::Instant;

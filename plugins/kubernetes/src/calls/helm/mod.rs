@@ -16,7 +16,7 @@ use crate::helm::annotations::hooks_of;
 use crate::helm::phase::{self, Spec, Stage};
 use crate::object::{Declared, Identity, Type, items};
 use crate::sources::UNINSTALL;
-use formwork_model::{Json, NativeId, OperationErrorCode, Path};
+use formwork_core_model::{Json, NativeId, OperationErrorCode, Path};
 use formwork_plugin::{CallContext, Operation, Opinion, ProgressResult};
 use formwork_secret::Redactor;
 use hooks::Progress;
@@ -286,7 +286,7 @@ pub(crate) async fn poll(
         // With this code, the next apply updates the phase, which runs its hooks again.
         Progress::Failed(reason) => ProgressResult {
             native_id: Some(id),
-            failure_code: Some(formwork_model::Failure::NOT_READY.to_owned()),
+            failure_code: Some(formwork_core_model::Failure::NOT_READY.to_owned()),
             ..ProgressResult::failure(operation, OperationErrorCode::InvalidRequest, shown(reason))
         },
     })

@@ -11,7 +11,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use flate2::Compression;
 use flate2::read::{GzDecoder, GzEncoder};
-use formwork_model::Json;
+use formwork_core_model::Json;
 use kube::core::params::{Patch, PatchParams};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

@@ -10,7 +10,7 @@ use crate::helm::phase::{Spec, described};
 use crate::object::{Identity, MANAGER, items, text};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use kube::core::params::{ListParams, Patch, PatchParams};
 use serde_json::json;
 

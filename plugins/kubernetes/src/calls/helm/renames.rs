@@ -8,7 +8,7 @@ use crate::helm::annotations::hooks_of;
 use crate::helm::phase::{self, Spec};
 use crate::object::{Identity, Type, text};
 use crate::sources::UNINSTALL;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use formwork_plugin::{ContentsRequest, Fate};
 
 /// The deletes that would run a release's delete hooks while its chart is installed in its namespace under another name:

@@ -4,7 +4,7 @@ use super::skeleton::{decoded, skeleton, tokens};
 use super::{Entry, Nature};
 use crate::helm::clock::without_the_time;
 use crate::object::{group_of, text};
-use formwork_model::{Json, Path, Segment, canonical_bytes, sha256_hex};
+use formwork_core_model::{Json, Path, Segment, canonical_bytes, sha256_hex};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The length from which two fields that share a random token are taken to share a value.

@@ -9,7 +9,7 @@ pub(crate) mod settle;
 mod skeleton;
 
 use crate::object::items;
-use formwork_model::Json;
+use formwork_core_model::Json;
 use serde::{Deserialize, Serialize};
 
 /// The `type` of the Secret.

@@ -1,7 +1,7 @@
 //! Decides the value of each generated field. One that is in use changes only on request.
 
 use super::{Entry, Nature};
-use formwork_model::sha256_hex;
+use formwork_core_model::sha256_hex;
 use std::collections::BTreeMap;
 
 /// Values by their keys.

@@ -1,0 +1,122 @@
+//! What should exist: where both front ends end and the planner begins.
+
+use crate::{
+    DeletionPolicy, EdgeKind, Expr, Json, Label, Matching, Mode, NativeId, OnFailure, Ownership, Path,
+    ProjectId, ReplaceOrder, RowId, SourceMap, StackId, StackKey, TargetName, TypeName,
+};
+use indexmap::IndexMap;
+use std::sync::Arc;
+
+/// One graph over all the stacks of one request.
+#[derive(Clone, Debug)]
+pub struct Desired {
+    /// The project they belong to.
+    pub project: ProjectId,
+    /// The stacks; an operation changes these and no others.
+    pub stacks: Vec<StackDesired>,
+    /// Where everything was declared.
+    pub source_map: Arc<SourceMap>,
+}
+
+/// What one stack should be.
+#[derive(Clone, Debug)]
+pub struct StackDesired {
+    /// The stack's id.
+    pub id: StackId,
+    /// Its name.
+    pub key: StackKey,
+    /// Whether undeclared resources go.
+    pub mode: Mode,
+    /// Which fields the declaration owns.
+    pub ownership: Ownership,
+    /// What makes a declaration and a row the same resource.
+    pub matching: Matching,
+    /// What a failed step means for the rest.
+    pub on_failure: OnFailure,
+    /// The resources in the order of their declaration; labels are unique per `matching`.
+    pub resources: Vec<ResourceDesired>,
+    /// Values to show once all is done.
+    pub outputs: IndexMap<Arc<str>, Expr>,
+    /// Metadata to resolve once all is done.
+    pub metadata: Option<Expr>,
+}
+
+impl StackDesired {
+    /// A stack that nothing should be in any more.
+    pub fn nothing(id: StackId, key: StackKey, ownership: Ownership, matching: Matching) -> Self {
+        Self {
+            id,
+            key,
+            mode: Mode::Reconcile,
+            ownership,
+            matching,
+            on_failure: OnFailure::Continue,
+            resources: Vec::new(),
+            outputs: IndexMap::new(),
+            metadata: None,
+        }
+    }
+}
+
+/// What one resource should be.
+#[derive(Clone, Debug)]
+pub struct ResourceDesired {
+    /// The author's name for it.
+    pub label: Label,
+    /// The name that it had before: its row is taken over where there is none of this name yet.
+    pub alias: Option<Label>,
+    /// Its type.
+    pub type_name: TypeName,
+    /// Where it lives; `None` is the type's only place.
+    pub target: Option<TargetName>,
+    /// Its properties.
+    pub properties: Expr,
+    /// The object that it stands for, which exists already: it is adopted instead of created.
+    pub import: Option<NativeId>,
+    /// What must be there first, beside what its properties refer to.
+    pub depends_on: Vec<Dependency>,
+    /// What becomes of its object when it is no longer wanted.
+    pub deletion_policy: DeletionPolicy,
+    /// The declaration's own annotations, kept on the row.
+    pub metadata: Option<Json>,
+    /// Where the declaration stands in the source.
+    pub path: Path,
+    /// Where its properties stand in the source.
+    pub properties_path: Path,
+    /// Overrides of how it is planned; usually none.
+    pub handling: PlanOverrides,
+}
+
+/// Settings of one resource that override how its type is planned.
+#[derive(Clone, Debug, Default)]
+pub struct PlanOverrides {
+    /// The order of a replacement. `None` uses the type's order.
+    pub order: Option<ReplaceOrder>,
+    /// Changed properties that cannot be updated in place. If there are any, the resource is replaced delete-first.
+    pub fixed: Vec<Path>,
+    /// Whether its position among the declarations is ignored, so that reordering them is not a change.
+    pub unordered: bool,
+    /// Whether the object to import was found by discovery, rather than named in the declaration.
+    pub found: bool,
+    /// The row that this resource was rebuilt from. Set if the source does not declare it, and it is planned only
+    /// because its target or a resource that it refers to changes.
+    pub follows: Option<RowId>,
+}
+
+impl PlanOverrides {
+    /// Whether the row keeps its recorded position.
+    pub fn keeps_position(&self) -> bool {
+        self.unordered || self.follows.is_some()
+    }
+}
+
+/// An explicit dependency.
+#[derive(Clone, Debug)]
+pub struct Dependency {
+    /// On what.
+    pub on: Label,
+    /// What it means for order.
+    pub kind: EdgeKind,
+    /// Where it was declared.
+    pub path: Path,
+}
