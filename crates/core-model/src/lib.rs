@@ -16,6 +16,7 @@ mod moves;
 mod plan;
 mod row;
 mod step_inputs;
+mod type_rules;
 
 pub use desired::{Dependency, Desired, PlanOverrides, ResourceDesired, StackDesired};
 pub use hints::{ContentHint, ContentNames, HostCase, HostSetting, HostSettingKind, HostUse, PluginHints};
@@ -27,5 +28,6 @@ pub use plan::{
     Plan, PlannedStack, RowState, Step, Undo, fingerprint,
 };
 pub use row::{Certainty, Lookup, Object, OpenIntent, Row, TargetRev, UniqueValue};
+pub use type_rules::{Catalog, CheckContext, TypeRules};
 
 pub use formwork_model::*;

@@ -1,0 +1,144 @@
+//! The rules of resource types, which the front ends, the planner and the engine consult.
+
+use crate::{
+    ConfigShape, Diagnostic, Diagnostics, Discovery, Expr, NativeId, Parent, Path, Schema, TypeCapabilities,
+    TypeName,
+};
+use std::sync::Arc;
+
+/// The rules of one resource type, without I/O. Implemented by the platform, by custom types and
+/// by plugin schemas; the same object serves the template, the REST route and the planner, so that
+/// what the template may do and what the route may do cannot differ.
+pub trait TypeRules: Send + Sync {
+    /// The type's properties.
+    fn schema(&self) -> &Arc<Schema>;
+
+    /// How the engine may treat the type.
+    fn capabilities(&self) -> &TypeCapabilities;
+
+    /// The optional calls that the type answers.
+    fn abilities(&self) -> crate::TypeAbilities {
+        crate::TypeAbilities::default()
+    }
+
+    /// The exact program that plans for the type, if that is not its plugin: a provider's address, version and hash.
+    fn provider_version(&self) -> Option<&str> {
+        None
+    }
+
+    /// The type's name in messages. For most types this is the type name.
+    fn title(&self) -> &str {
+        self.schema().type_name.as_str()
+    }
+
+    /// The namespace whose targets its resources name; `None` for a type that has only one place.
+    fn target_namespace(&self) -> Option<&str> {
+        None
+    }
+
+    /// How resources that nobody declared are found; `None` for a type that is not discovered.
+    fn discovery(&self) -> Option<&Discovery> {
+        None
+    }
+
+    /// The parent type, and the properties that link a child to its parent. The links decide which children a runtime
+    /// dependency waits for.
+    fn parent(&self) -> Option<&Parent> {
+        self.discovery().and_then(|discovery| discovery.parent.as_ref())
+    }
+
+    /// Whether a resource may be recreated on another target, without its data.
+    fn portable(&self) -> bool {
+        false
+    }
+
+    /// Where in the properties stands what an object is known by: what becomes part of its native id or, once it is
+    /// discovered, its label. No secret may, since those are kept and shown in the clear.
+    fn identity(&self) -> &[Path] {
+        &[]
+    }
+
+    /// The write-only keys whose strings are not secret. The paths have no indices, and `*` is any key of a mapping.
+    fn not_secret(&self) -> &[Path] {
+        &[]
+    }
+
+    /// The names of the values that only the provider sets and that references can use.
+    fn provider_outputs(&self) -> Vec<Arc<str>> {
+        self.capabilities().outputs.clone()
+    }
+
+    /// An object's place in the order of its target; `None` if only references order it.
+    fn tier(&self, properties: crate::TextAt<'_>) -> Option<crate::Tier> {
+        let _ = properties;
+        None
+    }
+
+    /// Whether a create with these properties makes the object with this id. A resource that imports such an id is
+    /// created if the object does not exist.
+    fn declares_id(&self, native_id: &NativeId, properties: crate::TextAt<'_>) -> bool {
+        let _ = (native_id, properties);
+        false
+    }
+
+    /// Whether a change of a create-only property is tried with a dry run before it is planned as a replacement. The
+    /// answer's changes then name the create-only paths that the provider accepts in place.
+    fn tries_create_only(&self) -> bool {
+        false
+    }
+
+    /// Why nothing of the type can be declared now: what serves it is broken. Such a type may be one of which
+    /// nothing else is known, so that its properties are not checked.
+    fn unavailable(&self) -> Option<&str> {
+        None
+    }
+
+    /// Checks what the schema cannot say. An expression may stand in place of any value at any
+    /// depth; a check passes over what it cannot know yet.
+    fn check(&self, properties: &Expr, context: &mut CheckContext<'_>) {
+        let _ = (properties, context);
+    }
+
+    /// Where in the properties a value is a credential by its place, beyond the opaque properties
+    /// of the schema (a tool's header): whoever lowers a declaration makes what stands there a
+    /// secret, so that no plan, row or event shows it (INV-9).
+    fn sensitive(&self, properties: &Expr) -> Vec<Path> {
+        let _ = properties;
+        Vec::new()
+    }
+}
+
+/// Where a check writes what it finds.
+pub struct CheckContext<'a> {
+    /// The path of the properties bag in the source.
+    pub base: Path,
+    /// What was found so far.
+    pub found: &'a mut Diagnostics,
+}
+
+impl CheckContext<'_> {
+    /// Reports a problem at a path below the properties.
+    pub fn report(&mut self, at: &Path, build: impl FnOnce(Path) -> Diagnostic) {
+        let path = self.base.join(at);
+        self.found.push(build(path));
+    }
+}
+
+/// The types that exist.
+pub trait Catalog: Send + Sync {
+    /// The rules of a type.
+    fn get(&self, name: &TypeName) -> Option<Arc<dyn TypeRules>>;
+
+    /// All type names, in the order in which messages list them.
+    fn names(&self) -> Vec<TypeName>;
+
+    /// Whether a key of a target's configuration can change without replacing the target. By default it cannot.
+    fn config_may_change(&self, _namespace: &str, _key: &str) -> bool {
+        false
+    }
+
+    /// What configurations the targets of a namespace can have, each in itself; none where nobody says.
+    fn configs(&self, _namespace: &str) -> Vec<ConfigShape> {
+        Vec::new()
+    }
+}
