@@ -6,13 +6,13 @@
 //! **Architecture invariant:** no I/O, no clock and no randomness. Each type is stored as the same JSON as its released
 //! counterpart.
 
-mod abilities;
 mod desired;
 mod hints;
 mod journal;
 mod lifecycle;
 pub mod module_call;
 mod moves;
+mod pinned_type;
 mod plan;
 mod row;
 mod step_inputs;
@@ -23,9 +23,10 @@ pub use hints::{ContentHint, ContentNames, HostCase, HostSetting, HostSettingKin
 pub use journal::{Attempt, Entry, IntentKind, JOURNAL_VERSION, JournalEntry, Outcome};
 pub use lifecycle::Lifecycle;
 pub use moves::MoveSource;
+pub use pinned_type::PinnedType;
 pub use plan::{
-    Action, BaseRow, Cause, CauseKind, CauseLink, Condition, Guard, PLAN_FORMAT, Patch, PatchOp, PinnedType,
-    Plan, PlannedStack, RowState, Step, Undo, fingerprint,
+    Action, BaseRow, Cause, CauseKind, CauseLink, Condition, Guard, PLAN_FORMAT, Patch, PatchOp, Plan,
+    PlannedStack, RowState, Step, Undo, fingerprint,
 };
 pub use row::{Certainty, Lookup, Object, OpenIntent, Row, TargetRev, UniqueValue};
 pub use type_rules::{Catalog, CheckContext, TypeRules};

@@ -7,8 +7,8 @@
 
 use crate::{
     DeletionPolicy, Generation, Inputs, Json, Label, NativeId, OnFailure, OperationKind, Ownership, Path,
-    Place, PlanHash, Planned, ProjectId, RefPath, RowId, RowRef, Schema, StackId, StackKey, StepId, Stored,
-    TargetRev, TypeCapabilities, TypeName, TypeRules, canonical_bytes, sha256_hex,
+    PinnedType, Place, PlanHash, Planned, ProjectId, RefPath, RowId, RowRef, StackId, StackKey, StepId,
+    Stored, TargetRev, TypeName, canonical_bytes, sha256_hex,
 };
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
@@ -37,31 +37,6 @@ pub struct Plan {
     pub bases: Vec<BaseRow>,
     /// The types it uses, pinned.
     pub types: BTreeMap<TypeName, PinnedType>,
-}
-
-/// A type as it was when the plan was made.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct PinnedType {
-    /// Its schema.
-    pub schema: Arc<Schema>,
-    /// Its capabilities.
-    pub capabilities: TypeCapabilities,
-    /// The properties of an object by which a list is told whose part it is ([`Parent::list_parameters`](crate::Parent)).
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub list_parameters: Vec<Arc<str>>,
-}
-
-impl PinnedType {
-    /// What these rules say of a type.
-    pub fn of(rules: &dyn TypeRules) -> Self {
-        let parent = rules.parent().into_iter();
-        let parameters = parent.flat_map(|parent| &parent.list_parameters);
-        Self {
-            schema: crate::abilities::pinned_schema(rules),
-            capabilities: rules.capabilities().clone(),
-            list_parameters: parameters.map(|parameter| Arc::clone(&parameter.parameter)).collect(),
-        }
-    }
 }
 
 /// A stack in a plan.
@@ -477,7 +452,7 @@ impl Plan {
     pub fn only_follows(&self, step: &Step, on: &Step) -> bool {
         let is_tiered_write = |it: &Step| {
             matches!(it.action, Action::Create | Action::Update | Action::Replace)
-                && self.types.get(&it.type_name).is_some_and(PinnedType::has_tiers)
+                && self.types.get(&it.type_name).is_some_and(|pinned| pinned.has_tiers)
         };
         is_tiered_write(step)
             && is_tiered_write(on)

@@ -18,7 +18,7 @@ pub(crate) enum BystanderCheck {
 
 /// Whether the delete of one object of a type may damage another, in a way that a read shows.
 pub fn may_overlap(pinned: &PinnedType) -> bool {
-    pinned.abilities().plans && pinned.capabilities.read && may_be_shared(pinned)
+    pinned.abilities.plans && pinned.capabilities.read && may_be_shared(pinned)
 }
 
 impl Operation {

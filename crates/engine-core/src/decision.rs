@@ -33,7 +33,7 @@ pub fn needs_decision(plan: &Plan, row: &Row) -> bool {
     let Some(intent) = row.intent.as_ref().filter(|intent| is_decidable(intent)) else {
         return false;
     };
-    if plan.types.get(&intent.type_name).is_some_and(|pinned| pinned.abilities().receipts) {
+    if plan.types.get(&intent.type_name).is_some_and(|pinned| pinned.abilities.receipts) {
         // Repeating the call only reads its receipt, and an earlier operation has done that in vain.
         return intent.attempt > 1
             && row.failure.as_ref().is_some_and(|failure| original_cause(failure).is_some());

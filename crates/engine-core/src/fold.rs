@@ -33,7 +33,7 @@ pub fn fold(row: &mut Row, entry: &JournalEntry, plan: &Plan, minted: &[RowId]) 
             let pinned = plan.types.get(&planned.type_name);
             let unreadable = pinned.is_some_and(|pinned| !pinned.capabilities.read);
             // An update of a provider that plans is polled only because the call itself is slow.
-            let polls_wait = pinned.is_some_and(|pinned| !pinned.abilities().plans);
+            let polls_wait = pinned.is_some_and(|pinned| !pinned.abilities.plans);
             let was_waiting = row.intent.as_ref().is_some_and(|intent| {
                 polls_wait && intent.kind == IntentKind::Update && intent.request_id.is_some()
             });

@@ -64,7 +64,7 @@ impl OtherOwner {
 pub fn may_be_shared(pinned: &PinnedType) -> bool {
     pinned.capabilities.iam.is_none()
         && pinned.schema.type_name.as_str() != TARGET_TYPE
-        && !pinned.abilities().data_source
+        && !pinned.abilities.data_source
         && Law::OneOwner.is_enforced()
 }
 
@@ -116,7 +116,7 @@ impl Operation {
         };
         deletes
             && without_id_suffix(object.native_id.as_str()).is_some()
-            && self.pinned(&step.type_name).is_some_and(|it| it.abilities().plans && may_be_shared(it))
+            && self.pinned(&step.type_name).is_some_and(|it| it.abilities.plans && may_be_shared(it))
     }
 
     /// Whether a row still has the object. If all of its rows are deleted at once, each finds the others; only the last

@@ -80,7 +80,7 @@ impl Operation {
     }
 
     pub(crate) fn abilities(&self, type_name: &TypeName) -> TypeAbilities {
-        self.pinned(type_name).map(formwork_core_model::PinnedType::abilities).unwrap_or_default()
+        self.pinned(type_name).map(|pinned| pinned.abilities).unwrap_or_default()
     }
 
     /// The inputs with null for each reference to an output that a provider left out because it is null; `None` if there
@@ -91,7 +91,7 @@ impl Operation {
                 return false;
             };
             self.pinned(&object.type_name).is_some_and(|pinned| {
-                let of_type = (&*pinned.schema, &pinned.capabilities, pinned.abilities());
+                let of_type = (&*pinned.schema, &pinned.capabilities, pinned.abilities);
                 is_null_output(of_type, (&object.sent, &object.echo), &bound.reference)
             })
         };

@@ -30,7 +30,7 @@ pub(crate) struct Turns(FxHashMap<TypeName, Turn>);
 
 /// Whether a type's create may overwrite an object. A type with a lookup or tokens of its own rejects such a create.
 fn may_overwrite(pinned: &PinnedType) -> bool {
-    pinned.capabilities.lookup == LookupRule::None || pinned.abilities().plans
+    pinned.capabilities.lookup == LookupRule::None || pinned.abilities.plans
 }
 
 impl Operation {

@@ -237,7 +237,7 @@ impl Driver {
     }
 
     fn pass_on_token_scopes(&mut self) {
-        for (type_name, _) in self.plan.types.iter().filter(|(_, pinned)| pinned.abilities().receipts) {
+        for (type_name, _) in self.plan.types.iter().filter(|(_, pinned)| pinned.abilities.receipts) {
             if let Some(scope) = self.calls.registry.plugin(type_name).and_then(|plugin| plugin.token_scope())
             {
                 self.operation.set_token_scope(type_name.clone(), scope);

@@ -53,7 +53,7 @@ pub fn hand_over_decisions(row: &RowId, decided: &Decided, secrets: &mut SecretS
 fn adopted_object(step: &Step, plan: &Plan) -> Option<NativeId> {
     match (&step.action, &step.before) {
         (Action::Adopt { native_id }, _) => Some(native_id.clone()),
-        (Action::Record, Some(values)) if plan.types.get(&step.type_name)?.abilities().data_source => {
+        (Action::Record, Some(values)) if plan.types.get(&step.type_name)?.abilities.data_source => {
             Some(data_id(values))
         }
         _ => None,

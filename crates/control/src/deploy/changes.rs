@@ -351,7 +351,7 @@ pub(super) fn wire_action(plan: &Plan, step: &Step) -> Option<&'static str> {
         Action::Create => Some("create"),
         Action::Update | Action::Rename { .. } => Some("update"),
         Action::Replace => Some("replace"),
-        Action::Forget if plan.types.get(&step.type_name).is_some_and(|it| it.abilities().data_source) => {
+        Action::Forget if plan.types.get(&step.type_name).is_some_and(|it| it.abilities.data_source) => {
             Some("no-op")
         }
         Action::Delete { replacing: false } | Action::Forget => Some("delete"),

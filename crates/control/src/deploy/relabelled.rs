@@ -48,7 +48,7 @@ fn key(
     type_name: &TypeName,
     value: impl Fn(&Path) -> Option<Json>,
 ) -> Option<(TypeName, String)> {
-    let pinned = plan.types.get(type_name).filter(|it| it.abilities().plans)?;
+    let pinned = plan.types.get(type_name).filter(|it| it.abilities.plans)?;
     let required =
         pinned.schema.properties.iter().filter(|(_, it)| it.hint.required || it.hint.required_on_create);
     let paths: Vec<Path> = required.map(|(name, _)| Path::of([name])).collect();

@@ -279,11 +279,7 @@ mod tests {
         ];
         let schema =
             Schema { type_name: "App".into(), doc: "".into(), properties: properties.into_iter().collect() };
-        PinnedType {
-            schema: Arc::new(schema),
-            capabilities: TypeCapabilities::of_plugin(),
-            list_parameters: Vec::new(),
-        }
+        PinnedType::new(Arc::new(schema), TypeCapabilities::of_plugin())
     }
 
     /// The strongest kind of edge is shown, and so are dependencies without a reference.

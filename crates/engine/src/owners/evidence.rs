@@ -18,7 +18,7 @@ pub(super) enum Likeness {
 
 /// Whether nothing in two sets of properties tells their objects apart.
 pub(super) fn are_alike(pinned: &PinnedType, one: &Json, other: &Json) -> bool {
-    if !pinned.abilities().plans {
+    if !pinned.abilities.plans {
         return same(one, other);
     }
     mark(pinned, one).is_some_and(|one| Some(one) == mark(pinned, other))
@@ -36,7 +36,7 @@ pub(super) fn compare_records(
         return Likeness::Alike;
     }
     let has_other_id = one.native_id != other.native_id && provider_id(one) != provider_id(other);
-    let is_elsewhere = !share_place && pinned.abilities().plans && addresses_differ(&left, &right, true);
+    let is_elsewhere = !share_place && pinned.abilities.plans && addresses_differ(&left, &right, true);
     if has_other_id || is_elsewhere { Likeness::Different } else { Likeness::Unknown }
 }
 
@@ -109,7 +109,7 @@ mod tests {
         let schema = Schema { type_name: "T".into(), doc: "".into(), properties: properties.into() };
         let credential_outputs = secret_output.then(|| "result".into()).into_iter().collect();
         let capabilities = TypeCapabilities { credential_outputs, ..TypeCapabilities::of_plugin() };
-        let pinned = PinnedType { schema: schema.into(), capabilities, list_parameters: Vec::new() };
+        let pinned = PinnedType::new(schema.into(), capabilities);
         let [one, other] = reads.map(|read| mark(&pinned, &read));
         one.is_some() && one == other
     }

@@ -96,7 +96,7 @@ impl OwnerSearch {
                 || step.undo == Undo::DeleteCreated
         });
         let mut indexed: BTreeSet<TypeName> = deleting.map(|step| step.type_name.clone()).collect();
-        indexed.retain(|name| plan.types.get(name).is_some_and(|pinned| pinned.abilities().plans));
+        indexed.retain(|name| plan.types.get(name).is_some_and(|pinned| pinned.abilities.plans));
         let (index, targets) = (Mutex::default(), tokio::sync::Mutex::default());
         let (is_loaded, configs) = (OnceCell::new(), ConfigCache::default());
         Self { observer, hooks, plan, actor, asker, indexed, index, is_loaded, targets, configs }
@@ -217,7 +217,7 @@ impl OwnerSearch {
     /// The row of `other` as an owner of the doomed object, unless the two are known to differ.
     async fn owner(&self, doomed: &Doomed<'_>, other: Held<'_>) -> Result<Option<OtherOwner>, Stopped> {
         let own = doomed.held;
-        let plans = doomed.pinned.abilities().plans;
+        let plans = doomed.pinned.abilities.plans;
         let is_made_up =
             |held: Held<'_>| plans && without_id_suffix(held.object.native_id.as_str()).is_some();
         let has_same_id = own.object.native_id == other.object.native_id;

@@ -68,7 +68,7 @@ impl OwnerSearch {
         // apply, another address may as well be another spelling.
         let is_independent = self.plan.kind == OperationKind::Delete
             || self.plan.stacks.iter().all(|stack| stack.id != other.row.stack);
-        let plans = self.plan.types.get(&own.object.type_name).is_some_and(|it| it.abilities().plans);
+        let plans = self.plan.types.get(&own.object.type_name).is_some_and(|it| it.abilities.plans);
         Ok(if is_independent && addresses_differ(&here, &there, plans) {
             Relation::Apart
         } else {

@@ -39,7 +39,7 @@ impl ShownAction {
     /// The action of the change that begins with `step`. The details must be complete.
     pub(crate) fn of(plan: &Plan, step: &Step, details: &ChangeDetails) -> Self {
         let is_data_source =
-            || plan.types.get(&step.type_name).is_some_and(|pinned| pinned.abilities().data_source);
+            || plan.types.get(&step.type_name).is_some_and(|pinned| pinned.abilities.data_source);
         match step.action {
             Action::Create => Self::Create,
             Action::Adopt { .. } if details.properties.as_ref().is_some_and(Vec::is_empty) => Self::Adopt,

@@ -33,7 +33,7 @@ impl EarlierRows {
                 earlier.adopted.push((*id).clone());
             }
             let is_data =
-                |step: &Step| plan.types.get(&step.type_name).is_some_and(|it| it.abilities().data_source);
+                |step: &Step| plan.types.get(&step.type_name).is_some_and(|it| it.abilities.data_source);
             if steps.iter().any(|step| step.action == Action::Forget && !is_data(step)) {
                 earlier.forgotten.push((*id).clone());
             }

@@ -151,7 +151,7 @@ async fn an_unchanged_plan_takes_one_read_and_one_question_for_each_resource() {
     assert!(planned.plan.is_no_op());
     assert_eq!(scene.calls(), ["plan a", "plan b", "plan c", "read a", "read b", "read c"]);
     assert_eq!(
-        planned.plan.types[&formwork_core_model::TypeName::from(THING)].provider_version(),
+        planned.plan.types[&formwork_core_model::TypeName::from(THING)].provider_version.as_deref(),
         Some("example/tf 1.0.0")
     );
     assert!(scene.provider.cloud().receipts.is_empty());

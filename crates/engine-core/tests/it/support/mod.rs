@@ -222,14 +222,15 @@ impl World {
     pub fn plan(&self) -> Plan {
         let types = self.types.iter().map(|(name, capabilities)| {
             let mut properties = IndexMap::new();
-            for property in
-                ["name", "size", "ref0", "ref1"].into_iter().chain(self.has_tiers.then_some("$tiers"))
-            {
+            for property in ["name", "size", "ref0", "ref1"] {
                 properties.insert(property.into(), PropertySchema::new(Kind::Any, "A property."));
             }
             let schema = Schema { type_name: name.clone(), doc: "A type.".into(), properties };
-            let (schema, capabilities) = (Arc::new(schema), capabilities.clone());
-            let pinned = PinnedType { schema, capabilities, list_parameters: self.list_parameters.clone() };
+            let pinned = PinnedType {
+                list_parameters: self.list_parameters.clone(),
+                has_tiers: self.has_tiers,
+                ..PinnedType::new(Arc::new(schema), capabilities.clone())
+            };
             (name.clone(), pinned)
         });
         Plan {

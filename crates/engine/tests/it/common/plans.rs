@@ -39,7 +39,7 @@ pub fn pinned(type_name: &TypeName, capabilities: TypeCapabilities) -> PinnedTyp
         .map(|name| (name.into(), PropertySchema::new(Kind::Any, "")));
     let properties: IndexMap<Arc<str>, PropertySchema> = properties.into_iter().collect();
     let schema = Schema { type_name: type_name.clone(), doc: "".into(), properties };
-    PinnedType { schema: Arc::new(schema), capabilities, list_parameters: Vec::new() }
+    PinnedType::new(Arc::new(schema), capabilities)
 }
 
 /// A plan under construction.

@@ -98,7 +98,7 @@ fn deletes(plan: &Plan) -> Deletes<'_> {
     for step in &plan.steps {
         let is_whole = matches!(step.action, Action::Delete { .. } | Action::Replace)
             && step.deletion_policy == DeletionPolicy::Delete
-            && plan.types.get(&step.type_name).is_some_and(|it| it.abilities().plans);
+            && plan.types.get(&step.type_name).is_some_and(|it| it.abilities.plans);
         all.extend(is_whole.then_some(((&step.row, None), step)));
         let inner = module_call::inner_actions(step).filter(|(_, action)| action.deletes());
         all.extend(inner.map(|(address, _)| ((&step.row, Some(address)), step)));

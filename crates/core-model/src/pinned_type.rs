@@ -1,0 +1,131 @@
+//! Types as a plan pins them.
+//!
+//! The abilities and tiers of a type are stored as the last property of its schema, under a name that no property has.
+
+use crate::{Kind, PropertySchema, Schema, TypeAbilities, TypeCapabilities, TypeName, TypeRules};
+use indexmap::IndexMap;
+use serde::{Deserialize, Serialize, Serializer};
+use std::sync::Arc;
+
+/// The stored property whose default is the type's abilities, and whose doc is its provider's version.
+const PROVIDER: &str = "$provider";
+/// The stored property that says that the type's objects have tiers.
+const TIERS: &str = "$tiers";
+
+/// A type as it was when the plan was made.
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+#[serde(from = "formwork_model::PinnedType")]
+pub struct PinnedType {
+    /// Its schema.
+    pub schema: Arc<Schema>,
+    /// Its capabilities.
+    pub capabilities: TypeCapabilities,
+    /// The properties of an object by which a list is told whose part it is ([`Parent::list_parameters`](crate::Parent)).
+    pub list_parameters: Vec<Arc<str>>,
+    /// Its abilities, if it plans, is a data source or has receipts; otherwise none.
+    pub abilities: TypeAbilities,
+    /// The [version of its provider](TypeRules::provider_version). It is pinned only together with abilities.
+    pub provider_version: Option<Arc<str>>,
+    /// Whether every object of the type has a [`Tier`](crate::Tier). It is pinned only for a type without abilities.
+    pub has_tiers: bool,
+}
+
+impl PinnedType {
+    /// A type without list parameters, abilities or tiers.
+    pub fn new(schema: Arc<Schema>, capabilities: TypeCapabilities) -> Self {
+        Self {
+            schema,
+            capabilities,
+            list_parameters: Vec::new(),
+            abilities: TypeAbilities::default(),
+            provider_version: None,
+            has_tiers: false,
+        }
+    }
+
+    /// The type that these rules describe. Where the provider has a say in plans, tokens or the order, that is pinned too.
+    pub fn of(rules: &dyn TypeRules) -> Self {
+        let mut pinned = Self::new(Arc::clone(rules.schema()), rules.capabilities().clone());
+        if let Some(parent) = rules.parent() {
+            let parameters = parent.list_parameters.iter();
+            pinned.list_parameters = parameters.map(|parameter| Arc::clone(&parameter.parameter)).collect();
+        }
+        let abilities = rules.abilities();
+        if abilities.plans || abilities.data_source || abilities.receipts {
+            pinned.abilities = abilities;
+            pinned.provider_version =
+                rules.provider_version().filter(|version| !version.is_empty()).map(Arc::from);
+        } else if rules.tier(&|_| None).is_some() {
+            pinned.has_tiers = true;
+        } else {
+            return pinned;
+        }
+        // The hashes of released plans cover the properties' docs of all other types, but not of these.
+        for property in Arc::make_mut(&mut pinned.schema).properties.values_mut() {
+            property.doc = "".into();
+        }
+        pinned
+    }
+
+    /// The property in which the abilities or the tiers are stored.
+    fn stored_property(&self) -> Option<(&'static str, PropertySchema)> {
+        if self.abilities != TypeAbilities::default() {
+            let mut property =
+                PropertySchema::new(Kind::Any, self.provider_version.clone().unwrap_or_default());
+            property.default = Some(serde_json::json!(self.abilities));
+            Some((PROVIDER, property))
+        } else if self.has_tiers {
+            Some((TIERS, PropertySchema::new(Kind::Any, "")))
+        } else {
+            None
+        }
+    }
+}
+
+impl From<formwork_model::PinnedType> for PinnedType {
+    fn from(stored: formwork_model::PinnedType) -> Self {
+        let mut pinned = Self {
+            abilities: stored.abilities(),
+            provider_version: stored.provider_version().map(Arc::from),
+            has_tiers: stored.has_tiers(),
+            schema: stored.schema,
+            capabilities: stored.capabilities,
+            list_parameters: stored.list_parameters,
+        };
+        let properties = &mut Arc::make_mut(&mut pinned.schema).properties;
+        properties.shift_remove(PROVIDER);
+        properties.shift_remove(TIERS);
+        pinned
+    }
+}
+
+/// The stored form of a [`PinnedType`]. It borrows, because a schema can be large and every hash of a plan writes it.
+#[derive(Serialize)]
+struct StoredType<'a> {
+    schema: StoredSchema<'a>,
+    capabilities: &'a TypeCapabilities,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    list_parameters: &'a [Arc<str>],
+}
+
+#[derive(Serialize)]
+struct StoredSchema<'a> {
+    type_name: &'a TypeName,
+    doc: &'a str,
+    properties: IndexMap<&'a str, &'a PropertySchema>,
+}
+
+impl Serialize for PinnedType {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Schema { type_name, doc, properties } = &*self.schema;
+        let added = self.stored_property();
+        let own = properties.iter().map(|(name, property)| (&**name, property));
+        let properties = own.chain(added.as_ref().map(|(name, property)| (*name, property))).collect();
+        let stored = StoredType {
+            schema: StoredSchema { type_name, doc, properties },
+            capabilities: &self.capabilities,
+            list_parameters: &self.list_parameters,
+        };
+        stored.serialize(serializer)
+    }
+}
