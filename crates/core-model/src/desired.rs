@@ -1,7 +1,7 @@
 //! What should exist: where both front ends end and the planner begins.
 
 use crate::{
-    DeletionPolicy, EdgeKind, Expr, Json, Label, Matching, Mode, NativeId, OnFailure, Ownership, Path,
+    DeletionPolicy, EdgeKind, Expr, Label, Matching, Metadata, Mode, NativeId, OnFailure, Ownership, Path,
     ProjectId, ReplaceOrder, RowId, SourceMap, StackId, StackKey, TargetName, TypeName,
 };
 use indexmap::IndexMap;
@@ -77,8 +77,8 @@ pub struct ResourceDesired {
     pub depends_on: Vec<Dependency>,
     /// What becomes of its object when it is no longer wanted.
     pub deletion_policy: DeletionPolicy,
-    /// The declaration's own annotations, kept on the row.
-    pub metadata: Option<Json>,
+    /// The declaration's annotations and options, kept on the row.
+    pub metadata: Metadata,
     /// Where the declaration stands in the source.
     pub path: Path,
     /// Where its properties stand in the source.

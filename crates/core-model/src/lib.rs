@@ -10,6 +10,7 @@ mod desired;
 mod hints;
 mod journal;
 mod lifecycle;
+mod metadata;
 pub mod module_call;
 mod moves;
 mod pinned_type;
@@ -22,6 +23,7 @@ pub use desired::{Dependency, Desired, PlanOverrides, ResourceDesired, StackDesi
 pub use hints::{ContentHint, ContentNames, HostCase, HostSetting, HostSettingKind, HostUse, PluginHints};
 pub use journal::{Attempt, Entry, IntentKind, JOURNAL_VERSION, JournalEntry, Outcome};
 pub use lifecycle::Lifecycle;
+pub use metadata::{Metadata, RowMetadata};
 pub use moves::MoveSource;
 pub use pinned_type::PinnedType;
 pub use plan::{

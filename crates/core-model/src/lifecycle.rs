@@ -1,15 +1,12 @@
 //! `dependsOn` and `ignoreChanges`: the options that any resource can have.
 //!
-//! They are reserved members of the declaration's metadata, so a step and a row have them too.
+//! They are part of the declaration's [`Metadata`], so a step and a row have them too.
 
 use crate::{
-    Expr, ExprLeaf, Json, Path, PathPattern, RefTarget, ResourceDesired, Secret, Selector, TypeRules,
+    Expr, ExprLeaf, Json, Metadata, Path, PathPattern, RefTarget, ResourceDesired, Secret, Selector,
+    TypeRules,
 };
-use serde::Deserialize as _;
 use std::sync::Arc;
-
-const DEPENDS_ON: &str = "$depends_on";
-const IGNORE_CHANGES: &str = "$ignore_changes";
 
 /// The options of one resource.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -31,23 +28,6 @@ impl Lifecycle {
         Self { depends_on, ignore_changes }
     }
 
-    /// The options in the metadata of a declaration, a step or a row.
-    pub fn of(metadata: Option<&Json>) -> Self {
-        Self::new(Self::dependencies_in(metadata), Self::ignored_in(metadata))
-    }
-
-    /// Only the dependencies in some metadata.
-    pub fn dependencies_in(metadata: Option<&Json>) -> Vec<RefTarget> {
-        let listed = metadata.and_then(|it| it.get(DEPENDS_ON));
-        listed.and_then(|it| Vec::<RefTarget>::deserialize(it).ok()).unwrap_or_default()
-    }
-
-    /// Only the ignored paths in some metadata.
-    pub fn ignored_in(metadata: Option<&Json>) -> Vec<PathPattern> {
-        let listed = metadata.and_then(|it| it.get(IGNORE_CHANGES)?.as_array());
-        listed.into_iter().flatten().filter_map(|it| it.as_str()?.parse().ok()).collect()
-    }
-
     /// Whether a type's provider is sent the ignored paths, and leaves them alone itself.
     pub fn is_left_to_provider(rules: &dyn TypeRules) -> bool {
         rules.abilities().plans && rules.schema().property(Self::PROPERTY).is_some()
@@ -58,30 +38,12 @@ impl Lifecycle {
         self.depends_on.is_empty() && self.ignore_changes.is_empty()
     }
 
-    /// The metadata with these options in place of its own. Metadata that is not an object stays as it is.
-    pub fn put_into(&self, metadata: Option<Json>) -> Option<Json> {
-        let mut members = match metadata {
-            None | Some(Json::Null) if !self.is_empty() => serde_json::Map::new(),
-            Some(Json::Object(members)) => members,
-            other => return other,
-        };
-        let was_empty = members.is_empty();
-        members.retain(|key, _| key != DEPENDS_ON && key != IGNORE_CHANGES);
-        if !self.depends_on.is_empty() {
-            let mut sorted = self.depends_on.clone();
-            sorted.sort_by_cached_key(Self::address);
-            sorted.dedup();
-            members.insert(DEPENDS_ON.to_owned(), serde_json::json!(sorted));
-        }
-        if !self.ignore_changes.is_empty() {
-            members.insert(IGNORE_CHANGES.to_owned(), texts(&self.ignore_changes).into());
-        }
-        (was_empty || !members.is_empty()).then_some(Json::Object(members))
-    }
-
-    /// The metadata as its author wrote it, without the options.
-    pub fn taken_from(metadata: Option<Json>) -> Option<Json> {
-        Self::default().put_into(metadata)
+    /// Sorts both lists, and removes repetitions.
+    pub(crate) fn sort(&mut self) {
+        self.depends_on.sort_by_cached_key(Self::address);
+        self.depends_on.dedup();
+        self.ignore_changes.sort_by_cached_key(ToString::to_string);
+        self.ignore_changes.dedup();
     }
 
     /// The key of a dependency below `DependsOn` in a source map.
@@ -109,7 +71,7 @@ impl ResourceDesired {
         for pattern in &lifecycle.ignore_changes {
             split_secrets(&mut self.properties, pattern.selectors());
         }
-        self.metadata = lifecycle.put_into(self.metadata.take());
+        self.metadata = Metadata::new(self.metadata.annotations().cloned(), lifecycle);
     }
 
     /// Adds paths to those that its provider is sent.
@@ -131,9 +93,9 @@ impl ResourceDesired {
         let by_label = self.depends_on.iter().map(|it| {
             (RefTarget::Resource { stack: None, type_name: None, label: it.on.clone() }, it.path.clone())
         });
-        by_label.chain(Lifecycle::dependencies_in(self.metadata.as_ref()).into_iter().map(|on| {
-            let path = self.path.key("DependsOn").key(Lifecycle::address(&on));
-            (on, path)
+        by_label.chain(self.metadata.lifecycle().depends_on.iter().map(|on| {
+            let path = self.path.key("DependsOn").key(Lifecycle::address(on));
+            (on.clone(), path)
         }))
     }
 }
@@ -168,25 +130,5 @@ fn split_secrets(value: &mut Expr, selectors: &[Selector]) {
             }
         }
         _ => {}
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use serde_json::json;
-
-    #[test]
-    fn options_join_and_leave_the_authors_metadata() {
-        let on = RefTarget::Resource { stack: None, type_name: Some("A::B::C".into()), label: "a".into() };
-        let options = Lifecycle::new(vec![on], vec!["tags.Owner".parse().expect("a path")]);
-        for own in [None, Some(json!({ "team": "a" }))] {
-            let metadata = options.put_into(own.clone());
-            assert_eq!(Lifecycle::of(metadata.as_ref()), options);
-            assert_eq!(Lifecycle::taken_from(metadata), own);
-        }
-        for own in [None, Some(json!({})), Some(json!(null)), Some(json!("text"))] {
-            assert_eq!(Lifecycle::taken_from(own.clone()), own);
-        }
     }
 }

@@ -4,15 +4,12 @@
 //! target are the new ones.
 
 use crate::{
-    Action, Digest, InstanceKey, Json, Patch, PatchOp, Path, Planned, Row, Step, Stored, TargetName,
+    Action, Digest, InstanceKey, Metadata, Patch, PatchOp, Path, Planned, Row, RowMetadata, Step, Stored,
     TargetRev,
 };
 
 const STACK: &str = "stack";
 const TARGET: &str = "target";
-
-/// The key in a row's metadata for the target that the row had before its first move.
-const FIRST_TARGET: &str = "$first_target";
 
 /// Where a moved row comes from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -60,46 +57,28 @@ impl Row {
                 target.clone_from(to);
             }
         }
-        let metadata = self.metadata.get_or_insert_with(|| Json::Object(serde_json::Map::new()));
-        if let Some(members) = metadata.as_object_mut() {
-            members.entry(FIRST_TARGET).or_insert_with(|| from.into());
-        }
+        let RowMetadata { declared, first_target } = std::mem::take(&mut self.metadata);
+        self.metadata = RowMetadata::new(declared, first_target.or_else(|| Some(from.into())));
     }
 
     /// [`Object::secret_mark`](crate::Object::secret_mark) of the current object. It stays the same when the row moves
     /// to another target, so resources that use the secret see no change.
     pub fn secret_mark(&self, key: &InstanceKey, path: &Path) -> Option<Digest> {
         let object = self.current.as_ref()?;
-        let Some(first) = self.first_target() else { return Some(object.secret_mark(key, path)) };
+        let Some(first) = &self.metadata.first_target else { return Some(object.secret_mark(key, path)) };
         let mut before = object.clone();
-        before.target.name = TargetName::from(first);
+        before.target.name.clone_from(first);
         Some(before.secret_mark(key, path))
     }
 
     /// The metadata as it was declared, without what a move added.
-    pub fn declared_metadata(&self) -> Option<Json> {
-        let mut metadata = self.metadata.clone()?;
-        let Some(members) = metadata.as_object_mut().filter(|members| members.contains_key(FIRST_TARGET))
-        else {
-            return Some(metadata);
-        };
-        members.retain(|key, _| key != FIRST_TARGET);
-        (!members.is_empty()).then_some(metadata)
+    pub fn declared_metadata(&self) -> &Metadata {
+        &self.metadata.declared
     }
 
     /// Replaces the declared metadata, and keeps what a move added.
-    pub fn declare_metadata(&mut self, declared: Option<Json>) {
-        let first = self.first_target().map(Json::from);
-        self.metadata = declared;
-        let Some(first) = first else { return };
-        let metadata = self.metadata.get_or_insert_with(|| Json::Object(serde_json::Map::new()));
-        if let Some(members) = metadata.as_object_mut() {
-            members.insert(FIRST_TARGET.to_owned(), first);
-        }
-    }
-
-    fn first_target(&self) -> Option<&str> {
-        self.metadata.as_ref()?.get(FIRST_TARGET)?.as_str()
+    pub fn declare_metadata(&mut self, declared: Metadata) {
+        self.metadata = RowMetadata::new(declared, self.metadata.first_target.take());
     }
 }
 
@@ -133,11 +112,11 @@ mod tests {
 
         row.retarget("old", &target("new"));
         assert_eq!(row.target(), Some(&"new".into()));
-        assert_eq!((row.secret_mark(&key, &path), row.declared_metadata()), (mark, None));
+        assert_eq!((row.secret_mark(&key, &path), row.declared_metadata()), (mark, &Metadata::default()));
 
-        let declared = Some(json!({ "Group": "g" }));
+        let declared = Metadata::from(Some(json!({ "Group": "g" })));
         row.declare_metadata(declared.clone());
         row.retarget("new", &target("newer"));
-        assert_eq!((row.secret_mark(&key, &path), row.declared_metadata()), (mark, declared));
+        assert_eq!((row.secret_mark(&key, &path), row.declared_metadata()), (mark, &declared));
     }
 }

@@ -6,7 +6,7 @@
 //! become a no-op at run time, never another action.
 
 use crate::{
-    DeletionPolicy, Generation, Inputs, Json, Label, NativeId, OnFailure, OperationKind, Ownership, Path,
+    DeletionPolicy, Generation, Inputs, Label, Metadata, NativeId, OnFailure, OperationKind, Ownership, Path,
     PinnedType, Place, PlanHash, Planned, ProjectId, RefPath, RowId, RowRef, StackId, StackKey, StepId,
     Stored, TargetRev, TypeName, canonical_bytes, sha256_hex,
 };
@@ -136,9 +136,9 @@ pub struct Step {
     /// The rows it refers to directly; they become the row's `references`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub references: Vec<RowRef>,
-    /// The declaration's own annotations; they become the row's `metadata`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub metadata: Option<Json>,
+    /// The declaration's annotations and options; they become the row's `metadata`.
+    #[serde(default, skip_serializing_if = "Metadata::is_empty")]
+    pub metadata: Metadata,
     /// Its place in the declaration; deletes run in reverse.
     #[serde(default)]
     pub position: u32,

@@ -2,7 +2,8 @@
 
 use crate::{
     ClientToken, DeletionPolicy, Digest, Failure, Generation, InstanceKey, IntentKind, Json, Label, NativeId,
-    OperationId, Path, RowId, RowStatus, StackId, StepId, Stored, TargetName, Timestamp, TypeName,
+    OperationId, Path, RowId, RowMetadata, RowStatus, StackId, StepId, Stored, TargetName, Timestamp,
+    TypeName,
 };
 use formwork_rules::Law;
 use serde::{Deserialize, Serialize};
@@ -38,9 +39,9 @@ pub struct Row {
     /// The rows it refers to directly; transitive ones are derived.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub references: Vec<RowId>,
-    /// The declaration's own annotations.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub metadata: Option<Json>,
+    /// The [declared metadata](Self::declared_metadata), and the trace of its moves.
+    #[serde(default, skip_serializing_if = "RowMetadata::is_empty")]
+    pub metadata: RowMetadata,
     /// Why its last step failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<Failure>,
@@ -199,7 +200,7 @@ impl Row {
             deposed: Vec::new(),
             intent: None,
             references: Vec::new(),
-            metadata: None,
+            metadata: RowMetadata::default(),
             failure: None,
         }
     }

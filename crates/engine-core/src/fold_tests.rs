@@ -29,7 +29,7 @@ fn plan(action: Action) -> Plan {
         after_steps: Vec::new(),
         wave: 0,
         references: vec![RowRef::New(0), RowRef::Existing("row_9".into())],
-        metadata: Some(serde_json::json!({"note": 1})),
+        metadata: Some(serde_json::json!({"note": 1})).into(),
         position: 7,
         cause: Cause::default(),
         place: None,
@@ -124,7 +124,7 @@ fn a_create_gives_the_row_its_object_and_what_is_declared() {
     assert_eq!(row.intent, None);
     assert_eq!((row.label.as_str(), row.type_name.as_str(), row.position), ("Now", "agent", 7));
     assert_eq!(row.references, [RowId::from("minted_0"), RowId::from("row_9")]);
-    assert_eq!(row.metadata, Some(serde_json::json!({"note": 1})));
+    assert_eq!(row.declared_metadata().annotations(), Some(&serde_json::json!({"note": 1})));
 }
 
 #[test]

@@ -10,9 +10,10 @@ use std::convert::Infallible;
 
 /// The ignored changes of a step that leaves its object in place.
 pub(crate) fn ignored_by(step: &Step) -> Option<IgnoredChanges> {
-    IgnoredChanges::of(
-        step.metadata.as_ref().filter(|_| matches!(step.action, Action::Update | Action::Record)),
-    )
+    match step.action {
+        Action::Update | Action::Record => IgnoredChanges::of(&step.metadata),
+        _ => None,
+    }
 }
 
 impl Operation {
@@ -32,7 +33,7 @@ impl Operation {
     /// and sends the values of the first.
     pub(crate) fn with_live_values(&self, step: &Step, row: &Row, prepared: Prepared) -> Prepared {
         let ignored = match step.action {
-            Action::Resolve => IgnoredChanges::of(row.metadata.as_ref()),
+            Action::Resolve => IgnoredChanges::of(row.declared_metadata()),
             _ => ignored_by(step),
         };
         let (Some(ignored), Some(pinned), Some(object)) =

@@ -279,7 +279,7 @@ impl Operation {
         let Condition::RefChanged(listed) = &step.when else { return true };
         let (Some(inputs), Some(object)) = (&step.inputs, &row.current) else { return true };
         // A replacement has the declared values at ignored paths, but they are no reason for it.
-        let ignored = IgnoredChanges::of(step.metadata.as_ref()).zip(self.pinned(&step.type_name));
+        let ignored = IgnoredChanges::of(&step.metadata).zip(self.pinned(&step.type_name));
         let compared =
             ignored.map(|(it, pinned)| it.stored_as_sent(&pinned.schema, &prepared.sent, &object.sent));
         references_changed(inputs, compared.as_ref().unwrap_or(&prepared.sent), &object.sent, |bound| {
@@ -468,7 +468,7 @@ pub(crate) fn recorded(step: &Step, row: &Row, prepared: &Prepared) -> Option<Bo
     let seen = prepared.observed.clone().or_else(|| object.observed.as_ref().map(|(seen, _)| seen.clone()));
     if let Some(seen) = seen {
         // An ignored change stays a difference, which shows once its path is no longer ignored.
-        let ignored = IgnoredChanges::of(step.metadata.as_ref());
+        let ignored = IgnoredChanges::of(&step.metadata);
         object.echo = ignored.map(|it| it.as_answered(None, &seen, &object.echo)).unwrap_or(seen);
         object.drifted_since = None;
         if object.certainty == Certainty::Uncertain {

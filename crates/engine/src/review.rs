@@ -92,8 +92,10 @@ impl<'a> Subject<'a> {
     /// For an update with `ignoreChanges`, the live object and the properties that will be sent. The step has neither: at
     /// the ignored paths it keeps the values of the last apply.
     fn with_live_values<'p>(&'p self, plan: ReviewPlan<'p>) -> Option<(&'p Stored, Planned)> {
-        let metadata = self.step.metadata.as_ref().filter(|_| self.kind == ChangeKind::Update);
-        let ignored = IgnoredChanges::of(metadata)?;
+        if self.kind != ChangeKind::Update {
+            return None;
+        }
+        let ignored = IgnoredChanges::of(&self.step.metadata)?;
         let schema = &plan.plan.types.get(&self.step.type_name)?.schema;
         let live = match plan.observed.get(&self.row.id) {
             Some(Observation::Present { properties, .. }) => properties,

@@ -7,8 +7,8 @@
 use crate::extract::{Observed, ObservedLeaf, ObservedPart, elements, from_declared, from_stored};
 use crate::references;
 use formwork_core_model::{
-    Expr, ExprLeaf, Formula, Json, Part, Path, ProjectId, ReplaceOrder, ResourceDesired, Row, Schema,
-    Segment, Stored, Visibility,
+    Expr, ExprLeaf, Formula, Json, Lifecycle, Metadata, Part, Path, ProjectId, ReplaceOrder, ResourceDesired,
+    Row, Schema, Segment, Stored, Visibility,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -49,7 +49,11 @@ pub(crate) enum Step {
 impl Annotations {
     /// Returns the annotations of a row, or empty ones if its metadata has another shape.
     pub fn of_row(row: &Row) -> Self {
-        row.metadata.as_ref().and_then(|metadata| Self::deserialize(metadata).ok()).unwrap_or_default()
+        Self::of(row.declared_metadata())
+    }
+
+    fn of(metadata: &Metadata) -> Self {
+        metadata.annotations().and_then(|annotations| Self::deserialize(annotations).ok()).unwrap_or_default()
     }
 
     /// Those of declared properties, whose type has this schema.
@@ -71,7 +75,7 @@ impl Annotations {
 
     /// Copies into a patch the annotations of every property that the patch does not set.
     pub fn patch(mut self, patch: &mut ResourceDesired) {
-        let own = patch.metadata.as_ref().and_then(|it| Self::deserialize(it).ok()).unwrap_or_default();
+        let own = Self::of(&patch.metadata);
         let is_named = |key: &Arc<str>| patch.properties.child(&Segment::Key(Arc::clone(key))).is_some();
         self.values.retain(|(steps, _)| !matches!(steps.first(), Some(Step::Key(key)) if is_named(key)));
         self.values.extend(own.values);
@@ -81,8 +85,9 @@ impl Annotations {
     }
 
     /// As a row keeps them.
-    pub(crate) fn into_metadata(self) -> Option<Json> {
-        (self != Self::default()).then(|| serde_json::json!(self))
+    pub(crate) fn into_metadata(self) -> Metadata {
+        let annotations = (self != Self::default()).then(|| serde_json::json!(self));
+        Metadata::new(annotations, Lifecycle::default())
     }
 
     /// Returns the sent properties with their declared forms (`setOnce`, embedded references) restored.
@@ -212,7 +217,7 @@ mod tests {
             doc: "".into(),
             properties: [("hidden".into(), hidden)].into(),
         };
-        Annotations::of_properties(properties, Some(&schema)).into_metadata()
+        Annotations::of_properties(properties, Some(&schema)).into_metadata().annotations().cloned()
     }
 
     /// Where references are restored, and to what.

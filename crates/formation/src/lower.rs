@@ -9,8 +9,9 @@ use crate::template::{Declaration, Template, resources_path};
 use crate::walk::{Meaning, Names, Spot, Value, Walk, output_ref};
 use formwork_core_model::{
     Catalog, CheckContext, Dependency, Desired, Diagnostic, DiagnosticCode, Diagnostics, EdgeKind, Expr,
-    ExprLeaf, Label, Lifecycle, Matching, Mode, NativeId, OnFailure, Ownership, Path, PlanOverrides, Ref,
-    ResourceDesired, Secret, Segment, StackDesired, StackId, StackKey, Suggest, Visibility,
+    ExprLeaf, Label, Lifecycle, Matching, Metadata, Mode, NativeId, OnFailure, Ownership, Path,
+    PlanOverrides, Ref, ResourceDesired, Secret, Segment, StackDesired, StackId, StackKey, Suggest,
+    Visibility,
 };
 use indexmap::IndexMap;
 use std::collections::HashMap;
@@ -161,7 +162,7 @@ impl<'a> Lowering<'a> {
             import,
             depends_on: depends_on.collect(),
             deletion_policy: declaration.deletion_policy,
-            metadata,
+            metadata: Metadata::from(metadata),
             path,
             properties_path,
             handling: PlanOverrides::default(),

@@ -5,10 +5,11 @@
 
 use formwork_core_model::{
     Catalog, Certainty, Concurrency, DeletionPolicy, Desired, Expr, ExprLeaf, Generation, ImmutableRule,
-    InstanceKey, Json, Kind, LookupRule, Matching, Mode, Object, Observation, OnFailure, OperationKind,
-    Ownership, Path, Plan, PlanOverrides, PluginHints, PropertySchema, Ref, Replacement, ResourceDesired,
-    RetryRule, Row, RowId, RowStatus, Schema, SecretKeeping, SourceMap, StackDesired, StackKey, Stored,
-    StoredLeaf, TargetRev, Timestamp, Tree, TypeCapabilities, TypeName, TypeRules, WriteOnlyRule,
+    InstanceKey, Json, Kind, LookupRule, Matching, Metadata, Mode, Object, Observation, OnFailure,
+    OperationKind, Ownership, Path, Plan, PlanOverrides, PluginHints, PropertySchema, Ref, Replacement,
+    ResourceDesired, RetryRule, Row, RowId, RowStatus, Schema, SecretKeeping, SourceMap, StackDesired,
+    StackKey, Stored, StoredLeaf, TargetRev, Timestamp, Tree, TypeCapabilities, TypeName, TypeRules,
+    WriteOnlyRule,
 };
 use formwork_planner::{PlanRequest, plan};
 use std::collections::{BTreeMap, BTreeSet};
@@ -121,7 +122,7 @@ fn case(count: usize) -> Case {
             depends_on: Vec::new(),
             import: None,
             deletion_policy: DeletionPolicy::Delete,
-            metadata: None,
+            metadata: Metadata::default(),
             properties_path: path.key("properties"),
             handling: PlanOverrides::default(),
             path,

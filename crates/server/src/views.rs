@@ -268,7 +268,7 @@ fn resource(row: &Row) -> wire::FormationResource {
         resource_type: row.type_name.to_string(),
         physical_resource_id: row.current.as_ref().map(|object| object.native_id.to_string()),
         status: row.status.into(),
-        metadata: formwork_core_model::Lifecycle::taken_from(row.declared_metadata()),
+        metadata: row.declared_metadata().annotations().cloned(),
     }
 }
 

@@ -3,9 +3,9 @@
 
 use crate::catalog::Backend;
 use formwork_core_model::{
-    DeletionPolicy, Dependency, Desired, EdgeKind, Expr, ExprLeaf, Json, Label, Matching, Mode, OnFailure,
-    Ownership, Part, Path, PlanOverrides, ProjectId, Ref, RefPath, RefTarget, ResourceDesired, Secret,
-    SourceMap, StackDesired, StackId, StackKey, Visibility,
+    DeletionPolicy, Dependency, Desired, EdgeKind, Expr, ExprLeaf, Json, Label, Matching, Metadata, Mode,
+    OnFailure, Ownership, Part, Path, PlanOverrides, ProjectId, Ref, RefPath, RefTarget, ResourceDesired,
+    Secret, SourceMap, StackDesired, StackId, StackKey, Visibility,
 };
 use indexmap::IndexMap;
 use std::sync::Arc;
@@ -128,7 +128,7 @@ impl Declared {
             depends_on: depends_on.collect(),
             import: None,
             deletion_policy: self.policy,
-            metadata: None,
+            metadata: Metadata::default(),
             properties_path: path.key("properties"),
             handling: PlanOverrides::default(),
             path,

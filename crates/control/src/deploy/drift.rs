@@ -83,7 +83,7 @@ impl Describer {
 
     /// The changes that a step ignores, by itself or through its provider.
     fn ignored_by(&self, step: &Step) -> Option<IgnoredChanges> {
-        IgnoredChanges::of(step.metadata.as_ref()).or_else(|| {
+        IgnoredChanges::of(&step.metadata).or_else(|| {
             let paths = step.after.as_ref()?.at(&Path::of([Lifecycle::PROPERTY]))?;
             let rules = self.catalog.get(&step.type_name)?;
             IgnoredChanges::of_provider(&paths.masked()).filter(|_| Lifecycle::is_left_to_provider(&*rules))
@@ -186,7 +186,7 @@ impl Describer {
             let changes = inner_drift(&object.echo, live, reverted);
             return (!changes.is_empty()).then_some(DriftFound::Changed(changes));
         }
-        let ignored = IgnoredChanges::of(row.metadata.as_ref());
+        let ignored = IgnoredChanges::of(row.declared_metadata());
         let quiet = ignored.map(|it| it.as_answered(Some(&**rules.schema()), live, &object.echo));
         let live = quiet.as_ref().unwrap_or(live);
         let as_declared = rules.abilities().plans.then(|| observed_as_declared(object, live));

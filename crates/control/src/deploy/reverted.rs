@@ -108,7 +108,7 @@ impl Describer {
             return None;
         }
         let rules = self.catalog.get(&object.type_name).filter(|rules| rules.abilities().plans)?;
-        let ignored = IgnoredChanges::of(row.metadata.as_ref());
+        let ignored = IgnoredChanges::of(row.declared_metadata());
         let quiet = ignored.map(|it| it.as_answered(Some(&**rules.schema()), properties, &object.echo));
         let properties = quiet.as_ref().unwrap_or(properties);
         let changes = UndeclaredChanges::of(rules.schema(), rules.capabilities(), object, properties)?;

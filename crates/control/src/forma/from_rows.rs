@@ -6,7 +6,7 @@
 use super::FormaStacks;
 use crate::ControlError;
 use formwork_core_model::{
-    Expr, ExprLeaf, Json, Lifecycle, Part, Path, PlanOverrides, ProjectId, Ref, RefPath, RefTarget,
+    Expr, ExprLeaf, Json, Lifecycle, Metadata, Part, Path, PlanOverrides, ProjectId, Ref, RefPath, RefTarget,
     ResourceDesired, Row, RowId, StackKey, TargetRev, Visibility,
 };
 use formwork_forma_model::extract::{Observed, ObservedLeaf, ObservedPart};
@@ -47,7 +47,8 @@ impl FormaStacks {
         let Some(object) = &row.current else { return Ok(None) };
         let has_target = object.target != TargetRev::default();
         let path = Path::of(["rows", row.id.as_str()]);
-        let metadata = self.lifecycle_of(project, row, known).await?.put_into(row.declared_metadata());
+        let lifecycle = self.lifecycle_of(project, row, known).await?;
+        let metadata = Metadata::new(row.declared_metadata().annotations().cloned(), lifecycle);
         Ok(Some(ResourceDesired {
             label: row.label.clone(),
             alias: None,
@@ -71,7 +72,7 @@ impl FormaStacks {
         row: &'r Row,
         known: &mut Rows<'r>,
     ) -> Result<Lifecycle, ControlError> {
-        let mut lifecycle = Lifecycle::of(row.metadata.as_ref());
+        let mut lifecycle = row.declared_metadata().lifecycle().clone();
         if lifecycle.depends_on.is_empty() {
             return Ok(lifecycle);
         }

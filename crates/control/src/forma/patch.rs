@@ -6,7 +6,7 @@ use super::from_rows::{Rows, expression};
 use super::plan::FormaPlanInput;
 use crate::ControlError;
 use formwork_core_model::{
-    Catalog as _, Diagnostic, DiagnosticCode, Expr, Json, Lifecycle, Observation, Ownership, ResourceDesired,
+    Catalog as _, Diagnostic, DiagnosticCode, Expr, Json, Metadata, Observation, Ownership, ResourceDesired,
     Row, Segment, Stored,
 };
 use formwork_forma_model::{Annotations, stack_id};
@@ -48,10 +48,10 @@ impl FormaPlanner {
                 let before = expression(&self.stacks.properties_of(&desired.project, row, &mut known).await?);
                 // A patch adds to the options, as it does to every list.
                 let mut lifecycle = self.stacks.lifecycle_of(&desired.project, row, &mut known).await?;
-                let own = Lifecycle::of(resource.metadata.as_ref());
+                let own = resource.metadata.lifecycle().clone();
                 lifecycle.depends_on.extend(own.depends_on);
                 lifecycle.ignore_changes.extend(own.ignore_changes);
-                let ignored = IgnoredChanges::of(lifecycle.put_into(None).as_ref());
+                let ignored = IgnoredChanges::of(&Metadata::new(None, lifecycle.clone()));
                 let seen = observed
                     .get(&row.id)
                     .map(|seen| self.pipeline.describer.quietly(ignored.as_ref(), row, seen));

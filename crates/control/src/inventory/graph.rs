@@ -7,8 +7,8 @@ use crate::forma::plan::{FormaPlanInput, referred};
 use crate::services::Services;
 use crate::{ControlError, Principal, TypeCatalog, access};
 use formwork_core_model::{
-    Action, BoundRef, Desired, EdgeKind, InputLeaf, InputPart, Lifecycle, Mode, OnFailure, Plan, ProjectId,
-    RefTarget, Row, RowRef, Step, StepId, TARGET_TYPE, is_target_stack, target_stack,
+    Action, BoundRef, Desired, EdgeKind, InputLeaf, InputPart, Mode, OnFailure, Plan, ProjectId, RefTarget,
+    Row, RowRef, Step, StepId, TARGET_TYPE, is_target_stack, target_stack,
 };
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_store_core::Reader;
@@ -177,9 +177,10 @@ fn graph(plan: &Plan) -> FormaGraph {
             let known = edges.entry((from, to)).or_insert(kind);
             *known = kind.max(*known);
         }
-        for on in Lifecycle::dependencies_in(step.metadata.as_ref()) {
+        for on in &step.metadata.lifecycle().depends_on {
             if let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } = on
-                && let Some(to) = named.get(&(stack_id(&plan.project, &stack.name), type_name, label))
+                && let Some(to) =
+                    named.get(&(stack_id(&plan.project, &stack.name), type_name.clone(), label.clone()))
             {
                 edges.entry((from, *to)).or_insert(FormaEdgeKind::Dependency);
             }

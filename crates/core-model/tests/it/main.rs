@@ -1,4 +1,5 @@
 //! Tests that the core's types are stored as the releases stored them.
 
+mod metadata;
 mod pinned_types;
 mod released;

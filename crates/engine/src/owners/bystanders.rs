@@ -165,7 +165,7 @@ impl Bystanders {
         let held = Held { row, object };
         match self.search.observe(pinned, held, held).await.map_err(|error| error.to_string())? {
             Observation::Present { properties, .. } => {
-                let ignored = formwork_planner::IgnoredChanges::of(row.metadata.as_ref());
+                let ignored = formwork_planner::IgnoredChanges::of(row.declared_metadata());
                 let quiet =
                     ignored.map(|it| it.as_answered(Some(&*pinned.schema), &properties, &object.echo));
                 let seen = observed_as_declared(object, quiet.as_ref().unwrap_or(&properties));

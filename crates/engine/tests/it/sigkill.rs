@@ -7,10 +7,10 @@
 
 use formwork_core_model::{
     Catalog, Concurrency, DeletionPolicy, Desired, Entry, Expr, ExprLeaf, ImmutableRule, InstanceKey, Kind,
-    LookupRule, Matching, Mode, NativeId, OnFailure, OperationKind, OperationStatus, Ownership, Path,
-    PlanOverrides, PluginHints, PropertySchema, Ref, Replacement, ResourceDesired, RetryRule, Row, RowRef,
-    Schema, SecretKeeping, SourceMap, StackDesired, StackId, StackKey, Timestamp, TypeCapabilities, TypeName,
-    TypeRules, WriteOnlyRule,
+    LookupRule, Matching, Metadata, Mode, NativeId, OnFailure, OperationKind, OperationStatus, Ownership,
+    Path, PlanOverrides, PluginHints, PropertySchema, Ref, Replacement, ResourceDesired, RetryRule, Row,
+    RowRef, Schema, SecretKeeping, SourceMap, StackDesired, StackId, StackKey, Timestamp, TypeCapabilities,
+    TypeName, TypeRules, WriteOnlyRule,
 };
 use formwork_engine::{
     BeginError, BeginRequest, Engine, EngineOptions, Finished, NoHooks, ObserveRequest, Registry, Share,
@@ -326,7 +326,7 @@ fn desired(mut value: impl FnMut(u32) -> Option<u64>) -> Desired {
             depends_on: Vec::new(),
             import: None,
             deletion_policy: DeletionPolicy::Delete,
-            metadata: None,
+            metadata: Metadata::default(),
             path: Path::root(),
             properties_path: Path::root(),
             handling: PlanOverrides::default(),

@@ -66,7 +66,7 @@ fn told(forma: &Forma) -> Json {
             "target": it.target.as_str(),
             "group": it.group,
             "alias": it.alias.as_ref().map(formwork_core_model::Label::as_str),
-            "lifecycle": it.lifecycle.put_into(None),
+            "lifecycle": formwork_core_model::Metadata::new(None, it.lifecycle.clone()),
             "properties": shown(&it.properties),
             "schema": serde_json::to_value(&it.schema.schema).unwrap(),
         })

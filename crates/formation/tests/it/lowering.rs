@@ -240,7 +240,7 @@ fn dependencies_policy_and_metadata_are_carried_over() {
     assert_eq!(b.depends_on[0].on.as_str(), "A");
     assert_eq!(b.depends_on[0].path.to_string(), "resources.B.depends_on[0]");
     assert_eq!(b.deletion_policy, DeletionPolicy::Retain);
-    assert_eq!(b.metadata, Some(json!({"owner": {"ref": "A"}})));
+    assert_eq!(b.metadata.annotations(), Some(&json!({"owner": {"ref": "A"}})));
     assert_eq!(template.graph()[1].2.len(), 1);
 }
 

@@ -12,17 +12,18 @@ use super::resolve::SecretSource;
 use super::tiers::text_at;
 use crate::{Import, ImportKey};
 use formwork_core_model::{
-    Action, CauseKind, Certainty, Diagnostic, DiagnosticCode, Guard, NativeId, Object, OnFailure, PatchOp,
-    Row, Step, Undo, fingerprint,
+    Action, CauseKind, Certainty, Diagnostic, DiagnosticCode, Guard, Metadata, NativeId, Object, OnFailure,
+    PatchOp, Row, Step, Undo, fingerprint,
 };
 
-/// The metadata key that marks an adopted object as tainted. The next step replaces the metadata.
-const TAINTED: &str = "Tainted";
+/// The metadata that marks an adopted object as tainted. The next step replaces it.
+fn tainted_mark() -> Metadata {
+    Metadata::from(Some(serde_json::json!({ "Tainted": true })))
+}
 
 /// The certainty of the object that a step adopts.
 pub fn adopted_certainty(step: &Step) -> Certainty {
-    let is_tainted = matches!(step.action, Action::Adopt { .. })
-        && step.metadata.as_ref().is_some_and(|it| *it == serde_json::json!({ TAINTED: true }));
+    let is_tainted = matches!(step.action, Action::Adopt { .. }) && step.metadata == tainted_mark();
     if is_tainted { Certainty::Tainted } else { Certainty::Certain }
 }
 
@@ -123,7 +124,7 @@ impl<'a> Draft<'_, 'a> {
         step.before = Some(seen.clone());
         step.cause = about(self.world, case.resource(), &format!("takes over `{native_id}`"));
         if object.certainty == Certainty::Tainted {
-            step.metadata = Some(serde_json::json!({ TAINTED: true }));
+            step.metadata = tainted_mark();
         }
         self.push_with_outcome(case, step, Identity::Stays, false);
         let key = ImportKey::new(case.resource(), native_id);

@@ -3,7 +3,7 @@
 use super::case::Case;
 use super::cause::about;
 use super::draft::{Draft, Identity};
-use formwork_core_model::{Action, Json, Lifecycle, Object, Row, RowId, RowRef, same};
+use formwork_core_model::{Action, Json, Object, Row, RowId, RowRef, same};
 use std::collections::BTreeSet;
 
 impl Draft<'_, '_> {
@@ -42,16 +42,13 @@ impl Draft<'_, '_> {
         if object.deletion_policy != resource.deletion_policy {
             changed.push(format!("the deletion policy of `{label}` changed"));
         }
-        let declared = resource.metadata.as_ref();
-        if !same_metadata(row.metadata.as_ref(), declared) {
-            // The names of dependencies are not compared: the references below are, and they follow a rename.
-            let [before, now] = [row.declared_metadata(), declared.cloned()].map(Lifecycle::taken_from);
-            if !same_metadata(before.as_ref(), now.as_ref()) {
-                changed.push(format!("the metadata of `{label}` changed"));
-            }
-            if Lifecycle::ignored_in(row.metadata.as_ref()) != Lifecycle::ignored_in(declared) {
-                changed.push(format!("the paths that `{label}` ignores changed"));
-            }
+        let stored = row.declared_metadata();
+        if !same_metadata(stored.annotations(), resource.metadata.annotations()) {
+            changed.push(format!("the metadata of `{label}` changed"));
+        }
+        // The names of dependencies are not compared: the references below are, and they follow a rename.
+        if stored.lifecycle().ignore_changes != resource.metadata.lifecycle().ignore_changes {
+            changed.push(format!("the paths that `{label}` ignores changed"));
         }
         if !self.keeps_references(case, row) {
             changed.push(format!("what `{label}` depends on changed"));

@@ -4,7 +4,7 @@ use super::consult::Consultation;
 use super::links::Links;
 use super::request_index::RequestIndex;
 use crate::{ImportKey, Opinions};
-use formwork_core_model::{Action, Guard, Json, Patch, Undo};
+use formwork_core_model::{Action, Guard, Json, Metadata, Patch, Undo};
 use formwork_core_model::{
     BaseRow, Cause, Condition, DeletionPolicy, Diagnostics, Digest, Label, NativeId, PinnedType, RowRef,
     Secret, SecretSlots, SlotId, StackId, Step, StepId, Stored, TargetRev, TypeName,
@@ -215,7 +215,7 @@ pub(crate) fn blank(
         after_steps: Vec::new(),
         wave: 0,
         references: Vec::new(),
-        metadata: None,
+        metadata: Metadata::default(),
         position: 0,
         cause: Cause::default(),
         place: None,

@@ -166,7 +166,7 @@ impl Draft<'_, '_> {
             step.patch = Patch::AtRuntime;
         } else {
             let plans = self.world.abilities(&object.type_name).plans;
-            let ignored = crate::IgnoredChanges::of(row.metadata.as_ref());
+            let ignored = crate::IgnoredChanges::of(row.declared_metadata());
             step.guard = Guard::Unchanged {
                 native_id: object.native_id.clone(),
                 generation: row.generation,

@@ -207,7 +207,7 @@ impl<'a> RequestIndex<'a> {
                 };
                 let name = RowRef::New(node);
                 let abilities = self.types[kind].abilities();
-                let ignored = IgnoredChanges::of(resource.metadata.as_ref());
+                let ignored = IgnoredChanges::of(&resource.metadata);
                 self.nodes.push(Node {
                     stack,
                     resource,

@@ -35,7 +35,7 @@ pub fn plan_move(request: &RowMove<'_>, catalog: &dyn Catalog) -> Plan {
     }
     step.deletion_policy = object.map(|it| it.deletion_policy).unwrap_or_default();
     step.references = row.references.iter().cloned().map(RowRef::Existing).collect();
-    step.metadata = row.declared_metadata();
+    step.metadata.clone_from(row.declared_metadata());
     step.position = row.position;
     step.cause = Cause::of(format!("`{label}` moves from `{}/{}`", from.name, row.label), None);
 

@@ -11,7 +11,7 @@ pub use properties::PropertyChange;
 
 use super::StackConventions;
 use formwork_core_model::{
-    Action, Catalog, DeletionPolicy, Json, Lifecycle, Observation, Path, Plan, Row, RowRef, Segment, Step,
+    Action, Catalog, DeletionPolicy, Json, Metadata, Observation, Path, Plan, Row, RowRef, Segment, Step,
     StepId, TargetName,
 };
 use formwork_planner::PartialText;
@@ -145,20 +145,19 @@ pub(super) fn settings(
     let [before, after] =
         [object.deletion_policy, step.deletion_policy].map(|it| Some(serde_json::json!(it)));
     changes.extend(PropertyChange::between(DELETION_POLICY, before, after));
-    let stored = row.declared_metadata();
-    let metadata = [stored.as_ref(), step.metadata.as_ref()];
+    let metadata = [row.declared_metadata(), &step.metadata];
     let [before, after] =
-        metadata.map(|it| conventions.shown_metadata(&step.stack, &Lifecycle::taken_from(it.cloned())?));
+        metadata.map(|metadata| conventions.shown_metadata(&step.stack, metadata.annotations()?));
     changes.extend(PropertyChange::between("metadata", before, after));
-    let [before, after] = metadata.map(|it| {
-        let paths = Lifecycle::ignored_in(it);
+    let [before, after] = metadata.map(|metadata| {
+        let paths = &metadata.lifecycle().ignore_changes;
         (!paths.is_empty()).then(|| paths.iter().map(ToString::to_string).collect::<Json>())
     });
     changes.extend(PropertyChange::between("ignored changes", before, after));
     // If the object changes, in this step or the next, the diff of its properties shows how they are declared.
     let next = plan.step(StepId(step.id.0 + 1)).filter(|next| next.row == step.row);
     if step.action == Action::Record && !next.is_some_and(|next| next.action.has_effect()) {
-        let [before, after] = conventions.changed_forms(&step.stack, metadata);
+        let [before, after] = conventions.changed_forms(&step.stack, metadata.map(Metadata::annotations));
         changes.extend(PropertyChange::between("declaration", before, after));
     }
     // If properties change too, their diff already shows the references.

@@ -7,9 +7,9 @@ pub use provider::{Provider, Reply, failure, lost, refusal};
 
 use formwork_core_model::{
     Action, BoundRef, Certainty, Concurrency, Condition, DeletionPolicy, Entry, Event, Failure, Generation,
-    Guard, ImmutableRule, InputLeaf, Inputs, InstanceKey, JournalEntry, Json, Kind, LookupRule, NativeId,
-    Object, OnFailure, OperationKind, OperationStatus, Ownership, PLAN_FORMAT, Patch, PinnedType, Plan,
-    PlannedStack, PropertySchema, Ref, Replacement, RetryRule, Row, RowId, RowRef, RowStatus, Schema,
+    Guard, ImmutableRule, InputLeaf, Inputs, InstanceKey, JournalEntry, Json, Kind, LookupRule, Metadata,
+    NativeId, Object, OnFailure, OperationKind, OperationStatus, Ownership, PLAN_FORMAT, Patch, PinnedType,
+    Plan, PlannedStack, PropertySchema, Ref, Replacement, RetryRule, Row, RowId, RowRef, RowStatus, Schema,
     SecretKeeping, StackId, StackKey, Step, StepId, Stored, Timestamp, TypeCapabilities, TypeName, Undo,
     WriteOnlyRule, fingerprint,
 };
@@ -137,7 +137,7 @@ impl World {
             after_steps: after.iter().map(|on| StepId(*on)).collect(),
             wave: 0,
             references: Vec::new(),
-            metadata: None,
+            metadata: Metadata::default(),
             position: id.0,
             cause: formwork_core_model::Cause::default(),
             place: None,

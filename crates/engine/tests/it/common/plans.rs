@@ -2,7 +2,7 @@
 
 use formwork_core_model::{
     Action, Cause, Concurrency, Condition, DeletionPolicy, Guard, ImmutableRule, InputLeaf, Inputs, Kind,
-    Label, LookupRule, OnFailure, OperationKind, Ownership, PLAN_FORMAT, Patch, PinnedType, Plan,
+    Label, LookupRule, Metadata, OnFailure, OperationKind, Ownership, PLAN_FORMAT, Patch, PinnedType, Plan,
     PlannedStack, PropertySchema, Replacement, RetryRule, Row, RowId, RowRef, Schema, SecretKeeping, StackId,
     StackKey, Step, StepId, TargetRev, TypeCapabilities, TypeName, Undo, WriteOnlyRule,
 };
@@ -172,7 +172,7 @@ impl PlanMaker {
             after_steps: after.iter().copied().map(StepId).collect(),
             wave: 0,
             references: Vec::new(),
-            metadata: None,
+            metadata: Metadata::default(),
             position: number,
             cause: Cause::default(),
             place: None,

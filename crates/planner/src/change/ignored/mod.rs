@@ -17,7 +17,7 @@ use super::view::{Facet, View};
 use crate::unabsorbed;
 use edit::{at, edited};
 use formwork_core_model::{
-    Digest, DriftedProperty, Guard, Json, Lifecycle, Object, Path, PathPattern, Planned, PlannedLeaf, Schema,
+    Digest, DriftedProperty, Guard, Json, Metadata, Object, Path, PathPattern, Planned, PlannedLeaf, Schema,
     Stored, StoredLeaf, Tree, TypeCapabilities, same,
 };
 use pairs::Pair;
@@ -37,11 +37,11 @@ impl IgnoredChanges {
     }
 
     /// Those in the metadata of a declaration, a step or a row.
-    pub fn of(metadata: Option<&Json>) -> Option<Self> {
-        Self::new(Lifecycle::ignored_in(metadata), false)
+    pub fn of(metadata: &Metadata) -> Option<Self> {
+        Self::new(metadata.lifecycle().ignore_changes.clone(), false)
     }
 
-    /// Those that a provider is sent in [`Lifecycle::PROPERTY`].
+    /// Those that a provider is sent in [`Lifecycle::PROPERTY`](formwork_core_model::Lifecycle::PROPERTY).
     pub fn of_provider(paths: &Json) -> Option<Self> {
         let texts = paths.as_array()?.iter().filter_map(Json::as_str);
         let texts = texts.map(|text| if text == PathPattern::ALL { "*" } else { text });

@@ -158,7 +158,7 @@ impl Model<'_> {
             row.type_name = step.type_name.clone();
             row.status = RowStatus::Created;
             row.position = step.position;
-            row.metadata.clone_from(&step.metadata);
+            row.declare_metadata(step.metadata.clone());
             row.references = references;
         });
     }
@@ -169,7 +169,7 @@ impl Model<'_> {
         let policy = step.deletion_policy;
         self.change(id, |row| {
             row.position = step.position;
-            row.metadata.clone_from(&step.metadata);
+            row.declare_metadata(step.metadata.clone());
             row.references = references;
             let object = row.current.as_mut().expect("only what is there is recorded");
             object.deletion_policy = policy;

@@ -194,7 +194,7 @@ impl WrittenResource {
                 .collect(),
             import: self.import.as_deref().map(Into::into),
             deletion_policy: self.deletion_policy,
-            metadata: self.metadata.clone(),
+            metadata: self.metadata.clone().into(),
             properties_path: path.key("properties"),
             path,
             handling: PlanOverrides {
@@ -221,7 +221,7 @@ impl WrittenRow {
         row.generation = Generation(1);
         row.revision = 5;
         row.status = self.status;
-        row.metadata.clone_from(&self.metadata);
+        row.declare_metadata(self.metadata.clone().into());
         row.references = self.references.iter().map(|label| format!("row-{label}").into()).collect();
         row.current = self.native_id.as_ref().map(|native_id| self.object(native_id));
         row.deposed = self.deposed.iter().map(|native_id| self.object(native_id)).collect();

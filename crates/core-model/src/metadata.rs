@@ -1,0 +1,173 @@
+//! The metadata of a declaration, a step or a row.
+//!
+//! It is stored as one JSON value: the annotations, followed by a reserved member for each fact that the core adds. A
+//! template's author can write such a member too. One that the core would have written differently stays among the
+//! annotations, so that the value keeps its bytes.
+
+use crate::{Json, Lifecycle, PathPattern, RefTarget, TargetName};
+use serde::ser::SerializeMap as _;
+use serde::{Deserialize, Serialize, Serializer};
+use serde_json::json;
+
+const DEPENDS_ON: &str = "$depends_on";
+const IGNORE_CHANGES: &str = "$ignore_changes";
+const FIRST_TARGET: &str = "$first_target";
+
+/// The annotations and options of a declaration.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+#[serde(from = "Option<Json>")]
+pub struct Metadata {
+    annotations: Option<Json>,
+    lifecycle: Lifecycle,
+}
+
+impl Metadata {
+    /// Metadata in the form in which it is stored: the options are sorted, and each occurs once. Annotations that are
+    /// not an object leave no room for options.
+    pub fn new(mut annotations: Option<Json>, mut lifecycle: Lifecycle) -> Self {
+        match &mut annotations {
+            None | Some(Json::Null) if !lifecycle.is_empty() => annotations = None,
+            Some(Json::Object(members)) => {
+                let was_empty = members.is_empty();
+                members.retain(|key, _| key != DEPENDS_ON && key != IGNORE_CHANGES);
+                // Beside options, an empty object cannot be told from no annotations.
+                if members.is_empty() && !(was_empty && lifecycle.is_empty()) {
+                    annotations = None;
+                }
+            }
+            _ => lifecycle = Lifecycle::default(),
+        }
+        lifecycle.sort();
+        Self { annotations, lifecycle }
+    }
+
+    /// The value that a template's author wrote, or that the forma front end keeps about a declaration.
+    pub fn annotations(&self) -> Option<&Json> {
+        self.annotations.as_ref()
+    }
+
+    /// The `dependsOn` and `ignoreChanges` of the declaration.
+    pub fn lifecycle(&self) -> &Lifecycle {
+        &self.lifecycle
+    }
+
+    /// Whether it has neither annotations nor options.
+    pub fn is_empty(&self) -> bool {
+        self.annotations.is_none() && self.lifecycle.is_empty()
+    }
+
+    /// Writes the annotations and the reserved members as one value.
+    fn write<S: Serializer>(
+        &self,
+        first_target: Option<&TargetName>,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
+        if self.lifecycle.is_empty() && first_target.is_none() {
+            return self.annotations.serialize(serializer);
+        }
+        let own = self.annotations.as_ref().and_then(Json::as_object);
+        let is_free = |key| own.is_none_or(|own| !own.contains_key(key));
+        let mut members = serializer.serialize_map(None)?;
+        for (key, value) in own.into_iter().flatten() {
+            members.serialize_entry(key, value)?;
+        }
+        let Lifecycle { depends_on, ignore_changes } = &self.lifecycle;
+        if !depends_on.is_empty() && is_free(DEPENDS_ON) {
+            members.serialize_entry(DEPENDS_ON, depends_on)?;
+        }
+        if !ignore_changes.is_empty() && is_free(IGNORE_CHANGES) {
+            members.serialize_entry(IGNORE_CHANGES, &texts(ignore_changes))?;
+        }
+        if first_target.is_some() && is_free(FIRST_TARGET) {
+            members.serialize_entry(FIRST_TARGET, &first_target)?;
+        }
+        members.end()
+    }
+}
+
+impl Serialize for Metadata {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.write(None, serializer)
+    }
+}
+
+/// Reads the stored form.
+impl From<Option<Json>> for Metadata {
+    fn from(mut annotations: Option<Json>) -> Self {
+        let member = |key| annotations.as_ref()?.get(key);
+        let depends_on = member(DEPENDS_ON).and_then(|listed| Vec::<RefTarget>::deserialize(listed).ok());
+        let ignored = member(IGNORE_CHANGES).and_then(Json::as_array).into_iter().flatten();
+        let lifecycle = Lifecycle {
+            depends_on: depends_on.unwrap_or_default(),
+            ignore_changes: ignored.filter_map(|text| text.as_str()?.parse().ok()).collect(),
+        };
+        if !lifecycle.ignore_changes.is_empty() {
+            remove_last(&mut annotations, IGNORE_CHANGES, &texts(&lifecycle.ignore_changes));
+        }
+        if !lifecycle.depends_on.is_empty() {
+            remove_last(&mut annotations, DEPENDS_ON, &json!(lifecycle.depends_on));
+        }
+        Self { annotations, lifecycle }
+    }
+}
+
+/// The metadata of a row: the declared one, and the trace of its moves.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+#[serde(from = "Option<Json>")]
+pub struct RowMetadata {
+    pub(crate) declared: Metadata,
+    /// The target that the row had before its first move.
+    pub(crate) first_target: Option<TargetName>,
+}
+
+impl RowMetadata {
+    /// Metadata in the form in which it is stored. Annotations that are not an object leave no room for the target.
+    pub(crate) fn new(mut declared: Metadata, mut first_target: Option<TargetName>) -> Self {
+        if first_target.is_some() {
+            match declared.annotations.as_ref().map(Json::as_object) {
+                Some(None) => first_target = None,
+                Some(Some(members)) if members.is_empty() => declared.annotations = None,
+                _ => {}
+            }
+        }
+        Self { declared, first_target }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.declared.is_empty() && self.first_target.is_none()
+    }
+}
+
+impl Serialize for RowMetadata {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.declared.write(self.first_target.as_ref(), serializer)
+    }
+}
+
+/// Reads the stored form.
+impl From<Option<Json>> for RowMetadata {
+    fn from(mut stored: Option<Json>) -> Self {
+        let name = stored.as_ref().and_then(|stored| stored.get(FIRST_TARGET)?.as_str());
+        let first_target = name.map(TargetName::from);
+        if first_target.is_some() {
+            remove_last(&mut stored, FIRST_TARGET, &json!(first_target));
+        }
+        Self { declared: stored.into(), first_target }
+    }
+}
+
+fn texts(patterns: &[PathPattern]) -> Json {
+    patterns.iter().map(ToString::to_string).collect()
+}
+
+/// Removes the last member of an object if it has this key and value, and the object if that was its only member.
+fn remove_last(stored: &mut Option<Json>, key: &str, value: &Json) {
+    let Some(members) = stored.as_mut().and_then(Json::as_object_mut) else { return };
+    if members.iter().next_back().is_some_and(|(last_key, last_value)| last_key == key && last_value == value)
+    {
+        members.shift_remove(key);
+        if members.is_empty() {
+            *stored = None;
+        }
+    }
+}
