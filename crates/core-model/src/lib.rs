@@ -7,6 +7,7 @@
 //! counterpart.
 
 mod desired;
+mod diagnostic;
 mod hints;
 mod journal;
 mod lifecycle;
@@ -18,8 +19,10 @@ mod plan;
 mod row;
 mod step_inputs;
 mod type_rules;
+mod unknown_type;
 
 pub use desired::{Dependency, Desired, PlanOverrides, ResourceDesired, StackDesired};
+pub use diagnostic::{Diagnostic, Diagnostics};
 pub use hints::{ContentHint, ContentNames, HostCase, HostSetting, HostSettingKind, HostUse, PluginHints};
 pub use journal::{Attempt, Entry, IntentKind, JOURNAL_VERSION, JournalEntry, Outcome};
 pub use lifecycle::Lifecycle;
@@ -32,5 +35,6 @@ pub use plan::{
 };
 pub use row::{Certainty, Lookup, Object, OpenIntent, Row, TargetRev, UniqueValue};
 pub use type_rules::{Catalog, CheckContext, TypeRules};
+pub use unknown_type::UnknownType;
 
 pub use formwork_model::*;

@@ -49,7 +49,7 @@ pub fn render_human(diagnostic: &Diagnostic, source: &SourceMap, color: Color) -
     if let Some(hint) = hint.filter(|_| !shown) {
         out.note(&format!("hint: {hint}"));
     }
-    for note in diagnostic.shown_notes() {
+    for note in &diagnostic.notes {
         let note = clean(note);
         out.note(if diagnostic.hint.is_some() { cut(&note) } else { note }.as_str());
     }

@@ -103,7 +103,7 @@ impl From<ControlError> for ApiFailure {
             tracing::warn!(error = &error as &dyn std::error::Error, "a request cannot be served now");
         }
         let details = (!error.diagnostics.is_empty())
-            .then(|| error.diagnostics.iter().map(Detail::from).collect::<Vec<_>>());
+            .then(|| error.diagnostics.iter().map(crate::views::detail).collect::<Vec<_>>());
         let meta = with_details(error.meta, details);
         if let Some(code) = error.registered {
             return Self::of(code, error.message, meta);

@@ -34,7 +34,7 @@ fn with_details(mut refusal: Failure) -> Failure {
         && let Some(found) = meta.shift_remove(control::REFUSAL_DIAGNOSTICS)
     {
         let found: Vec<formwork_core_model::Diagnostic> = serde_json::from_value(found).unwrap_or_default();
-        let details: Vec<wire::Detail> = found.iter().map(Into::into).collect();
+        let details: Vec<wire::Detail> = found.iter().map(views::detail).collect();
         meta.insert("details".to_owned(), serde_json::json!(details));
     }
     refusal

@@ -96,11 +96,15 @@ pub(crate) fn decisions(named: impl IntoIterator<Item = (String, Option<String>)
     named.into_iter().map(|(label, adopt)| (label, adopt.map(NativeId::new))).collect()
 }
 
+pub(crate) fn detail(diagnostic: &formwork_core_model::Diagnostic) -> wire::Detail {
+    wire::Detail::from(&diagnostic.to_released())
+}
+
 pub(crate) fn validation(found: &control::Validation) -> wire::Validation {
     wire::Validation {
         valid: found.valid,
-        errors: found.found.errors().map(Into::into).collect(),
-        warnings: found.found.warnings().map(Into::into).collect(),
+        errors: found.found.errors().map(detail).collect(),
+        warnings: found.found.warnings().map(detail).collect(),
         left_out: u64::try_from(found.found.left_out()).ok().filter(|count| *count > 0),
     }
 }
@@ -178,7 +182,7 @@ pub(crate) fn planned(planned: control::PlannedFormation) -> wire::PlanResult {
         changes: planned.changes.into_iter().map(|change| plan_change(change, None)).collect(),
         unauthorized_actions: planned.unauthorized.into_iter().map(denied).collect(),
         plan_hash: planned.hash.to_string(),
-        warnings: planned.warnings.iter().map(Into::into).collect(),
+        warnings: planned.warnings.iter().map(detail).collect(),
     }
 }
 
@@ -196,7 +200,7 @@ pub(crate) fn planned_forma(planned: control::PlannedForma) -> wire::PlanResult 
         changes: changes.collect(),
         unauthorized_actions: planned.unauthorized.into_iter().map(denied).collect(),
         plan_hash: planned.hash.to_string(),
-        warnings: planned.warnings.iter().map(Into::into).collect(),
+        warnings: planned.warnings.iter().map(detail).collect(),
     }
 }
 

@@ -224,7 +224,7 @@ fn diagnostic(detail: &Detail, severity: Severity, source: Option<&SourceText>) 
     };
     diagnostic.place = location(detail).and_then(|location| place(&location, source));
     diagnostic.hint = detail.hint.as_deref().map(crate::ui::hint::with_profile);
-    diagnostic.notes.clone_from(&detail.notes);
+    diagnostic.set_released_notes(detail.notes.iter().cloned());
     diagnostic.notes.retain(|note| formwork_api::SourceLine::of_note(note).is_none());
     for RelatedPlace { message, place: location } in &detail.related {
         diagnostic = diagnostic.related(message.as_str(), place(location, source));

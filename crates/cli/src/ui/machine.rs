@@ -115,7 +115,8 @@ pub(crate) fn detail(error: &CommandError) -> ErrorDetail {
 }
 
 fn details(found: &Diagnostics) -> serde_json::Value {
-    serde_json::json!({ "details": found.errors().map(Detail::from).collect::<Vec<_>>() })
+    let details: Vec<Detail> = found.errors().map(|error| Detail::from(&error.to_released())).collect();
+    serde_json::json!({ "details": details })
 }
 
 fn with_causes(error: &CommandError) -> String {

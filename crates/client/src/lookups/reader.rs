@@ -58,9 +58,11 @@ impl Failure {
 
 fn diagnostic(detail: Detail) -> Diagnostic {
     let code = detail.code.as_deref().and_then(DiagnosticCode::parse);
-    let error =
+    let mut error =
         Diagnostic::error(code.unwrap_or(DiagnosticCode::EvaluationFailed), Path::root(), detail.message);
-    Diagnostic { hint: detail.hint, notes: detail.notes, ..error }
+    error.hint = detail.hint;
+    error.set_released_notes(detail.notes);
+    error
 }
 
 impl LookupReader {

@@ -171,7 +171,7 @@ fn audit_records(
         detail["unknown_outcomes"] = serde_json::json!(request.options.decisions);
     }
     let is_of_rule = |warning: &&Diagnostic| {
-        matches!(warning.precise_code(), Some(ErrorCode::RuleViolated | ErrorCode::RuleUndecided))
+        matches!(warning.precise_code, Some(ErrorCode::RuleViolated | ErrorCode::RuleUndecided))
     };
     let rule_warnings: Vec<&str> =
         shown.warnings.iter().filter(is_of_rule).map(|warning| warning.message.as_str()).collect();

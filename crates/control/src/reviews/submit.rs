@@ -61,7 +61,7 @@ impl Reviews {
             let environment = submission.environment.map(|name| name.as_str().to_owned());
             let doc = ReviewDoc { environment, formation, ..self.new_doc(p, &planned, &request).await? };
             // These describe the submitter's preview, and not the review.
-            planned.warnings.retain(|it| it.precise_code() != Some(ErrorCode::NeedsApproval));
+            planned.warnings.retain(|it| it.precise_code != Some(ErrorCode::NeedsApproval));
             planned.unauthorized.clear();
             planned.settings.iter_mut().for_each(crate::SettingChange::hide_users);
             let id = ids::mint("review");

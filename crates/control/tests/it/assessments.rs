@@ -103,7 +103,7 @@ fn findings(hash: PlanHash, warnings: &[Diagnostic], refusals: &[Failure]) -> Js
 }
 
 fn is_about_approval(warning: &Diagnostic) -> bool {
-    warning.precise_code() == Some(ErrorCode::NeedsApproval)
+    warning.precise_code == Some(ErrorCode::NeedsApproval)
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "it renders the plan of a review")]

@@ -124,7 +124,7 @@ async fn in_an_uncertain_place_nothing_is_deleted_or_forgotten_until_the_user_de
     assert_eq!(world.owners_in_state().await.len(), 2);
 
     let refused = world.apply(moved.clone()).await.unwrap_err();
-    assert_eq!(refused.diagnostics[0].precise_code(), Some(ErrorCode::SharedObject));
+    assert_eq!(refused.diagnostics[0].precise_code, Some(ErrorCode::SharedObject));
 
     let request = ForgetResources {
         project_id: None,

@@ -43,7 +43,7 @@ async fn a_preview_names_the_operation_that_holds_its_stack() {
     for planned in [world.previewed(forma("a", 2), &none).await, world.destroy_previewed("a").await, saved] {
         assert_eq!(codes(&planned), [refused.code.as_str()]);
         let warning = planned.warnings.last().unwrap();
-        assert_eq!(warning.precise_code(), Some(ErrorCode::UnfinishedOperation));
+        assert_eq!(warning.precise_code, Some(ErrorCode::UnfinishedOperation));
         assert!(warning.message.contains(running.as_str()), "{warning:?}");
     }
     assert_eq!(codes(&world.previewed(forma("b", 1), &none).await), [""; 0]);

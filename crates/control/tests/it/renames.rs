@@ -42,7 +42,7 @@ async fn left_behind(world: &World, request: ApplyForma) -> Vec<String> {
 }
 
 fn messages(warnings: &[Diagnostic], code: ErrorCode) -> Vec<String> {
-    warnings.iter().filter(|it| it.precise_code() == Some(code)).map(|it| it.message.clone()).collect()
+    warnings.iter().filter(|it| it.precise_code == Some(code)).map(|it| it.message.clone()).collect()
 }
 
 async fn stacks(world: &World) -> Vec<String> {
@@ -131,7 +131,7 @@ async fn an_alias_merges_no_stacks_and_renames_no_part_of_one() {
     merging["Stacks"][0]["Alias"] = json!("old");
     for conflicting in [merging, in_stack("old", Some("old"), 2)] {
         let error = world.apply(conflicting).await.unwrap_err();
-        assert_eq!(error.diagnostics[0].precise_code(), Some(ErrorCode::AliasConflict), "{error:?}");
+        assert_eq!(error.diagnostics[0].precise_code, Some(ErrorCode::AliasConflict), "{error:?}");
     }
     let whole = in_stack("new", Some("old"), 2);
     let selected = |flag: &str| {

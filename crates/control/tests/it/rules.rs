@@ -15,7 +15,7 @@ fn valued(stack: &str, value: &str) -> Json {
 }
 
 fn code<T: std::fmt::Debug>(result: Result<T, ControlError>) -> Option<ErrorCode> {
-    result.unwrap_err().diagnostics[0].precise_code()
+    result.unwrap_err().diagnostics[0].precise_code
 }
 
 impl World {

@@ -1,5 +1,6 @@
 //! Tests that the core's types are stored as the releases stored them.
 
+mod diagnostics;
 mod metadata;
 mod pinned_types;
 mod released;

@@ -65,6 +65,9 @@ impl<'s> Masks<'s> {
         Diagnostic {
             message: self.message(&found.message, other.map(|it| it.message.as_str())),
             notes: notes.map(|(note, other)| self.text(note, other)).collect(),
+            precise_code: other
+                .and_then(|other| other.precise_code)
+                .filter(|code| found.precise_code == Some(*code)),
             hint: hints.map(|(hint, other)| self.text(hint, other)),
             path: other.filter(|it| it.path == found.path).map_or_else(Path::root, |it| it.path.clone()),
             ..found.clone()

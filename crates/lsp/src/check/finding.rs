@@ -126,12 +126,7 @@ impl<'a> Places<'a> {
             diagnostic.place.iter().filter(|it| path_named(&it.file).is_none()).map(|it| format!("in {it}"));
         let lines: Vec<String> =
             std::iter::once(formwork_forma::without_encoding(&diagnostic.message).into_owned())
-                .chain(
-                    diagnostic
-                        .shown_notes()
-                        .filter(|it| !it.contains("or raise `--eval-"))
-                        .map(str::to_owned),
-                )
+                .chain(diagnostic.notes.iter().filter(|it| !it.contains("or raise `--eval-")).cloned())
                 .chain(elsewhere)
                 .chain(hint.map(|it| format!("hint: {it}")))
                 .collect();

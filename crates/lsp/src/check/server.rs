@@ -277,6 +277,7 @@ fn diagnostic(detail: &Detail) -> Diagnostic {
     let code = detail.code.as_deref().and_then(DiagnosticCode::parse).unwrap_or(DiagnosticCode::InvalidValue);
     let mut diagnostic = Diagnostic::error(code, Path::root(), detail.message.clone()).at(own);
     diagnostic.hint.clone_from(&detail.hint);
-    diagnostic.notes = detail.notes.iter().filter(|it| SourceLine::of_note(it).is_none()).cloned().collect();
+    diagnostic
+        .set_released_notes(detail.notes.iter().filter(|note| SourceLine::of_note(note).is_none()).cloned());
     detail.related.iter().fold(diagnostic, |all, it| all.related(it.message.as_str(), place(&it.place)))
 }

@@ -93,6 +93,6 @@ fn tested(operation: ReplayedOperation) -> wire::TestedOperation {
     let mut view = wire::TestedOperation::default();
     (view.operation_id, view.started_at) = (operation.id.to_string(), operation.started_at.into());
     (view.stacks, view.stopped) = (operation.stacks, operation.is_stopped);
-    view.details = operation.diagnostics.iter().map(Into::into).collect();
+    view.details = operation.diagnostics.iter().map(crate::views::detail).collect();
     view
 }

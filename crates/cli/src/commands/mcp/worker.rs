@@ -147,7 +147,9 @@ struct Collector(Warnings);
 impl Observer for Collector {
     fn notice(&self, notice: Notice<'_>) {
         match notice {
-            Notice::Warnings { diagnostics, .. } => self.0.add(diagnostics.iter().map(Detail::from)),
+            Notice::Warnings { diagnostics, .. } => {
+                self.0.add(diagnostics.iter().map(|diagnostic| Detail::from(&diagnostic.to_released())));
+            }
             Notice::WithoutState(reason) => {
                 let message = format!("Checked without the project's state: {reason}");
                 self.0

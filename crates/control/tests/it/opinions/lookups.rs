@@ -35,7 +35,7 @@ fn outputs(stack: &str, names: Json) -> LookUp {
 
 fn told(error: &ControlError) -> (Option<ErrorCode>, &str) {
     let first = error.diagnostics.first().unwrap_or_else(|| panic!("{error}"));
-    (first.precise_code(), &first.message)
+    (first.precise_code, &first.message)
 }
 
 impl Scene {

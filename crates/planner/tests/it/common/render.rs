@@ -150,7 +150,7 @@ fn diagnostics(found: &Diagnostics, out: &mut String) {
         if let Some(hint) = &diagnostic.hint {
             let _ = writeln!(out, "  hint: {hint}");
         }
-        for note in diagnostic.shown_notes() {
+        for note in &diagnostic.notes {
             let _ = writeln!(out, "  {note}");
         }
         for related in &diagnostic.related {

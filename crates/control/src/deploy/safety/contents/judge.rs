@@ -186,7 +186,7 @@ pub(super) fn unknown(deletions: &[&Deletion<'_>], reason: &str, is_at_stake: bo
 /// The errors of a rejected plan. Its warnings are not shown, so a delete's first error notes its unmanaged contents.
 pub(super) fn errors(found: &Diagnostics) -> Vec<Diagnostic> {
     let mut errors: Vec<Diagnostic> = found.errors().cloned().collect();
-    for listed in found.warnings().filter(|it| it.precise_code() == Some(ErrorCode::UnmanagedContents)) {
+    for listed in found.warnings().filter(|it| it.precise_code == Some(ErrorCode::UnmanagedContents)) {
         if let Some(error) = errors.iter_mut().find(|error| error.path == listed.path) {
             error.notes.insert(0, listed.message.clone());
         }
