@@ -137,7 +137,7 @@ fn credentials(value: &Expr, path: &Path, found: &mut Vec<Path>) {
 fn embeds_secret(leaf: &ExprLeaf) -> bool {
     let opaque = |reference: &Ref| reference.visibility == Visibility::Opaque;
     match leaf {
-        ExprLeaf::Template(parts) => parts.iter().any(|part| match part {
+        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => parts.iter().any(|part| match part {
             Part::Text(_) => false,
             Part::Ref(reference) => opaque(reference),
             Part::Secret(_) => true,

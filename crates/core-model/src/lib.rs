@@ -8,7 +8,10 @@
 
 mod desired;
 mod diagnostic;
+mod expr;
+mod formula;
 mod hints;
+mod inputs;
 mod journal;
 mod lifecycle;
 mod metadata;
@@ -23,7 +26,10 @@ mod unknown_type;
 
 pub use desired::{Dependency, Desired, PlanOverrides, ResourceDesired, StackDesired};
 pub use diagnostic::{Diagnostic, Diagnostics};
+pub use expr::{Expr, ExprLeaf, Part};
+pub use formula::Formula;
 pub use hints::{ContentHint, ContentNames, HostCase, HostSetting, HostSettingKind, HostUse, PluginHints};
+pub use inputs::{BoundRef, InputLeaf, InputPart, Inputs};
 pub use journal::{Attempt, Entry, IntentKind, JOURNAL_VERSION, JournalEntry, Outcome};
 pub use lifecycle::Lifecycle;
 pub use metadata::{Metadata, RowMetadata};
@@ -31,7 +37,7 @@ pub use moves::MoveSource;
 pub use pinned_type::PinnedType;
 pub use plan::{
     Action, BaseRow, Cause, CauseKind, CauseLink, Condition, Guard, PLAN_FORMAT, Patch, PatchOp, Plan,
-    PlannedStack, RowState, Step, Undo, fingerprint,
+    PlannedStack, RowRef, RowState, Step, Undo, fingerprint,
 };
 pub use row::{Certainty, Lookup, Object, OpenIntent, Row, TargetRev, UniqueValue};
 pub use type_rules::{Catalog, CheckContext, TypeRules};

@@ -7,8 +7,8 @@
 
 use crate::{
     DeletionPolicy, Generation, Inputs, Label, Metadata, NativeId, OnFailure, OperationKind, Ownership, Path,
-    PinnedType, Place, PlanHash, Planned, ProjectId, RefPath, RowId, RowRef, StackId, StackKey, StepId,
-    Stored, TargetRev, TypeName, canonical_bytes, sha256_hex,
+    PinnedType, Place, PlanHash, Planned, ProjectId, RefPath, RowId, StackId, StackKey, StepId, Stored,
+    TargetRev, TypeName, canonical_bytes, sha256_hex,
 };
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
@@ -56,6 +56,17 @@ pub struct PlannedStack {
     /// Metadata to resolve once all is done.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metadata: Option<Inputs>,
+}
+
+/// A row in a plan: an existing one, or the n-th that the plan creates. Ids of new rows are bound
+/// by the journal.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RowRef {
+    /// A row of the ledger.
+    Existing(RowId),
+    /// A row to come.
+    New(u32),
 }
 
 /// What a step found when it was planned; `begin` refuses a plan if any of it moved.

@@ -37,10 +37,8 @@ fn shown(rows: Rows<'_, '_>, inputs: &Inputs) -> Option<Json> {
         Ok(match leaf {
             InputLeaf::Ref(bound) if bound.reference.visibility == Visibility::Opaque => Some(HIDDEN.into()),
             InputLeaf::Ref(bound) => value_of(rows, bound).ok(),
-            InputLeaf::Template(parts) => match Formula::of_inputs(parts) {
-                Some((formula, operands)) => computed(rows, &formula, operands),
-                None => template(rows, parts).map(Json::String),
-            },
+            InputLeaf::Template(parts) => template(rows, parts).map(Json::String),
+            InputLeaf::Formula(formula, operands) => computed(rows, formula, operands),
             InputLeaf::Secret { .. } | InputLeaf::Kept(_) => Some(HIDDEN.into()),
         }
         .map(Tree::Plain))

@@ -8,9 +8,8 @@ use crate::step::{adopted, drifted, recorded};
 use crate::step_properties::Prepared;
 use crate::{Act, SecretFill};
 use formwork_core_model::{
-    Action, Certainty, ClientToken, Failure, Formula, InputLeaf, InputPart, Inputs, Json, NativeId, Object,
-    Outcome, Patch, Path, Row, RowId, Step, StepId, Stored, TargetRev, Timestamp, TypeAbilities, TypeName,
-    sha256_hex,
+    Action, Certainty, ClientToken, Failure, InputLeaf, InputPart, Inputs, Json, NativeId, Object, Outcome,
+    Patch, Path, Row, RowId, Step, StepId, Stored, TargetRev, Timestamp, TypeAbilities, TypeName, sha256_hex,
 };
 use formwork_planner::{data_id, is_null_output, moved_only_as_declared};
 use std::convert::Infallible;
@@ -97,15 +96,13 @@ impl Operation {
         };
         let nulled = |leaf: &InputLeaf| match leaf {
             InputLeaf::Ref(bound) => is_null(bound).then_some(Inputs::Plain(Json::Null)),
-            InputLeaf::Template(parts) => {
+            InputLeaf::Formula(formula, operands) => {
                 let is_null = |part: &InputPart| matches!(part, InputPart::Ref(bound) if is_null(bound));
-                parts.iter().find(|part| is_null(part))?;
-                let (formula, operands) = Formula::of_inputs(parts)?;
-                let header = formula.with_nulls(&|at| operands.get(at).is_some_and(is_null)).header();
-                let parts = header.map(InputPart::Text).into_iter().chain(operands.iter().cloned());
-                Some(Inputs::Leaf(InputLeaf::Template(parts.collect())))
+                operands.iter().find(|part| is_null(part))?;
+                let formula = formula.with_nulls(&|at| operands.get(at).is_some_and(is_null));
+                Some(Inputs::Leaf(InputLeaf::Formula(formula, operands.clone())))
             }
-            InputLeaf::Secret { .. } | InputLeaf::Kept(_) => None,
+            InputLeaf::Template(_) | InputLeaf::Secret { .. } | InputLeaf::Kept(_) => None,
         };
         let mut any = false;
         inputs.for_each_leaf(&mut |_, leaf| any = any || nulled(leaf).is_some());

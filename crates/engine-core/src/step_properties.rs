@@ -82,10 +82,10 @@ impl Resolver<'_, '_> {
         let sent = inputs.try_map(&mut |path, leaf| {
             Ok(Some(match leaf {
                 InputLeaf::Ref(bound) => self.reference(bound, path, &mut fills)?,
-                InputLeaf::Template(parts) => match formwork_core_model::Formula::of_inputs(parts) {
-                    Some((formula, operands)) => self.computed(formula, operands, path, &mut fills)?,
-                    None => self.template(parts, path, &mut fills)?,
-                },
+                InputLeaf::Template(parts) => self.template(parts, path, &mut fills)?,
+                InputLeaf::Formula(formula, operands) => {
+                    self.computed(formula.clone(), operands, path, &mut fills)?
+                }
                 InputLeaf::Secret { slot, digest } => {
                     fills.push(SecretFill {
                         path: path.clone(),
@@ -510,7 +510,7 @@ pub(crate) fn references_changed(
     inputs.for_each_leaf(&mut |path, leaf| {
         let concerns = match leaf {
             InputLeaf::Ref(bound) => listed(bound),
-            InputLeaf::Template(parts) => {
+            InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => {
                 parts.iter().any(|part| matches!(part, InputPart::Ref(bound) if listed(bound)))
             }
             InputLeaf::Secret { .. } | InputLeaf::Kept(_) => false,

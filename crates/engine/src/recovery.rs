@@ -148,7 +148,7 @@ fn referred(plan: &Plan) -> BTreeSet<RowId> {
 fn add_bound(tree: &Inputs, add: &mut impl FnMut(&RowRef)) {
     tree.for_each_leaf(&mut |_, leaf| match leaf {
         InputLeaf::Ref(bound) => add(&bound.row),
-        InputLeaf::Template(parts) => parts.iter().for_each(|part| {
+        InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => parts.iter().for_each(|part| {
             if let InputPart::Ref(bound) = part {
                 add(&bound.row);
             }

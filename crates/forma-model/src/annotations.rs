@@ -5,10 +5,10 @@
 //! count as secret.
 
 use crate::extract::{Observed, ObservedLeaf, ObservedPart, elements, from_declared, from_stored};
-use crate::references;
+use crate::{frames, references};
 use formwork_core_model::{
-    Expr, ExprLeaf, Formula, Json, Lifecycle, Metadata, Part, Path, ProjectId, ReplaceOrder, ResourceDesired,
-    Row, Schema, Segment, Stored, Visibility,
+    Expr, ExprLeaf, Json, Lifecycle, Metadata, Part, Path, ProjectId, ReplaceOrder, ResourceDesired, Row,
+    Schema, Segment, Stored, Visibility,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -64,7 +64,10 @@ impl Annotations {
             let form = match leaf {
                 ExprLeaf::Once(_) => Form::SetOnce,
                 ExprLeaf::Template(parts) if is_public() && parts.iter().all(is_clear) => {
-                    Form::Embed(references::template(parts))
+                    Form::Embed(frames::template(parts))
+                }
+                ExprLeaf::Formula(formula, operands) if is_public() && operands.iter().all(is_clear) => {
+                    Form::Embed(frames::formula(formula, operands))
                 }
                 _ => return,
             };
@@ -177,12 +180,13 @@ impl Form {
         let Self::Embed(template) = self else { return Some(ObservedLeaf::Once(Box::new(sent.clone()))) };
         let sent = sent.as_plain()?;
         let declared = references::parts(template, &mut |envelope| envelope.resolved(project)).ok()?;
-        let Observed::Leaf(ObservedLeaf::Template { parts, .. }) = from_declared(&declared) else {
-            return None;
+        let parts = match from_declared(&declared) {
+            Observed::Leaf(ObservedLeaf::Template { parts, .. }) => parts,
+            Observed::Leaf(ObservedLeaf::Formula { formula, parts, .. }) => {
+                return Some(ObservedLeaf::Formula { formula, parts, gave: Some(sent.clone()) });
+            }
+            _ => return None,
         };
-        if matches!(&declared, Expr::Leaf(ExprLeaf::Template(parts)) if Formula::of_parts(parts).is_some()) {
-            return Some(ObservedLeaf::Template { parts, gave: Some(sent.clone()) });
-        }
         let text = sent.as_str()?;
         parts.iter().try_fold(text, |rest, part| match part {
             ObservedPart::Text(literal) => rest.split_once(&**literal).map(|(_, rest)| rest),

@@ -2,9 +2,7 @@
 
 use crate::desire::properties_path;
 use crate::{Forma, literals, secret, wire};
-use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Expr, ExprLeaf, Formula, Json, Part, Path, Secret, Segment,
-};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Part, Path, Secret, Segment};
 use indexmap::IndexMap;
 use std::sync::Arc;
 
@@ -179,16 +177,13 @@ fn marked(value: &Expr, other: Option<&Expr>, path: &Path, refused: &mut Vec<Ref
                 if let Some(Expr::Leaf(ExprLeaf::Once(other))) = other { Some(&**other) } else { None };
             Expr::Leaf(ExprLeaf::Once(Box::new(marked(inner, other, path, refused))))
         }
-        (Expr::Leaf(ExprLeaf::Template(parts)), other) => {
-            let others =
-                if let Some(Expr::Leaf(ExprLeaf::Template(it))) = other { Some(&it[..]) } else { None };
-            marked_template(parts, others).map_or_else(
-                || {
-                    refused.push((path.clone(), "A reference".to_owned()));
-                    value.clone()
-                },
-                |parts| Expr::Leaf(ExprLeaf::Template(parts)),
-            )
+        (Expr::Leaf(leaf @ (ExprLeaf::Template(_) | ExprLeaf::Formula(..))), other) => {
+            let other = if let Some(Expr::Leaf(other)) = other { Some(other) } else { None };
+            let Some(marked) = marked_composite(leaf, other) else {
+                refused.push((path.clone(), "A reference".to_owned()));
+                return value.clone();
+            };
+            Expr::Leaf(marked)
         }
         (Expr::Leaf(ExprLeaf::Ref(_)), Some(Expr::Leaf(ExprLeaf::Ref(_)))) => {
             refused.push((path.clone(), "A reference".to_owned()));
@@ -199,47 +194,59 @@ fn marked(value: &Expr, other: Option<&Expr>, path: &Path, refused: &mut Vec<Ref
     }
 }
 
-/// A template whose differing texts are secret; `None` if its references differ.
-fn marked_template(parts: &[Part], others: Option<&[Part]>) -> Option<Vec<Part>> {
+/// A template or a formula whose differing texts are secret; `None` if its references differ.
+fn marked_composite(leaf: &ExprLeaf, other: Option<&ExprLeaf>) -> Option<ExprLeaf> {
     let references = |parts: &[Part]| -> Vec<_> {
-        parts.iter().filter_map(|it| if let Part::Ref(it) = it { Some(it.clone()) } else { None }).collect()
+        let reference = |part: &Part| if let Part::Ref(to) = part { Some(to.clone()) } else { None };
+        parts.iter().filter_map(reference).collect()
     };
-    if others.is_some_and(|others| references(others) != references(parts)) {
+    let (ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts)) = leaf else { return None };
+    if let Some(ExprLeaf::Template(others) | ExprLeaf::Formula(_, others)) = other
+        && references(others) != references(parts)
+    {
         return None;
     }
-    let others = others.unwrap_or_default();
-    // The literals of a whole that is secret are encrypted already, but only those that differ are secrets themselves.
-    let operand = |(at, part): (usize, &Part)| match (part, others.get(at)) {
+    Some(match (leaf, other) {
+        (ExprLeaf::Formula(formula, _), Some(ExprLeaf::Formula(other, others))) => {
+            let mut operands = marked_parts(parts, others);
+            ExprLeaf::Formula(formula.with_secret_literals(Some(other), &mut operands), operands)
+        }
+        (ExprLeaf::Formula(formula, _), _) => {
+            let mut operands = marked_parts(parts, &[]);
+            ExprLeaf::Formula(formula.with_secret_literals(None, &mut operands), operands)
+        }
+        (_, Some(ExprLeaf::Template(others))) => ExprLeaf::Template(marked_parts(parts, others)),
+        _ => ExprLeaf::Template(marked_parts(parts, &[])),
+    })
+}
+
+/// The parts, of which those that `others` does not have in the same place are secret.
+fn marked_parts(parts: &[Part], others: &[Part]) -> Vec<Part> {
+    let marked = |(at, part): (usize, &Part)| match (part, others.get(at)) {
+        // The literals of a whole that is secret are encrypted already, but only those that differ are secrets themselves.
         (Part::Secret(own), Some(Part::Secret(other))) if own.expose() == other.expose() => part.clone(),
         (Part::Secret(own), _) => literals::redacted(own),
-        _ => part.clone(),
-    };
-    let parts: &[Part] = &parts.iter().enumerate().map(operand).collect::<Vec<_>>();
-    let part = |(at, part): (usize, &Part)| match (part, others.get(at)) {
         (Part::Text(text), Some(Part::Text(other))) if text == other => part.clone(),
         (Part::Text(text), _) => Part::Secret(Secret::new(Json::from(&**text))),
-        _ => part.clone(),
+        (Part::Ref(_), _) => part.clone(),
     };
-    Some(
-        Formula::with_secret_literals(parts, others)
-            .unwrap_or_else(|| parts.iter().enumerate().map(part).collect()),
-    )
+    parts.iter().enumerate().map(marked).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_core_model::{Function, Ref, Term};
+    use formwork_core_model::{Formula, Function, Ref, Term};
 
     #[test]
     fn a_secret_variable_in_a_secret_document_is_redacted_and_its_other_text_is_not() {
         let document = |password: &str| {
             let items = vec![Term::Operand(0), Term::Literal("app".into()), Term::Literal(password.into())];
             let formula = Formula::new(Term::Call(Function::Array, items)).expect("it is shallow");
-            literals::sealed_parts(formula.to_parts(vec![Part::Ref(Ref::native_id("db"))]))
+            literals::sealed_formula(&formula, vec![Part::Ref(Ref::native_id("db"))])
         };
-        let parts =
-            marked_template(&document("hunter2"), Some(&document("stand-in"))).expect("the same references");
+        let marked = marked_composite(&document("hunter2"), Some(&document("stand-in")));
+        let Some(ExprLeaf::Formula(_, parts)) = marked else { panic!("{marked:?}") };
         let secrets: Vec<_> = parts
             .iter()
             .filter_map(|it| if let Part::Secret(it) = it { it.expose().as_str() } else { None })

@@ -157,7 +157,7 @@ fn resource_desired(resource: &Resource, catalog: &dyn Catalog) -> ResourceDesir
 fn without_implied(mut lifecycle: Lifecycle, properties: &Expr) -> Lifecycle {
     properties.for_each_leaf(&mut |_, leaf| match leaf {
         ExprLeaf::Ref(reference) => lifecycle.depends_on.retain(|on| *on != reference.to),
-        ExprLeaf::Template(parts) => {
+        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
             lifecycle
                 .depends_on
                 .retain(|on| !parts.iter().any(|it| matches!(it, Part::Ref(it) if it.to == *on)));

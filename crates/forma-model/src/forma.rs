@@ -202,7 +202,7 @@ fn holds_secret(leaf: &ExprLeaf) -> bool {
             inner.for_each_leaf(&mut |_, leaf| found |= holds_secret(leaf));
             found
         }
-        ExprLeaf::Template(parts) => {
+        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
             parts.iter().any(|part| matches!(part, formwork_core_model::Part::Secret(_)))
         }
         ExprLeaf::Ref(_) | ExprLeaf::KeepPrevious => false,

@@ -42,16 +42,22 @@ fn call(name: &str, arguments: &str) -> String {
 
 /// A template as the wire has it, with its secrets in the clear.
 pub(crate) fn template(parts: &[Part]) -> String {
-    match Formula::of_parts(parts) {
-        Some((formula, operands)) => term(formula.term(), operands),
-        None => parts.iter().map(part).collect(),
-    }
+    parts.iter().map(part).collect()
+}
+
+/// A formula as the wire has it, with its secrets in the clear.
+pub(crate) fn formula(formula: &Formula, operands: &[Part]) -> String {
+    term(formula.term(), operands)
 }
 
 /// A template that is set only once.
-pub(crate) fn once(parts: &[Part]) -> String {
-    let value = template(parts);
-    call(ONCE, &if Formula::of_parts(parts).is_some() { value } else { call(Function::Text.name(), &value) })
+pub(crate) fn template_once(parts: &[Part]) -> String {
+    call(ONCE, &call(Function::Text.name(), &template(parts)))
+}
+
+/// A formula that is set only once.
+pub(crate) fn formula_once(formula: &Formula, operands: &[Part]) -> String {
+    call(ONCE, &term(formula.term(), operands))
 }
 
 fn part(part: &Part) -> String {
@@ -219,11 +225,10 @@ fn value(term: Term, operands: Vec<Part>) -> Result<Expr, String> {
     if let (Term::Operand(_), [Part::Secret(secret)]) = (&term, operands.as_slice()) {
         return Ok(Expr::Leaf(ExprLeaf::Secret(secret.clone())));
     }
-    let parts = match ordinary(&term, &operands) {
-        Some(parts) => parts,
-        None => Formula::new(term).ok_or_else(too_deep)?.to_parts(operands),
-    };
-    Ok(Expr::Leaf(ExprLeaf::Template(parts)))
+    Ok(Expr::Leaf(match ordinary(&term, &operands) {
+        Some(parts) => ExprLeaf::Template(parts),
+        None => ExprLeaf::Formula(Formula::new(term).ok_or_else(too_deep)?, operands),
+    }))
 }
 
 /// The parts of an ordinary template, if a term only concatenates text and references.
@@ -242,8 +247,8 @@ pub(crate) fn with_whole_secrets(value: Expr) -> Expr {
     if value.as_plain().is_some() {
         return value;
     }
-    let whole = |parts: &[Part]| {
-        let (formula, operands) = Formula::of_parts(parts)?;
+    let whole = |leaf: &ExprLeaf| {
+        let ExprLeaf::Formula(formula, operands) = leaf else { return None };
         let operand = |part: &Part| match part {
             Part::Secret(secret) => Some(formwork_core_model::Operand::Known(secret.expose().clone())),
             Part::Text(_) | Part::Ref(_) => None,
@@ -251,8 +256,7 @@ pub(crate) fn with_whole_secrets(value: Expr) -> Expr {
         formula.evaluate(&operands.iter().map(operand).collect::<Option<Vec<_>>>()?).ok()?
     };
     let Ok(mapped) = value.try_map(&mut |_, leaf| {
-        let whole = if let ExprLeaf::Template(parts) = leaf { whole(parts) } else { None };
-        let leaf = whole.map_or_else(|| leaf.clone(), |it| ExprLeaf::Secret(Secret::new(it)));
+        let leaf = whole(leaf).map_or_else(|| leaf.clone(), |it| ExprLeaf::Secret(Secret::new(it)));
         Ok::<_, std::convert::Infallible>(Some(Expr::Leaf(leaf)))
     });
     mapped.unwrap_or_default()
@@ -281,14 +285,17 @@ mod tests {
         for text in
             [format!("a{}{}", reference(), secret()), format!("a{upper}"), call("json", &secret()), upper]
         {
-            let Ok(Expr::Leaf(ExprLeaf::Template(first))) = read(&text) else { panic!("{text:?}") };
-            let Ok(Expr::Leaf(ExprLeaf::Template(again))) = read(&template(&first)) else {
-                panic!("{text:?}")
+            let written = |text: &str| match read(text) {
+                Ok(Expr::Leaf(ExprLeaf::Template(parts))) => (template(&parts), template_once(&parts)),
+                Ok(Expr::Leaf(ExprLeaf::Formula(computation, operands))) => {
+                    (formula(&computation, &operands), formula_once(&computation, &operands))
+                }
+                other => panic!("{text:?}: {other:?}"),
             };
-            assert_eq!(template(&first), template(&again));
-            let secrets = again.iter().filter(|it| matches!(it, Part::Secret(_))).count();
-            assert_eq!(secrets, text.matches(&secret()).count());
-            assert!(matches!(read(&once(&first)), Ok(Expr::Leaf(ExprLeaf::Once(_)))));
+            let (first, once) = written(&text);
+            assert_eq!(written(&first).0, first);
+            assert_eq!(first.matches(&secret()).count(), text.matches(&secret()).count());
+            assert!(matches!(read(&once), Ok(Expr::Leaf(ExprLeaf::Once(_)))));
         }
     }
 

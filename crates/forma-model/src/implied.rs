@@ -33,9 +33,13 @@ pub fn secret(value: Expr) -> Expr {
             }
             Expr::Leaf(ExprLeaf::Ref(reference))
         }
+        // A template keeps its literal text, because its stored digest is that of the whole text.
         Expr::Leaf(ExprLeaf::Template(parts)) => {
-            let parts = parts.into_iter().map(references::secret_part).collect();
-            Expr::Leaf(ExprLeaf::Template(crate::literals::sealed_parts(parts)))
+            Expr::Leaf(ExprLeaf::Template(parts.into_iter().map(references::secret_part).collect()))
+        }
+        Expr::Leaf(ExprLeaf::Formula(formula, operands)) => {
+            let operands = operands.into_iter().map(references::secret_part).collect();
+            Expr::Leaf(crate::literals::sealed_formula(&formula, operands))
         }
         Expr::Leaf(leaf) => Expr::Leaf(leaf),
         Expr::Array(items) => Expr::array(items.into_iter().map(secret).collect()),
@@ -78,7 +82,9 @@ fn children(value: Expr, change: &dyn Fn(Option<&str>, Expr) -> Expr) -> Expr {
 fn hidden_strings(value: Expr) -> Expr {
     match value {
         Expr::Plain(text @ Json::String(_)) => Expr::Leaf(ExprLeaf::Secret(Secret::new(text))),
-        Expr::Leaf(ExprLeaf::Template(_)) => Expr::Leaf(ExprLeaf::Secret(Secret::new(Json::Null))),
+        Expr::Leaf(ExprLeaf::Template(_) | ExprLeaf::Formula(..)) => {
+            Expr::Leaf(ExprLeaf::Secret(Secret::new(Json::Null)))
+        }
         Expr::Leaf(ExprLeaf::Once(inner)) => Expr::Leaf(ExprLeaf::Once(Box::new(hidden_strings(*inner)))),
         other => children(other, &|_, child| hidden_strings(child)),
     }

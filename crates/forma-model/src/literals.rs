@@ -4,21 +4,20 @@
 //! wherever it occurs, and most literals are words like `postgres`. So the operand has a prefix, which no other text
 //! has, and the formula removes it.
 
-use formwork_core_model::{Formula, Function, Json, Part, Secret, Term};
+use formwork_core_model::{ExprLeaf, Formula, Function, Json, Part, Secret, Term};
 
 /// The prefix. The engine knows it too, and does not redact the text that follows it.
 const PREFIX: &str = "formwork-sealed-literal:";
 
-/// The parts of a formula with its literals as secrets. An ordinary template stays as it is: its stored digest is that
-/// of its text.
-pub(crate) fn sealed_parts(parts: Vec<Part>) -> Vec<Part> {
-    let Some((formula, operands)) = Formula::of_parts(&parts) else { return parts };
-    let mut operands = operands.to_vec();
-    match Formula::new(sealed(formula.term().clone(), &mut operands)) {
-        Some(formula) => formula.to_parts(operands),
+/// A formula with its literals as secrets.
+pub(crate) fn sealed_formula(formula: &Formula, mut operands: Vec<Part>) -> ExprLeaf {
+    let count = operands.len();
+    let formula = Formula::new(sealed(formula.term().clone(), &mut operands)).unwrap_or_else(|| {
         // Without the prefix the formula gets no deeper.
-        None => Formula::with_secret_literals(&parts, &[]).unwrap_or(parts),
-    }
+        operands.truncate(count);
+        formula.with_secret_literals(None, &mut operands)
+    });
+    ExprLeaf::Formula(formula, operands)
 }
 
 /// An operand without the prefix, so that it is redacted. Its formula gives the same result.

@@ -1,6 +1,5 @@
 //! References in wire format. Those that are embedded in strings are in `frames`.
 
-pub(crate) use crate::frames::template;
 pub use crate::frames::{CLOSING, OPENING, has_frame, parts};
 
 use crate::platform;

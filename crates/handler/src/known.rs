@@ -58,7 +58,9 @@ fn read(declared: &Expr, path: &mut Path, unknown: &mut Vec<Path>) -> Json {
         Tree::Plain(value) => value.clone(),
         Tree::Leaf(ExprLeaf::Secret(secret)) => secret.expose().clone(),
         Tree::Leaf(ExprLeaf::Once(inner)) => read(inner, path, unknown),
-        Tree::Leaf(ExprLeaf::Ref(_) | ExprLeaf::Template(_) | ExprLeaf::KeepPrevious) => {
+        Tree::Leaf(
+            ExprLeaf::Ref(_) | ExprLeaf::Template(_) | ExprLeaf::Formula(..) | ExprLeaf::KeepPrevious,
+        ) => {
             unknown.push(path.clone());
             Json::Null
         }

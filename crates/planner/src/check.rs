@@ -315,7 +315,7 @@ impl<'p> Checker<'p> {
         };
         inputs.for_each_leaf(&mut |_, leaf| match leaf {
             InputLeaf::Ref(reference) => check_ref(reference),
-            InputLeaf::Template(parts) => parts.iter().for_each(|part| {
+            InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => parts.iter().for_each(|part| {
                 if let InputPart::Ref(reference) = part {
                     check_ref(reference);
                 }

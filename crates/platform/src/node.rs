@@ -1,7 +1,7 @@
 //! A look at a declared value in which an expression may stand anywhere, so that one check serves
 //! templates and plain request bodies alike.
 
-use formwork_core_model::{Expr, ExprLeaf, Formula, Json, Part};
+use formwork_core_model::{Expr, ExprLeaf, Json, Part};
 use std::borrow::Cow;
 
 /// Stands in a text where a reference or a secret will be written. No sender can mean it: it is
@@ -35,7 +35,7 @@ impl<'a> Node<'a> {
 
     /// Whether it is a document or an operation on references, which may have literal text in it.
     pub(crate) fn is_formula(self) -> bool {
-        matches!(self, Self::Tree(Expr::Leaf(ExprLeaf::Template(parts))) if Formula::of_parts(parts).is_some())
+        matches!(self, Self::Tree(Expr::Leaf(ExprLeaf::Formula(..))))
     }
 
     pub(crate) fn is_null(self) -> bool {
@@ -107,7 +107,7 @@ impl<'a> Node<'a> {
     pub(crate) fn known_text(self) -> Option<Cow<'a, str>> {
         match self {
             Self::Plain(value) => value.as_str().map(Cow::Borrowed),
-            Self::Tree(Expr::Leaf(ExprLeaf::Template(parts))) if !self.is_formula() => {
+            Self::Tree(Expr::Leaf(ExprLeaf::Template(parts))) => {
                 let mut text = String::new();
                 for part in parts {
                     match part {

@@ -4,7 +4,7 @@ use super::StackConventions;
 use super::scopes::is_target_named;
 use super::target_replacement::changed_keys;
 use formwork_core_model::{
-    Certainty, Desired, Expr, ExprLeaf, Formula, InstanceKey, Json, Object, Operand, Path, Ref, RefTarget,
+    Certainty, Desired, Expr, ExprLeaf, InstanceKey, Json, Object, Operand, Path, Ref, RefTarget,
     ResourceDesired, Row, SecretSlots, SlotId, StackId, Stored, StoredLeaf, TARGET_TYPE, TargetRev,
     Visibility, digest_of, is_target_stack,
 };
@@ -136,12 +136,12 @@ impl StoredConfigBuilder<'_> {
                 let sent = self.plain_value(reference)?;
                 Some(Stored::Leaf(StoredLeaf::Resolved { reference: reference.clone().into(), sent }))
             }
-            ExprLeaf::Template(parts) => {
+            ExprLeaf::Template(_) | ExprLeaf::Formula(..) => {
                 let operand = |reference: &Ref| {
                     let row = self.endpoints.referred(self.stack, reference);
                     row.map_or(Operand::Pending, |row| referred_operand(row, reference))
                 };
-                Formula::value_of(parts, &operand).map(Stored::Plain)
+                leaf.computed(&operand).map(Stored::Plain)
             }
             ExprLeaf::KeepPrevious => previous(),
             ExprLeaf::Once(value) => previous().or_else(|| self.value(value, path)),

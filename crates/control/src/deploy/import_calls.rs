@@ -139,7 +139,7 @@ pub(super) fn is_secret(leaf: &ExprLeaf) -> bool {
     match leaf {
         ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => true,
         ExprLeaf::Ref(reference) => reference.visibility == Visibility::Opaque,
-        ExprLeaf::Template(parts) => parts.iter().any(|part| match part {
+        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => parts.iter().any(|part| match part {
             Part::Text(_) => false,
             Part::Ref(reference) => reference.visibility == Visibility::Opaque,
             Part::Secret(_) => true,

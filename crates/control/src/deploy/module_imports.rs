@@ -6,8 +6,8 @@ use super::effects::each_ref;
 use super::import_calls::is_secret;
 use crate::{ControlError, Principal};
 use formwork_core_model::{
-    Expr, ExprLeaf, Formula, Json, Label, Part, ProjectId, Ref, RefPath, RefTarget, Row, Secret, Segment,
-    Stored, TypeName, as_text,
+    Expr, ExprLeaf, Json, Label, Part, ProjectId, Ref, RefPath, RefTarget, Row, Secret, Segment, Stored,
+    TypeName, as_text,
 };
 use formwork_engine::{ImportAnswers, ImportQuestion};
 use formwork_plugin::ImportSource;
@@ -103,11 +103,9 @@ fn value_of(leaf: &ExprLeaf, known: &Known) -> Option<Json> {
     match leaf {
         ExprLeaf::Secret(value) => Some(value.expose().clone()),
         ExprLeaf::Ref(reference) => referred(reference, known),
-        ExprLeaf::Template(parts) if Formula::of_parts(parts).is_none() => {
-            parts.iter().map(part).collect::<Option<String>>().map(Json::String)
-        }
+        ExprLeaf::Template(parts) => parts.iter().map(part).collect::<Option<String>>().map(Json::String),
         ExprLeaf::Once(inner) => inner.as_plain().cloned(),
-        ExprLeaf::Template(_) | ExprLeaf::KeepPrevious => None,
+        ExprLeaf::Formula(..) | ExprLeaf::KeepPrevious => None,
     }
 }
 

@@ -139,10 +139,12 @@ fn wanted_slots(plan: &Plan) -> BTreeSet<SlotId> {
             InputLeaf::Secret { slot, .. } => {
                 wanted.insert(slot.clone());
             }
-            InputLeaf::Template(parts) => wanted.extend(parts.iter().filter_map(|part| match part {
-                InputPart::Secret { slot, .. } => Some(slot.clone()),
-                _ => None,
-            })),
+            InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => {
+                wanted.extend(parts.iter().filter_map(|part| match part {
+                    InputPart::Secret { slot, .. } => Some(slot.clone()),
+                    _ => None,
+                }));
+            }
             InputLeaf::Ref(_) | InputLeaf::Kept(_) => {}
         });
     }

@@ -100,7 +100,13 @@ fn differs(now: &Expr, before: &Stored, key: &InstanceKey) -> bool {
             Stored::Leaf(StoredLeaf::Resolved { reference, .. } | StoredLeaf::Held { reference, .. }),
         ) => *now != **reference,
         (
-            Expr::Leaf(ExprLeaf::Ref(_) | ExprLeaf::Template(_) | ExprLeaf::Once(_) | ExprLeaf::KeepPrevious),
+            Expr::Leaf(
+                ExprLeaf::Ref(_)
+                | ExprLeaf::Template(_)
+                | ExprLeaf::Formula(..)
+                | ExprLeaf::Once(_)
+                | ExprLeaf::KeepPrevious,
+            ),
             _,
         ) => false,
         (Expr::Array(_) | Expr::Object(_) | Expr::Plain(Json::Object(_) | Json::Array(_)), _) => {

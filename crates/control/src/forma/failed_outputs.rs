@@ -12,9 +12,7 @@ use formwork_forma_model::{Forma, Output, stack_id};
 /// The formulas in a value, each with its operands.
 fn formulas(value: &Expr, found: &mut Vec<(Formula, Vec<Part>)>) {
     value.for_each_leaf(&mut |_, leaf| match leaf {
-        ExprLeaf::Template(parts) => {
-            found.extend(Formula::of_parts(parts).map(|(formula, operands)| (formula, operands.to_vec())));
-        }
+        ExprLeaf::Formula(formula, operands) => found.push((formula.clone(), operands.clone())),
         ExprLeaf::Once(inner) => formulas(inner, found),
         _ => {}
     });

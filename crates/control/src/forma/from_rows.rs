@@ -153,6 +153,9 @@ pub(crate) fn expression(value: &Observed) -> Expr {
                 ExprLeaf::Ref(Ref { visibility: Visibility::Opaque, ..to.clone() })
             }
             ObservedLeaf::Template { parts, .. } => ExprLeaf::Template(parts.iter().map(part).collect()),
+            ObservedLeaf::Formula { formula, parts, .. } => {
+                ExprLeaf::Formula(formula.clone(), parts.iter().map(part).collect())
+            }
             ObservedLeaf::Secret => ExprLeaf::Once(Box::new(Expr::Leaf(ExprLeaf::KeepPrevious))),
             ObservedLeaf::Once(inner) => ExprLeaf::Once(Box::new(expression(inner))),
         })))
@@ -164,7 +167,7 @@ pub(crate) fn expression(value: &Observed) -> Expr {
 fn each_reference(leaf: &mut ObservedLeaf, mut visit: impl FnMut(&mut Ref, Option<&Json>)) {
     match leaf {
         ObservedLeaf::Reference { to, gave } => visit(to, gave.as_ref()),
-        ObservedLeaf::Template { parts, .. } => {
+        ObservedLeaf::Template { parts, .. } | ObservedLeaf::Formula { parts, .. } => {
             for part in parts {
                 if let ObservedPart::Reference(to) = part {
                     visit(to, None);

@@ -78,7 +78,9 @@ pub(super) fn is_secret(value: &Expr) -> bool {
         each_ref(leaf, &mut |reference| found |= reference.visibility == Visibility::Opaque);
         found |= match leaf {
             ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => true,
-            ExprLeaf::Template(parts) => parts.iter().any(|part| matches!(part, Part::Secret(_))),
+            ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
+                parts.iter().any(|part| matches!(part, Part::Secret(_)))
+            }
             ExprLeaf::Once(inner) => is_secret(inner),
             ExprLeaf::Ref(_) => false,
         };
@@ -94,7 +96,7 @@ pub(super) fn resolved(value: &Expr, resolve: &dyn Fn(&Ref) -> Operand) -> Optio
                 Operand::Known(value) => Some(value),
                 Operand::Missing | Operand::Pending => None,
             },
-            ExprLeaf::Template(parts) => Formula::value_of(parts, resolve),
+            ExprLeaf::Template(_) | ExprLeaf::Formula(..) => leaf.computed(resolve),
             ExprLeaf::Once(inner) => resolved(inner, resolve),
             ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => None,
         };
@@ -118,17 +120,16 @@ pub(crate) fn readable(stored: &Json) -> Json {
 
 /// A value in which each formula is replaced by its known text.
 fn with_previews(value: &Expr, mark: &dyn Fn(&str) -> String) -> Expr {
-    let preview = |parts: &[Part]| {
-        let (formula, operands) = Formula::of_parts(parts)?;
+    let preview = |formula: &Formula, operands: &[Part]| {
         let name = |at: usize| match operands.get(at) {
             Some(Part::Ref(reference)) => reference.to_string(),
             _ => String::new(),
         };
-        Some(Expr::Plain(formula.preview(&vec![Operand::Pending; operands.len()], &name, mark)))
+        Expr::Plain(formula.preview(&vec![Operand::Pending; operands.len()], &name, mark))
     };
     let Ok(shown) = value.try_map(&mut |_, leaf| {
         let shown = match leaf {
-            ExprLeaf::Template(parts) => preview(parts),
+            ExprLeaf::Formula(formula, operands) => Some(preview(formula, operands)),
             ExprLeaf::Once(inner) => Some(with_previews(inner, mark)),
             _ => None,
         };
@@ -188,7 +189,7 @@ fn with_references(value: &Expr, change: &dyn Fn(&mut Ref)) -> Expr {
         let mut leaf = leaf.clone();
         match &mut leaf {
             ExprLeaf::Ref(reference) => change(reference),
-            ExprLeaf::Template(parts) => {
+            ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
                 for part in parts {
                     if let Part::Ref(reference) = part {
                         change(reference);

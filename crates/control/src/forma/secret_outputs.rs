@@ -10,8 +10,8 @@ use super::{FormaStacks, State};
 use crate::deploy::{Effect, Effects, Purpose};
 use crate::{ControlError, Principal, access};
 use formwork_core_model::{
-    Expr, ExprLeaf, Formula, Json, Operand, Part, ProjectId, Ref, RefTarget, Sealed, Secret, StackId,
-    Visibility, WireCode, as_text, same,
+    Expr, ExprLeaf, Json, Operand, Part, ProjectId, Ref, RefTarget, Sealed, Secret, StackId, Visibility,
+    WireCode, same,
 };
 use formwork_forma_model::{Forma, stack_id, wire};
 use futures_util::future::BoxFuture;
@@ -190,19 +190,10 @@ fn exposed(value: &Expr, resolve: &dyn Fn(&Ref) -> Operand) -> Expr {
         Part::Ref(reference) => resolve(reference),
         Part::Secret(secret) => Operand::Known(secret.expose().clone()),
     };
-    let text =
-        |part: &Part| if let Operand::Known(value) = operand(part) { Some(as_text(&value)) } else { None };
-    let evaluated = |parts: &[Part]| match Formula::of_parts(parts) {
-        Some((formula, operands)) => {
-            formula.evaluate(&operands.iter().map(operand).collect::<Vec<_>>()).ok()?
-        }
-        None => parts.iter().map(text).collect::<Option<String>>().map(Json::from),
-    };
     let Ok(clear) = value.try_map(&mut |_, leaf| {
         let plain = match leaf {
             ExprLeaf::Secret(secret) => Some(secret.expose().clone()),
-            ExprLeaf::Template(parts) => evaluated(parts),
-            _ => None,
+            other => other.computed_from(&operand),
         };
         Ok::<_, Infallible>(Some(plain.map_or_else(|| Expr::Leaf(leaf.clone()), Expr::Plain)))
     });

@@ -229,7 +229,7 @@ fn references(plan: &Plan, step: &Step, of_row: &BTreeMap<&RowRef, usize>) -> Ve
 fn each_row(leaf: &InputLeaf, visit: &mut dyn FnMut(&BoundRef)) {
     match leaf {
         InputLeaf::Ref(reference) => visit(reference),
-        InputLeaf::Template(parts) => {
+        InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => {
             for part in parts {
                 if let InputPart::Ref(reference) = part {
                     visit(reference);

@@ -90,7 +90,9 @@ pub(crate) fn secret_inputs(inputs: &Inputs) -> SecretPlaces {
     inputs.for_each_leaf(&mut |path, leaf| {
         let secret = match leaf {
             InputLeaf::Secret { .. } | InputLeaf::Kept(_) => true,
-            InputLeaf::Template(parts) => parts.iter().any(|part| matches!(part, InputPart::Secret { .. })),
+            InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => {
+                parts.iter().any(|part| matches!(part, InputPart::Secret { .. }))
+            }
             InputLeaf::Ref(_) => false,
         };
         if secret {

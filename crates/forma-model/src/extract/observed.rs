@@ -1,6 +1,6 @@
 //! The values of existing resources: data, references, and the positions of secrets. They never contain a secret.
 
-use formwork_core_model::{Expr, ExprLeaf, Json, Leaf, Part, Ref, Stored, StoredLeaf, Tree};
+use formwork_core_model::{Expr, ExprLeaf, Formula, Json, Leaf, Part, Ref, Stored, StoredLeaf, Tree};
 use std::convert::Infallible;
 use std::sync::Arc;
 
@@ -24,6 +24,15 @@ pub enum ObservedLeaf {
         /// The text that came of it, if that is known and no secret.
         gave: Option<Json>,
     },
+    /// A computation on references.
+    Formula {
+        /// The computation.
+        formula: Formula,
+        /// Its operands.
+        parts: Vec<ObservedPart>,
+        /// The value that came of it, if that is known and no secret.
+        gave: Option<Json>,
+    },
     /// A secret. Its value is not included.
     Secret,
     /// A value that was written once and is kept.
@@ -32,7 +41,7 @@ pub enum ObservedLeaf {
 
 impl Leaf for ObservedLeaf {}
 
-/// A piece of an [`ObservedLeaf::Template`].
+/// A piece of a template, or an operand of a formula.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ObservedPart {
     /// Literal text.
@@ -64,18 +73,25 @@ fn declared_leaf(leaf: &ExprLeaf) -> Observed {
         ExprLeaf::Ref(to) => ObservedLeaf::Reference { to: to.clone(), gave: None },
         ExprLeaf::KeepPrevious => ObservedLeaf::Secret,
         ExprLeaf::Once(inner) => ObservedLeaf::Once(Box::new(from_declared(inner))),
-        ExprLeaf::Template(parts) => {
-            let parts: Option<Vec<ObservedPart>> = parts
-                .iter()
-                .map(|part| match part {
-                    Part::Text(text) => Some(ObservedPart::Text(Arc::clone(text))),
-                    Part::Ref(to) => Some(ObservedPart::Reference(to.clone())),
-                    Part::Secret(_) => None,
-                })
-                .collect();
-            parts.map_or(ObservedLeaf::Secret, |parts| ObservedLeaf::Template { parts, gave: None })
-        }
+        ExprLeaf::Template(parts) => match public_parts(parts) {
+            Some(parts) => ObservedLeaf::Template { parts, gave: None },
+            None => ObservedLeaf::Secret,
+        },
+        ExprLeaf::Formula(formula, operands) => match public_parts(operands) {
+            Some(parts) => ObservedLeaf::Formula { formula: formula.clone(), parts, gave: None },
+            None => ObservedLeaf::Secret,
+        },
     })
+}
+
+/// The parts; `None` if one is a secret.
+fn public_parts(parts: &[Part]) -> Option<Vec<ObservedPart>> {
+    let public = |part: &Part| match part {
+        Part::Text(text) => Some(ObservedPart::Text(Arc::clone(text))),
+        Part::Ref(to) => Some(ObservedPart::Reference(to.clone())),
+        Part::Secret(_) => None,
+    };
+    parts.iter().map(public).collect()
 }
 
 /// A secret: what it is made of is none.

@@ -4,7 +4,7 @@
 
 use crate::forma::{Forma, Resource, Target};
 use crate::{frames, references};
-use formwork_core_model::{Expr, ExprLeaf, Formula, Json, Part, Ref, Visibility};
+use formwork_core_model::{Expr, ExprLeaf, Json, Part, Ref, Visibility};
 use indexmap::IndexMap;
 use serde_json::{Map, json};
 use std::borrow::Cow;
@@ -157,16 +157,24 @@ fn value(expr: &Expr, secrets: Secrets) -> Json {
 fn leaf(leaf: &ExprLeaf, strategy: &str, secrets: Secrets) -> Json {
     match leaf {
         ExprLeaf::Ref(reference) => references::envelope(reference),
-        ExprLeaf::Template(parts) if secrets == Secrets::Masked && has_secret(parts) => {
+        ExprLeaf::Template(parts) if secrets == Secrets::Masked && has_plaintext(parts) => {
             held(&MASK.into(), "Opaque", strategy)
         }
         ExprLeaf::Template(parts) => {
-            let is_opaque =
-                |part: &Part| matches!(part, Part::Ref(it) if it.visibility == Visibility::Opaque);
+            let template =
+                if strategy == "SetOnce" { frames::template_once(parts) } else { frames::template(parts) };
+            json!({ "$embed": true, "$template": template, "$opaque": has_opaque_reference(parts) })
+        }
+        // An opaque reference makes a document secret as a whole.
+        ExprLeaf::Formula(_, operands)
+            if secrets == Secrets::Masked && (has_plaintext(operands) || has_opaque_reference(operands)) =>
+        {
+            held(&MASK.into(), "Opaque", strategy)
+        }
+        ExprLeaf::Formula(formula, operands) => {
+            let write = if strategy == "SetOnce" { frames::formula_once } else { frames::formula };
             // The reader makes every reference of an opaque string secret. A formula's keep their own visibility.
-            let is_opaque = Formula::of_parts(parts).is_none() && parts.iter().any(is_opaque);
-            let template = if strategy == "SetOnce" { frames::once(parts) } else { frames::template(parts) };
-            json!({ "$embed": true, "$template": template, "$opaque": is_opaque })
+            json!({ "$embed": true, "$template": write(formula, operands), "$opaque": false })
         }
         ExprLeaf::Secret(_) if secrets == Secrets::Masked => held(&MASK.into(), "Opaque", strategy),
         ExprLeaf::Secret(secret) => held(secret.expose(), "Opaque", strategy),
@@ -182,13 +190,14 @@ fn leaf(leaf: &ExprLeaf, strategy: &str, secrets: Secrets) -> Json {
     }
 }
 
-/// Whether a template has a secret's plaintext, or is a document that is secret as a whole.
-fn has_secret(parts: &[Part]) -> bool {
-    parts.iter().any(|part| match part {
-        Part::Secret(_) => true,
-        Part::Ref(it) => it.visibility == Visibility::Opaque && Formula::of_parts(parts).is_some(),
-        Part::Text(_) => false,
-    })
+fn has_plaintext(parts: &[Part]) -> bool {
+    parts.iter().any(|part| matches!(part, Part::Secret(_)))
+}
+
+fn has_opaque_reference(parts: &[Part]) -> bool {
+    parts
+        .iter()
+        .any(|part| matches!(part, Part::Ref(reference) if reference.visibility == Visibility::Opaque))
 }
 
 fn held(value: &Json, visibility: &str, strategy: &str) -> Json {

@@ -141,7 +141,7 @@ impl Modules<'_> {
         resource.properties.for_each_leaf(&mut |path, leaf| {
             if counts(path) {
                 found = Err(match leaf {
-                    ExprLeaf::Ref(_) | ExprLeaf::Template(_) => Obstacle::Reference,
+                    ExprLeaf::Ref(_) | ExprLeaf::Template(_) | ExprLeaf::Formula(..) => Obstacle::Reference,
                     ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => Obstacle::Secret,
                     ExprLeaf::Once(_) => Obstacle::SetOnce,
                 });

@@ -99,7 +99,9 @@ fn refers(value: &Expr, to: &Resource) -> bool {
     value.for_each_leaf(&mut |_, leaf| {
         found |= match leaf {
             ExprLeaf::Ref(reference) => is_to(reference),
-            ExprLeaf::Template(parts) => parts.iter().any(|part| matches!(part, Part::Ref(it) if is_to(it))),
+            ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
+                parts.iter().any(|part| matches!(part, Part::Ref(it) if is_to(it)))
+            }
             ExprLeaf::Once(inner) => refers(inner, to),
             ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => false,
         };

@@ -316,7 +316,7 @@ fn each_reference(value: &Expr, base: &Path, visit: &mut dyn FnMut(&Path, &Ref))
 fn each_in_leaf(path: &Path, leaf: &ExprLeaf, visit: &mut dyn FnMut(&Path, &Ref)) {
     match leaf {
         ExprLeaf::Ref(reference) => visit(path, reference),
-        ExprLeaf::Template(parts) => {
+        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
             for part in parts {
                 if let Part::Ref(reference) = part {
                     visit(path, reference);
@@ -340,7 +340,10 @@ fn find_random(value: &Expr, path: &mut Path, drawn: &Drawn, found: &mut Vec<Pat
     match value {
         Expr::Plain(plain) => find_random_in_json(plain, path, drawn, found),
         Expr::Leaf(ExprLeaf::Secret(secret)) => find_random_in_json(secret.expose(), path, drawn, found),
-        Expr::Leaf(ExprLeaf::Template(parts)) => {
+        Expr::Leaf(ExprLeaf::Formula(formula, _)) if drawn.is_in(formula.program()) => {
+            found.push(path.clone());
+        }
+        Expr::Leaf(ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts)) => {
             let is_random = |part: &Part| match part {
                 Part::Text(text) => drawn.is_in(text),
                 Part::Secret(secret) => secret.expose().as_str().is_some_and(|text| drawn.is_in(text)),

@@ -280,7 +280,10 @@ impl Walk<'_, '_, '_> {
             Expr::Plain(plain) => check(plain),
             Expr::Leaf(ExprLeaf::Secret(secret)) => check(secret.expose()),
             Expr::Leaf(ExprLeaf::Once(inner)) => self.check_embedded(inner, span),
-            Expr::Leaf(ExprLeaf::Template(parts)) => {
+            Expr::Leaf(leaf @ (ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts))) => {
+                if let ExprLeaf::Formula(formula, _) = leaf {
+                    check(&Json::from(&**formula.program()));
+                }
                 for part in parts {
                     match part {
                         Part::Text(text) => check(&Json::from(&**text)),

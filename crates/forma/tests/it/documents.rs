@@ -4,7 +4,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use formwork_core_model::{Expr, ExprLeaf, Formula, Json, Operand, Part, ProjectId, RefPath, same};
+use formwork_core_model::{Expr, ExprLeaf, Json, Operand, Part, ProjectId, RefPath, same};
 use formwork_forma::package::PackageReader;
 use formwork_forma::{FormaRequest, evaluate, wire};
 use pkl_core::reader::FileReader;
@@ -180,8 +180,7 @@ fn resolved(value: &Expr, referred: &[Json]) -> String {
         other => panic!("{other:?}"),
     };
     let value = match value {
-        Expr::Leaf(ExprLeaf::Template(parts)) => {
-            let (formula, operands) = Formula::of_parts(parts).unwrap();
+        Expr::Leaf(ExprLeaf::Formula(formula, operands)) => {
             formula.evaluate(&operands.iter().map(operand).collect::<Vec<_>>()).unwrap().unwrap()
         }
         other => other.as_plain().unwrap().clone(),
@@ -271,7 +270,7 @@ fn an_interpolated_value_is_its_text_and_a_secret_one_stays_secret() {
     let expected = [r#"["u:a\"b@h"]"#, "u:a\"b@h", "YSJi", "u:h!a\"b"];
     for (output, expected) in outputs.iter().zip(expected) {
         assert_eq!(resolved(output, &[json!("h")]), expected);
-        let Expr::Leaf(ExprLeaf::Template(parts)) = output else { panic!("{output:?}") };
+        let Expr::Leaf(ExprLeaf::Formula(_, parts)) = output else { panic!("{output:?}") };
         assert_eq!(parts.iter().filter(|it| matches!(it, Part::Secret(_))).count(), 1, "{parts:?}");
     }
 }

@@ -31,6 +31,10 @@ fn shown(value: &Expr) -> Json {
         Expr::Leaf(ExprLeaf::Secret(secret)) => json!({ "<secret>": secret.expose() }),
         Expr::Leaf(ExprLeaf::KeepPrevious) => json!({ "<kept>": true }),
         Expr::Leaf(ExprLeaf::Once(inner)) => json!({ "<once>": shown(inner) }),
+        Expr::Leaf(ExprLeaf::Formula(formula, operands)) => {
+            let operands = Expr::Leaf(ExprLeaf::Template(operands.clone()));
+            json!({ "<formula>": formula.term(), "<operands>": shown(&operands) })
+        }
         Expr::Leaf(ExprLeaf::Template(parts)) => {
             let parts = parts.iter().map(|part| match part {
                 Part::Text(text) => json!(text),

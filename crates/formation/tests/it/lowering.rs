@@ -44,6 +44,7 @@ fn shown(value: &Expr) -> String {
         Expr::Leaf(ExprLeaf::Secret(secret)) => format!("secret({})", secret.expose()),
         Expr::Leaf(ExprLeaf::KeepPrevious) => "keep".to_owned(),
         Expr::Leaf(ExprLeaf::Once(inner)) => format!("once({})", shown(inner)),
+        Expr::Leaf(ExprLeaf::Formula(..)) => unreachable!("a template has no formulas"),
         Expr::Leaf(ExprLeaf::Template(parts)) => {
             let parts: Vec<_> = parts
                 .iter()

@@ -59,7 +59,7 @@ impl<'a> Draft<'_, 'a> {
             return;
         }
         resource.properties.for_each_leaf(&mut |path, leaf| {
-            let ExprLeaf::Template(parts) = leaf else { return };
+            let (ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts)) = leaf else { return };
             // The target's type has rejected the references that are marked as secret.
             let unmarked = |part: &Part| match part {
                 Part::Ref(it) if it.visibility == Visibility::Clear => Some(it.clone()),
@@ -144,7 +144,7 @@ impl RequestIndex<'_> {
                             is_kept = true;
                             leaves.extend(leaves_at(inner, &[]));
                         }
-                        ExprLeaf::Template(parts) => {
+                        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
                             for part in parts {
                                 match part {
                                     Part::Text(_) => {}

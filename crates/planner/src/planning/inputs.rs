@@ -81,6 +81,10 @@ impl Binder<'_, '_> {
                 let parts = parts.iter().filter_map(|part| self.part(part)).collect();
                 Some(Inputs::Leaf(InputLeaf::Template(parts)))
             }
+            ExprLeaf::Formula(formula, operands) => {
+                let operands = operands.iter().filter_map(|part| self.part(part)).collect();
+                Some(Inputs::Leaf(InputLeaf::Formula(formula.clone(), operands)))
+            }
             ExprLeaf::KeepPrevious => self.previous_at(path).map(|previous| crate::change::lift(&previous)),
             ExprLeaf::Once(value) => match self.previous_at(path) {
                 Some(previous) if !self.keeping.is_lost(&previous) => Some(crate::change::lift(&previous)),

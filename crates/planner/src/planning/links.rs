@@ -26,7 +26,7 @@ pub(crate) fn for_each_ref<'a>(expr: &'a Expr, visit: &mut impl FnMut(&'a Ref)) 
         Expr::Array(items) => items.iter().for_each(|item| for_each_ref(item, visit)),
         Expr::Object(members) => members.values().for_each(|member| for_each_ref(member, visit)),
         Expr::Leaf(ExprLeaf::Ref(reference)) => visit(reference),
-        Expr::Leaf(ExprLeaf::Template(parts)) => {
+        Expr::Leaf(ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts)) => {
             for part in parts {
                 if let Part::Ref(reference) = part {
                     visit(reference);

@@ -141,7 +141,7 @@ fn is_secret(world: &RequestIndex<'_>, stack: usize, leaf: &ExprLeaf) -> bool {
         ExprLeaf::Secret(_) => true,
         ExprLeaf::KeepPrevious => false,
         ExprLeaf::Ref(reference) => leads(reference),
-        ExprLeaf::Template(parts) => parts.iter().any(|part| match part {
+        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => parts.iter().any(|part| match part {
             Part::Text(_) => false,
             Part::Secret(_) => true,
             Part::Ref(reference) => leads(reference),

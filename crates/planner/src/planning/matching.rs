@@ -14,8 +14,8 @@ use crate::moves::{in_clear, referred_operand, referred_value};
 use crate::object_name::unique_paths;
 use crate::{Move, ObjectName, PlanRequest};
 use formwork_core_model::{
-    Diagnostics, Expr, ExprLeaf, Formula, Json, LookupRule, Matching, Operand, Part, Path, Ref, Row,
-    StackKey, Stored, TARGET_TYPE, TargetName, TypeName, TypeRules, same,
+    Diagnostics, Expr, ExprLeaf, Json, LookupRule, Matching, Operand, Part, Path, Ref, Row, StackKey, Stored,
+    TARGET_TYPE, TargetName, TypeName, TypeRules, same,
 };
 use rustc_hash::FxHashMap;
 
@@ -270,16 +270,18 @@ impl<'a> RequestIndex<'a> {
             None => MatchValue::Known(Json::Null),
             Some(Expr::Plain(value)) => MatchValue::Known(value),
             Some(Expr::Leaf(ExprLeaf::Ref(reference))) => self.referred(node.stack, &reference),
-            Some(Expr::Leaf(ExprLeaf::Template(parts))) => self.templated(node.stack, &parts),
+            Some(Expr::Leaf(
+                ref leaf @ (ExprLeaf::Template(ref parts) | ExprLeaf::Formula(_, ref parts)),
+            )) => self.templated(node.stack, leaf, parts),
             Some(_) => MatchValue::Hidden,
         }
     }
 
-    fn templated(&self, stack: usize, parts: &[Part]) -> MatchValue {
+    fn templated(&self, stack: usize, leaf: &ExprLeaf, parts: &[Part]) -> MatchValue {
         let row = |reference: &Ref| self.row_of(self.find(stack, &reference.to)).filter(|row| row.is_live());
         let operand =
             |reference: &Ref| row(reference).map_or(Operand::Pending, |row| referred_operand(row, reference));
-        if let Some(value) = Formula::value_of(parts, &operand) {
+        if let Some(value) = leaf.computed(&operand) {
             return MatchValue::Known(value);
         }
         let obstacle = |part: &Part| match part {

@@ -164,10 +164,8 @@ impl<'a> Resolver<'_, 'a> {
         match leaf {
             ExprLeaf::Secret(value) => Some(self.secret(value.expose())),
             ExprLeaf::Ref(reference) => Some(self.reference(reference, path)),
-            ExprLeaf::Template(parts) => Some(match formwork_core_model::Formula::of_parts(parts) {
-                Some((formula, operands)) => self.computed(&formula, operands, path),
-                None => self.template(parts, path),
-            }),
+            ExprLeaf::Template(parts) => Some(self.template(parts, path)),
+            ExprLeaf::Formula(formula, operands) => Some(self.computed(formula, operands, path)),
             ExprLeaf::KeepPrevious => {
                 let previous = self.previous_at(path)?;
                 if self.keeping.is_lost(&previous) {

@@ -74,7 +74,7 @@ impl World {
         inputs.for_each_leaf(&mut |path, leaf| {
             let concerns = match leaf {
                 InputLeaf::Ref(bound) => is_listed(bound),
-                InputLeaf::Template(parts) => {
+                InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => {
                     parts.iter().any(|part| matches!(part, InputPart::Ref(bound) if is_listed(bound)))
                 }
                 InputLeaf::Secret { .. } | InputLeaf::Kept(_) => false,

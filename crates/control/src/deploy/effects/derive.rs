@@ -312,7 +312,7 @@ pub(super) fn uses_target(step: &Step) -> bool {
 fn bound_references(leaf: &InputLeaf) -> Vec<&BoundRef> {
     match leaf {
         InputLeaf::Ref(bound) => vec![bound],
-        InputLeaf::Template(parts) => parts
+        InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => parts
             .iter()
             .filter_map(|it| if let InputPart::Ref(bound) = it { Some(bound) } else { None })
             .collect(),

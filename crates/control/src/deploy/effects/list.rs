@@ -138,7 +138,7 @@ impl From<Effect> for Effects {
 pub(crate) fn each_ref(leaf: &ExprLeaf, visit: &mut dyn FnMut(&Ref)) {
     match leaf {
         ExprLeaf::Ref(reference) => visit(reference),
-        ExprLeaf::Template(parts) => {
+        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
             for part in parts {
                 if let Part::Ref(reference) = part {
                     visit(reference);

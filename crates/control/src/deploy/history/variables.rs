@@ -114,6 +114,7 @@ fn literals(value: &Expr) -> Json {
             });
             texts.collect::<String>().into()
         }
+        Expr::Leaf(ExprLeaf::Formula(formula, _)) => Json::from(&**formula.program()),
         Expr::Leaf(_) => Json::Null,
     }
 }
@@ -122,10 +123,12 @@ fn add_secrets(value: &Expr, found: &mut Vec<Json>) {
     value.for_each_leaf(&mut |_, leaf| match leaf {
         ExprLeaf::Secret(secret) => found.push(secret.expose().clone()),
         ExprLeaf::Once(inner) => add_secrets(inner, found),
-        ExprLeaf::Template(parts) => found.extend(parts.iter().filter_map(|part| match part {
-            Part::Secret(secret) => Some(secret.expose().clone()),
-            Part::Text(_) | Part::Ref(_) => None,
-        })),
+        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
+            found.extend(parts.iter().filter_map(|part| match part {
+                Part::Secret(secret) => Some(secret.expose().clone()),
+                Part::Text(_) | Part::Ref(_) => None,
+            }));
+        }
         ExprLeaf::Ref(_) | ExprLeaf::KeepPrevious => {}
     });
 }

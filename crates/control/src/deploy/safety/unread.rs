@@ -90,7 +90,7 @@ fn is_pending_target(step: &Step) -> bool {
     let mut is_derived = false;
     if let Some(inputs) = step.inputs.as_ref().filter(|_| changes) {
         inputs.for_each_leaf(&mut |_, leaf| {
-            is_derived |= matches!(leaf, InputLeaf::Ref(_) | InputLeaf::Template(_));
+            is_derived |= matches!(leaf, InputLeaf::Ref(_) | InputLeaf::Template(_) | InputLeaf::Formula(..));
         });
     }
     is_derived

@@ -199,7 +199,7 @@ impl FormaPlanner {
                         sent.at(path),
                         Some(Stored::Leaf(StoredLeaf::Resolved { .. } | StoredLeaf::Held { .. }))
                     ),
-                    ExprLeaf::Template(_) => false,
+                    ExprLeaf::Template(_) | ExprLeaf::Formula(..) => false,
                     ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious | ExprLeaf::Once(_) => {
                         sent.at(path).is_some()
                     }

@@ -18,7 +18,9 @@ fn secret() -> Json {
 pub(super) fn is_masked(leaf: &ExprLeaf) -> bool {
     match leaf {
         ExprLeaf::Ref(_) => false,
-        ExprLeaf::Template(parts) => parts.iter().any(|part| matches!(part, Part::Secret(_))),
+        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
+            parts.iter().any(|part| matches!(part, Part::Secret(_)))
+        }
         ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious | ExprLeaf::Once(_) => true,
     }
 }

@@ -185,7 +185,7 @@ impl TemplateWriter<'_> {
                 of.depends_on.extend(self.id(to, of.resource));
                 gave
             }
-            ObservedLeaf::Template { parts, gave } => {
+            ObservedLeaf::Template { parts, gave } | ObservedLeaf::Formula { parts, gave, .. } => {
                 of.depends_on.extend(parts.iter().filter_map(|part| match part {
                     ObservedPart::Reference(to) => self.id(to, of.resource),
                     ObservedPart::Text(_) => None,

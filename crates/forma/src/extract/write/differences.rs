@@ -144,7 +144,9 @@ fn without_once(value: &Observed) -> &Observed {
 fn is_same_leaf(source: &ObservedLeaf, written: &Observed) -> bool {
     match (source, written) {
         (
-            ObservedLeaf::Reference { gave, .. } | ObservedLeaf::Template { gave, .. },
+            ObservedLeaf::Reference { gave, .. }
+            | ObservedLeaf::Template { gave, .. }
+            | ObservedLeaf::Formula { gave, .. },
             Observed::Plain(value),
         ) => gave.as_ref().is_some_and(|gave| same(gave, value)),
         (ObservedLeaf::Reference { to, .. }, Observed::Leaf(ObservedLeaf::Reference { to: other, .. })) => {
@@ -153,17 +155,21 @@ fn is_same_leaf(source: &ObservedLeaf, written: &Observed) -> bool {
         (
             ObservedLeaf::Template { parts, .. },
             Observed::Leaf(ObservedLeaf::Template { parts: others, .. }),
-        ) => {
-            parts.len() == others.len()
-                && parts.iter().zip(others).all(|pair| match pair {
-                    (ObservedPart::Reference(to), ObservedPart::Reference(other)) => {
-                        is_same_reference(to, other)
-                    }
-                    (part, other) => part == other,
-                })
-        }
+        ) => are_same_parts(parts, others),
+        (
+            ObservedLeaf::Formula { formula, parts, .. },
+            Observed::Leaf(ObservedLeaf::Formula { formula: other, parts: others, .. }),
+        ) => formula == other && are_same_parts(parts, others),
         _ => false,
     }
+}
+
+fn are_same_parts(source: &[ObservedPart], written: &[ObservedPart]) -> bool {
+    source.len() == written.len()
+        && source.iter().zip(written).all(|pair| match pair {
+            (ObservedPart::Reference(to), ObservedPart::Reference(other)) => is_same_reference(to, other),
+            (part, other) => part == other,
+        })
 }
 
 fn is_same_reference(source: &Ref, written: &Ref) -> bool {

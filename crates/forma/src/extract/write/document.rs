@@ -220,6 +220,10 @@ impl<'a> Adopted<'a> {
             ObservedLeaf::Template { parts, gave } => {
                 (parts.iter().map(part).collect::<Option<_>>().map(ExprLeaf::Template), gave)
             }
+            ObservedLeaf::Formula { formula, parts, gave } => {
+                let operands = parts.iter().map(part).collect::<Option<_>>();
+                (operands.map(|operands| ExprLeaf::Formula(formula.clone(), operands)), gave)
+            }
             ObservedLeaf::Secret => (Some(ExprLeaf::KeepPrevious), &None),
             ObservedLeaf::Once(inner) => (Some(ExprLeaf::Once(Box::new(self.declared(inner)))), &None),
         };

@@ -3,26 +3,20 @@
 use super::ObservedPart;
 use super::tree::{ClassName, Code, Member, MemberKind, Piece};
 use super::values::{Unwritable, Values, WriteResult, Written};
-use formwork_core_model::{Formula, Function, Json, Part, Term};
+use formwork_core_model::{Formula, Function, Json, Term};
 use std::sync::Arc;
 
 impl Values<'_, '_> {
-    /// Writes a template that is a formula; `None` for an ordinary one.
-    pub(super) fn formula(&mut self, parts: &[ObservedPart]) -> Option<WriteResult> {
-        let part = |part: &ObservedPart| match part {
-            ObservedPart::Text(text) => Part::Text(Arc::clone(text)),
-            ObservedPart::Reference(to) => Part::Ref(to.clone()),
-        };
-        let parts: Vec<Part> = parts.iter().map(part).collect();
-        let (formula, operands) = Formula::of_parts(&parts)?;
+    /// Writes a formula with its operands.
+    pub(super) fn formula(&mut self, formula: &Formula, operands: &[ObservedPart]) -> WriteResult {
         let mut writer = Writer { values: self, operands, notes: Vec::new() };
-        Some(writer.receiver(formula.term()).map(|code| Written { code, notes: writer.notes }))
+        writer.receiver(formula.term()).map(|code| Written { code, notes: writer.notes })
     }
 }
 
 struct Writer<'w, 'v, 'a> {
     values: &'w mut Values<'v, 'a>,
-    operands: &'w [Part],
+    operands: &'w [ObservedPart],
     notes: Vec<String>,
 }
 
@@ -38,7 +32,9 @@ impl Writer<'_, '_, '_> {
         let (function, arguments) = match term {
             Term::Literal(value) => return Ok(literal(value)),
             Term::Operand(at) => {
-                let Some(Part::Ref(to)) = self.operands.get(*at) else { return Err(malformed()) };
+                let Some(ObservedPart::Reference(to)) = self.operands.get(*at) else {
+                    return Err(malformed());
+                };
                 let written = self.values.referred(to).map_err(Unwritable::new)?;
                 self.notes.extend(written.notes);
                 return Ok(written.code);

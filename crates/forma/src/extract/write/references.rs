@@ -5,7 +5,7 @@ use super::values::{Context, Unwritable, Values, WriteResult, Written, takes};
 use super::{ObservedPart, UNMANAGED};
 use crate::extract::{Kind, ReferenceKind, ReferenceShape, TypeShape};
 use crate::platform;
-use formwork_core_model::{Json, Path, Ref, RefPath, RefTarget, Segment, TypeName, Visibility};
+use formwork_core_model::{Formula, Json, Path, Ref, RefPath, RefTarget, Segment, TypeName, Visibility};
 use formwork_forma_model::references::{dotted, path as parsed_path};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -79,12 +79,13 @@ impl Values<'_, '_> {
     /// Writes a string with references, or its resolved value if the references cannot be expressed.
     pub(super) fn embed(
         &mut self,
+        formula: Option<&Formula>,
         parts: &[ObservedPart],
         gave: Option<&Json>,
         shape: &TypeShape,
         at: Context,
     ) -> WriteResult {
-        match (self.template(parts, shape), gave) {
+        match (self.template(formula, parts, shape), gave) {
             (Err(_), Some(gave)) => {
                 let mut written = self.write(&super::Observed::Plain(gave.clone()), shape, at)?;
                 written
@@ -96,22 +97,27 @@ impl Values<'_, '_> {
         }
     }
 
-    fn template(&mut self, parts: &[ObservedPart], shape: &TypeShape) -> WriteResult {
+    fn template(
+        &mut self,
+        formula: Option<&Formula>,
+        parts: &[ObservedPart],
+        shape: &TypeShape,
+    ) -> WriteResult {
         if !takes(shape, &[Kind::Embedded, Kind::Reference]) {
             if !takes(shape, &[Kind::Secret]) {
                 return Err(Unwritable::new(
                     "it is a string with references, which its type does not accept",
                 ));
             }
-            let Written { code, notes } = self.embedded(parts)?;
+            let Written { code, notes } = self.embedded(formula, parts)?;
             return Ok(Written { code: self.formae("value", code), notes });
         }
-        self.embedded(parts)
+        self.embedded(formula, parts)
     }
 
-    fn embedded(&mut self, parts: &[ObservedPart]) -> WriteResult {
-        if let Some(written) = self.formula(parts) {
-            return written;
+    fn embedded(&mut self, formula: Option<&Formula>, parts: &[ObservedPart]) -> WriteResult {
+        if let Some(formula) = formula {
+            return self.formula(formula, parts);
         }
         let mut pieces = Vec::with_capacity(parts.len());
         let mut notes = Vec::new();

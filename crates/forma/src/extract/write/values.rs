@@ -154,7 +154,10 @@ impl Values<'_, '_> {
                 self.reference(to, gave.as_ref().filter(|_| !at.secret), shape)
             }
             Observed::Leaf(ObservedLeaf::Template { parts, gave }) => {
-                self.embed(parts, gave.as_ref(), shape, at)
+                self.embed(None, parts, gave.as_ref(), shape, at)
+            }
+            Observed::Leaf(ObservedLeaf::Formula { formula, parts, gave }) => {
+                self.embed(Some(formula), parts, gave.as_ref(), shape, at)
             }
             Observed::Plain(Json::Null) => Ok(Code::Null.into()),
             Observed::Plain(Json::Array(_)) | Observed::Array(_) => self.array(value, shape, at),

@@ -312,6 +312,10 @@ fn shown(value: &Expr) -> Json {
         Expr::Leaf(ExprLeaf::Ref(to)) => json!({ "<ref>": serde_json::to_value(to).unwrap() }),
         Expr::Leaf(ExprLeaf::Once(inner)) if shown(inner) == json!("<secret>") => json!("<secret>"),
         Expr::Leaf(ExprLeaf::Once(inner)) => json!({ "<once>": shown(inner) }),
+        Expr::Leaf(ExprLeaf::Formula(formula, operands)) => {
+            let operands = Expr::Leaf(ExprLeaf::Template(operands.clone()));
+            json!({ "<formula>": formula.term(), "<operands>": shown(&operands) })
+        }
         Expr::Leaf(ExprLeaf::Template(parts)) => parts
             .iter()
             .map(|part| match part {
@@ -338,6 +342,10 @@ fn observed(value: &Observed) -> Json {
             json!("<secret>")
         }
         Observed::Leaf(ObservedLeaf::Once(inner)) => json!({ "<once>": observed(inner) }),
+        Observed::Leaf(ObservedLeaf::Formula { formula, parts, .. }) => {
+            let operands = Observed::Leaf(ObservedLeaf::Template { parts: parts.clone(), gave: None });
+            json!({ "<formula>": formula.term(), "<operands>": observed(&operands) })
+        }
         Observed::Leaf(ObservedLeaf::Template { parts, .. }) => parts
             .iter()
             .map(|part| match part {

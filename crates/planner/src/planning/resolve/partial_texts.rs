@@ -53,10 +53,10 @@ impl Draft<'_, '_> {
             found: &mut Diagnostics::default(),
         };
         inputs.for_each_leaf(&mut |path, leaf| {
-            if let InputLeaf::Template(parts) = leaf
+            if matches!(leaf, InputLeaf::Template(_) | InputLeaf::Formula(..))
                 && let Some(Planned::Leaf(planned)) = after.at(path)
                 && let Some(parts) =
-                    resolver.shown_parts(parts, &planned, path).or_else(|| whole_secret(&planned))
+                    resolver.shown_parts(leaf, &planned, path).or_else(|| whole_secret(&planned))
             {
                 texts.push(PartialText { row: step.row.clone(), path: path.clone(), parts });
             }
@@ -66,15 +66,19 @@ impl Draft<'_, '_> {
 
 impl Resolver<'_, '_> {
     /// The parts of a string as they may be shown; `None` if nothing may.
-    fn shown_parts(&self, parts: &[InputPart], planned: &PlannedLeaf, path: &Path) -> Option<Vec<TextPart>> {
+    fn shown_parts(&self, leaf: &InputLeaf, planned: &PlannedLeaf, path: &Path) -> Option<Vec<TextPart>> {
         let (awaited, is_secret): (&[Ref], bool) = match planned {
             PlannedLeaf::Unknown { from, secret } => (from, *secret),
             PlannedLeaf::Secret(_) => (&[], true),
             PlannedLeaf::Kept(_) => return None,
         };
-        if let Some((formula, operands)) = Formula::of_inputs(parts) {
-            return if is_secret { None } else { self.previewed(&formula, operands, awaited) };
-        }
+        let parts = match leaf {
+            InputLeaf::Template(parts) => parts,
+            InputLeaf::Formula(formula, operands) if !is_secret => {
+                return self.previewed(formula, operands, awaited);
+            }
+            _ => return None,
+        };
         let is_template = self.world.stack(self.stack).matching == Matching::Label;
         if is_secret && (!is_template || self.secrecy.hides_strings(path)) {
             return None;

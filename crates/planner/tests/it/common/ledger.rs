@@ -208,6 +208,7 @@ impl Model<'_> {
                 reference: bound.reference.clone(),
                 sent: self.answer(bound),
             }),
+            Tree::Leaf(InputLeaf::Formula(..)) => unreachable!("the notation has no formulas"),
             Tree::Leaf(InputLeaf::Template(parts)) => self.template(parts),
             Tree::Leaf(InputLeaf::Secret { digest, .. } | InputLeaf::Kept(digest)) => {
                 Stored::Leaf(StoredLeaf::Digest(*digest))

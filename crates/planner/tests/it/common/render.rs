@@ -116,6 +116,7 @@ pub fn inputs(value: &Inputs) -> Json {
         Tree::Leaf(InputLeaf::Ref(reference)) => {
             Json::from(format!("<{}: {}>", row(&reference.row), reference.reference))
         }
+        Tree::Leaf(InputLeaf::Formula(..)) => unreachable!("the notation has no formulas"),
         Tree::Leaf(InputLeaf::Template(parts)) => {
             let parts = parts.iter().map(|part| match part {
                 InputPart::Text(text) => text.to_string(),

@@ -1,0 +1,119 @@
+//! Values that are computed from references and secrets: documents, and operations such as `split`.
+//!
+//! The released crate evaluates them. Its terms and functions can grow, so the core needs no copy of those.
+
+use crate::{Digest, FormulaError, InstanceKey, Json, Operand, Part, Secret, Term, read_stored};
+use std::sync::Arc;
+
+/// A computation on operands. It is cheap to clone.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Formula {
+    parsed: Arc<formwork_model::Formula>,
+    /// The term as it is stored. It is kept, so that a plan is written without encoding the term again.
+    program: Arc<str>,
+}
+
+impl Formula {
+    /// A formula; `None` if it is nested too deeply to be stored.
+    pub fn new(term: Term) -> Option<Self> {
+        formwork_model::Formula::new(term).map(Self::of)
+    }
+
+    fn of(parsed: formwork_model::Formula) -> Self {
+        let [_, program] = parsed.header();
+        Self { parsed: Arc::new(parsed), program }
+    }
+
+    /// The formula of a stored program. One that cannot be read keeps its text, and fails when it is evaluated.
+    pub(crate) fn read(program: Arc<str>) -> Self {
+        let readable = read_stored(&program).ok().and_then(formwork_model::Formula::new);
+        let failing = || formwork_model::Formula::new(Term::Operand(usize::MAX));
+        let Some(parsed) = readable.or_else(failing) else { unreachable!("an operand is not nested") };
+        Self { parsed: Arc::new(parsed), program }
+    }
+
+    /// Its outermost term.
+    pub fn term(&self) -> &Term {
+        self.parsed.term()
+    }
+
+    /// Its term as JSON, with all literals in the clear.
+    pub fn program(&self) -> &Arc<str> {
+        &self.program
+    }
+
+    /// The value; `None` if it depends on a pending operand.
+    ///
+    /// # Errors
+    /// A function fails on the operands that are known.
+    pub fn evaluate(&self, operands: &[Operand]) -> Result<Option<Json>, FormulaError> {
+        self.parsed.evaluate(operands)
+    }
+
+    /// The digest that a secret result compares as. `secrets` are the digests of the pending operands, in order.
+    ///
+    /// # Errors
+    /// As [`evaluate`](Self::evaluate).
+    pub fn digest(
+        &self,
+        key: &InstanceKey,
+        operands: &[Operand],
+        secrets: &[Digest],
+    ) -> Result<Digest, FormulaError> {
+        self.parsed.digest(key, operands, secrets)
+    }
+
+    /// The value as far as it is known, with `mark(description)` for each unknown part. `name` gives the name of an
+    /// operand. The result shows literals and known operands, so it is not for a secret value.
+    pub fn preview(
+        &self,
+        operands: &[Operand],
+        name: &dyn Fn(usize) -> String,
+        mark: &dyn Fn(&str) -> String,
+    ) -> Json {
+        self.parsed.preview(operands, name, mark)
+    }
+
+    /// The strings to redact besides the result: the secret operands, and all that is derived from them.
+    pub fn traces(&self, operands: &[Operand], is_secret: &dyn Fn(usize) -> bool) -> Secret<Json> {
+        self.parsed.traces(operands, is_secret)
+    }
+
+    /// The same formula with null in place of some operands. The others keep their positions.
+    #[must_use]
+    pub fn with_nulls(&self, is_null: &dyn Fn(usize) -> bool) -> Self {
+        Self::of(self.parsed.with_nulls(is_null))
+    }
+
+    /// The same formula, in which each literal that `other` does not have in the same place is a secret operand. The
+    /// new operands are appended to `operands`.
+    #[must_use]
+    pub fn with_secret_literals(&self, other: Option<&Self>, operands: &mut Vec<Part>) -> Self {
+        let term = concealed(self.term(), other.map(Self::term), operands);
+        let Some(formula) = Self::new(term) else {
+            unreachable!("an operand is nested no deeper than a literal")
+        };
+        formula
+    }
+}
+
+fn concealed(term: &Term, other: Option<&Term>, operands: &mut Vec<Part>) -> Term {
+    match term {
+        Term::Literal(value) if other != Some(term) => {
+            operands.push(Part::Secret(Secret::new(value.clone())));
+            Term::Operand(operands.len() - 1)
+        }
+        Term::Call(function, arguments) => {
+            let others = match other {
+                Some(Term::Call(_, others)) => others.as_slice(),
+                _ => &[],
+            };
+            let arguments = arguments
+                .iter()
+                .enumerate()
+                .map(|(at, argument)| concealed(argument, others.get(at), operands));
+            Term::Call(*function, arguments.collect())
+        }
+        _ => term.clone(),
+    }
+}
