@@ -69,6 +69,24 @@ pub enum RowRef {
     New(u32),
 }
 
+impl RowRef {
+    /// The id of a row of the ledger; `None` for a row to come.
+    pub fn existing(&self) -> Option<&RowId> {
+        match self {
+            Self::Existing(id) => Some(id),
+            Self::New(_) => None,
+        }
+    }
+
+    /// The row's id in an operation that has `minted` the ids of its new rows.
+    pub fn id<'a>(&'a self, minted: &'a [RowId]) -> Option<&'a RowId> {
+        match self {
+            Self::Existing(id) => Some(id),
+            Self::New(number) => minted.get(*number as usize),
+        }
+    }
+}
+
 /// What a step found when it was planned; `begin` refuses a plan if any of it moved.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct BaseRow {
@@ -158,6 +176,17 @@ pub struct Step {
     /// Where it was declared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub place: Option<Place>,
+}
+
+impl Step {
+    /// Whether it is the step that deletes an object: the row's current one, or a deposed one.
+    ///
+    /// The object may stay all the same: the step's [condition](Self::when) may not hold, and a cleanup keeps an object
+    /// whose [policy](Self::deletion_policy) is to retain. A replacement does not count, because another step deletes
+    /// its old object. Neither does an [undo](Self::undo).
+    pub fn deletes_object(&self) -> bool {
+        matches!(self.action, Action::Delete { .. } | Action::Cleanup { .. })
+    }
 }
 
 /// What a step does.

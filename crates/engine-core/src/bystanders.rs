@@ -5,7 +5,7 @@
 
 use crate::operation::Operation;
 use crate::{Act, may_be_shared};
-use formwork_core_model::{Action, Failure, PinnedType, Row, Step};
+use formwork_core_model::{Failure, PinnedType, Row, Step};
 
 /// The progress of the check at the end of an operation.
 #[derive(Debug, Default)]
@@ -28,7 +28,7 @@ impl Operation {
             return false;
         }
         let has_deleted = |step: &Step| {
-            matches!(step.action, Action::Delete { .. } | Action::Cleanup { .. })
+            step.deletes_object()
                 && self.facts.steps[step.id.index()].forward.calls > 0
                 && self.pinned(&step.type_name).is_some_and(may_overlap)
         };

@@ -43,8 +43,7 @@ impl DeleteGuard {
     pub(crate) fn new(plan: &Plan) -> Self {
         let mut guard = Self::default();
         let mut types = FxHashMap::default();
-        let deletes = |step: &&Step| matches!(step.action, Action::Delete { .. } | Action::Cleanup { .. });
-        for step in plan.steps.iter().filter(deletes) {
+        for step in plan.steps.iter().filter(|step| step.deletes_object()) {
             let next = types.len();
             let role = if step.wave > 0 { Role::LateDelete } else { Role::EarlyDelete };
             guard.steps.insert(step.id, (role, *types.entry(&step.type_name).or_insert(next)));

@@ -3,7 +3,7 @@
 
 use formwork_core_model::{
     Action, Certainty, Entry, Failure, IntentKind, JournalEntry, NativeId, Object, OperationErrorCode,
-    Outcome, Plan, Row, RowId, RowRef, RowStatus, Step, StepId,
+    Outcome, Plan, Row, RowId, RowStatus, Step, StepId,
 };
 
 /// Applies an entry to a row, and returns whether the row changed. The store updates the row's revision.
@@ -328,10 +328,7 @@ fn depose(row: &mut Row, object: Object) {
 /// count.
 fn add_references(row: &mut Row, step: &Step, minted: &[RowId]) {
     for reference in &step.references {
-        let id = match reference {
-            RowRef::Existing(id) => Some(id),
-            RowRef::New(number) => minted.get(*number as usize),
-        };
+        let id = reference.id(minted);
         if let Some(id) = id.filter(|id| !row.references.contains(id)) {
             row.references.push(id.clone());
         }

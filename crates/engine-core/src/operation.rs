@@ -549,10 +549,7 @@ impl Operation {
 
     /// The row for one of the plan's row references.
     pub fn row_for(&self, row: &RowRef) -> Option<&Row> {
-        match row {
-            RowRef::Existing(id) => self.rows.get(id),
-            RowRef::New(number) => self.rows.get(self.minted.get(*number as usize)?),
-        }
+        self.rows.get(row.id(&self.minted)?)
     }
 
     /// The number of the next journal entry.

@@ -4,7 +4,7 @@ use crate::BeginError;
 use crate::observe::Observer;
 use formwork_core_model::{
     Action, ActorId, Event, EventAction, EventStatus, EventSubject, Failure, NativeId, OperationId, Plan,
-    Row, RowId, RowRef, Step, StepId, Stored, Timestamp, TypeCapabilities, TypeName, WireCode,
+    Row, RowId, Step, StepId, Stored, Timestamp, TypeCapabilities, TypeName, WireCode,
 };
 use formwork_plugin::CallContext;
 use formwork_store_core::{Claim, OwnedObject};
@@ -55,7 +55,7 @@ pub(crate) async fn read(
 
 fn subject<'a>(plan: &'a Plan, rows: &'a [Row], id: StepId) -> Option<(&'a Step, &'a Row)> {
     let step = plan.step(id)?;
-    let RowRef::Existing(row) = &step.row else { return None };
+    let row = step.row.existing()?;
     Some((step, rows.iter().find(|other| other.id == *row)?))
 }
 
@@ -113,10 +113,7 @@ pub(crate) fn claims(
     });
     let planned = plan.steps.iter().filter_map(|step| {
         let Action::Adopt { native_id } = &step.action else { return None };
-        let row = match &step.row {
-            RowRef::Existing(id) => id,
-            RowRef::New(number) => minted.get(*number as usize)?,
-        };
+        let row = step.row.id(minted)?;
         Some(claim(step.id, row, native_id, step.type_name.clone()))
     });
     decided.chain(planned).collect()
@@ -124,10 +121,7 @@ pub(crate) fn claims(
 
 /// The error for a claim that the store rejected, naming the step that made the claim.
 pub(crate) fn not_claimed(plan: &Plan, minted: &[RowId], row: &RowId) -> Option<BeginError> {
-    let is_for_row = |step: &&Step| match &step.row {
-        RowRef::Existing(id) => id == row,
-        RowRef::New(number) => minted.get(*number as usize) == Some(row),
-    };
+    let is_for_row = |step: &&Step| step.row.id(minted) == Some(row);
     let adopts = |step: &&Step| matches!(step.action, Action::Resolve | Action::Adopt { .. });
     let step = plan.steps.iter().filter(adopts).find(is_for_row)?.id;
     Some(BeginError::NotAdoptable { step, failure: Some(already_managed()) })

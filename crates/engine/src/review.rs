@@ -8,7 +8,7 @@ use crate::secrets::redact::OperationRedactor;
 use crate::targets::Config;
 use formwork_core_model::{
     Action, ActorId, Condition, DeletionPolicy, InputLeaf, Inputs, Json, Object, Observation, Plan, Planned,
-    Row, RowId, RowRef, Secret, SecretSlots, Step, StepId, Stored, TARGET_TYPE, TargetName, Tree, TypeName,
+    Row, RowId, Secret, SecretSlots, Step, StepId, Stored, TARGET_TYPE, TargetName, Tree, TypeName,
 };
 use formwork_planner::IgnoredChanges;
 use formwork_plugin::{CallContext, ChangeKind, Review, ReviewRequest};
@@ -53,7 +53,7 @@ struct Subject<'a> {
 
 impl<'a> Subject<'a> {
     fn of(step: &'a Step, rows: &HashMap<&RowId, &'a Row>) -> Option<Self> {
-        let RowRef::Existing(id) = &step.row else { return None };
+        let id = step.row.existing()?;
         let row = *rows.get(id)?;
         let deletes = step.deletion_policy == DeletionPolicy::Delete;
         let (kind, object) = match (&step.action, &step.when) {

@@ -278,7 +278,7 @@ impl<'p> Checker<'p> {
         if !self.may_undo(step) {
             self.faults.push(PlanFault::Undo { step: step.id, action });
         }
-        let removes = matches!(step.action, Action::Delete { .. } | Action::Replace | Action::Cleanup { .. });
+        let removes = step.deletes_object() || step.action == Action::Replace;
         if removes && step.deletion_policy == DeletionPolicy::Protect {
             self.faults.push(PlanFault::Protected { step: step.id });
         }

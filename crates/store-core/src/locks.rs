@@ -5,8 +5,8 @@
 //! deleted when the operation ends.
 
 use formwork_core_model::{
-    Action, Label, OnFailure, OperationId, Plan, ProjectId, Row, RowId, RowRef, RowStatus, StackId, Step,
-    StepId, TARGET_TYPE, is_target_stack, target_stack,
+    Action, Label, OnFailure, OperationId, Plan, ProjectId, Row, RowId, RowStatus, StackId, Step, StepId,
+    TARGET_TYPE, is_target_stack, target_stack,
 };
 use std::collections::BTreeMap;
 
@@ -146,10 +146,7 @@ impl Locks {
             }
         }
         for step in plan.steps.iter().filter(|step| is_target_stack(&step.stack)) {
-            let row = targets
-                .iter()
-                .copied()
-                .find(|row| matches!(&step.row, RowRef::Existing(id) if *id == row.id));
+            let row = targets.iter().copied().find(|row| step.row.existing() == Some(&row.id));
             let access = access_of(plan, step, row);
             for label in std::iter::once(&step.label).chain(row.map(|row| &row.label)) {
                 let known = accesses.entry(label).or_insert(access);

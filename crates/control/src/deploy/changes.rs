@@ -67,7 +67,7 @@ impl StoredSettings {
         let rows: HashMap<_, _> = prepared.rows.iter().map(|row| (&row.id, row)).collect();
         let label_of = labels(&prepared.plan, &rows);
         let of_step = |step: &Step| {
-            let RowRef::Existing(id) = &step.row else { return None };
+            let id = step.row.existing()?;
             let changes = super::details::settings(
                 conventions,
                 (&prepared.plan, step),
@@ -154,10 +154,7 @@ impl Describer {
         let recreated = &basis.recreated;
         // A fallback step for a name collision is part of the change of the step that collided.
         for step in basis.plan.steps.iter().filter(|step| !matches!(step.when, Condition::Collided(_))) {
-            let row = match &step.row {
-                RowRef::Existing(id) => rows.get(id).copied(),
-                RowRef::New(_) => None,
-            };
+            let row = step.row.existing().and_then(|id| rows.get(id).copied());
             if let Some(adoption) = changes.last_mut().filter(|last| follows_adoption(basis.plan, step, last))
             {
                 adoption.follow(step);

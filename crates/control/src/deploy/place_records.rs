@@ -6,7 +6,7 @@ use super::places::{Arrival, Finding, Places, Reason, known};
 use super::scopes::is_target_named;
 use super::{Locator, PreparedPlan};
 use crate::ControlError;
-use formwork_core_model::{Action, Json, Plan, ProjectId, Row, RowId, RowRef, Step, TARGET_TYPE};
+use formwork_core_model::{Action, Json, Plan, ProjectId, Row, RowId, Step, TARGET_TYPE};
 use formwork_engine::{Ending, ScopeRecord};
 use formwork_plugin::Scope;
 use formwork_store_core::{DomainError, DomainTx, ObjectWrite, Reader, StoreError};
@@ -79,10 +79,7 @@ impl Locator {
                     records.push((target.id.clone(), after));
                 }
             } else if let Some((step, arrival)) = step.zip(arrival) {
-                let id = match &step.row {
-                    RowRef::Existing(id) => Some(id),
-                    RowRef::New(number) => minted.get(*number as usize),
-                };
+                let id = step.row.id(minted);
                 records
                     .extend(id.map(|id| (id.clone(), ScopeRecord::new(arrival.to.clone().map(Scope::new)))));
             }

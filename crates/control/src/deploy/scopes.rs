@@ -7,9 +7,8 @@ use super::import::{is_stand_in, target_stand_in};
 use super::{Clearance, Locator};
 use crate::ControlError;
 use formwork_core_model::{
-    Action, Failure, InputLeaf, Json, NativeId, Path, Plan, ProjectId, Row, RowId, RowRef, SecretSlots,
-    StackId, Step, StepId, Stored, StoredLeaf, TARGET_TYPE, TargetName, TypeName, is_target_stack,
-    target_stack,
+    Action, Failure, InputLeaf, Json, NativeId, Path, Plan, ProjectId, Row, RowId, SecretSlots, StackId,
+    Step, StepId, Stored, StoredLeaf, TARGET_TYPE, TargetName, TypeName, is_target_stack, target_stack,
 };
 use formwork_engine::{Endpoint, Engine, ScopeRecord};
 use formwork_plugin::Scope;
@@ -294,10 +293,7 @@ impl Locator {
                 }
                 for other in steps {
                     if scopes.differ(location(plan, step), location(plan, other)).await? {
-                        rows.extend(match &other.row {
-                            RowRef::Existing(id) => Some(id.clone()),
-                            RowRef::New(number) => minted.get(*number as usize).cloned(),
-                        });
+                        rows.extend(other.row.id(minted).cloned());
                     }
                 }
             }

@@ -3,8 +3,7 @@
 use super::Describer;
 use formwork_core_model::{
     Action, Catalog as _, Diagnostic, DiagnosticCode, Expr, ExprLeaf, InstanceKey, Json, Path, Place, Plan,
-    ResourceDesired, Row, RowId, RowRef, Segment, Step, Stored, StoredLeaf, TARGET_TYPE, TargetRev,
-    digest_of, same,
+    ResourceDesired, Row, RowId, Segment, Step, Stored, StoredLeaf, TARGET_TYPE, TargetRev, digest_of, same,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -32,10 +31,7 @@ pub(crate) fn leaving(plan: &Plan) -> BTreeSet<&RowId> {
         matches!(step.action, Action::Delete { replacing: false } | Action::Forget)
             || step.move_source().is_some_and(|source| source.target.is_some())
     };
-    let rows = plan.steps.iter().filter(|step| leaves(step)).filter_map(|step| match &step.row {
-        RowRef::Existing(row) => Some(row),
-        RowRef::New(_) => None,
-    });
+    let rows = plan.steps.iter().filter(|step| leaves(step)).filter_map(|step| step.row.existing());
     rows.collect()
 }
 

@@ -133,7 +133,7 @@ impl Comparison<'_> {
         let named = change.details.steps.first().and_then(|id| self.plan.step(*id));
         let step = named.or_else(|| self.drifted.iter().copied().find(is_its))?;
         let stack = self.plan.stacks.iter().find(|it| it.id == step.stack && !is_target_stack(&it.id))?;
-        let RowRef::Existing(id) = &step.row else { return None };
+        let id = step.row.existing()?;
         let properties = change.details.properties.iter().flatten().filter(|_| change.action == "replace");
         let replaced_by: Vec<Path> = properties.flat_map(|it| it.forces_replacement.clone()).collect();
         if replaced_by.is_empty() && !self.input.observed.contains_key(id) {

@@ -7,9 +7,7 @@ use super::stacks::NamedStack;
 use crate::access::stacks::stack_request;
 use crate::query::Query;
 use crate::{ApplyForma, ControlError, Principal, access};
-use formwork_core_model::{
-    Diagnostic, DiagnosticCode, ErrorCode, Mode, Path, Plan, ProjectId, Row, RowId, RowRef,
-};
+use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Mode, Path, Plan, ProjectId, Row, RowId};
 use formwork_forma_model::{Forma, Stack};
 use std::collections::BTreeSet;
 
@@ -183,10 +181,7 @@ fn warning(code: DiagnosticCode, forma: &Forma, stack: Option<&Stack>, message: 
 
 /// The live rows that a plan has no step for.
 fn untouched<'r>(rows: &'r [Row], plan: &Plan) -> Vec<&'r Row> {
-    let planned = plan.steps.iter().filter_map(|step| match &step.row {
-        RowRef::Existing(id) => Some(id),
-        RowRef::New(_) => None,
-    });
+    let planned = plan.steps.iter().filter_map(|step| step.row.existing());
     let planned: BTreeSet<&RowId> = planned.collect();
     rows.iter().filter(|row| row.is_live() && !planned.contains(&row.id)).collect()
 }

@@ -378,10 +378,7 @@ fn used(plan: &Plan, rows: &[Row]) -> BTreeMap<RowId, u64> {
     let mut targets: BTreeSet<&str> = BTreeSet::new();
     for step in &plan.steps {
         targets.insert(step.target.name.as_str());
-        ids.extend(step.references.iter().filter_map(|reference| match reference {
-            RowRef::Existing(id) => Some(id),
-            RowRef::New(_) => None,
-        }));
+        ids.extend(step.references.iter().filter_map(RowRef::existing));
     }
     let is_used = |row: &&Row| {
         ids.contains(&row.id) || (is_target_stack(&row.stack) && targets.contains(row.label.as_str()))

@@ -16,8 +16,8 @@ use crate::targets::ConfigCache;
 pub(crate) use bystanders::Bystanders;
 use evidence::{Likeness, are_alike, compare_records, is_specific, mark, provider_id};
 use formwork_core_model::{
-    Action, ActorId, Failure, Json, NativeId, Object, Observation, PinnedType, Plan, Row, RowId, TypeName,
-    Undo, WireCode, same,
+    ActorId, Failure, Json, NativeId, Object, Observation, PinnedType, Plan, Row, RowId, TypeName, Undo,
+    WireCode, same,
 };
 use formwork_engine_core::OtherOwner;
 use formwork_plugin::CallContext;
@@ -91,10 +91,8 @@ impl OwnerSearch {
         actor: ActorId,
         asker: Asker,
     ) -> Self {
-        let deleting = plan.steps.iter().filter(|step| {
-            matches!(step.action, Action::Delete { .. } | Action::Cleanup { .. })
-                || step.undo == Undo::DeleteCreated
-        });
+        let deleting =
+            plan.steps.iter().filter(|step| step.deletes_object() || step.undo == Undo::DeleteCreated);
         let mut indexed: BTreeSet<TypeName> = deleting.map(|step| step.type_name.clone()).collect();
         indexed.retain(|name| plan.types.get(name).is_some_and(|pinned| pinned.abilities.plans));
         let (index, targets) = (Mutex::default(), tokio::sync::Mutex::default());

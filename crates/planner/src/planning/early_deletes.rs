@@ -182,7 +182,7 @@ impl Waits<'_, '_> {
     }
 
     fn row(&self, step: &Step) -> Option<&Row> {
-        let RowRef::Existing(id) = &step.row else { return None };
+        let id = step.row.existing()?;
         self.world.row_index.get(id).map(|at| &self.world.request.rows[*at])
     }
 }

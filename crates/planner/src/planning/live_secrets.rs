@@ -181,8 +181,10 @@ pub(super) fn conceal_old_values(world: &RequestIndex<'_>, steps: &mut [Step]) {
         }
     }
     for step in steps {
-        let removes = matches!(step.action, Action::Cleanup { .. } | Action::Delete { .. });
-        let Some(declared) = by_row.get(&step.row).filter(|_| removes || writes(step)) else { continue };
+        if !step.deletes_object() && !writes(step) {
+            continue;
+        }
+        let Some(declared) = by_row.get(&step.row) else { continue };
         if let Some(before) = &mut step.before {
             declared.conceal(before, &Path::root(), world.request.key);
         }

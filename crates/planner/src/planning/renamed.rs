@@ -3,7 +3,7 @@
 use super::cause::declaration_place;
 use super::draft::Draft;
 use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, ErrorCode, Json, Matching, Path, RowRef, Step, StepId, Tree,
+    Action, Diagnostic, DiagnosticCode, ErrorCode, Json, Matching, Path, Step, StepId, Tree,
 };
 use rustc_hash::FxHashMap;
 
@@ -77,7 +77,7 @@ impl Draft<'_, '_> {
     }
 
     fn sent(&self, step: &Step) -> Option<&formwork_core_model::Stored> {
-        let RowRef::Existing(id) = &step.row else { return None };
+        let id = step.row.existing()?;
         let row = &self.world.request.rows[*self.world.row_index.get(id)?];
         row.current.as_ref().map(|object| &object.sent)
     }

@@ -8,7 +8,7 @@ use crate::provider::Mark;
 use crate::ready::ready;
 use formwork_core_model::{
     Action, Catalog as _, IntentKind, NativeId, OpenIntent, OperationId, OperationStatus, OwnerId, Plan, Row,
-    RowId, RowRef, Secret, SecretSlots, StepId, Stored, Timestamp,
+    RowId, Secret, SecretSlots, StepId, Stored, Timestamp,
 };
 use formwork_engine_core::{Input, Operation, OperationSpec};
 use formwork_store_core::{LeaseGuard, Store as _, TakenOver};
@@ -171,7 +171,7 @@ impl World {
         let resolves = plan.steps.iter().filter(|step| step.action == Action::Resolve);
         resolves
             .filter_map(|step| {
-                let RowRef::Existing(id) = &step.row else { return None };
+                let id = step.row.existing()?;
                 let row = rows.iter().find(|row| row.id == *id)?;
                 let intent = row.intent.as_ref()?;
                 let decidable = intent.kind == IntentKind::Create && self.lands_until(row)? <= self.now;

@@ -8,7 +8,7 @@ use super::rules::may_all;
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::{APPLY, FORMATION_SRN_TYPE, PLAN, stack_request};
 use crate::{ControlError, access};
-use formwork_core_model::{Action, OperationId, Plan, StackId, Step, Undo};
+use formwork_core_model::{OperationId, Plan, StackId, Step, Undo};
 use formwork_engine::Reach;
 use formwork_iam::Srn;
 use formwork_rules::Law;
@@ -87,9 +87,7 @@ pub(crate) fn forgotten_reach(operation: &OperationId, plan: &Plan) -> Option<Ob
 }
 
 fn may_delete(plan: &Plan) -> bool {
-    let deletes = |step: &Step| {
-        matches!(step.action, Action::Delete { .. } | Action::Cleanup { .. }) || step.undo != Undo::Nothing
-    };
+    let deletes = |step: &Step| step.deletes_object() || step.undo != Undo::Nothing;
     plan.steps.iter().any(deletes)
 }
 

@@ -19,7 +19,7 @@ pub(crate) use variables::{Literals, shown_variables};
 use super::changes::StoredSettings;
 use super::{PreparedPlan, Starter};
 use crate::{ControlError, Principal};
-use formwork_core_model::{Json, Path, ProjectId, Row, RowId, RowRef, StackId, Step, WireCode};
+use formwork_core_model::{Json, Path, ProjectId, Row, RowId, StackId, Step, WireCode};
 use formwork_store_core::{HistoryEntry, HistoryKey};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -77,11 +77,7 @@ fn touched<'a>(prepared: &'a PreparedPlan, minted: &'a [RowId]) -> Vec<Touched<'
     let rows: HashMap<&RowId, &Row> = prepared.rows.iter().map(|row| (&row.id, row)).collect();
     let mut all: BTreeMap<&RowId, Touched<'a>> = BTreeMap::new();
     for step in prepared.plan.steps.iter().filter(|step| super::approval::changes_state(step)) {
-        let id = match &step.row {
-            RowRef::Existing(id) => Some(id),
-            RowRef::New(number) => minted.get(*number as usize),
-        };
-        let Some(id) = id else { continue };
+        let Some(id) = step.row.id(minted) else { continue };
         let new = || Touched { id, row: rows.get(id).copied(), steps: Vec::new() };
         all.entry(id).or_insert_with(new).steps.push(step);
     }

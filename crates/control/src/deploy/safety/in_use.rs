@@ -89,7 +89,7 @@ impl<'p> Touched<'p> {
 }
 
 fn is_delete(step: &Step) -> bool {
-    matches!(step.action, Action::Delete { .. } | Action::Cleanup { .. })
+    step.deletes_object()
         && step.deletion_policy != DeletionPolicy::Retain
         && !matches!(step.when, Condition::Collided(_))
 }

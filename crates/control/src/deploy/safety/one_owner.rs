@@ -7,7 +7,7 @@ use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext};
 use formwork_core_model::{
     Action, Catalog, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json,
-    Object, Path, Plan, Row, RowId, RowRef, Step, TargetName, TypeName,
+    Object, Path, Plan, Row, RowId, Step, TargetName, TypeName,
 };
 use formwork_engine_core::{OtherOwner, may_be_shared};
 use formwork_planner::ObjectName;
@@ -61,7 +61,7 @@ pub(super) async fn check(
 
 fn deletions<'p>(plan: &'p Plan, rows: &'p [Row]) -> Vec<Deletion<'p>> {
     let deletes = |step: &&Step| {
-        matches!(step.action, Action::Delete { .. } | Action::Cleanup { .. })
+        step.deletes_object()
             && step.when == Condition::Always
             && step.deletion_policy == DeletionPolicy::Delete
             && plan.types.get(&step.type_name).is_some_and(may_be_shared)
@@ -72,7 +72,7 @@ fn deletions<'p>(plan: &'p Plan, rows: &'p [Row]) -> Vec<Deletion<'p>> {
     }
     let rows: BTreeMap<&RowId, &Row> = rows.iter().map(|row| (&row.id, row)).collect();
     let deletion = |step: &'p Step| {
-        let row = *rows.get(existing(step)?)?;
+        let row = *rows.get(step.row.existing()?)?;
         let object = match &step.action {
             Action::Cleanup { native_id } => {
                 row.deposed.iter().find(|it| Some(&it.native_id) == native_id.as_ref())
@@ -92,7 +92,7 @@ fn judge(
     catalog: &dyn Catalog,
 ) -> Diagnostics {
     let rows_with = |is_such: fn(&Step) -> bool| -> BTreeSet<&RowId> {
-        plan.steps.iter().filter(|step| is_such(step)).filter_map(existing).collect()
+        plan.steps.iter().filter(|step| is_such(step)).filter_map(|step| step.row.existing()).collect()
     };
     let leaving = rows_with(|step| match step.action {
         Action::Delete { .. } | Action::Replace => step.when == Condition::Always,
@@ -170,12 +170,5 @@ impl<'p> Creates<'p> {
             steps
         });
         steps.get(&(&object.target.name, name.values))?.iter().copied().find(|create| create.row != step.row)
-    }
-}
-
-fn existing(step: &Step) -> Option<&RowId> {
-    match &step.row {
-        RowRef::Existing(id) => Some(id),
-        RowRef::New(_) => None,
     }
 }

@@ -180,10 +180,7 @@ impl<'a> PermissionCheck<'a> {
     }
 
     fn row(&self, step: &Step) -> Option<&'a Row> {
-        match &step.row {
-            RowRef::Existing(id) => self.rows.get(id).copied(),
-            RowRef::New(_) => None,
-        }
+        self.rows.get(step.row.existing()?).copied()
     }
 
     /// Checks the action that a step requires, if it requires one.

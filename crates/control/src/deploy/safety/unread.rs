@@ -6,8 +6,8 @@
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext};
 use formwork_core_model::{
-    Action, Condition, Diagnostic, DiagnosticCode, InputLeaf, Observation, Path, Plan, Row, RowId, RowRef,
-    Step, TARGET_TYPE, is_target_stack,
+    Action, Condition, Diagnostic, DiagnosticCode, InputLeaf, Observation, Path, Plan, Row, RowId, Step,
+    TARGET_TYPE, is_target_stack,
 };
 use formwork_rules::Law;
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,7 +45,7 @@ fn violations(plan: &Plan, rows: &[Row], observed: &BTreeMap<RowId, Observation>
         return Vec::new();
     }
     let rows_with = |is_such: fn(&Step) -> bool| -> BTreeSet<&RowId> {
-        plan.steps.iter().filter(|step| is_such(step)).filter_map(existing_row).collect()
+        plan.steps.iter().filter(|step| is_such(step)).filter_map(|step| step.row.existing()).collect()
     };
     let (kept, written) = (rows_with(may_keep), rows_with(always_writes));
     let pending: Vec<&Step> = plan.steps.iter().filter(|step| is_pending_target(step)).collect();
@@ -61,10 +61,6 @@ fn violations(plan: &Plan, rows: &[Row], observed: &BTreeMap<RowId, Observation>
         }
     }
     by_target.iter().filter_map(|(target, rows)| diagnostic(target, rows)).take(MAX_TARGETS).collect()
-}
-
-fn existing_row(step: &Step) -> Option<&RowId> {
-    if let RowRef::Existing(row) = &step.row { Some(row) } else { None }
 }
 
 /// Whether a step can end without a call, because its object is believed to be as declared.

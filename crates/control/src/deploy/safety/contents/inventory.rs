@@ -115,7 +115,7 @@ pub(super) fn deletions<'a>(plan: &'a Plan, rows: &'a [Row], catalog: &dyn Catal
     }
     let rows: BTreeMap<&RowId, &Row> = rows.iter().map(|row| (&row.id, row)).collect();
     let deletion = |step: &'a Step| {
-        let RowRef::Existing(id) = &step.row else { return None };
+        let id = step.row.existing()?;
         let row: &'a Row = rows.get(id).copied()?;
         let current = row.current.as_ref();
         match (&step.action, &step.when) {
