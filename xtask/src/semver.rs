@@ -4,7 +4,7 @@ use crate::{TaskError, cargo};
 use std::process::Stdio;
 
 /// The commits of the releases.
-const RELEASES: [&str; 2] = ["e2f077e5", "e2f171ed"];
+const RELEASES: [&str; 3] = ["e2f077e5", "e2f171ed", "0dafb350"];
 
 /// The crates whose public API may only grow.
 const STABLE: [&str; 6] = [
