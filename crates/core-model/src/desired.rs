@@ -1,4 +1,4 @@
-//! What should exist: where both front ends end and the planner begins.
+//! The desired state: where both front ends end and the planner begins.
 
 use crate::{
     DeletionPolicy, EdgeKind, Expr, Label, Matching, Metadata, Mode, NativeId, OnFailure, Ownership, Path,
@@ -18,7 +18,7 @@ pub struct Desired {
     pub source_map: Arc<SourceMap>,
 }
 
-/// What one stack should be.
+/// The desired state of one stack.
 #[derive(Clone, Debug)]
 pub struct StackDesired {
     /// The stack's id.
@@ -29,9 +29,9 @@ pub struct StackDesired {
     pub mode: Mode,
     /// Which fields the declaration owns.
     pub ownership: Ownership,
-    /// What makes a declaration and a row the same resource.
+    /// The attributes that make a declaration and a row the same resource.
     pub matching: Matching,
-    /// What a failed step means for the rest.
+    /// The effect of a failed step on the others.
     pub on_failure: OnFailure,
     /// The resources in the order of their declaration; labels are unique per `matching`.
     pub resources: Vec<ResourceDesired>,
@@ -58,7 +58,7 @@ impl StackDesired {
     }
 }
 
-/// What one resource should be.
+/// The desired state of one resource.
 #[derive(Clone, Debug)]
 pub struct ResourceDesired {
     /// The author's name for it.
@@ -73,9 +73,9 @@ pub struct ResourceDesired {
     pub properties: Expr,
     /// The object that it stands for, which exists already: it is adopted instead of created.
     pub import: Option<NativeId>,
-    /// What must be there first, beside what its properties refer to.
+    /// The resources that must exist first, beside those that its properties refer to.
     pub depends_on: Vec<Dependency>,
-    /// What becomes of its object when it is no longer wanted.
+    /// The fate of its object when it is no longer wanted.
     pub deletion_policy: DeletionPolicy,
     /// The declaration's annotations and options, kept on the row.
     pub metadata: Metadata,
@@ -115,7 +115,7 @@ impl PlanOverrides {
 pub struct Dependency {
     /// On what.
     pub on: Label,
-    /// What it means for order.
+    /// Its effect on the order of steps.
     pub kind: EdgeKind,
     /// Where it was declared.
     pub path: Path,

@@ -22,7 +22,7 @@ pub struct Diagnostic {
     pub path: Path,
     /// Where in the source.
     pub place: Option<Place>,
-    /// What would fix it ("did you mean `name`?"), shown under the place.
+    /// The likely fix ("did you mean `name`?"), shown under the place.
     pub hint: Option<String>,
     /// Further facts (`allowed: a, b, c`), one line each.
     pub notes: Vec<String>,

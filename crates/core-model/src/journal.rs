@@ -39,7 +39,7 @@ pub struct Attempt {
     pub number: u32,
 }
 
-/// What kind of effect an intent is for.
+/// The kind of effect that an intent is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum IntentKind {
@@ -81,7 +81,7 @@ pub enum Entry {
     Accepted {
         /// Which call.
         attempt: Attempt,
-        /// What to poll with.
+        /// The id to poll with.
         request_id: String,
         /// The object, if the provider named it already.
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -173,7 +173,7 @@ pub enum Outcome {
     NoOp,
     /// Nothing was made: the provider says that it exists already, and the plan says what is done then.
     Collided {
-        /// What the provider says.
+        /// The provider's answer.
         failure: Failure,
     },
     /// The ledger took over what was observed or declared.

@@ -49,8 +49,8 @@ impl Lifecycle {
     /// The key of a dependency below `DependsOn` in a source map.
     pub fn address(on: &RefTarget) -> String {
         let RefTarget::Resource { stack, type_name, label } = on else { return String::new() };
-        let stack = stack.as_ref().map_or("", |it| &*it.name);
-        format!("{stack}/{}/{label}", type_name.as_ref().map_or("", |it| it.as_str()))
+        let stack = stack.as_ref().map_or("", |key| &*key.name);
+        format!("{stack}/{}/{label}", type_name.as_ref().map_or("", |name| name.as_str()))
     }
 }
 
@@ -90,8 +90,11 @@ impl ResourceDesired {
 
     /// All that it explicitly depends on, by label or by its full name, each with its path in the source map.
     pub fn dependencies(&self) -> impl Iterator<Item = (RefTarget, Path)> {
-        let by_label = self.depends_on.iter().map(|it| {
-            (RefTarget::Resource { stack: None, type_name: None, label: it.on.clone() }, it.path.clone())
+        let by_label = self.depends_on.iter().map(|dependency| {
+            (
+                RefTarget::Resource { stack: None, type_name: None, label: dependency.on.clone() },
+                dependency.path.clone(),
+            )
         });
         by_label.chain(self.metadata.lifecycle().depends_on.iter().map(|on| {
             let path = self.path.key("DependsOn").key(Lifecycle::address(on));
@@ -121,7 +124,7 @@ fn split_secrets(value: &mut Expr, selectors: &[Selector]) {
             }
         }
         (Expr::Object(members), Selector::Each) => {
-            members.values_mut().for_each(|it| split_secrets(it, rest));
+            members.values_mut().for_each(|member| split_secrets(member, rest));
         }
         (Expr::Array(items), _) => {
             let within = if matches!(first, Selector::Name(_)) { selectors } else { rest };

@@ -24,7 +24,7 @@ pub const PLAN_FORMAT: u16 = 1;
 pub struct Plan {
     /// [`PLAN_FORMAT`] when it was made.
     pub format: u16,
-    /// What it is for.
+    /// The kind of operation that it is for.
     pub kind: OperationKind,
     /// The project.
     pub project: ProjectId,
@@ -33,7 +33,7 @@ pub struct Plan {
     /// The steps; a step's id is its index, and its dependencies have lower ids.
     #[serde(serialize_with = "crate::step_inputs::serialize_whole")]
     pub steps: Vec<Step>,
-    /// What the plan was made from, one per step that touches a row.
+    /// The rows that the plan was made from, one per step that touches a row.
     pub bases: Vec<BaseRow>,
     /// The types it uses, pinned.
     pub types: BTreeMap<TypeName, PinnedType>,
@@ -46,11 +46,11 @@ pub struct PlannedStack {
     pub id: StackId,
     /// Its name.
     pub key: StackKey,
-    /// What a failed step means for the rest.
+    /// The effect of a failed step on the others.
     pub on_failure: OnFailure,
     /// Which fields its declarations own.
     pub ownership: Ownership,
-    /// What to show once all is done.
+    /// The values to show once all is done.
     #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
     pub outputs: IndexMap<Arc<str>, Inputs>,
     /// Metadata to resolve once all is done.
@@ -87,7 +87,7 @@ impl RowRef {
     }
 }
 
-/// What a step found when it was planned; `begin` refuses a plan if any of it moved.
+/// The row that a step found when it was planned; `begin` refuses a plan if any has changed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct BaseRow {
     /// The first step that rests on it.
@@ -127,32 +127,32 @@ pub struct Step {
     pub label: Label,
     /// The type to call: of the object, for a delete or cleanup.
     pub type_name: TypeName,
-    /// What to do.
+    /// The action.
     pub action: Action,
     /// When to do it.
     #[serde(default)]
     pub when: Condition,
-    /// What must still hold just before.
+    /// The state that must still hold just before.
     #[serde(default)]
     pub guard: Guard,
-    /// What to send, for a create, update or replace. See [`omit_repeated_inputs`](Self::omit_repeated_inputs).
+    /// The properties to send, for a create, update or replace. See [`omit_repeated_inputs`](Self::omit_repeated_inputs).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inputs: Option<Inputs>,
-    /// What is there, as far as it is comparable, for display.
+    /// The current properties, as far as they are comparable, for display.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before: Option<Stored>,
-    /// What will be there, for display.
+    /// The planned properties, for display.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<Planned>,
-    /// What changes.
+    /// The changes.
     #[serde(default)]
     pub patch: Patch,
-    /// What rollback does after it succeeded.
+    /// The action of a rollback after it succeeded.
     #[serde(default)]
     pub undo: Undo,
     /// Where.
     pub target: TargetRev,
-    /// What becomes of the object when it is no longer wanted.
+    /// The fate of the object when it is no longer wanted.
     #[serde(default)]
     pub deletion_policy: DeletionPolicy,
     /// Steps that must have succeeded first, apart from those that it [only follows](Plan::only_follows). Direct ones only.
@@ -189,7 +189,7 @@ impl Step {
     }
 }
 
-/// What a step does.
+/// The action of a step.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "do")]
 pub enum Action {
@@ -280,7 +280,7 @@ pub enum Condition {
     Collided(StepId),
 }
 
-/// What must still hold just before a step's call; otherwise the step fails as drifted, without
+/// The state that must still hold just before a step's call; otherwise the step fails as drifted, without
 /// effect.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -310,7 +310,7 @@ pub fn fingerprint(observed: &Stored) -> String {
     sha256_hex(&canonical_bytes(&observed.comparable()))
 }
 
-/// What a step changes.
+/// The changes of a step.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Patch {
@@ -319,7 +319,7 @@ pub enum Patch {
     None,
     /// Exactly this.
     Final(Vec<PatchOp>),
-    /// What `planner::diff` says once the references are known.
+    /// The changes that `planner::diff` finds once the references are known.
     AtRuntime,
 }
 
@@ -328,10 +328,10 @@ pub enum Patch {
 pub struct PatchOp {
     /// Which property.
     pub path: Path,
-    /// What it was; `None`: it was absent.
+    /// The old value; `None`: it was absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before: Option<Stored>,
-    /// What it becomes; `None`: it is removed.
+    /// The new value; `None`: it is removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<Planned>,
     /// Whether the change comes from outside (healing drift) rather than from the declaration.
@@ -345,7 +345,7 @@ pub struct PatchOp {
     pub place: Option<Place>,
 }
 
-/// What rollback does after a step succeeded. It runs only after a failure under
+/// The action of a rollback after a step succeeded. It runs only after a failure under
 /// [`OnFailure::RollBack`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -490,9 +490,9 @@ impl Plan {
     /// Whether a step waits for one of its [`after_steps`](Step::after_steps) only because of their tiers, both being
     /// writes. It does not depend on that step: it starts once the provider has accepted that, or that has ended in any way.
     pub fn only_follows(&self, step: &Step, on: &Step) -> bool {
-        let is_tiered_write = |it: &Step| {
-            matches!(it.action, Action::Create | Action::Update | Action::Replace)
-                && self.types.get(&it.type_name).is_some_and(|pinned| pinned.has_tiers)
+        let is_tiered_write = |step: &Step| {
+            matches!(step.action, Action::Create | Action::Update | Action::Replace)
+                && self.types.get(&step.type_name).is_some_and(|pinned| pinned.has_tiers)
         };
         is_tiered_write(step)
             && is_tiered_write(on)

@@ -8,7 +8,7 @@ use crate::{
 use formwork_rules::Law;
 use serde::{Deserialize, Serialize};
 
-/// What the ledger knows of one resource. Its identity is the opaque id: label, type and native id
+/// The ledger's record of one resource. Its identity is the opaque id: label, type and native id
 /// are attributes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Row {
@@ -56,13 +56,13 @@ pub struct Object {
     pub type_name: TypeName,
     /// Where it lives: it is called with this until it is gone.
     pub target: TargetRev,
-    /// What becomes of it when it is no longer wanted.
+    /// Its fate when it is no longer wanted.
     pub deletion_policy: DeletionPolicy,
-    /// What we last sent.
+    /// The properties that were last sent.
     pub sent: Stored,
     /// The provider's answer to our own last write: its spelling and defaults are never drift.
     pub echo: Stored,
-    /// What an observation last saw, and when.
+    /// The properties that an observation last saw, and when.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed: Option<(Stored, Timestamp)>,
     /// When an observation first saw it drifted, if all since have.
@@ -73,7 +73,7 @@ pub struct Object {
 }
 
 impl Object {
-    /// What a secret that its type answers, and that the ledger does not hold, compares as: the same for as long as it
+    /// The digest of a secret that its type answers, and that the ledger does not hold. It is the same for as long as it
     /// is the same object of the same declaration. `path` is where among its properties the secret stands.
     ///
     /// A provider leaves secrets out of what it answers, so that nothing is known of them but whose they are.
@@ -132,13 +132,13 @@ pub struct OpenIntent {
     pub operation: OperationId,
     /// Its step there.
     pub step: StepId,
-    /// What kind of effect.
+    /// The kind of effect.
     pub kind: IntentKind,
     /// The attempt, from 1.
     pub attempt: u32,
     /// The row's generation when it began; an answer of another generation is not for it.
     pub generation: Generation,
-    /// What makes a repeated call the same call.
+    /// The token that makes a repeated call the same call.
     pub token: ClientToken,
     /// No effect of the call can begin after this.
     pub not_after: Timestamp,
@@ -148,14 +148,14 @@ pub struct OpenIntent {
     pub type_name: TypeName,
     /// Where.
     pub target: TargetRev,
-    /// What becomes of the object when it is no longer wanted.
+    /// The fate of the object when it is no longer wanted.
     pub deletion_policy: DeletionPolicy,
-    /// What was sent.
+    /// The properties that were sent.
     pub sent: Stored,
     /// The object it acts on, or the one that an unfinished create named.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub native_id: Option<NativeId>,
-    /// What to poll with, once the provider said `IN_PROGRESS`.
+    /// The id to poll with, once the provider said `IN_PROGRESS`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request_id: Option<String>,
 }

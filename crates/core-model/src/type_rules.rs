@@ -112,7 +112,7 @@ pub trait TypeRules: Send + Sync {
 pub struct CheckContext<'a> {
     /// The path of the properties bag in the source.
     pub base: Path,
-    /// What was found so far.
+    /// The diagnostics found so far.
     pub found: &'a mut Diagnostics,
 }
 
@@ -137,7 +137,7 @@ pub trait Catalog: Send + Sync {
         false
     }
 
-    /// What configurations the targets of a namespace can have, each in itself; none where nobody says.
+    /// The configurations that the targets of a namespace can have, each in itself; none where nobody says.
     fn configs(&self, _namespace: &str) -> Vec<ConfigShape> {
         Vec::new()
     }

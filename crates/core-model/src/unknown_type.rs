@@ -1,4 +1,4 @@
-//! What is said of a type that there is none of.
+//! The error for a type that does not exist.
 
 use crate::{Diagnostic, DiagnosticCode, Path, Suggest, TypeName};
 
