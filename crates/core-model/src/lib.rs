@@ -43,4 +43,21 @@ pub use row::{Certainty, Lookup, Object, OpenIntent, Row, TargetRev, UniqueValue
 pub use type_rules::{Catalog, CheckContext, TypeRules};
 pub use unknown_type::UnknownType;
 
-pub use formwork_model::*;
+// The types that the core shares with plugins and with clients of the API.
+pub use formwork_model::{
+    ActorId, Amend, Amendment, CHANGED_SECRETS, Children, ClientToken, Concurrency, ConfigKey, ConfigShape,
+    DeletionPolicy, DiagnosticCode, Digest, Discovery, DriftedProperty, EdgeKind, ErrorCode, Event,
+    EventAction, EventStatus, EventSubject, Failure, Fence, FieldHint, FormationName, FormulaError, Function,
+    Generation, INPUT_DEPTH, IamActions, ImmutableRule, IndexBy, InstanceKey, Json, Kind, Label, Leaf,
+    ListParameter, LookupRule, MODULE_TYPE, Matching, Members, Mode, NameProblem, NativeId, NestedHints,
+    NestedKey, NotAPath, NotHex, Observation, OnFailure, Operand, OperationErrorCode, OperationId,
+    OperationKind, OperationRecord, OperationStatus, OwnerId, Ownership, Parent, Path, PathPattern, Place,
+    PlanHash, Planned, PlannedLeaf, ProjectId, PropertySchema, REAPED, Ref, RefPath, RefTarget, Related,
+    ReleasedCode, ReplaceOrder, Replacement, RetryRule, RowId, RowStatus, STORED_DEPTH, Schema, Sealed,
+    Secret, SecretKeeping, SecretSlots, Segment, Selector, Severity, SlotId, SourceFile, SourceMap,
+    SourceNode, Span, StackId, StackKey, StepId, Stored, StoredLeaf, Suggest, TARGET_STACK, TARGET_TYPE,
+    TargetName, Term, TextAt, TextPiece, Tier, Timestamp, Tree, TypeAbilities, TypeCapabilities, TypeName,
+    Unabsorbed, Unreadable, UpdateMethod, Visibility, WireCode, WriteOnlyRule, amend, as_text, canonical,
+    canonical_bytes, depth, digest_of, digest_of_part, digest_of_text, is_storable, is_target_stack, mask,
+    name_problem, read_stored, same, sha256_hex, string_bytes, target_stack, with_error_codes,
+};

@@ -4,6 +4,16 @@
 //! a person declared, [`Planned`] what a plan knows of it, [`Inputs`] what a step will send,
 //! [`Stored`] what a ledger row keeps.
 //!
+//! The server does not use all of these types. It has its own, which can grow, in place of the following. They stay here
+//! as they were released, and read the records of those releases:
+//!
+//! - [`Desired`] and its parts, [`Lifecycle`], [`Expr`] and its leaves;
+//! - [`Plan`], [`Step`] and their parts, [`PinnedType`], [`Inputs`] and its leaves, and the functions of [`module_call`]
+//!   that take a step;
+//! - [`Row`] and its parts, [`JournalEntry`] and its parts;
+//! - [`TypeRules`], [`Catalog`], [`CheckContext`] and [`UnknownType`];
+//! - [`Diagnostic`] and [`Diagnostics`], apart from the conversion to the API's form.
+//!
 //! **Architecture invariant:** no I/O, no clock, no randomness, no async runtime in this crate or
 //! below it. Time and ids come in as values.
 
