@@ -3,16 +3,19 @@
 
 use super::{CallError, Hosted};
 use crate::launch::Client;
-use formwork_plugin::wire::{NO_REVIEWS, pb};
+use formwork_plugin::wire::{NO_REVIEWS, TIMEOUT_OF_EACH, pb};
 use formwork_plugin::{CallContext, PluginError, PropertyProblem, Review, ReviewRequest, ValidateRequest};
 use futures_util::future::join_all;
 use prost::Message as _;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
-use tonic::{Code, Response};
+use tonic::{Code, Request, Response};
 
 /// The largest batch, in bytes. Larger requests gain nothing from sharing a call.
 const LARGEST_BATCH: usize = 1 << 20;
+
+/// The time that a plugin has to answer a batch, after one of its validations has timed out.
+const TIME_TO_ANSWER: Duration = Duration::from_secs(2);
 
 type Validated = Result<Vec<PropertyProblem>, PluginError>;
 
@@ -66,33 +69,49 @@ impl Hosted {
 
     /// Answers each request, in order.
     pub(super) async fn validate_all(&self, requests: Vec<ValidateRequest>) -> Vec<Validated> {
-        let count = requests.len();
         let batch = pb::ValidateBatchRequest {
-            requests: requests.into_iter().map(|it| self.validation(it)).collect(),
+            requests: requests.into_iter().map(|request| self.validation(request)).collect(),
         };
-        if count > 1 && batch.encoded_len() <= LARGEST_BATCH && !self.omitted.batches.load(Relaxed) {
-            let send = async |mut client: Client, it| match client.validate_batch(it).await {
-                Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
-                answered => answered.map(|response| response.map(|it| Some(it.responses))),
-            };
-            match self.call_within(self.time_to_validate(), None, batch.clone(), send).await {
-                Ok((Some(answers), millis)) if answers.len() == count => {
-                    return answers
-                        .into_iter()
-                        .map(|it| it.into_outcome(&self.plugin_name(), millis))
-                        .collect();
-                }
-                Ok((Some(answers), _)) => {
-                    let error =
-                        self.nonsense(format!("it gave {} answers to {count} requests", answers.len()));
-                    return vec![Err(error); count];
-                }
-                Ok((None, _)) => self.omitted.batches.store(true, Relaxed),
-                Err(error) => return vec![Err(error.into_error()); count],
-            }
+        let is_worth_a_batch = batch.requests.len() > 1 && batch.encoded_len() <= LARGEST_BATCH;
+        if is_worth_a_batch
+            && !self.omitted.batches.load(Relaxed)
+            && let Some(answers) = self.validate_together(batch.clone()).await
+        {
+            return answers;
         }
-        let calls: Vec<_> = batch.requests.into_iter().map(|it| self.validate_one(it)).collect();
+        let calls: Vec<_> = batch.requests.into_iter().map(|request| self.validate_one(request)).collect();
         join_all(calls).await
+    }
+
+    /// Makes one call for a batch. `None` means that each request needs a call of its own.
+    async fn validate_together(&self, batch: pb::ValidateBatchRequest) -> Option<Vec<Validated>> {
+        let count = batch.requests.len();
+        let time_of_each = self.time_to_validate();
+        let millis = u64::try_from(time_of_each.as_millis()).unwrap_or(u64::MAX);
+        let send = async |mut client: Client, mut request: Request<pb::ValidateBatchRequest>| {
+            request.metadata_mut().insert(TIMEOUT_OF_EACH, millis.into());
+            match client.validate_batch(request).await {
+                Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
+                answered => answered.map(|response| response.map(|batch| Some(batch.responses))),
+            }
+        };
+        let answered = self.call_within(time_of_each.saturating_add(TIME_TO_ANSWER), None, batch, send).await;
+        match answered.map_err(CallError::into_error) {
+            Ok((Some(answers), _)) if answers.len() == count => Some(
+                answers.into_iter().map(|answer| answer.into_outcome(&self.plugin_name(), millis)).collect(),
+            ),
+            Ok((Some(answers), _)) => {
+                let error = self.nonsense(format!("it gave {} answers to {count} requests", answers.len()));
+                Some(vec![Err(error); count])
+            }
+            // A batch that times out as a whole does not show which resource is slow. That happens with a plugin
+            // that ignores the time of each, and may run them one after another.
+            Ok((None, _)) | Err(PluginError::Deadline { .. }) => {
+                self.omitted.batches.store(true, Relaxed);
+                None
+            }
+            Err(error) => Some(vec![Err(error); count]),
+        }
     }
 
     fn time_to_validate(&self) -> Duration {

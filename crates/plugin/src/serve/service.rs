@@ -1,13 +1,14 @@
 //! The calls of the protocol, answered by a plugin of this process.
 
 use super::About;
-use crate::wire::{Announcement, Description, PROTOCOL, TRACEPARENT, WireError, pb};
-use crate::{CallContext, PluginError, Private, ResourcePlugin};
+use crate::wire::{Announcement, Description, PROTOCOL, TIMEOUT_OF_EACH, TRACEPARENT, WireError, pb};
+use crate::{CallContext, PluginError, Private, ResourcePlugin, ValidateRequest};
 use formwork_model::Secret;
 use futures_util::FutureExt as _;
-use futures_util::future::join_all;
 use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::task::JoinSet;
 use tonic::metadata::MetadataValue;
 use tonic::{Request, Response, Status};
 
@@ -24,15 +25,55 @@ impl Service {
         Self { plugin, about, token: Mutex::new(Some(token)) }
     }
 
-    /// The outcome of a call. A panic in it is its own failure, and nobody else's.
     async fn outcome<T>(&self, call: impl Future<Output = Result<T, PluginError>>) -> Result<T, PluginError> {
-        let lost = |_| {
-            // Its message went to standard error; it isn't looked at, since it may hold what was sent.
-            let reason = "it panicked during the call".to_owned();
-            Err(PluginError::Lost { namespace: self.plugin.namespace().to_owned(), reason })
-        };
-        AssertUnwindSafe(call).catch_unwind().await.unwrap_or_else(lost)
+        outcome(&*self.plugin, call).await
     }
+
+    /// Runs each validation in a task of its own, so that one which blocks its thread delays no other. Those that
+    /// have not ended after `millis` time out.
+    async fn validate_each(
+        &self,
+        requests: Vec<ValidateRequest>,
+        millis: Option<u64>,
+    ) -> Vec<pb::ValidateResponse> {
+        let timed_out = PluginError::Deadline {
+            namespace: self.plugin.namespace().to_owned(),
+            millis: millis.unwrap_or_default(),
+        };
+        let mut outcomes = vec![Err(timed_out); requests.len()];
+        // Dropping the set cancels the validations that are still running, as the end of a single call does.
+        let mut running = JoinSet::new();
+        for (position, request) in requests.into_iter().enumerate() {
+            let plugin = Arc::clone(&self.plugin);
+            running.spawn(async move { (position, outcome(&*plugin, plugin.validate(request)).await) });
+        }
+        let collect = async {
+            while let Some(ended) = running.join_next().await {
+                // A task catches its own panic, so it fails only when the runtime shuts down.
+                if let Ok((position, outcome)) = ended {
+                    outcomes[position] = outcome;
+                }
+            }
+        };
+        match millis {
+            Some(millis) => _ = tokio::time::timeout(Duration::from_millis(millis), collect).await,
+            None => collect.await,
+        }
+        outcomes.into_iter().map(Into::into).collect()
+    }
+}
+
+/// The outcome of a call. A panic in it is its own failure, and nobody else's.
+async fn outcome<T>(
+    plugin: &dyn ResourcePlugin,
+    call: impl Future<Output = Result<T, PluginError>>,
+) -> Result<T, PluginError> {
+    let lost = |_| {
+        // Its message went to standard error; it isn't looked at, since it may hold what was sent.
+        let reason = "it panicked during the call".to_owned();
+        Err(PluginError::Lost { namespace: plugin.namespace().to_owned(), reason })
+    };
+    AssertUnwindSafe(call).catch_unwind().await.unwrap_or_else(lost)
 }
 
 #[tonic::async_trait]
@@ -154,11 +195,11 @@ impl pb::plugin_server::Plugin for Service {
         &self,
         request: Request<pb::ValidateBatchRequest>,
     ) -> Result<Response<pb::ValidateBatchResponse>, Status> {
-        let mut calls = Vec::new();
-        for request in request.into_inner().requests {
-            calls.push(self.outcome(self.plugin.validate(request.try_into().map_err(unreadable)?)));
-        }
-        let responses = join_all(calls).await.into_iter().map(Into::into).collect();
+        let millis =
+            request.metadata().get(TIMEOUT_OF_EACH).and_then(|value| value.to_str().ok()?.parse().ok());
+        let requests = request.into_inner().requests.into_iter().map(TryInto::try_into);
+        let requests = requests.collect::<Result<Vec<ValidateRequest>, _>>().map_err(unreadable)?;
+        let responses = self.validate_each(requests, millis).await;
         Ok(Response::new(pb::ValidateBatchResponse { responses }))
     }
 

@@ -46,6 +46,8 @@ pub const FAREWELL: &[u8] = b"stop\n";
 pub const TRACEPARENT: &str = "traceparent";
 /// The name of the metadata with which a response to `ReviewChange` says that the plugin never has an objection.
 pub const NO_REVIEWS: &str = "formwork-no-reviews";
+/// The name of the metadata in which a `ValidateBatch` call gives each of its validations a time limit, in milliseconds.
+pub const TIMEOUT_OF_EACH: &str = "formwork-timeout-of-each";
 
 /// The names of the variables by which a host tells a plugin's process what it needs.
 pub mod variable {

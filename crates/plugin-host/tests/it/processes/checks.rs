@@ -3,6 +3,7 @@
 use crate::processes::world::{THING, World, context, hosted};
 use formwork_core_model::Secret;
 use formwork_plugin::{ChangeKind, PluginError, ReviewRequest, ValidateRequest};
+use formwork_plugin_host::Plugins;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -47,6 +48,37 @@ async fn a_process_that_lacks_batches_is_asked_about_each_request() {
     let answers = hosted(&plugins).validate_batch(requests.map(request).into()).await;
     assert!(matches!(answers.as_slice(), [Ok(_), Err(PluginError::Nonsense { .. })]), "{answers:?}");
     plugins.stop().await;
+}
+
+/// Validates a slow resource between two quick ones, and checks that only the slow one times out.
+async fn assert_times_out_alone(behaviour: &str, slow: Value) {
+    let world = World::with(behaviour);
+    let mut options = world.options();
+    options.limits.validate = Duration::from_secs(3);
+    let plugins = Plugins::load(options).await;
+    let quick = json!({ "Do": "accept" });
+    let requests = [quick.clone(), slow, quick];
+    let answers = hosted(&plugins).validate_batch(requests.map(request).into()).await;
+    assert!(
+        matches!(answers.as_slice(), [Ok(_), Err(PluginError::Deadline { millis: 3000, .. }), Ok(_)]),
+        "{answers:?}"
+    );
+    plugins.stop().await;
+}
+
+#[tokio::test]
+async fn a_validation_that_never_ends_times_out_alone() {
+    assert_times_out_alone("", json!({ "Do": "hang" })).await;
+}
+
+#[tokio::test]
+async fn a_validation_that_blocks_its_thread_delays_no_other() {
+    assert_times_out_alone("", json!({ "Do": "block" })).await;
+}
+
+#[tokio::test]
+async fn a_batch_that_times_out_as_a_whole_is_repeated_in_single_calls() {
+    assert_times_out_alone("rude", json!({ "Do": "hang" })).await;
 }
 
 #[tokio::test]

@@ -132,6 +132,7 @@ impl Unruly {
                 std::fs::write("hanging", "").expect("written");
                 std::future::pending::<()>().await;
             }
+            "block" => std::thread::sleep(Duration::from_secs(20)),
             "panic" => panic!("it was told to"),
             _ => {}
         }
@@ -215,6 +216,9 @@ impl ResourcePlugin for Unruly {
             .collect())
     }
 }
+
+/// The properties whose validation never ends.
+const HANG: &[u8] = br#"{"Do":"hang"}"#;
 
 /// A plugin that does not use the SDK, so it can send invalid and oversized responses.
 #[derive(Clone)]
@@ -342,6 +346,19 @@ impl pb::plugin_server::Plugin for Liar {
         if request.get_ref().properties == br#"{"Do":"accept"}"# {
             return Ok(Response::new(Ok(Vec::<PropertyProblem>::new()).into()));
         }
+        if request.get_ref().properties == HANG {
+            std::future::pending::<()>().await;
+        }
         Err(Status::unimplemented("validate"))
+    }
+
+    async fn validate_batch(
+        &self,
+        request: Request<pb::ValidateBatchRequest>,
+    ) -> Answered<pb::ValidateBatchResponse> {
+        if request.get_ref().requests.iter().any(|request| request.properties == HANG) {
+            std::future::pending::<()>().await;
+        }
+        Err(Status::unimplemented("validate batch"))
     }
 }

@@ -2383,6 +2383,7 @@ pub mod plugin_client {
             self.inner.unary(req, path, codec).await
         }
         /// Makes several `Validate` calls at once. Optional: after the status `UNIMPLEMENTED`, Formwork makes each by itself.
+        /// The metadata `formwork-timeout-of-each` has the milliseconds that each may take.
         pub async fn validate_batch(
             &mut self,
             request: impl tonic::IntoRequest<super::ValidateBatchRequest>,
@@ -2634,6 +2635,7 @@ pub mod plugin_server {
             Err(tonic::Status::unimplemented("Not yet implemented"))
         }
         /// Makes several `Validate` calls at once. Optional: after the status `UNIMPLEMENTED`, Formwork makes each by itself.
+        /// The metadata `formwork-timeout-of-each` has the milliseconds that each may take.
         async fn validate_batch(
             &self,
             request: tonic::Request<super::ValidateBatchRequest>,
