@@ -52,6 +52,7 @@ impl DataDir {
         }
         let path = self.id_file();
         formwork_files::write(&path, format!("{}\n", id.text).as_bytes(), Mode::Private, Flush::Contents)
+            .and_then(|()| formwork_files::flush_name_if_possible(&path))
             .map_err(|source| ConfigError::Io { action: "create", path, source })
     }
 

@@ -83,6 +83,7 @@ impl ConfirmedDatabases {
         let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
         fs::create_dir_all(path.parent().unwrap_or(&path))
             .and_then(|()| formwork_files::write(&path, text.as_bytes(), Mode::Private, Flush::Contents))
+            .and_then(|()| formwork_files::flush_name_if_possible(&path))
             .map_err(|source| ConfigError::Io { action: "write", path, source })
     }
 

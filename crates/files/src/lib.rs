@@ -40,19 +40,56 @@ pub fn write(path: &Path, contents: &[u8], mode: Mode, flush: Flush) -> io::Resu
     draft.publish(path, flush).map(drop)
 }
 
-/// Writes a file that a user owns, without flushing. An existing file keeps its permissions, and a link to it stays a link.
+/// Writes a file that a user owns, so that it survives a power failure. An existing file keeps its permissions, and a link
+/// to it stays a link.
 pub fn rewrite(path: &Path, contents: &[u8]) -> io::Result<()> {
     let target = match path.canonicalize() {
         Err(error) if error.kind() == io::ErrorKind::NotFound => path.to_owned(),
         target => target?,
     };
     let mode = target.metadata().map_or(Mode::Masked(0o666), |found| Mode::Exact(found.permissions().mode()));
-    write(&target, contents, mode, Flush::Nothing)
+    write(&target, contents, mode, Flush::Contents)?;
+    flush_name_if_possible(&target)
 }
 
 /// Flushes the directory that contains the path, so that its name survives a power failure.
 pub fn flush_name(path: &Path) -> io::Result<()> {
-    File::open(directory_of(path))?.sync_all()
+    flush_file(&File::open(directory_of(path))?)
+}
+
+/// Like [`flush_name`], for a path that a user has chosen. Its directory may be unreadable, or on a file system that
+/// cannot flush directories; neither is a reason to fail a write that has taken effect.
+pub fn flush_name_if_possible(path: &Path) -> io::Result<()> {
+    unless_impossible(flush_name(path))
+}
+
+/// Flushes a directory with all files and directories below it. Call it before the directory is renamed into place,
+/// or a power failure may leave empty files there. Links are not followed.
+pub fn flush_tree(directory: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        let kind = entry.file_type()?;
+        if kind.is_dir() {
+            flush_tree(&entry.path())?;
+        } else if kind.is_file() {
+            flush_file(&File::open(entry.path())?)?;
+        }
+    }
+    unless_impossible(flush_file(&File::open(directory)?))
+}
+
+fn unless_impossible(flushed_directory: io::Result<()>) -> io::Result<()> {
+    use io::ErrorKind::{InvalidInput, PermissionDenied, Unsupported};
+    match flushed_directory {
+        Err(error) if matches!(error.kind(), InvalidInput | PermissionDenied | Unsupported) => Ok(()),
+        flushed => flushed,
+    }
+}
+
+fn flush_file(file: &File) -> io::Result<()> {
+    #[cfg(test)]
+    tests::record_flush(file);
+    file.sync_all()
 }
 
 fn directory_of(path: &Path) -> &Path {
@@ -117,7 +154,7 @@ impl Draft {
         give_name: impl FnOnce(&Path) -> io::Result<()>,
     ) -> io::Result<()> {
         if flush != Flush::Nothing {
-            self.file.sync_all()?;
+            flush_file(&self.file)?;
         }
         give_name(&self.name.path)?;
         self.name.exists = false;

@@ -1,6 +1,20 @@
 use super::*;
-use std::os::unix::fs::symlink;
+use std::cell::RefCell;
+use std::os::unix::fs::{MetadataExt as _, symlink};
 use tempfile::TempDir;
+
+thread_local! {
+    /// The inodes that this thread has flushed, in order.
+    static FLUSHED: RefCell<Vec<u64>> = const { RefCell::new(Vec::new()) };
+}
+
+pub(super) fn record_flush(file: &File) {
+    FLUSHED.with_borrow_mut(|flushed| flushed.push(file.metadata().expect("an open file").ino()));
+}
+
+fn inode(path: &Path) -> u64 {
+    path.metadata().expect("a file").ino()
+}
 
 fn scratch() -> (TempDir, PathBuf) {
     let directory = tempfile::tempdir().expect("a directory");
@@ -90,6 +104,29 @@ fn a_rewrite_keeps_a_link_and_the_mode_and_a_write_keeps_neither() {
 
     write(&link, b"secret", Mode::Private, Flush::Nothing).expect("written");
     assert_eq!((link.is_symlink(), read(&path).as_str(), mode(&link)), (false, "new", 0o600));
+}
+
+#[test]
+fn a_rewrite_flushes_the_file_and_then_the_directory_that_has_it() {
+    let (directory, path) = scratch();
+    let (_other_directory, link) = scratch();
+    fs::write(&path, "old").expect("written");
+    symlink(&path, &link).expect("a link");
+
+    rewrite(&link, b"new").expect("written");
+    assert_eq!(FLUSHED.take(), [inode(&path), inode(directory.path())]);
+}
+
+#[test]
+fn a_tree_is_flushed_from_its_files_upwards() {
+    let (directory, inner) = scratch();
+    let file = inner.join("file");
+    fs::create_dir(&inner).expect("created");
+    fs::write(&file, "text").expect("written");
+    symlink("nowhere", inner.join("link")).expect("a link");
+
+    flush_tree(directory.path()).expect("flushed");
+    assert_eq!(FLUSHED.take(), [inode(&file), inode(&inner), inode(directory.path())]);
 }
 
 #[test]

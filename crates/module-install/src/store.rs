@@ -94,15 +94,16 @@ impl Store {
             let mode = if file.is_program { 0o755 } else { 0o644 };
             let mut written = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
             written.write_all(&file.content)?;
-            // A configuration file that is empty after a power failure would plan to delete its resources.
-            written.sync_data()?;
         }
         self.describe(bundle, checksum, &new)?;
+        // A configuration file that is empty or missing after a power failure would plan to delete its resources.
+        formwork_files::flush_tree(&new)?;
         if path.exists() && self.intact(checksum).is_none() {
             self.discard(path)?;
         }
         // Another command may have installed the same module meanwhile.
-        fs::rename(&new, path).or_else(|error| self.intact(checksum).map(drop).ok_or(error))
+        fs::rename(&new, path).or_else(|error| self.intact(checksum).map(drop).ok_or(error))?;
+        formwork_files::flush_name_if_possible(path)
     }
 
     fn describe(&self, bundle: &Bundle, checksum: &str, directory: &Path) -> io::Result<()> {

@@ -54,7 +54,7 @@ impl Settings {
     pub fn write(&self, directory: &Path) -> Result<(), InstalledError> {
         let path = directory.join(SETTINGS_FILE);
         let text = serde_json::to_string_pretty(self).map_err(invalid(&path))?;
-        std::fs::write(&path, text + "\n").map_err(io("write", &path))
+        formwork_files::rewrite(&path, (text + "\n").as_bytes()).map_err(io("write", &path))
     }
 
     /// The last part of the address: `aws`.

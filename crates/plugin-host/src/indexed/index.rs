@@ -169,7 +169,7 @@ impl PluginIndex {
     /// It cannot be written.
     pub fn save(&self, directory: &Path) -> io::Result<()> {
         let text = format!("{:#}\n", json!(self));
-        formwork_files::write(&directory.join(INDEX), text.as_bytes(), Mode::Masked(0o644), Flush::Nothing)
+        formwork_files::write(&directory.join(INDEX), text.as_bytes(), Mode::Masked(0o644), Flush::Contents)
     }
 
     /// Checks that the plugin's types can be listed and that its program is the one that was installed.

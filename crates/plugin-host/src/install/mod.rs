@@ -131,6 +131,8 @@ impl PreparedPlugin {
         let parent = self.plugins.join(&self.name);
         let destination = self.version_in(&self.plugins);
         fs::create_dir_all(&parent).map_err(cannot("create", &parent))?;
+        // Otherwise a power failure could leave empty files in place of a version that worked.
+        formwork_files::flush_tree(&self.files()).map_err(cannot("write", &destination))?;
         let replaced = self.scratch.path().join("replaced");
         // Move any existing copy aside rather than deleting it, so that it can be restored.
         match fs::rename(&destination, &replaced) {
@@ -141,6 +143,9 @@ impl PreparedPlugin {
             // This fails if nothing was replaced.
             let _ = fs::rename(&replaced, &destination);
             return Err(cannot("create", &destination)(error));
+        }
+        for created in [&destination, &parent] {
+            formwork_files::flush_name_if_possible(created).map_err(cannot("write", created))?;
         }
         Ok(destination)
     }

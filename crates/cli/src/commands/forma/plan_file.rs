@@ -22,6 +22,7 @@ pub(super) fn write(path: &Path, text: &str) -> Result<(), CommandError> {
         )));
     }
     formwork_files::write(path, text.as_bytes(), Mode::Exact(0o600), Flush::Contents)
+        .and_then(|()| formwork_files::flush_name_if_possible(path))
         .map_err(|source| CommandError::Write { path: path.to_owned(), source })
 }
 

@@ -119,7 +119,8 @@ fn check_secrets_file(arguments: &ImportManifests) -> Result<(), CommandError> {
 
 /// Writes a file that only its owner can read, regardless of the permissions of the file that it replaces.
 fn write_private(path: &Path, values: &Json) -> Result<(), CommandError> {
-    formwork_files::write(path, format!("{values:#}\n").as_bytes(), Mode::Private, Flush::Nothing)
+    formwork_files::write(path, format!("{values:#}\n").as_bytes(), Mode::Private, Flush::Contents)
+        .and_then(|()| formwork_files::flush_name_if_possible(path))
         .map_err(|source| CommandError::Write { path: path.to_owned(), source })
 }
 

@@ -98,11 +98,12 @@ fn write(files: &[File], directory: &Path, occupied: fn(PathBuf) -> PluginError)
     }
     // A temporary directory may be private to its owner, but a source tree need not be.
     fs::set_permissions(made.path(), std::os::unix::fs::PermissionsExt::from_mode(0o755)).map_err(failed)?;
+    formwork_files::flush_tree(made.path()).map_err(failed)?;
     match fs::rename(made.path(), directory) {
         Ok(()) => {
             // The directory was renamed, so there is nothing to clean up.
             let _ = made.keep();
-            Ok(())
+            formwork_files::flush_name_if_possible(directory).map_err(failed)
         }
         Err(error) if is_taken(&error) => Err(occupied(directory.to_owned()).into()),
         Err(error) => Err(failed(error)),
