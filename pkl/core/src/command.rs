@@ -6,7 +6,8 @@ mod values;
 use pkl_parser::Symbol;
 use pkl_parser::ast::ModifierKind;
 
-use crate::error::{Error, ErrorCode, Failure, Raised, Result};
+use crate::detail::DetailedError;
+use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::native::args;
 use crate::session::{Handle, Session};
 use crate::value::{ClassId, ObjectId, Value};
@@ -87,12 +88,12 @@ pub struct CommandOutput {
     pub files: Vec<(String, Vec<u8>)>,
 }
 
-impl Session<'_, '_> {
+impl<E: From<DetailedError>> Session<'_, '_, E> {
     /// The evaluated module as a command.
     ///
     /// # Errors
     /// It does not extend `pkl:Command`, or declares options that no command line can set.
-    pub fn command(&mut self) -> std::result::Result<Command, Error> {
+    pub fn command(&mut self) -> std::result::Result<Command, E> {
         let Handle(module) = self.module();
         self.attempt(|vm| vm.command(module, 0))
     }
@@ -106,7 +107,7 @@ impl Session<'_, '_> {
         &mut self,
         line: &[(&Command, Vec<Vec<String>>)],
         directory: &str,
-    ) -> std::result::Result<CommandOutput, Error> {
+    ) -> std::result::Result<CommandOutput, E> {
         let mut last = None;
         for (command, texts) in line {
             last = Some(self.attempt(|vm| vm.with_options(command, texts, last, directory))?);

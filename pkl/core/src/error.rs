@@ -4,6 +4,7 @@ use pkl_parser::{Span, Symbol};
 use std::fmt;
 use std::sync::Arc;
 
+use crate::detail::Detail;
 use crate::ir::IrId;
 use crate::value::ObjectId;
 
@@ -168,32 +169,41 @@ impl Error {
 /// The message block as the official evaluator prints it, without its heading: message, places, hint.
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{}", self.message)?;
-        for (position, frame) in self.trace.iter().enumerate() {
-            let place = &frame.place;
-            let number = place.line.to_string();
-            let text = place.text.trim_start();
-            let cut = place.text.chars().count() - text.chars().count();
-            let indent = (place.column as usize).saturating_sub(1 + cut) + number.len() + 3;
-            writeln!(f, "\n{number} | {text}")?;
-            writeln!(f, "{}{}", " ".repeat(indent), "^".repeat(place.width as usize))?;
-            match &frame.link {
-                Some(link) => writeln!(f, "at {} ({link})", frame.member)?,
-                None => writeln!(f, "at {} ({}, line {number})", frame.member, place.uri)?,
-            }
-            if position == 0
-                && let Some(hint) = &self.hint
-            {
-                writeln!(f, "\n{hint}")?;
-            }
+        write_error(f, &self.message, self.hint.as_deref(), &self.trace)
+    }
+}
+
+pub(crate) fn write_error(
+    f: &mut fmt::Formatter<'_>,
+    message: &str,
+    hint: Option<&str>,
+    trace: &[TraceFrame],
+) -> fmt::Result {
+    writeln!(f, "{message}")?;
+    for (position, frame) in trace.iter().enumerate() {
+        let place = &frame.place;
+        let number = place.line.to_string();
+        let text = place.text.trim_start();
+        let cut = place.text.chars().count() - text.chars().count();
+        let indent = (place.column as usize).saturating_sub(1 + cut) + number.len() + 3;
+        writeln!(f, "\n{number} | {text}")?;
+        writeln!(f, "{}{}", " ".repeat(indent), "^".repeat(place.width as usize))?;
+        match &frame.link {
+            Some(link) => writeln!(f, "at {} ({link})", frame.member)?,
+            None => writeln!(f, "at {} ({}, line {number})", frame.member, place.uri)?,
         }
-        if self.trace.is_empty()
-            && let Some(hint) = &self.hint
+        if position == 0
+            && let Some(hint) = hint
         {
             writeln!(f, "\n{hint}")?;
         }
-        Ok(())
     }
+    if trace.is_empty()
+        && let Some(hint) = hint
+    {
+        writeln!(f, "\n{hint}")?;
+    }
+    Ok(())
 }
 
 impl std::error::Error for Error {}
@@ -204,6 +214,7 @@ pub(crate) struct Raised {
     pub(crate) code: ErrorCode,
     pub(crate) message: String,
     pub(crate) hint: Option<String>,
+    pub(crate) detail: Option<Detail>,
     /// The object and the property without a value that was read.
     pub(crate) undefined: Option<(ObjectId, Symbol)>,
     /// It happened inside of a constraint: the type isn't merely another one.
@@ -238,6 +249,7 @@ impl Raised {
             code,
             message: message.into(),
             hint: None,
+            detail: None,
             undefined: None,
             fatal: false,
             pending: None,
@@ -249,6 +261,18 @@ impl Raised {
     pub(crate) fn with_hint(mut self: Box<Self>, hint: impl Into<String>) -> Failure {
         self.hint = Some(hint.into());
         self
+    }
+
+    pub(crate) fn with_detail(mut self: Box<Self>, detail: Detail) -> Failure {
+        self.detail = Some(detail);
+        self
+    }
+
+    /// The error for the first syntax error of a text.
+    pub(crate) fn syntax(first: &pkl_parser::Diagnostic) -> Failure {
+        let mut error = Self::new(ErrorCode::Syntax, first.to_string());
+        error.detail = first.detail.as_ref().map(Detail::of_syntax);
+        error
     }
 
     /// Notes where in the current frame it happened, unless that is known more exactly.

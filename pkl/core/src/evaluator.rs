@@ -6,12 +6,13 @@ use std::sync::Arc;
 use std::thread;
 
 use crate::ahead::{Ahead, Work};
-use crate::error::{Error, ErrorCode, Failure, SourcePlace, TraceFrame};
+use crate::detail::DetailedError;
+use crate::error::{Error, ErrorCode, Failure, Raised, SourcePlace, TraceFrame};
 use crate::host::{Cancellation, Dependencies, Limits, ModuleReader, ResourceReader, TraceMode};
 use crate::reader::{
     Allowed, EnvReader, FileReader, LibraryReader, ModulePathReader, PropertyReader, Readers,
 };
-use crate::session::Session;
+use crate::session::{DetailedSession, Session};
 use crate::store::Store;
 use crate::vm::Vm;
 
@@ -359,6 +360,26 @@ impl Evaluator {
         module: &ModuleSource,
         work: impl FnOnce(&mut Session<'_, '_>) -> Result<T, Error> + Send,
     ) -> Result<T, Error> {
+        self.on_own_thread(module, work)
+    }
+
+    /// Like [`session`](Self::session), with errors that have their [`Detail`](crate::Detail).
+    ///
+    /// # Errors
+    /// Why the module can't be loaded, or what `work` returns.
+    pub fn detailed_session<T: Send>(
+        &self,
+        module: &ModuleSource,
+        work: impl FnOnce(&mut DetailedSession<'_, '_>) -> Result<T, DetailedError> + Send,
+    ) -> Result<T, DetailedError> {
+        self.on_own_thread(module, work)
+    }
+
+    fn on_own_thread<T: Send, E: From<DetailedError> + Send>(
+        &self,
+        module: &ModuleSource,
+        work: impl FnOnce(&mut Session<'_, '_, E>) -> Result<T, E> + Send,
+    ) -> Result<T, E> {
         thread::scope(|scope| {
             let evaluation = self.thread("pkl").spawn_scoped(scope, || {
                 let start = |work: Arc<Work>| {
@@ -370,12 +391,10 @@ impl Evaluator {
             match evaluation.map(thread::ScopedJoinHandle::join) {
                 Ok(Ok(result)) => result,
                 Ok(Err(panic)) => std::panic::resume_unwind(panic),
-                Err(error) => Err(Error {
-                    code: ErrorCode::LimitExceeded,
-                    message: format!("The evaluation's thread can't be started: {error}"),
-                    hint: None,
-                    trace: Vec::new(),
-                }),
+                Err(error) => {
+                    let message = format!("The evaluation's thread can't be started: {error}");
+                    Err(resolve_error(&self.store, Raised::new(ErrorCode::LimitExceeded, message)).into())
+                }
             }
         })
     }
@@ -385,12 +404,12 @@ impl Evaluator {
         thread::Builder::new().name(name.to_owned()).stack_size(stack_size(&self.limits))
     }
 
-    fn run<'ir, T>(
+    fn run<'ir, T, E: From<DetailedError>>(
         &'ir self,
         module: &ModuleSource,
         ahead: Ahead<'ir>,
-        work: impl FnOnce(&mut Session<'_, '_>) -> Result<T, Error>,
-    ) -> Result<T, Error> {
+        work: impl FnOnce(&mut Session<'_, '_, E>) -> Result<T, E>,
+    ) -> Result<T, E> {
         let sink = self.trace.clone();
         let trace = Box::new(move |line: &str| {
             if let Some(sink) = &sink {
@@ -421,7 +440,7 @@ impl Evaluator {
 }
 
 /// An error as the host sees it: places as lines and columns.
-pub(crate) fn resolve_error(store: &Store, failure: Failure) -> Error {
+pub(crate) fn resolve_error(store: &Store, failure: Failure) -> DetailedError {
     let failure = failure.leave(String::new);
     let trace = failure
         .frames
@@ -433,7 +452,8 @@ pub(crate) fn resolve_error(store: &Store, failure: Failure) -> Error {
             link: None,
         })
         .collect();
-    Error { code: failure.code, message: failure.message, hint: failure.hint, trace }
+    let Raised { code, message, hint, detail, .. } = *failure;
+    DetailedError { code, message, hint, advice: None, trace, detail: detail.map(Box::new) }
 }
 
 /// The place of a span.

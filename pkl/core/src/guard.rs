@@ -3,6 +3,7 @@
 use pkl_parser::Symbol;
 use rustc_hash::FxHashMap;
 
+use crate::detail::DetailedError;
 use crate::error::{ErrorCode, Raised, Result};
 use crate::native::NativeMethod;
 use crate::session::Session;
@@ -43,7 +44,7 @@ pub(crate) struct Guard {
     host: Box<dyn StringGuard>,
 }
 
-impl Session<'_, '_> {
+impl<E: From<DetailedError>> Session<'_, '_, E> {
     /// Checks the calls in the rest of this evaluation.
     pub fn guard_strings(&mut self, host: Box<dyn StringGuard>) {
         let vm = self.vm();

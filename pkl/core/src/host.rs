@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use crate::detail::Detail;
 use crate::error::ErrorCode;
 
 /// Why a module or resource can't be had.
@@ -36,6 +37,16 @@ pub enum ReadError {
         /// What may help.
         hint: Option<String>,
     },
+    /// Like [`Told`](Self::Told), for an error that a host tells apart from others.
+    #[error("{message}")]
+    Detailed {
+        /// The kind of the error.
+        code: ErrorCode,
+        /// The whole message.
+        message: String,
+        /// The facts of the message.
+        detail: Box<Detail>,
+    },
 }
 
 const NO_PROJECT: &str = "Cannot import dependency because there is no project found.\n\nIf you meant to import a path that starts with `@`, prefix the path with `./` (e.g. `import \"./@myPath\").\nIf you meant to import a dependency, ensure that this file is within a directory that contains a PklProject module.";
@@ -52,7 +63,7 @@ impl ReadError {
             Self::Failed(_) => ErrorCode::Unreadable,
             Self::OutsideRoot => ErrorCode::NotAllowed,
             Self::InvalidUri(_) | Self::NotGlobbable => ErrorCode::InvalidUri,
-            Self::Told { code, .. } => *code,
+            Self::Told { code, .. } | Self::Detailed { code, .. } => *code,
         }
     }
 }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use crate::error::Error;
+use crate::detail::DetailedError;
 use crate::heap::{Cache, PropertyKey};
 use crate::ir::MemberSource;
 use crate::session::{Handle, Session};
@@ -49,7 +49,7 @@ pub struct PropertyRead {
     pub is_null: bool,
 }
 
-impl Session<'_, '_> {
+impl<E: From<DetailedError>> Session<'_, '_, E> {
     /// The identity of an object; `None` for any other value.
     pub fn identity(&self, value: Handle) -> Option<Identity> {
         let Value::Object(object) = value.0 else { return None };
@@ -97,7 +97,7 @@ impl Session<'_, '_> {
     ///
     /// # Errors
     /// It fails, or it exceeds those bounds.
-    pub fn probe(&mut self, definition: &Definition) -> Result<Handle, Error> {
+    pub fn probe(&mut self, definition: &Definition) -> Result<Handle, E> {
         let (object, slot) = (definition.object, MemberRef::Property(definition.slot));
         self.attempt(|vm| vm.probe(|vm| vm.force(object, slot))).map(Handle)
     }
@@ -106,7 +106,7 @@ impl Session<'_, '_> {
     ///
     /// # Errors
     /// It fails, or it exceeds the bounds.
-    pub fn probe_member(&mut self, member: &Member) -> Result<Handle, Error> {
+    pub fn probe_member(&mut self, member: &Member) -> Result<Handle, E> {
         self.attempt(|vm| vm.probe(|vm| vm.force(member.object, member.slot))).map(Handle)
     }
 
@@ -114,7 +114,7 @@ impl Session<'_, '_> {
     ///
     /// # Errors
     /// There is none, it fails, or it exceeds the bounds.
-    pub fn probe_property(&mut self, value: Handle, name: &str) -> Result<Handle, Error> {
+    pub fn probe_property(&mut self, value: Handle, name: &str) -> Result<Handle, E> {
         let name = self.vm().store.symbol(name);
         self.attempt(|vm| vm.probe(|vm| vm.read_property(value.0, name))).map(Handle)
     }

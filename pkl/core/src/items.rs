@@ -1,6 +1,7 @@
 //! The members of an object as a session shows them, each with the code that defines it.
 
-use crate::error::{Error, SourcePlace};
+use crate::detail::DetailedError;
+use crate::error::SourcePlace;
 use crate::evaluator::source_place;
 use crate::ir::MemberSource;
 use crate::session::{Handle, Session};
@@ -20,7 +21,7 @@ pub struct Item {
     member: MemberRef,
 }
 
-impl Session<'_, '_> {
+impl<E: From<DetailedError>> Session<'_, '_, E> {
     /// The visible members of an object in order; none if the value is no object.
     pub fn items(&mut self, value: Handle) -> Vec<Item> {
         let Value::Object(object) = value.0 else { return Vec::new() };
@@ -46,7 +47,7 @@ impl Session<'_, '_> {
     ///
     /// # Errors
     /// Why it can't be evaluated.
-    pub fn force(&mut self, item: &Item) -> Result<Handle, Error> {
+    pub fn force(&mut self, item: &Item) -> Result<Handle, E> {
         self.attempt(|vm| vm.force(item.object, item.member)).map(Handle)
     }
 

@@ -15,6 +15,7 @@ pub(crate) use uri::{has_scheme, resolve};
 
 use std::time::Instant;
 
+use crate::detail::Detail;
 use crate::error::{ErrorCode, Failure, Raised};
 use crate::host::{Dependencies, ModuleReader, ReadError, Resource, ResourceReader};
 
@@ -135,7 +136,7 @@ impl Readers {
         }
         if let Some(rest) = uri.strip_prefix("...") {
             let exists = |uri: &str| self.module_reader(uri).is_some_and(|reader| reader.read(uri).is_ok());
-            let missing = || Raised::new(ErrorCode::NotFound, format!("Cannot find module `{uri}`."));
+            let missing = || refused("module", uri, &ReadError::NotFound);
             return resolve_triple_dot(base, rest, exists).ok_or_else(missing);
         }
         resolve(base, uri).ok_or_else(|| no_relative(base, "import"))
@@ -413,13 +414,18 @@ fn refused(what: &str, uri: &str, error: &ReadError) -> Failure {
             let what = if what == "module" { "Module" } else { "Resource" };
             format!("{what} URI `{uri}` has invalid syntax.")
         }
-        ReadError::Told { message, .. } => message.clone(),
+        ReadError::Told { message, .. } | ReadError::Detailed { message, .. } => message.clone(),
     };
     let raised = Raised::new(error.code(), message);
     match error {
         ReadError::InvalidUri(hint) | ReadError::Told { hint: Some(hint), .. } => {
             raised.with_hint(hint.clone())
         }
+        ReadError::OutsideRoot => raised.with_detail(Detail::Refused { uri: uri.into() }),
+        ReadError::NotFound if what == "module" => {
+            raised.with_detail(Detail::UnknownModule { uri: uri.into() })
+        }
+        ReadError::Detailed { detail, .. } => raised.with_detail(Detail::clone(detail)),
         _ => raised,
     }
 }

@@ -1,8 +1,10 @@
 //! One evaluation seen from outside: values as handles, read when they are asked for.
 
 use pkl_data::tree::{ClassName, Tree};
+use std::marker::PhantomData;
 use std::sync::Arc;
 
+use crate::detail::DetailedError;
 use crate::error::{Error, ErrorCode, Failure, Raised, SourcePlace};
 use crate::evaluator::{resolve_error, source_place};
 use crate::export::{Export, Exporter};
@@ -23,16 +25,20 @@ pub struct MemberPlaces {
     pub overridden: Vec<SourcePlace>,
 }
 
-/// An evaluation in progress.
-pub struct Session<'s, 'ir> {
+/// An evaluation in progress, whose errors are of the type `E`.
+pub struct Session<'s, 'ir, E = Error> {
     vm: &'s mut Vm<'ir>,
     module: ModuleId,
     object: ObjectId,
+    error: PhantomData<fn() -> E>,
 }
 
-impl<'s, 'ir> Session<'s, 'ir> {
+/// An evaluation in progress, whose errors have their [`Detail`](crate::Detail).
+pub type DetailedSession<'s, 'ir> = Session<'s, 'ir, DetailedError>;
+
+impl<'s, 'ir, E: From<DetailedError>> Session<'s, 'ir, E> {
     pub(crate) fn new(vm: &'s mut Vm<'ir>, module: ModuleId, object: ObjectId) -> Self {
-        Self { vm, module, object }
+        Self { vm, module, object, error: PhantomData }
     }
 
     pub(crate) fn vm(&mut self) -> &mut Vm<'ir> {
@@ -42,9 +48,9 @@ impl<'s, 'ir> Session<'s, 'ir> {
     pub(crate) fn attempt<T>(
         &mut self,
         work: impl FnOnce(&mut Vm<'ir>) -> Result<T, Failure>,
-    ) -> Result<T, Error> {
+    ) -> Result<T, E> {
         let result = self.vm.attempt(work);
-        result.map_err(|failure| resolve_error(self.vm.store, failure))
+        result.map_err(|failure| resolve_error(self.vm.store, failure).into())
     }
 
     /// The evaluated module.
@@ -66,7 +72,7 @@ impl<'s, 'ir> Session<'s, 'ir> {
     ///
     /// # Errors
     /// Why it can't be parsed or evaluated.
-    pub fn evaluate(&mut self, expression: &str) -> Result<Handle, Error> {
+    pub fn evaluate(&mut self, expression: &str) -> Result<Handle, E> {
         let (module, object) = (self.module, self.object);
         self.attempt(|vm| vm.evaluate_expression(module, object, expression)).map(Handle)
     }
@@ -75,7 +81,7 @@ impl<'s, 'ir> Session<'s, 'ir> {
     ///
     /// # Errors
     /// If the library's declarations can't be evaluated.
-    pub fn class_of(&mut self, value: Handle) -> Result<Arc<ClassName>, Error> {
+    pub fn class_of(&mut self, value: Handle) -> Result<Arc<ClassName>, E> {
         self.attempt(|vm| {
             let class = vm.class_of(value.0)?;
             Ok(vm.class_name_of(class))
@@ -86,7 +92,7 @@ impl<'s, 'ir> Session<'s, 'ir> {
     ///
     /// # Errors
     /// If there is none, or why it can't be evaluated.
-    pub fn property(&mut self, value: Handle, name: &str) -> Result<Handle, Error> {
+    pub fn property(&mut self, value: Handle, name: &str) -> Result<Handle, E> {
         let name = self.vm.store.symbol(name);
         self.attempt(|vm| vm.read_property(value.0, name)).map(Handle)
     }
@@ -95,7 +101,7 @@ impl<'s, 'ir> Session<'s, 'ir> {
     ///
     /// # Errors
     /// Why it can't be evaluated.
-    pub fn find_property(&mut self, value: Handle, name: &str) -> Result<Option<Handle>, Error> {
+    pub fn find_property(&mut self, value: Handle, name: &str) -> Result<Option<Handle>, E> {
         let name = self.vm.store.symbol(name);
         Ok(self.attempt(|vm| vm.find_property(value.0, name))?.map(Handle))
     }
@@ -104,7 +110,7 @@ impl<'s, 'ir> Session<'s, 'ir> {
     ///
     /// # Errors
     /// If it takes another number of arguments, or why it fails.
-    pub fn call(&mut self, function: Handle, args: &[Handle]) -> Result<Handle, Error> {
+    pub fn call(&mut self, function: Handle, args: &[Handle]) -> Result<Handle, E> {
         let args: Vec<Value> = args.iter().map(|arg| arg.0).collect();
         self.attempt(|vm| vm.apply(function.0, &args)).map(Handle)
     }
@@ -113,7 +119,7 @@ impl<'s, 'ir> Session<'s, 'ir> {
     ///
     /// # Errors
     /// If there is none, or why it fails.
-    pub fn call_method(&mut self, receiver: Handle, name: &str, args: &[Handle]) -> Result<Handle, Error> {
+    pub fn call_method(&mut self, receiver: Handle, name: &str, args: &[Handle]) -> Result<Handle, E> {
         let args: Vec<Value> = args.iter().map(|arg| arg.0).collect();
         let name = self.vm.store.symbol(name);
         self.attempt(|vm| vm.call_method(receiver.0, name, &args)).map(Handle)
@@ -148,7 +154,7 @@ impl<'s, 'ir> Session<'s, 'ir> {
     ///
     /// # Errors
     /// The first member that can't be evaluated.
-    pub fn export(&mut self, value: Handle) -> Result<Tree, Error> {
+    pub fn export(&mut self, value: Handle) -> Result<Tree, E> {
         self.attempt(|vm| Exporter::new(Export::Strict, None).export(vm, value.0))
     }
 
@@ -156,7 +162,7 @@ impl<'s, 'ir> Session<'s, 'ir> {
     ///
     /// # Errors
     /// If a limit of the evaluation is reached.
-    pub fn export_collecting(&mut self, value: Handle) -> Result<Tree, Error> {
+    pub fn export_collecting(&mut self, value: Handle) -> Result<Tree, E> {
         self.attempt(|vm| Exporter::new(Export::Collecting, None).export(vm, value.0))
     }
 
@@ -164,7 +170,7 @@ impl<'s, 'ir> Session<'s, 'ir> {
     ///
     /// # Errors
     /// Why it can't be shown.
-    pub fn text_of(&mut self, value: Handle) -> Result<String, Error> {
+    pub fn text_of(&mut self, value: Handle) -> Result<String, E> {
         self.attempt(|vm| vm.display_text(value.0))
     }
 
@@ -172,7 +178,7 @@ impl<'s, 'ir> Session<'s, 'ir> {
     ///
     /// # Errors
     /// Why it can't be evaluated.
-    pub fn output_text(&mut self) -> Result<String, Error> {
+    pub fn output_text(&mut self) -> Result<String, E> {
         let module = self.object;
         self.attempt(|vm| {
             let output = vm.output_of(module)?;
@@ -185,11 +191,11 @@ impl<'s, 'ir> Session<'s, 'ir> {
     ///
     /// # Errors
     /// Why it can't be evaluated.
-    pub fn output_bytes(&mut self) -> Result<Vec<u8>, Error> {
+    pub fn output_bytes(&mut self) -> Result<Vec<u8>, E> {
         self.bytes_of(self.object)
     }
 
-    pub(crate) fn bytes_of(&mut self, module: ObjectId) -> Result<Vec<u8>, Error> {
+    pub(crate) fn bytes_of(&mut self, module: ObjectId) -> Result<Vec<u8>, E> {
         self.attempt(|vm| {
             let output = vm.output_of(module)?;
             vm.output_bytes(output)
@@ -200,11 +206,11 @@ impl<'s, 'ir> Session<'s, 'ir> {
     ///
     /// # Errors
     /// Why one of them can't be evaluated.
-    pub fn output_files(&mut self) -> Result<Vec<(String, Vec<u8>)>, Error> {
+    pub fn output_files(&mut self) -> Result<Vec<(String, Vec<u8>)>, E> {
         self.files_of(self.object)
     }
 
-    pub(crate) fn files_of(&mut self, module: ObjectId) -> Result<Vec<(String, Vec<u8>)>, Error> {
+    pub(crate) fn files_of(&mut self, module: ObjectId) -> Result<Vec<(String, Vec<u8>)>, E> {
         self.attempt(|vm| {
             let output = vm.output_of(module)?;
             let files = vm.read_property(output, vm.words.files)?;

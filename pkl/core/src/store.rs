@@ -136,7 +136,7 @@ impl Store {
             // It is lowered all the same: the error's place is in it.
             let Unsound { source, first } = *unsound;
             let module = self.lower(source);
-            let syntax = || Raised::new(ErrorCode::Syntax, first.to_string()).locate(module.id, first.span);
+            let syntax = || Raised::syntax(&first).locate(module.id, first.span);
             too_new(module).unwrap_or_else(syntax).leave(|| module.name.to_string())
         })
     }
@@ -227,7 +227,7 @@ impl Store {
         let ir = self.lower(Source { uri: EXPRESSION_URI.into(), text: text.into(), outline, syntax });
         let id = ir.id;
         if let Some(first) = diagnostics.first() {
-            let error = Raised::new(ErrorCode::Syntax, first.to_string()).locate(id, first.span);
+            let error = Raised::syntax(first).locate(id, first.span);
             return Err(error.leave(String::new));
         }
         ir.expression.get_or_init(|| lower::lower_expression(self.context(id), &module.scope, expr));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use pkl_parser::Span;
 
-use crate::error::Error;
+use crate::detail::DetailedError;
 use crate::ir::{IrId, MemberSource};
 use crate::session::{Handle, Session};
 use crate::value::{ClassId, ObjectId, Value};
@@ -104,12 +104,12 @@ pub struct CodeSpan {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SourceId(pub(crate) IrId);
 
-impl Session<'_, '_> {
+impl<E: From<DetailedError>> Session<'_, '_, E> {
     /// What a value is.
     ///
     /// # Errors
     /// If the library's declarations can't be evaluated.
-    pub fn view(&mut self, value: Handle) -> Result<View, Error> {
+    pub fn view(&mut self, value: Handle) -> Result<View, E> {
         let handles = |values: &[Value]| values.iter().map(|&value| Handle(value)).collect();
         let vm = self.vm();
         Ok(match value.0 {
@@ -135,7 +135,7 @@ impl Session<'_, '_> {
         })
     }
 
-    fn view_object(&mut self, object: ObjectId) -> Result<ObjectView, Error> {
+    fn view_object(&mut self, object: ObjectId) -> Result<ObjectView, E> {
         let class = self.vm().heap.object(object).class;
         let kind = match self.attempt(|vm| vm.object_kind(class))? {
             ObjectKind::Dynamic => Members::Any,
@@ -184,7 +184,7 @@ impl Session<'_, '_> {
     ///
     /// # Errors
     /// Why it can't be evaluated.
-    pub fn value_of(&mut self, member: &Member) -> Result<Handle, Error> {
+    pub fn value_of(&mut self, member: &Member) -> Result<Handle, E> {
         self.attempt(|vm| vm.force(member.object, member.slot)).map(Handle)
     }
 
@@ -200,7 +200,7 @@ impl Session<'_, '_> {
     ///
     /// # Errors
     /// If the library's declarations can't be evaluated.
-    pub fn class(&mut self, value: Handle) -> Result<ClassHandle, Error> {
+    pub fn class(&mut self, value: Handle) -> Result<ClassHandle, E> {
         self.attempt(|vm| vm.class_of(value.0)).map(ClassHandle)
     }
 

@@ -15,6 +15,25 @@ pub struct Diagnostic {
     pub span: Span,
     /// What to do about it.
     pub hint: Option<String>,
+    /// The facts of the message as data, for the errors that callers tell apart.
+    pub detail: Option<SyntaxDetail>,
+}
+
+/// The facts of a syntax error that its code does not give.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum SyntaxDetail {
+    /// A token that cannot stand at its place.
+    UnexpectedToken {
+        /// The token that belongs there, if exactly one does.
+        expected: Option<Box<str>>,
+    },
+    /// A property's name with neither a type nor a value after it.
+    IncompleteProperty,
+    /// A second definition of a member.
+    DuplicateMember {
+        /// Its name or key.
+        name: Box<str>,
+    },
 }
 
 impl Diagnostic {
@@ -24,7 +43,7 @@ impl Diagnostic {
             Some((message, hint)) => (message, Some(hint.to_owned())),
             None => (text, None),
         };
-        Self { code, message: message.to_owned(), span, hint }
+        Self { code, message: message.to_owned(), span, hint, detail: None }
     }
 }
 

@@ -25,7 +25,7 @@ mod token;
 
 use ast::Ast;
 pub use check::{Origin, check_expression, check_module, import_name};
-pub use diagnostic::{Diagnostic, DiagnosticCode};
+pub use diagnostic::{Diagnostic, DiagnosticCode, SyntaxDetail};
 pub use dump::{dump_expression, dump_module};
 pub use interner::{Interner, Symbol};
 pub use lexer::tokenize;

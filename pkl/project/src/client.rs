@@ -43,6 +43,14 @@ pub enum FetchError {
         /// Why.
         reason: String,
     },
+    /// The client makes no requests.
+    #[error("Exception when making request `GET {url}`:\n{reason}")]
+    Refused {
+        /// The address that was asked for.
+        url: String,
+        /// Why.
+        reason: String,
+    },
     /// The answer is too long.
     #[error("The answer to request `GET {url}` is longer than {limit} bytes.")]
     TooLong {

@@ -188,7 +188,8 @@ impl ProjectDependencies {
             let message = format!(
                 "Cannot find a dependency named `{name}`, because it is not declared in the current project.\n\nTo fix this, add it to the `dependencies` section of your `PklProject` file, and resolve your dependencies."
             );
-            return Err(told(ErrorCode::NotFound, message, None));
+            let detail = Box::new(pkl_core::Detail::UnknownDependency { name: name.into() });
+            return Err(ReadError::Detailed { code: ErrorCode::NotFound, message, detail });
         };
         let Some(id) = declared_id(declared) else {
             let message = format!("Dependency `{name}` is a project that does not declare a `package`.");

@@ -1,8 +1,9 @@
 //! Failures as programs see them.
 
-use pkl_core::ErrorCode;
 use pkl_core::host::ReadError;
+use pkl_core::{Detail, ErrorCode};
 
+use crate::client::FetchError;
 use crate::lockfile::LockfileError;
 use crate::packages::PackageError;
 use crate::uri::PackageId;
@@ -16,6 +17,11 @@ pub(crate) fn told(code: ErrorCode, message: impl Into<String>, hint: Option<&st
 pub(crate) fn read_error(error: &PackageError) -> ReadError {
     match error {
         PackageError::Uri(error) => ReadError::InvalidUri(error.to_string()),
+        PackageError::Fetch(FetchError::Refused { url, .. }) => ReadError::Detailed {
+            code: ErrorCode::Unreadable,
+            message: error.to_string(),
+            detail: Box::new(Detail::Refused { uri: url.as_str().into() }),
+        },
         error => told(ErrorCode::Unreadable, error.to_string(), None),
     }
 }

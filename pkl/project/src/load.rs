@@ -1,7 +1,9 @@
 //! A project's definition, evaluated.
 
 use indexmap::IndexMap;
-use pkl_core::{Error, ErrorCode, Evaluator, Handle, ModuleSource, Session, from_tree};
+use pkl_core::{
+    DetailedError, DetailedSession, Error, ErrorCode, Evaluator, Handle, ModuleSource, from_tree,
+};
 use pkl_data::tree::{ClassName, Member, Tree};
 use serde::de::DeserializeOwned;
 
@@ -22,7 +24,7 @@ const ANNOTATIONS: &str = "(it) -> let (reflect = import(\"pkl:reflect\")) it.an
 pub enum LoadError {
     /// Its definition can't be evaluated.
     #[error("{0}")]
-    Evaluation(#[from] Box<Error>),
+    Evaluation(#[from] Box<DetailedError>),
     /// Projects depend on each other.
     #[error("Local project dependencies cannot be circular.\n\nCycle:\n{}", drawn(.0))]
     Cycle(Vec<String>),
@@ -31,9 +33,15 @@ pub enum LoadError {
     TooDeep,
 }
 
+impl From<DetailedError> for LoadError {
+    fn from(error: DetailedError) -> Self {
+        Self::Evaluation(Box::new(error))
+    }
+}
+
 impl From<Error> for LoadError {
     fn from(error: Error) -> Self {
-        Self::Evaluation(Box::new(error))
+        DetailedError::from(error).into()
     }
 }
 
@@ -57,7 +65,7 @@ pub(crate) fn drawn(cycle: &[String]) -> String {
 /// # Errors
 /// It can't be evaluated, or isn't a project's definition.
 pub fn load(evaluator: &Evaluator, module: &ModuleSource) -> Result<Project, LoadError> {
-    let loaded = evaluator.session(module, |session| {
+    let loaded = evaluator.detailed_session(module, |session| {
         let output = session.property(session.module(), "output")?;
         let project = session.property(output, "value")?;
         Ok(Walk::new(session).and_then(|mut walk| walk.project(session, project)))
@@ -74,7 +82,7 @@ struct Walk {
 }
 
 impl Walk {
-    fn new(session: &mut Session<'_, '_>) -> Result<Self, LoadError> {
+    fn new(session: &mut DetailedSession<'_, '_>) -> Result<Self, LoadError> {
         Ok(Self {
             names: session.evaluate(NAMES)?,
             dependency: session.evaluate(DEPENDENCY)?,
@@ -83,7 +91,11 @@ impl Walk {
         })
     }
 
-    fn project(&mut self, session: &mut Session<'_, '_>, project: Handle) -> Result<Project, LoadError> {
+    fn project(
+        &mut self,
+        session: &mut DetailedSession<'_, '_>,
+        project: Handle,
+    ) -> Result<Project, LoadError> {
         let class = session.class_of(project)?;
         let uri = session.find_property(project, "projectFileUri")?;
         let Some(uri) = uri.filter(|_| &*class.module == "pkl.Project") else {
@@ -109,7 +121,7 @@ impl Walk {
 
     fn dependencies(
         &mut self,
-        session: &mut Session<'_, '_>,
+        session: &mut DetailedSession<'_, '_>,
         project: Handle,
     ) -> Result<IndexMap<String, Declared>, LoadError> {
         let names = session.call(self.names, &[project])?;
@@ -130,7 +142,7 @@ impl Walk {
     }
 }
 
-fn remote(session: &mut Session<'_, '_>, dependency: Handle) -> Result<PackageUri, LoadError> {
+fn remote(session: &mut DetailedSession<'_, '_>, dependency: Handle) -> Result<PackageUri, LoadError> {
     let uri: String = property(session, dependency, "uri")?;
     let mut uri = PackageUri::parse(&uri).map_err(|error| invalid(&error))?;
     let checksums: Option<crate::metadata::Checksums> = property(session, dependency, "checksums")?;
@@ -141,7 +153,7 @@ fn remote(session: &mut Session<'_, '_>, dependency: Handle) -> Result<PackageUr
 }
 
 fn property<T: DeserializeOwned>(
-    session: &mut Session<'_, '_>,
+    session: &mut DetailedSession<'_, '_>,
     of: Handle,
     name: &str,
 ) -> Result<T, LoadError> {
@@ -149,7 +161,10 @@ fn property<T: DeserializeOwned>(
     exported(session, value)
 }
 
-fn exported<T: DeserializeOwned>(session: &mut Session<'_, '_>, value: Handle) -> Result<T, LoadError> {
+fn exported<T: DeserializeOwned>(
+    session: &mut DetailedSession<'_, '_>,
+    value: Handle,
+) -> Result<T, LoadError> {
     let tree = session.export(value)?;
     from_tree(&tree).map_err(|error| invalid(&error))
 }

@@ -6,7 +6,7 @@ use super::collection::{position, position_or_none};
 use super::{Table, args};
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::value::Value;
-use crate::vm::{Known, Vm};
+use crate::vm::{Known, Vm, not_a_byte};
 
 pub(super) static METHODS: Table = &[
     ("pkl.base#List.getOrNull", get_or_null),
@@ -225,10 +225,7 @@ fn to_bytes(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
             let class = vm.known(Known::Int)?;
             return Err(vm.mismatch(class, item)?);
         };
-        bytes.push(u8::try_from(number).map_err(|_| {
-            let message = format!("Type constraint `isBetween(0, 255)` violated.\nValue: {number}");
-            Raised::new(ErrorCode::ConstraintViolated, message)
-        })?);
+        bytes.push(u8::try_from(number).map_err(|_| not_a_byte(&number))?);
     }
     Ok(Value::Bytes(vm.heap.add_bytes(bytes.into())))
 }

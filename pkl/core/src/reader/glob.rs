@@ -320,6 +320,9 @@ pub(super) fn refused(uri: &str, error: &ReadError) -> Failure {
         }
         ReadError::Failed(reason) => format!("I/O error resolving glob pattern `{uri}`.\n{reason}"),
         ReadError::Told { message, .. } => message.clone(),
+        ReadError::Detailed { code, message, detail } => {
+            return Raised::new(*code, message.clone()).with_detail(crate::Detail::clone(detail));
+        }
         other => format!("Cannot expand glob pattern `{uri}`: {other}"),
     };
     Raised::new(error.code(), message)

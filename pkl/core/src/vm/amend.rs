@@ -5,6 +5,7 @@ use rustc_hash::FxHashSet;
 use std::ptr::from_ref;
 
 use super::{Frame, Known, Vm};
+use crate::detail::{Detail, MemberKind};
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::heap::{Cache, Function, FunctionKind, Items, Object, Order, PropertyKey, Role, Sharing, Slot};
 use crate::ir::{Body, LazyBody, Member};
@@ -20,6 +21,7 @@ pub(crate) fn slot(member: &Member, definer: ObjectId, env: Option<EnvId>) -> Sl
 
 pub(crate) fn duplicate(name: &str) -> Failure {
     Raised::new(ErrorCode::DuplicateMember, format!("Duplicate definition of member `{name}`."))
+        .with_detail(Detail::DuplicateMember { name: name.into() })
 }
 
 /// Which members an object can have.
@@ -308,7 +310,8 @@ impl<'ir> Vm<'ir> {
                 let class = self.class_name(class);
                 let message =
                     format!("Object of type `{class}` cannot have a property (other than `default`).");
-                Err(Raised::new(ErrorCode::InvalidMember, message).with_hint(NO_PROPERTY))
+                let detail = Detail::MisplacedMember { class, kind: MemberKind::Property };
+                Err(Raised::new(ErrorCode::InvalidMember, message).with_hint(NO_PROPERTY).with_detail(detail))
             }
         };
         result.map_err(|error| error.locate(member.module, member.name_span))

@@ -4,6 +4,7 @@ use pkl_parser::Symbol;
 use smallvec::SmallVec;
 
 use super::{Frame, Known, Memo, Vm};
+use crate::detail::Detail;
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::heap::{ClassMethod, Function, FunctionKind};
 use crate::ir::{Code, ExprIx, Lambda, LambdaCode, Method, MethodKind, Parameter, Site};
@@ -103,7 +104,9 @@ impl<'ir> Vm<'ir> {
                 Some(class) => Err(self.unknown_method(class, name)),
                 None => {
                     let name = self.text_of(name);
-                    Err(Raised::new(ErrorCode::UnknownMethod, format!("Cannot find method `{name}`.")))
+                    let error =
+                        Raised::new(ErrorCode::UnknownMethod, format!("Cannot find method `{name}`."));
+                    Err(error.with_detail(Detail::UnknownMember { name, owner: None, similar: Vec::new() }))
                 }
             },
         }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use super::amend::slot;
 use super::{Known, Memo, Vm};
+use crate::detail::Detail;
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::heap::{Class, ClassKind, ClassMethod, ClassProperty, Object, PropertyKey, Role};
 use crate::ir::{ClassIr, ClassMembers, Code, ImportIr, IrId, MemberSource, ModuleIr, Site, Ty, TyIx};
@@ -314,7 +315,8 @@ impl<'ir> Vm<'ir> {
                     None => {
                         let (name, module) = (self.text_of(name), &self.module(target).ir.name);
                         let message = format!("Cannot find type `{name}` in module `{module}`.");
-                        Err(Raised::new(ErrorCode::UnknownType, message))
+                        Err(Raised::new(ErrorCode::UnknownType, message)
+                            .with_detail(Detail::UnknownType { name }))
                     }
                 }
             }
@@ -331,12 +333,12 @@ impl<'ir> Vm<'ir> {
             return self.unknown_type(module, name);
         }
         let declared = self.module(module).ir.names.properties.get(&name);
-        let message = if declared.is_some_and(|found| matches!(found.key, PropertyKey::Local(_))) {
-            format!("Expected `{text}` to be a module import, but it is not.")
-        } else {
-            format!("Cannot find module import `{text}`.")
-        };
-        Raised::new(ErrorCode::UnknownType, message)
+        if declared.is_some_and(|found| matches!(found.key, PropertyKey::Local(_))) {
+            let message = format!("Expected `{text}` to be a module import, but it is not.");
+            return Raised::new(ErrorCode::UnknownType, message);
+        }
+        Raised::new(ErrorCode::UnknownType, format!("Cannot find module import `{text}`."))
+            .with_detail(Detail::UnknownImport { name: text })
     }
 
     fn unknown_type(&self, module: ModuleId, name: Symbol) -> Failure {
@@ -350,7 +352,9 @@ impl<'ir> Vm<'ir> {
             "Searched in the following places:\n* Module `{}` and any supermodules\n* Module `pkl#base`",
             ir.name
         );
-        Raised::new(ErrorCode::UnknownType, format!("Cannot find type `{text}`.")).with_hint(hint)
+        Raised::new(ErrorCode::UnknownType, format!("Cannot find type `{text}`."))
+            .with_hint(hint)
+            .with_detail(Detail::UnknownType { name: text })
     }
 
     /// A type by its simple name: declared or imported here, of the base, or declared in what the module

@@ -4,6 +4,7 @@ use pkl_parser::Symbol;
 use std::sync::Arc;
 
 use super::Vm;
+use crate::detail::{Detail, Owner};
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::heap::{ClassKind, PropertyKey};
 use crate::ir::{Code, IrId, Member, Method};
@@ -24,27 +25,33 @@ impl Candidate {
     }
 }
 
-/// "Did you mean" with those candidates whose names are like `wanted`, or nothing.
-fn suggestions(wanted: &str, candidates: &[Candidate]) -> Option<String> {
-    let mut alike: Vec<(f64, &str)> = candidates
+/// The candidates whose names are like `wanted`, the most similar first.
+fn similar(wanted: &str, candidates: &[Candidate]) -> Vec<Arc<str>> {
+    let mut alike: Vec<(f64, &Arc<str>)> = candidates
         .iter()
-        .map(|candidate| (strsim::jaro_winkler(wanted, &candidate.name), &*candidate.shown))
+        .map(|candidate| (strsim::jaro_winkler(wanted, &candidate.name), &candidate.shown))
         .filter(|(likeness, _)| *likeness >= SIMILAR)
         .collect();
-    if alike.is_empty() {
-        return None;
-    }
     alike.sort_by(|(a, name_a), (b, name_b)| b.total_cmp(a).then(name_a.cmp(name_b)));
     alike.dedup_by(|(_, a), (_, b)| a == b);
-    let names: Vec<&str> = alike.into_iter().map(|(_, name)| name).collect();
-    Some(format!("Did you mean any of the following?\n{}", names.join("\n")))
+    alike.into_iter().map(|(_, name)| Arc::clone(name)).collect()
 }
 
-fn with_suggestions(error: Failure, wanted: &str, candidates: &[Candidate]) -> Failure {
-    match suggestions(wanted, candidates) {
-        Some(hint) => error.with_hint(hint),
-        None => error,
-    }
+/// "Did you mean" with these names, or nothing.
+fn suggestions(similar: &[Arc<str>]) -> Option<String> {
+    (!similar.is_empty()).then(|| format!("Did you mean any of the following?\n{}", similar.join("\n")))
+}
+
+/// Adds the detail of an unknown member to its error, and a hint if there are similar ones.
+fn with_similar(
+    mut error: Failure,
+    name: Arc<str>,
+    owner: Option<Owner>,
+    candidates: &[Candidate],
+) -> Failure {
+    let similar = similar(&name, candidates);
+    error.hint = suggestions(&similar);
+    error.with_detail(Detail::UnknownMember { name, owner, similar })
 }
 
 impl<'ir> Vm<'ir> {
@@ -111,7 +118,13 @@ impl<'ir> Vm<'ir> {
             Value::Object(object) if self.is_reference(object) => {
                 let (name, ty) = (self.text_of(name), self.type_name(receiver)?);
                 let message = format!("Cannot find property `{name}` in object of type `{ty}`.");
-                return Ok(Raised::new(ErrorCode::UnknownProperty, message));
+                let owner = Owner { name: ty.into(), is_module: false };
+                return Ok(with_similar(
+                    Raised::new(ErrorCode::UnknownProperty, message),
+                    name,
+                    Some(owner),
+                    &[],
+                ));
             }
             Value::Object(object) => Some(object),
             _ => None,
@@ -137,8 +150,10 @@ impl<'ir> Vm<'ir> {
         let names = self.property_names(object, class);
         let mut candidates: Vec<Candidate> = names.iter().cloned().map(Candidate::plain).collect();
         candidates.extend(self.method_candidates(class).into_iter().filter(|method| method.name != text));
-        if let Some(hint) = suggestions(&text, &candidates) {
-            return error.with_hint(hint);
+        let owner = Owner { name: Arc::clone(&class_name), is_module };
+        let error = with_similar(error, text, Some(owner), &candidates);
+        if error.hint.is_some() {
+            return error;
         }
         let place = if is_module { format!(" in module `{class_name}`") } else { String::new() };
         let names: Vec<&str> = names.iter().map(|name| &**name).collect();
@@ -152,7 +167,7 @@ impl<'ir> Vm<'ir> {
         let error = Raised::new(ErrorCode::UnknownProperty, format!("Cannot find property `{text}`."));
         let mut candidates = self.visible_candidates(code, this);
         candidates.retain(|candidate| candidate.name != text);
-        with_suggestions(error, &text, &candidates)
+        with_similar(error, text, None, &candidates)
     }
 
     /// A method that is neither in scope nor one of `this`.
@@ -166,7 +181,7 @@ impl<'ir> Vm<'ir> {
             }
         }
         let error = Raised::new(ErrorCode::UnknownMethod, format!("Cannot find method `{text}`."));
-        with_suggestions(error, &text, &candidates)
+        with_similar(error, text, None, &candidates)
     }
 
     /// Everything that a name without a receiver could mean.
@@ -202,10 +217,12 @@ impl<'ir> Vm<'ir> {
         let mut available: Vec<Arc<str>> = candidates.iter().map(|method| Arc::clone(&method.name)).collect();
         available.sort();
         candidates.extend(self.property_names(None, class).into_iter().map(Candidate::plain));
-        match suggestions(&text, &candidates) {
-            Some(hint) => error.with_hint(hint),
-            None => error.with_hint(format!("Available methods in {place}:\n{}", available.join("\n"))),
+        let owner = Owner { name: class_name, is_module: self.heap.class(class).kind == ClassKind::Module };
+        let error = with_similar(error, text, Some(owner), &candidates);
+        if error.hint.is_some() {
+            return error;
         }
+        error.with_hint(format!("Available methods in {place}:\n{}", available.join("\n")))
     }
 
     /// "Did you mean" with keys like `wanted`.
@@ -219,6 +236,6 @@ impl<'ir> Vm<'ir> {
             }
             _ => None,
         };
-        suggestions(&wanted, &keys.iter().filter_map(candidate).collect::<Vec<_>>())
+        suggestions(&similar(&wanted, &keys.iter().filter_map(candidate).collect::<Vec<_>>()))
     }
 }

@@ -3,6 +3,7 @@
 use super::amend::{Building, ObjectKind, duplicate, narrow, slot};
 use super::subscript::out_of_range;
 use super::{MemberRef, Vm};
+use crate::detail::{Detail, MemberKind};
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::heap::{Order, PropertyKey, Slot};
 use crate::ir::{Member, Op};
@@ -161,15 +162,19 @@ impl<'ir> Vm<'ir> {
         building.properties.push((key, slot));
     }
 
-    fn cannot_have(&self, class: ClassId, what: &str) -> Failure {
-        let message = format!("Object of type `{}` cannot have {what}.", self.class_name(class));
-        let hint = if what == "an entry" { NO_ENTRY } else { NO_ELEMENT };
-        Raised::new(ErrorCode::InvalidMember, message).with_hint(hint)
+    fn cannot_have(&self, class: ClassId, kind: MemberKind) -> Failure {
+        let (what, hint) =
+            if kind == MemberKind::Entry { ("an entry", NO_ENTRY) } else { ("an element", NO_ELEMENT) };
+        let class = self.class_name(class);
+        let message = format!("Object of type `{class}` cannot have {what}.");
+        Raised::new(ErrorCode::InvalidMember, message)
+            .with_hint(hint)
+            .with_detail(Detail::MisplacedMember { class, kind })
     }
 
     pub(super) fn add_element(&mut self, building: &mut Building<'ir>, slot: Slot<'ir>) -> Result<()> {
         if !matches!(building.kind, ObjectKind::Dynamic | ObjectKind::Listing) {
-            return Err(self.cannot_have(building.class, "an element"));
+            return Err(self.cannot_have(building.class, MemberKind::Element));
         }
         let index = narrow(building.items.elements.len());
         if building.generated && !building.items.entries.is_empty() {
@@ -190,7 +195,7 @@ impl<'ir> Vm<'ir> {
 
     fn add_entry(&mut self, building: &mut Building<'ir>, key: Value, slot: Slot<'ir>) -> Result<()> {
         match (building.kind, key) {
-            (ObjectKind::Typed, _) => Err(self.cannot_have(building.class, "an entry")),
+            (ObjectKind::Typed, _) => Err(self.cannot_have(building.class, MemberKind::Entry)),
             (ObjectKind::Listing | ObjectKind::Dynamic, Value::Int(index)) => {
                 let count = match building.kind {
                     ObjectKind::Dynamic if building.generated => building.items.elements.len(),
@@ -209,7 +214,8 @@ impl<'ir> Vm<'ir> {
                 let class = self.class_of(other)?;
                 let name = self.class_name(class);
                 let message = format!("Expected key of type `Int`, but got type `{name}`.");
-                Err(Raised::new(ErrorCode::TypeMismatch, message))
+                Err(Raised::new(ErrorCode::TypeMismatch, message)
+                    .with_detail(Detail::WrongKeyType { actual: name }))
             }
             _ => self.put_entry(building, key, slot),
         }

@@ -6,6 +6,7 @@ use pkl_parser::ast::ModifierKind;
 use super::amend::ObjectKind;
 use super::spread::Spread;
 use super::{MemberRef, Vm};
+use crate::detail::Detail;
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::heap::{Order, Properties, PropertyKey};
 use crate::ir::MemberSource;
@@ -147,7 +148,7 @@ impl Vm<'_> {
             "The evaluation needs more than {} MiB of memory.",
             self.limits().memory.div_ceil(1 << 20)
         );
-        Raised::new(ErrorCode::LimitExceeded, message)
+        Raised::new(ErrorCode::LimitExceeded, message).with_detail(Detail::MemoryLimit)
     }
 
     pub(crate) fn not_iterable(&mut self, value: Value) -> Result<Failure> {
@@ -155,7 +156,7 @@ impl Vm<'_> {
         let name = self.class_name(class);
         let shown = self.show_shallow(value)?;
         let message = format!("Cannot iterate over value of type `{name}`.\nValue: {shown}");
-        Ok(Raised::new(ErrorCode::TypeMismatch, message))
+        Ok(Raised::new(ErrorCode::TypeMismatch, message).with_detail(Detail::NotIterable { actual: name }))
     }
 
     /// The members that spreading a value adds.
@@ -163,7 +164,7 @@ impl Vm<'_> {
         match value {
             Value::Null(_) => {
                 let error = Raised::new(ErrorCode::TypeMismatch, "Cannot iterate over value of type `Null`.");
-                Err(error)
+                Err(error.with_detail(Detail::NotIterable { actual: "Null".into() }))
             }
             Value::Object(object) => {
                 let class = self.heap.object(object).class;

@@ -113,10 +113,9 @@ impl<'ir> Vm<'ir> {
                         }
                         Value::Int(_) => {
                             let shown = self.show(value)?;
-                            let message =
-                                format!("Type constraint `isBetween(0, 255)` violated.\nValue: {shown}");
-                            return Err(Raised::new(ErrorCode::ConstraintViolated, message)
-                                .locate(code.module, code.spans[*arg as usize]));
+                            return Err(
+                                super::not_a_byte(&shown).locate(code.module, code.spans[*arg as usize])
+                            );
                         }
                         other => {
                             let class = self.known(Known::Int)?;

@@ -5,6 +5,7 @@ use smallvec::SmallVec;
 
 use super::types::is_negative;
 use super::{Frame, Known, Vm, stack_overflow};
+use crate::detail::Detail;
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::heap::{Cache, PropertyKey, Role, Sharing, Slot};
 use crate::ir::{Expr, Member, MemberSource};
@@ -503,7 +504,8 @@ impl<'ir> Vm<'ir> {
     pub(crate) fn undefined(&self, member: &'ir Member, this: Value) -> Failure {
         let name = member.name.map(|name| self.text_of(name)).unwrap_or_default();
         let message = format!("Tried to read property `{name}` but its value is undefined.");
-        let mut error = Raised::new(ErrorCode::UndefinedValue, message);
+        let mut error =
+            Raised::new(ErrorCode::UndefinedValue, message).with_detail(Detail::UndefinedProperty { name });
         if let (Value::Object(object), Some(name)) = (this, member.name) {
             error.undefined = Some((object, name));
         }

@@ -41,12 +41,14 @@ pub(crate) use iterate::MemberKey;
 pub(crate) use known::{Known, Words};
 pub(crate) use members::MemberRef;
 pub(crate) use modules::ModuleState;
+pub(crate) use types::not_a_byte;
 
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
 use std::time::Instant;
 
 use crate::ahead::Ahead;
+use crate::detail::Detail;
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::heap::Heap;
 use crate::host::{Limits, TraceMode};
@@ -249,7 +251,7 @@ impl<'ir> Vm<'ir> {
         if self.deadline.is_some_and(|deadline| Instant::now() > deadline) {
             let time = self.limits.time.unwrap_or_default();
             let message = format!("Evaluation timed out after {} second(s).", time.as_secs_f64());
-            return Err(Raised::new(ErrorCode::LimitExceeded, message));
+            return Err(Raised::new(ErrorCode::LimitExceeded, message).with_detail(Detail::TimeLimit));
         }
         self.check_cancellation()
     }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use super::Vm;
 use super::classes::Owner;
+use crate::detail::Detail;
 use crate::error::{ErrorCode, Raised, Result};
 use crate::heap::{Class, ClassKind, Object, PropertyKey, Role, Shapes, TypeAlias};
 use crate::ir::{MemberSource, ModuleIr};
@@ -404,16 +405,18 @@ fn check_amending(ir: &ModuleIr) -> Result<()> {
             ModuleMember::Method(id) if !local(ir.ast[id].modifiers) => ("method", ir.ast[id].name.span),
             ModuleMember::Property(id) => {
                 let property = &ir.ast[id];
-                let message = match (local(property.modifiers), property.value) {
+                let invalid = |message| Raised::new(ErrorCode::InvalidDeclaration, message);
+                let error = match (local(property.modifiers), property.value) {
                     (false, _) if property.ty.is_some() => {
-                        "A non-local object property cannot have a type annotation."
+                        invalid("A non-local object property cannot have a type annotation.")
+                            .with_detail(Detail::NonLocalTypedProperty)
                     }
-                    (true, PropertyValue::Bodies(_)) => "A local property definition cannot be amended.",
+                    (true, PropertyValue::Bodies(_)) => {
+                        invalid("A local property definition cannot be amended.")
+                    }
                     _ => continue,
                 };
-                return Err(Raised::new(ErrorCode::InvalidDeclaration, message)
-                    .locate(ir.id, ir.ast[id].name.span)
-                    .leave(|| ir.name.to_string()));
+                return Err(error.locate(ir.id, ir.ast[id].name.span).leave(|| ir.name.to_string()));
             }
             _ => continue,
         };
@@ -422,6 +425,7 @@ fn check_amending(ir: &ModuleIr) -> Result<()> {
         let message = format!("{name} needs a `local` modifier.");
         return Err(Raised::new(ErrorCode::InvalidDeclaration, message)
             .with_hint(format!("To define a non-local {what}, {NEEDS_LOCAL}"))
+            .with_detail(Detail::NonLocalDeclaration)
             .locate(ir.id, span)
             .leave(|| ir.name.to_string()));
     }

@@ -2,8 +2,10 @@
 
 use pkl_data::number::Number;
 use std::cmp::Ordering;
+use std::sync::Arc;
 
 use super::Vm;
+use crate::detail::Detail;
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::ir::{BinaryOp, UnaryOp};
 use crate::mutants::mutant;
@@ -310,7 +312,7 @@ impl Vm<'_> {
         let class = self.class_of(value)?;
         let (name, shown) = (self.class_name(class), self.show_shallow(value)?);
         let message = format!("Operator `{op}` is not defined for operand type `{name}`.\nOperand: {shown}");
-        Ok(Raised::new(ErrorCode::InvalidOperands, message))
+        Ok(wrong_operands(message, op, vec![name]))
     }
 
     pub(crate) fn invalid_left_operand(&mut self, op: &str, value: Value) -> Result<Failure> {
@@ -318,7 +320,7 @@ impl Vm<'_> {
         let (name, shown) = (self.class_name(class), self.show_shallow(value)?);
         let message =
             format!("Operator `{op}` is not defined for left operand type `{name}`.\nLeft operand: {shown}");
-        Ok(Raised::new(ErrorCode::InvalidOperands, message))
+        Ok(wrong_operands(message, op, vec![name]))
     }
 
     pub(crate) fn invalid_operands(&mut self, op: &str, left: Value, right: Value) -> Result<Failure> {
@@ -327,8 +329,13 @@ impl Vm<'_> {
         let message = format!(
             "Operator `{op}` is not defined for operand types `{left_name}` and `{right_name}`.\nLeft operand : {left}\nRight operand: {right}"
         );
-        Ok(Raised::new(ErrorCode::InvalidOperands, message))
+        Ok(wrong_operands(message, op, vec![left_name.into(), right_name.into()]))
     }
+}
+
+fn wrong_operands(message: String, operator: &str, operands: Vec<Arc<str>>) -> Failure {
+    Raised::new(ErrorCode::InvalidOperands, message)
+        .with_detail(Detail::WrongOperands { operator: operator.into(), operands })
 }
 
 fn whole<U: pkl_data::units::Unit>(amount: pkl_data::units::Amount<U>) -> pkl_data::units::Amount<U> {

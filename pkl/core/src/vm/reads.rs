@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::{Known, Vm};
+use crate::detail::Detail;
 use crate::error::{ErrorCode, Raised, Result};
 use crate::heap::Items;
 use crate::host::Resource;
@@ -85,7 +86,8 @@ impl<'ir> Vm<'ir> {
             None if kind == ReadKind::Nullable && absolute.is_some() => Ok(Value::NULL),
             None => {
                 let message = format!("Cannot find resource `{text}`.");
-                Err(Raised::new(ErrorCode::NotFound, message))
+                Err(Raised::new(ErrorCode::NotFound, message)
+                    .with_detail(Detail::UnknownResource { uri: text }))
             }
         }
     }

@@ -2,6 +2,7 @@
 
 use super::Vm;
 use super::amend::{Building, ObjectKind};
+use crate::detail::Detail;
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::heap::PropertyKey;
 use crate::ir::Member;
@@ -100,15 +101,12 @@ impl<'ir> Vm<'ir> {
 
 /// A duplicate that a spread makes.
 fn spread_over(mut error: Failure, what: &str) -> Failure {
-    if error.code == ErrorCode::DuplicateMember
-        && let Some(name) = error
-            .message
-            .strip_prefix("Duplicate definition of member ")
-            .and_then(|rest| rest.strip_suffix('.'))
-    {
+    if let Some(Detail::DuplicateMember { name }) = &error.detail {
         error.message = format!(
-            "Cannot spread object because the enclosing object already has a declaration of {what}{name}."
+            "Cannot spread object because the enclosing object already has a declaration of {what}`{name}`."
         );
+        // The name has one definition in the source; the other comes from a value.
+        error.detail = None;
     }
     error
 }

@@ -5,6 +5,7 @@ use pkl_parser::ast::ModifierKind;
 
 use super::amend::ObjectKind;
 use super::{Frame, Known, MemberRef, Resolved, Vm};
+use crate::detail::Detail;
 use crate::error::{ErrorCode, Raised, Result};
 use crate::heap::{Cache, ClassKind, Function, FunctionKind, PropertyKey};
 use crate::ir::{Code, Member, MemberSource, Ty, TyIx};
@@ -141,7 +142,8 @@ impl<'ir> Vm<'ir> {
             Some(value) => Ok(value),
             None => {
                 let message = "Tried to read property `default` but its value is undefined.";
-                let error = Raised::new(ErrorCode::UndefinedValue, message);
+                let error = Raised::new(ErrorCode::UndefinedValue, message)
+                    .with_detail(Detail::UndefinedProperty { name: "default".into() });
                 Err(error
                     .locate(kept.code.module, kept.code.type_spans[kept.ty as usize])
                     .leave(|| "default".to_owned()))

@@ -1,10 +1,12 @@
 //! Checking values to types.
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use std::sync::Arc;
 
 use super::amend::ObjectKind;
 use super::force::Undefined;
 use super::{Frame, Known, Resolved, Vm};
+use crate::detail::Detail;
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::heap::ClassKind;
 use crate::ir::{Code, Ty, TyIx};
@@ -261,7 +263,7 @@ impl<'ir> Vm<'ir> {
                 let shown = self.show_shallow(value)?;
                 let text = span.text(&module.source);
                 let message = format!("Type constraint `{text}` violated.\nValue: {shown}");
-                Err(Raised::new(ErrorCode::ConstraintViolated, message).locate(code.module, span))
+                Err(violated(message, text).locate(code.module, span))
             }
             other => {
                 let class = self.class_of(other)?;
@@ -269,7 +271,7 @@ impl<'ir> Vm<'ir> {
                 let message = format!(
                     "Expected value of type `Boolean` or `Function`, but got type `{name}`.\nValue: {shown}"
                 );
-                let error = Raised::new(ErrorCode::TypeMismatch, message);
+                let error = wrong_type(message, "Boolean | Function", name);
                 Err(fatal(error.locate(code.module, code.spans[constraint as usize])))
             }
         }
@@ -503,12 +505,30 @@ impl<'ir> Vm<'ir> {
     pub(crate) fn mismatch_text(&mut self, expected: &str, value: Value) -> Result<Failure> {
         if value.is_null() {
             let message = format!("Expected value of type `{expected}`, but got `null`.");
-            return Ok(Raised::new(ErrorCode::TypeMismatch, message));
+            return Ok(wrong_type(message, expected, "Null".into()));
         }
         let (name, shown) = (self.type_name(value)?, self.show_shallow(value)?);
         let message = format!("Expected value of type `{expected}`, but got type `{name}`.\nValue: {shown}");
-        Ok(Raised::new(ErrorCode::TypeMismatch, message))
+        Ok(wrong_type(message, expected, name.into()))
     }
+}
+
+/// The error for a value of the class `actual`, where the type `expected` is declared.
+pub(super) fn wrong_type(message: String, expected: &str, actual: Arc<str>) -> Failure {
+    Raised::new(ErrorCode::TypeMismatch, message)
+        .with_detail(Detail::WrongType { expected: expected.into(), actual })
+}
+
+/// The error for the constraint with this source text.
+fn violated(message: String, source: &str) -> Failure {
+    Raised::new(ErrorCode::ConstraintViolated, message)
+        .with_detail(Detail::ViolatedConstraint { source: source.into() })
+}
+
+/// The error for an integer that is no byte.
+pub(crate) fn not_a_byte(shown: &dyn std::fmt::Display) -> Failure {
+    let source = "isBetween(0, 255)";
+    violated(format!("Type constraint `{source}` violated.\nValue: {shown}"), source)
 }
 
 /// An error that isn't about the type, whatever it says.

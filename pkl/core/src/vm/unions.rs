@@ -1,8 +1,8 @@
 //! Unions: which of its types a value has, and what is said if it has none of them.
 
-use super::types::{Mode, is_negative};
+use super::types::{Mode, is_negative, wrong_type};
 use super::{Frame, Resolved, Vm};
-use crate::error::{ErrorCode, Failure, Raised, Result};
+use crate::error::{Failure, Result};
 use crate::ir::{Code, Ty, TyIx};
 use crate::mutants::mutant;
 use crate::value::{ClassId, Value};
@@ -98,7 +98,7 @@ impl<'ir> Vm<'ir> {
                 format!("* Value is not of type `{text}` because:\n  {reason}")
             })
             .collect();
-        Err(Raised::new(ErrorCode::TypeMismatch, message).with_hint(told.join("\n\n")))
+        Err(wrong_type(message, text, name).with_hint(told.join("\n\n")))
     }
 
     /// A value of a union or of a string literal's type was expected.
@@ -109,7 +109,7 @@ impl<'ir> Vm<'ir> {
             }
             let shown = self.show_shallow(value)?;
             let message = format!("Expected value of type `{text}`, but got `{shown}`.");
-            return Ok(Raised::new(ErrorCode::TypeMismatch, message));
+            return Ok(wrong_type(message, &text, "String".into()));
         }
         let module = self.store.module(code.module);
         let text = code.type_spans[ty as usize].text(&module.source).to_owned();
@@ -120,7 +120,7 @@ impl<'ir> Vm<'ir> {
             _ => format!("type `{name}`"),
         };
         let message = format!("Expected value of type `{text}`, but got {got}.\nValue: {shown}");
-        Ok(Raised::new(ErrorCode::TypeMismatch, message))
+        Ok(wrong_type(message, &text, name))
     }
 
     /// Whether a value isn't of a type because of its class, or of which string it is: no reason to tell.

@@ -6,6 +6,7 @@ mod cancellation;
 mod command;
 mod corpus;
 mod depth;
+mod details;
 mod engine;
 mod hostile;
 mod memory;

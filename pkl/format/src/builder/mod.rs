@@ -284,6 +284,7 @@ impl<'s> Builder<'s> {
                 message: format!("Nested too deeply to be formatted: more than {MAX_DEPTH} levels."),
                 span,
                 hint: None,
+                detail: None,
             }));
             return;
         }

@@ -7,7 +7,7 @@ use crate::ast::{
     Ast, Body, BodyId, ClassMember, ExprId, ExprKind, Import, List, Module, ModuleMember, Name, ObjectMember,
     ObjectMemberKind, Parameter, StringPart, StringPartKind, TypeParameter, UnaryOp,
 };
-use crate::{DiagnosticCode, Span, Symbol};
+use crate::{Diagnostic, DiagnosticCode, Span, Symbol, SyntaxDetail};
 
 /// A key of an entry that is known without evaluation.
 #[derive(Debug, PartialEq, Eq, Hash)]
@@ -129,7 +129,9 @@ impl Checker<'_> {
 
     fn duplicate(&mut self, span: Span, shown: &str) {
         let text = format!("Duplicate definition of member `{shown}`.");
-        self.report(DiagnosticCode::DuplicateDefinition, span, &text);
+        let detail = Some(SyntaxDetail::DuplicateMember { name: shown.into() });
+        self.diagnostics
+            .push(Diagnostic { detail, ..Diagnostic::new(DiagnosticCode::DuplicateDefinition, span, &text) });
     }
 }
 

@@ -3,7 +3,7 @@
 use super::Parser;
 use super::operator::{Infix, infix};
 use crate::ast::{BinaryOp, ExprId, ExprKind, List, MemberAccess, UnaryOp};
-use crate::{DiagnosticCode, TokenKind};
+use crate::{DiagnosticCode, SyntaxDetail, TokenKind};
 
 impl Parser<'_> {
     /// An expression. If none begins here, `expected` is named in the report.
@@ -169,7 +169,9 @@ impl Parser<'_> {
                  parentheses. Try: `({}) {{ ... }}`",
                 expr.span.text(self.source)
             );
-            self.report(DiagnosticCode::UnexpectedToken, self.token().span, &text);
+            self.with_detail(SyntaxDetail::UnexpectedToken { expected: None }, |parser| {
+                parser.report(DiagnosticCode::UnexpectedToken, parser.token().span, &text);
+            });
         }
     }
 }

@@ -5,7 +5,7 @@ use crate::ast::{
     Annotation, BodyId, ClassBody, ClassMember, DocComment, List, Method, MethodId, Modifier, ModifierKind,
     Name, Property, PropertyId, PropertyValue, TypeId, TypeParameter, Variance,
 };
-use crate::{DiagnosticCode, TokenKind};
+use crate::{DiagnosticCode, SyntaxDetail, TokenKind};
 
 pub(super) const DANGLING_DOC_COMMENT: &str = "Dangling documentation comment.\n\nDocumentation comments must be \
     attached to modules, classes, typealiases, methods, or properties.";
@@ -134,11 +134,10 @@ impl Parser<'_> {
                 if ty.is_none() && self.is_lexed_wrongly() {
                     self.panicking = true;
                 } else if ty.is_none() {
-                    self.fail(
-                        DiagnosticCode::UnexpectedToken,
-                        name.span,
-                        "Invalid property definition. Expected a type annotation, `=` or `{`.",
-                    );
+                    let text = "Invalid property definition. Expected a type annotation, `=` or `{`.";
+                    self.with_detail(SyntaxDetail::IncompleteProperty, |parser| {
+                        parser.fail(DiagnosticCode::UnexpectedToken, name.span, text);
+                    });
                 }
                 PropertyValue::None
             }

@@ -19,7 +19,7 @@ use cursor::Significant;
 use rustc_hash::FxHashMap;
 
 use crate::ast::{Ast, Expr, ExprId, ExprKind, Module, Name, Type, TypeId, TypeKind};
-use crate::{Diagnostic, DiagnosticCode, Interner, MAX_DEPTH, Parsed, Span, Symbol, TokenKind};
+use crate::{Diagnostic, DiagnosticCode, Interner, MAX_DEPTH, Parsed, Span, Symbol, SyntaxDetail, TokenKind};
 
 /// The error for something at the top of a module that begins no member.
 pub(crate) const NO_MEMBER: &str =
@@ -187,7 +187,27 @@ impl<'s> Parser<'s> {
         let shown = if token.kind == TokenKind::End { "EOF" } else { self.shown() };
         let elsewhere = token.kind == TokenKind::End || token.before.has_newline();
         let place = if elsewhere { self.here() } else { token.span };
-        self.fail_at(place, &format!("Unexpected token `{shown}`. Expected {expected}."));
+        self.unexpected_token(place, shown, Some(expected));
+    }
+
+    /// Reports a token, and panics. `expected` has the tokens that belong there, each in backticks.
+    fn unexpected_token(&mut self, place: Span, shown: &str, expected: Option<&str>) {
+        let text = match expected {
+            Some(expected) => format!("Unexpected token `{shown}`. Expected {expected}."),
+            None => format!("Unexpected token `{shown}`."),
+        };
+        let tokens = expected.and_then(|tokens| tokens.strip_prefix('`')?.strip_suffix('`'));
+        let expected = tokens.filter(|tokens| !tokens.contains('`')).map(Box::from);
+        self.with_detail(SyntaxDetail::UnexpectedToken { expected }, |parser| parser.fail_at(place, &text));
+    }
+
+    /// Adds a detail to the diagnostic that `report` makes. While the parser panics, it makes none.
+    fn with_detail(&mut self, detail: SyntaxDetail, report: impl FnOnce(&mut Self)) {
+        let position = self.diagnostics.len();
+        report(self);
+        if let Some(diagnostic) = self.diagnostics.get_mut(position) {
+            diagnostic.detail = Some(detail);
+        }
     }
 
     /// Whether the lexer reported the next token, a number, or characters before it. Then that is why it doesn't
@@ -277,8 +297,7 @@ impl<'s> Parser<'s> {
         if self.at_keyword() {
             self.keyword_as_name();
         } else {
-            let text = format!("Unexpected token `{}`. Expected `identifier`.", self.shown());
-            self.fail_here(&text);
+            self.unexpected_token(self.token().span, self.shown(), Some("`identifier`"));
         }
         None
     }

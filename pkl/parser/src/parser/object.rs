@@ -6,7 +6,7 @@ use crate::ast::{
     Body, BodyId, ExprId, List, MemberValue, MethodId, Name, ObjectMember, ObjectMemberKind, Parameter,
     PropertyValue,
 };
-use crate::{DiagnosticCode, TokenKind};
+use crate::{DiagnosticCode, SyntaxDetail, TokenKind};
 
 impl Parser<'_> {
     /// `{ … }`, or a report that it was expected.
@@ -183,7 +183,9 @@ impl Parser<'_> {
         if !second.before.is_none() && second.kind == TokenKind::RightBracket {
             let span = first.span.to(second.span);
             let text = format!("Unexpected token `{}`. Expected `]]`.", span.text(self.source));
-            return self.fail(DiagnosticCode::UnexpectedToken, span, &text);
+            let detail = SyntaxDetail::UnexpectedToken { expected: Some("]]".into()) };
+            return self
+                .with_detail(detail, |parser| parser.fail(DiagnosticCode::UnexpectedToken, span, &text));
         }
         if !self.eat(TokenKind::RightBracket) {
             self.unexpected("`]]`");

@@ -50,11 +50,7 @@ impl Parser<'_> {
         if self.at(TokenKind::End) {
             return self.unexpected_end(self.here());
         }
-        let text = match expected {
-            Some(expected) => format!("Unexpected token `{}`. Expected {expected}.", self.shown()),
-            None => format!("Unexpected token `{}`.", self.shown()),
-        };
-        self.fail_here(&text);
+        self.unexpected_token(self.token().span, self.shown(), expected);
     }
 
     fn keyword(&mut self, kind: ExprKind) -> ExprKind {

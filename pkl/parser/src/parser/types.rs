@@ -105,8 +105,7 @@ impl Parser<'_> {
             }
             TokenKind::LeftParen => self.type_in_parens(),
             _ => {
-                let text = format!("Unexpected token `{}`. Expected {expected}.", self.shown());
-                self.fail_here(&text);
+                self.unexpected_token(self.token().span, self.shown(), Some(expected));
                 return (self.error_type(), false);
             }
         };

@@ -130,7 +130,7 @@ fn produce(evaluator: &Evaluator, case: &Case, render: &Render) -> Result<Produc
 /// An error as expectations have it.
 fn told(error: &LoadError, directory: &Path) -> Failure {
     match error {
-        LoadError::Evaluation(error) => failure(error, directory),
+        LoadError::Evaluation(error) => failure(&Error::from(*error.clone()), directory),
         error => Failure { message: error.to_string(), hints: Vec::new(), place: None },
     }
 }
