@@ -13,10 +13,7 @@ impl TryFrom<String> for Expression {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
-        if text.trim().is_empty() {
-            return Err("an expression must not be empty".to_owned());
-        }
-        Scanner { rest: &text, open: Vec::new() }.scan()?;
+        check(&text).map_err(|rule| format!("an expression {rule}"))?;
         Ok(Self(text))
     }
 }
@@ -40,9 +37,8 @@ impl TryFrom<String> for TypeText {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
-        Expression::try_from(text)
-            .map(|Expression(text)| Self(text))
-            .map_err(|problem| problem.replace("an expression", "a type"))
+        check(&text).map_err(|rule| format!("a type {rule}"))?;
+        Ok(Self(text))
     }
 }
 
@@ -50,6 +46,14 @@ impl TypeText {
     pub(crate) fn as_str(&self) -> &str {
         &self.0
     }
+}
+
+/// Checks that a text can stand between parentheses. The error is the broken rule, without its subject.
+fn check(text: &str) -> Result<(), String> {
+    if text.trim().is_empty() {
+        return Err("must not be empty".to_owned());
+    }
+    Scanner { rest: text, open: Vec::new() }.scan()
 }
 
 /// Reads a text as PostgreSQL's lexer does, as far as quotes, comments and brackets go.
@@ -72,7 +76,7 @@ impl Scanner<'_> {
             }
         }
         match self.open.pop() {
-            Some(bracket) => Err(format!("an expression must close its `{bracket}`")),
+            Some(bracket) => Err(format!("must close its `{bracket}`")),
             None => Ok(()),
         }
     }
@@ -86,7 +90,7 @@ impl Scanner<'_> {
             _ if !rest.starts_with('\'') => Ok(()),
             "e" | "E" => self.quoted('\'', true),
             "b" | "B" | "x" | "X" | "n" | "N" => self.quoted('\'', false),
-            _ => Err(format!("an expression must have a space between `{word}` and the quote after it")),
+            _ => Err(format!("must have a space between `{word}` and the quote after it")),
         }
     }
 
@@ -96,26 +100,26 @@ impl Scanner<'_> {
         let (number, rest) = self.rest.split_at(end);
         self.rest = rest;
         if rest.starts_with(['\'', '"', '$']) {
-            return Err(format!("an expression must have a space after the number `{number}`"));
+            return Err(format!("must have a space after the number `{number}`"));
         }
         Ok(())
     }
 
     fn plain(&mut self, next: char) -> Result<(), String> {
         if self.rest.starts_with("--") || self.rest.starts_with("/*") {
-            return Err("an expression must not contain a comment".to_owned());
+            return Err("must not contain a comment".to_owned());
         }
         match next {
-            '\0' => return Err("an expression must not contain the character U+0000".to_owned()),
-            ';' => return Err("an expression must not contain a semicolon".to_owned()),
+            '\0' => return Err("must not contain the character U+0000".to_owned()),
+            ';' => return Err("must not contain a semicolon".to_owned()),
             '(' => self.open.push(')'),
             '[' => self.open.push(']'),
             ')' | ']' if self.open.pop() != Some(next) => {
-                return Err(format!("an expression must not close a `{next}` that it did not open"));
+                return Err(format!("must not close a `{next}` that it did not open"));
             }
             // Between the parentheses that it stands in, this would begin another element.
             ',' if self.open.is_empty() => {
-                return Err("an expression must not have a comma outside of parentheses".to_owned());
+                return Err("must not have a comma outside of parentheses".to_owned());
             }
             _ => {}
         }
@@ -128,7 +132,7 @@ impl Scanner<'_> {
         let mut characters = self.rest.char_indices().skip(1).peekable();
         while let Some((at, next)) = characters.next() {
             if next == '\0' {
-                return Err("an expression must not contain the character U+0000".to_owned());
+                return Err("must not contain the character U+0000".to_owned());
             }
             if escapes && next == '\\' {
                 characters.next();
@@ -137,7 +141,7 @@ impl Scanner<'_> {
                 return Ok(());
             }
         }
-        Err(format!("an expression must close its `{quote}`"))
+        Err(format!("must close its `{quote}`"))
     }
 
     /// Steps over a dollar-quoted text. A `$` that quotes nothing is a parameter, which no
@@ -149,11 +153,11 @@ impl Scanner<'_> {
             word.chars().all(is_word) && !word.starts_with(|first: char| first.is_ascii_digit())
         };
         let Some(tag) = tag.filter(is_tag) else {
-            return Err("an expression must not contain a parameter".to_owned());
+            return Err("must not contain a parameter".to_owned());
         };
         let body = &self.rest[tag.len()..];
         let Some(end) = body.find(tag) else {
-            return Err(format!("an expression must close its `{tag}`"));
+            return Err(format!("must close its `{tag}`"));
         };
         self.rest = &body[end + tag.len()..];
         Ok(())

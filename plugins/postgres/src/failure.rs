@@ -1,13 +1,14 @@
 //! What went wrong, in the protocol's codes.
 
 use formwork_libpq::{Rejection, tls_error};
+use formwork_model::Path;
 use formwork_plugin::OperationErrorCode::{
     self, AccessDenied, AlreadyExists, InternalFailure, InvalidRequest, NotFound, NotStabilized,
     ServiceUnavailable, Throttling,
 };
 use std::error::Error;
 use std::io;
-use tokio_postgres::error::DbError;
+use tokio_postgres::error::{DbError, SqlState};
 
 pub(crate) use formwork_libpq::is_lost;
 
@@ -20,6 +21,8 @@ pub(crate) enum Failure {
         code: OperationErrorCode,
         /// For a person.
         message: String,
+        /// The cause, if it is one that the plugin acts on.
+        cause: Option<Cause>,
     },
     /// Another session was in the way. The transaction did nothing and can be run again at once.
     Blocked {
@@ -33,9 +36,18 @@ pub(crate) enum Failure {
     },
 }
 
+/// A cause of a refusal that its code does not give.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Cause {
+    /// The SQLSTATE is the one under which `PgBouncer` reports all its errors.
+    Pooler,
+    /// A declared value is present, and has the wrong type.
+    WrongValue(Path),
+}
+
 impl Failure {
     pub(crate) fn new(code: OperationErrorCode, message: impl Into<String>) -> Self {
-        Self::Refused { code, message: message.into() }
+        Self::Refused { code, message: message.into(), cause: None }
     }
 
     pub(crate) fn invalid(message: impl Into<String>) -> Self {
@@ -53,7 +65,7 @@ impl Failure {
 
     /// Whether this has the SQLSTATE under which `PgBouncer` reports all its errors.
     pub(crate) fn is_of_pooler(&self) -> bool {
-        matches!(self, Self::Refused { message, .. } if message.ends_with("(SQLSTATE 08P01)"))
+        matches!(self, Self::Refused { cause: Some(Cause::Pooler), .. })
     }
 
     /// Whether the server rejected the statement itself, so that trying again would not help.
@@ -65,7 +77,7 @@ impl Failure {
     /// the declaration refers to.
     pub(crate) fn of_update(self) -> Self {
         match self {
-            Self::Refused { code: NotFound, message } => Self::invalid(message),
+            Self::Refused { code: NotFound, message, .. } => Self::invalid(message),
             other => other,
         }
     }
@@ -84,7 +96,8 @@ impl From<tokio_postgres::Error> for Failure {
                      the target's configuration (`PlaintextPasswords` in a template)",
                 );
             }
-            return Self::new(code_of(said), in_words(said));
+            let cause = (*said.code() == SqlState::PROTOCOL_VIOLATION).then_some(Cause::Pooler);
+            return Self::Refused { code: code_of(said), message: in_words(said), cause };
         }
         let advice = tls_error(&error).and_then(Rejection::of).map(crate::tls::advice);
         let cause = advice.map_or_else(|| innermost(&error), str::to_owned);

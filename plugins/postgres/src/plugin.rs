@@ -78,7 +78,7 @@ impl Ended {
 impl From<Failure> for Ended {
     fn from(failure: Failure) -> Self {
         match failure {
-            Failure::Refused { code, message } => Self::Failed { code, message },
+            Failure::Refused { code, message, .. } => Self::Failed { code, message },
             Failure::Blocked { message } => {
                 let message = format!("another session holds a lock that this change needs: {message}");
                 Self::Failed { code: OperationErrorCode::NotStabilized, message }

@@ -192,7 +192,9 @@ impl Pool {
         match tokio::time::timeout(self.target.connect_timeout, connecting).await {
             Ok(Ok(connection)) => Ok(connection),
             Ok(Err(error)) => Err(match Failure::from(error) {
-                Failure::Refused { code, message } => Failure::new(code, format!("{}: {message}", place())),
+                Failure::Refused { code, message, cause } => {
+                    Failure::Refused { code, message: format!("{}: {message}", place()), cause }
+                }
                 other => other,
             }),
             Err(_) => {

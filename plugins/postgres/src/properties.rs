@@ -1,6 +1,6 @@
 //! Declared properties, read strictly.
 
-use crate::failure::Failure;
+use crate::failure::{Cause, Failure};
 use formwork_model::{Json, Path, Secret};
 use serde::de::DeserializeOwned;
 use std::collections::BTreeSet;
@@ -48,8 +48,27 @@ pub(crate) fn without_kept(desired: &Secret<Json>, kept: &[Path]) -> Secret<Json
 pub(crate) fn read<T: DeserializeOwned>(properties: &Json) -> Result<T, Failure> {
     serde_path_to_error::deserialize(properties).map_err(|error| {
         let at = error.path().to_string();
-        let place = if at == "." { String::new() } else { format!("`{at}`: ") };
-        Failure::invalid(format!("{place}{}", error.inner()))
+        let problem = error.inner().to_string();
+        if at == "." {
+            return Failure::invalid(problem);
+        }
+        let is_wrong = WRONG_VALUE.iter().any(|start| problem.starts_with(start));
+        Failure::Refused {
+            code: formwork_plugin::OperationErrorCode::InvalidRequest,
+            message: format!("`{at}`: {problem}"),
+            cause: is_wrong.then(|| Cause::WrongValue(path(&at))),
+        }
+    })
+}
+
+/// The beginnings of serde's messages about a value that is present and wrong. Its errors have no code.
+const WRONG_VALUE: [&str; 4] = ["invalid type", "invalid value", "unknown variant", "unknown field"];
+
+/// Parses a path such as `columns[0].type`.
+fn path(text: &str) -> Path {
+    text.split(['.', '[']).fold(Path::root(), |path, part| match part.strip_suffix(']').map(str::parse) {
+        Some(Ok(index)) => path.index(index),
+        _ => path.key(part),
     })
 }
 

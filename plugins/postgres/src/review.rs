@@ -39,7 +39,7 @@ pub(crate) async fn review(call: &Call, kind: &dyn Kind, request: &ReviewRequest
 /// Adds an `INVALID_REQUEST` to a review as a rejection. Any other failure is one of the review itself.
 pub(crate) fn rejecting(review: Review, outcome: Result<(), Failure>) -> Result<Review, Failure> {
     match outcome {
-        Err(Failure::Refused { code: OperationErrorCode::InvalidRequest, message }) => {
+        Err(Failure::Refused { code: OperationErrorCode::InvalidRequest, message, .. }) => {
             Ok(review.reject(Path::root(), message))
         }
         outcome => outcome.map(|()| review),

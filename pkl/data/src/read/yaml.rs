@@ -41,6 +41,17 @@ pub struct YamlError {
     pub place: Option<(usize, usize)>,
     /// Whether a limit was exceeded.
     pub is_limit: bool,
+    /// The part of the text that the description repeats, for a caller whose texts may hold secrets.
+    pub quoted: Option<Quoted>,
+}
+
+/// A part of a text that an error repeats.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Quoted {
+    /// A scalar, between the first and the last backtick.
+    Scalar,
+    /// A tag that is not known.
+    Tag,
 }
 
 impl fmt::Display for YamlError {
@@ -123,11 +134,11 @@ pub fn parse_with_aliases(text: &str, options: &Options) -> Result<(Vec<Tree>, A
 
 fn error(description: impl Into<String>, place: Option<Marker>) -> YamlError {
     let place = place.map(|marker| (marker.line(), marker.col() + 1));
-    YamlError { description: description.into(), place, is_limit: false }
+    YamlError { description: description.into(), place, is_limit: false, quoted: None }
 }
 
 fn limit(description: String) -> YamlError {
-    YamlError { description, place: None, is_limit: true }
+    YamlError { description, place: None, is_limit: true, quoted: None }
 }
 
 struct Composer<'t> {
@@ -239,8 +250,7 @@ impl<'t> Composer<'t> {
             Event::Alias(id) => Begun::Value(self.alias(id, span)?),
             Event::Scalar(text, style, anchor, tag) => {
                 let text = text.strip_suffix('\n').filter(|_| self.is_cut_off(style, span)).unwrap_or(&text);
-                let value = scalar(text, style, tag.as_deref(), self.options.mode)
-                    .map_err(|description| error(description, Some(span.start)))?;
+                let value = scalar(text, style, tag.as_deref(), self.options.mode, span)?;
                 self.keep(anchor, &value, before);
                 Begun::Value(value)
             }
@@ -407,29 +417,36 @@ fn is_non_specific(tag: &Tag) -> bool {
     tag.handle.is_empty() && tag.suffix == "!" || tag.handle == "!" && tag.suffix.is_empty()
 }
 
-fn unknown_tag(tag: &Tag) -> String {
-    format!("could not determine a constructor for the tag {}{}", tag.handle, tag.suffix)
+fn unknown_tag(tag: &Tag, span: Span) -> YamlError {
+    let description = format!("could not determine a constructor for the tag {}{}", tag.handle, tag.suffix);
+    YamlError { quoted: Some(Quoted::Tag), ..error(description, Some(span.start)) }
 }
 
 fn check_tag(tag: Option<&Tag>, expected: &str, span: Span) -> Result<()> {
     match tag {
-        Some(tag) if core_name(tag) != Some(expected) && !is_non_specific(tag) => {
-            Err(error(unknown_tag(tag), Some(span.start)))
-        }
+        Some(tag) if core_name(tag) != Some(expected) && !is_non_specific(tag) => Err(unknown_tag(tag, span)),
         _ => Ok(()),
     }
 }
 
 /// A scalar by its tag, or if it has none and is plain by its text.
-fn scalar(text: &str, style: ScalarStyle, tag: Option<&Tag>, mode: Mode) -> Result<Tree, String> {
+fn scalar(text: &str, style: ScalarStyle, tag: Option<&Tag>, mode: Mode, span: Span) -> Result<Tree> {
+    let quoting = |description: String| YamlError {
+        quoted: Some(Quoted::Scalar),
+        ..error(description, Some(span.start))
+    };
     let string = || Ok(Tree::string(text));
     let Some(tag) = tag else {
-        return if style == ScalarStyle::Plain { resolve::plain(text, mode) } else { string() };
+        return if style == ScalarStyle::Plain {
+            resolve::plain(text, mode).map_err(quoting)
+        } else {
+            string()
+        };
     };
     if is_non_specific(tag) {
         return string();
     }
-    let unreadable = |what: &str| Err(format!("cannot read `{text}` as {what}"));
+    let unreadable = |what: &str| Err(quoting(format!("cannot read `{text}` as {what}")));
     match core_name(tag) {
         // Pkl has no type for points in time.
         Some("str" | "timestamp") => string(),
@@ -442,7 +459,7 @@ fn scalar(text: &str, style: ScalarStyle, tag: Option<&Tag>, mode: Mode) -> Resu
             Ok(value @ Tree::Int(_)) => Ok(value),
             _ => unreadable("an integer"),
         },
-        Some("float") => match resolve::plain(text, mode)? {
+        Some("float") => match resolve::plain(text, mode).map_err(quoting)? {
             value @ Tree::Float(_) => Ok(value),
             Tree::Int(value) => Ok(Tree::Float(crate::Number::Int(value).to_f64())),
             _ => unreadable("a number"),
@@ -454,7 +471,7 @@ fn scalar(text: &str, style: ScalarStyle, tag: Option<&Tag>, mode: Mode) -> Resu
                 Err(_) => unreadable("base 64"),
             }
         }
-        _ => Err(unknown_tag(tag)),
+        _ => Err(unknown_tag(tag, span)),
     }
 }
 

@@ -29,12 +29,28 @@ pub struct Problem {
     pub place: Place,
     /// What is wrong.
     pub message: String,
+    /// The kind, for a caller that has advice of its own.
+    pub kind: ProblemKind,
 }
+
+/// The kinds of problems that callers tell apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProblemKind {
+    /// The document is no object of Kubernetes.
+    NotAnObject,
+    /// The document configures Kustomize.
+    KustomizeInput,
+    /// Any other problem.
+    Other,
+}
+
+/// The message of [`ProblemKind::KustomizeInput`], without advice.
+pub(crate) const KUSTOMIZE_INPUT: &str = "this is an input of Kustomize";
 
 impl Place {
     /// A problem at this place.
     pub fn problem(&self, message: impl Into<String>) -> Problem {
-        Problem { place: self.clone(), message: message.into() }
+        Problem { place: self.clone(), message: message.into(), kind: ProblemKind::Other }
     }
 }
 

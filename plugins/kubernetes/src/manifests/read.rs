@@ -1,6 +1,6 @@
 //! Reads the objects of a file as `kubectl` does: YAML 1.1 documents or JSON values, with lists flattened.
 
-use super::{Lines, Place, Problem};
+use super::{KUSTOMIZE_INPUT, Lines, Place, Problem, ProblemKind};
 use formwork_core_model::Json;
 use pkl_data::read::yaml;
 use pkl_data::tree::Tree;
@@ -51,13 +51,13 @@ pub fn read(file: &str, text: &str) -> Result<Vec<Manifest>, Problem> {
             let at = error.place.map_or_else(|| start.clone(), |(line, _)| place(lines_before + line));
             let hint = pasted().unwrap_or_else(|| if has_template() { TEMPLATE_HINT } else { "" }.to_owned());
             let format = if document.trim_start().starts_with('{') { "JSON or YAML" } else { "YAML" };
-            at.problem(format!("invalid {format}: {}{hint}", without_values(&error.description)))
+            at.problem(format!("invalid {format}: {}{hint}", without_values(&error)))
         })?;
         for tree in trees {
             let value = json(tree, 0).map_err(|reason| start.problem(reason))?;
             // With a no-break space after each colon, the whole document is one valid string.
             if let Some(hint) = value.is_string().then(pasted).flatten() {
-                return Err(start.problem(format!("this is not a Kubernetes object{hint}")));
+                return Err(not_an_object(&start, &hint));
             }
             let lines = if value["items"].is_array() { Lines::of(document) } else { Lines::default() };
             let items: Vec<Place> = lines.items().map(|item| place(lines_before + item.line)).collect();
@@ -70,17 +70,24 @@ pub fn read(file: &str, text: &str) -> Result<Vec<Manifest>, Problem> {
 const TEMPLATE_HINT: &str = "; if this is a template, render it first, for example with `helm template`";
 
 /// A parser's message without the scalar or the tag that it quotes, either of which may be a password.
-fn without_values(description: &str) -> String {
-    if description.contains("for the tag") {
-        return "a value has an unknown tag: put a value that begins with `!` in quotes".to_owned();
-    }
-    match description.find('`').zip(description.rfind('`')) {
-        Some((start, end))
-            if description.starts_with("cannot read") || description.starts_with("the integer") =>
-        {
+fn without_values(error: &yaml::YamlError) -> String {
+    let description = &error.description;
+    match (error.quoted, description.find('`').zip(description.rfind('`'))) {
+        (Some(yaml::Quoted::Tag), _) => {
+            "a value has an unknown tag: put a value that begins with `!` in quotes".to_owned()
+        }
+        (Some(yaml::Quoted::Scalar), Some((start, end))) => {
             format!("{}…{}", &description[..start], &description[end + 1..])
         }
-        _ => description.to_owned(),
+        _ => description.clone(),
+    }
+}
+
+/// The problem with a document that is no object of Kubernetes. `reason` is the end of its message.
+fn not_an_object(place: &Place, reason: &str) -> Problem {
+    Problem {
+        kind: ProblemKind::NotAnObject,
+        ..place.problem(format!("this is not a Kubernetes object{reason}"))
     }
 }
 
@@ -113,15 +120,14 @@ fn add_objects(
     }
     let text = |name: &str| {
         let value = object[name].as_str().filter(|it| !it.is_empty()).map(str::to_owned);
-        value.ok_or_else(|| place.problem(format!("this is not a Kubernetes object: it has no `{name}`")))
+        value.ok_or_else(|| not_an_object(place, &format!(": it has no `{name}`")))
     };
     let kind = text("kind")?;
     if kind == "Kustomization" && object["metadata"]["name"].is_null()
         || object["apiVersion"].as_str().is_some_and(|it| it.starts_with("kustomize.config.k8s.io/"))
     {
-        return Err(
-            place.problem("this is an input of Kustomize: pass the output of `kubectl kustomize` instead")
-        );
+        let message = format!("{KUSTOMIZE_INPUT}: pass the output of `kubectl kustomize` instead");
+        return Err(Problem { kind: ProblemKind::KustomizeInput, ..place.problem(message) });
     }
     let api_version = text("apiVersion")?;
     let (Some(item_kind), Some(items)) = (kind.strip_suffix("List"), object.get_mut("items")) else {

@@ -118,11 +118,13 @@ fn read(path: &Path, into: &mut Rendered) -> Result<(), Diagnostic> {
         into.warnings.push(located(empty, &Place { file: name.clone(), line: 1 }, true));
     }
     let objects = manifests::read(&name, &text).map_err(|mut mistake| {
-        let hint = if let Some((what, _)) = mistake.message.split_once(": pass the output of") {
-            mistake.message = what.to_owned();
-            Some("use `sources.Kustomization`, or add the file to `exclude`")
-        } else {
-            mistake.message.starts_with("this is not").then_some("correct it, or add the file to `exclude`")
+        let hint = match mistake.kind {
+            manifests::ProblemKind::KustomizeInput => {
+                manifests::KUSTOMIZE_INPUT.clone_into(&mut mistake.message);
+                Some("use `sources.Kustomization`, or add the file to `exclude`")
+            }
+            manifests::ProblemKind::NotAnObject => Some("correct it, or add the file to `exclude`"),
+            manifests::ProblemKind::Other => None,
         };
         Diagnostic { hint: hint.map(str::to_owned), ..problem(&mistake, true) }
     })?;
