@@ -17,6 +17,7 @@ mod formation;
 mod history;
 mod inventory;
 pub mod json;
+mod known_refusal;
 mod large_answer;
 mod lookup;
 mod managed;
@@ -73,6 +74,7 @@ pub use history::{
     Blame, BlamedOperation, BlamedProperty, MAX_SOURCE_TEXT, Provenance, Rollback, SOURCE_HEADER,
 };
 pub use inventory::{InstalledPlugin, PluginSchema, Stats, TargetsReaped};
+pub use known_refusal::KnownRefusal;
 pub use large_answer::LargeAnswer;
 pub use lookup::{Lookup, LookupAnswer, LookupRequest, RecordedLookup};
 pub use managed::{MANAGED_BY, ManagedBy, WARNING};

@@ -1,7 +1,7 @@
 //! The error of a tool.
 
 use crate::limit;
-use formwork_api::Detail;
+use formwork_api::{Detail, KnownRefusal};
 use formwork_model::{Diagnostic, WireCode};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -68,7 +68,11 @@ impl Failure {
 
 /// A message of the server, which calls every source a template.
 pub(crate) fn reworded(message: &str) -> &str {
-    if message == "Invalid template" { "The source is invalid." } else { message }
+    if KnownRefusal::of(message) == Some(KnownRefusal::InvalidSource) {
+        "The source is invalid."
+    } else {
+        message
+    }
 }
 
 /// A note for texts that name a flag, unless they say whose it is.

@@ -2,7 +2,7 @@
 
 use super::{Lookups, Source};
 use crate::error::LoadError;
-use formwork_api::{ClientError, Detail, LookupRequest};
+use formwork_api::{ClientError, Detail, KnownRefusal, LookupRequest};
 use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Path};
 use formwork_forma::{Forma, Lookup, LookupKind};
 use pkl_core::host::{ReadError, Resource, ResourceReader};
@@ -49,7 +49,9 @@ impl Failure {
         if !details.is_empty() {
             return Self::Invalid(details.into_iter().map(diagnostic).collect());
         }
-        if refusal.status == 404 && refusal.body.message.contains("no such route") {
+        if refusal.status == 404
+            && KnownRefusal::of(&refusal.body.message) == Some(KnownRefusal::UnknownRoute)
+        {
             return Self::new(subject, "the server is too old for lookups", "upgrade and restart it");
         }
         Self::Request(error)

@@ -73,11 +73,11 @@ fn session_failure(error: &SessionError) -> String {
 }
 
 fn request_failure(error: &ClientError) -> String {
-    let reason = with_causes(error);
-    if reason.contains("Missing required field(s): project_id") {
+    let missing = error.api().map(|refusal| refusal.body.known_meta().missing_fields).unwrap_or_default();
+    if missing == ["project_id"] {
         return "no tenant is chosen\nhint: put the tenant's id in the setting `projectId`".to_owned();
     }
-    reason
+    with_causes(error)
 }
 
 fn is_about_plugin(code: DiagnosticCode) -> bool {

@@ -3,7 +3,8 @@
 use super::Call;
 use crate::{Failure, Get, Job, limit};
 use formwork_api::{
-    Blame, ExtractedForma, FormaResource, FormaStack, FormaTarget, Page, StackOutputs, StateEntry,
+    Blame, ExtractedForma, FormaResource, FormaStack, FormaTarget, KnownRefusal, Page, StackOutputs,
+    StateEntry,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -159,7 +160,9 @@ async fn entry(call: &Call<'_>, address: &str) -> Result<Value, Failure> {
     {
         found = of_formation(call, &formation, rest.rsplit('/').next()).await;
     }
-    if found.as_ref().is_err_and(|it| it.message.starts_with("There is no resource"))
+    if found
+        .as_ref()
+        .is_err_and(|failure| KnownRefusal::of(&failure.message) == Some(KnownRefusal::UnknownAddress))
         && !address.contains('/')
         && let Some(entry) = in_any_formation(call, address).await?
     {
@@ -241,7 +244,7 @@ pub(super) struct Extract {
 pub(super) async fn extract(call: &Call<'_>, Extract { query, offset }: Extract) -> Result<Value, Failure> {
     let request = Get::new("/extract", &[("query", Some(&query)), ("secrets", Some("keep"))]);
     let for_person = |failure: Failure| {
-        if !failure.message.contains("output schema") {
+        if KnownRefusal::of(&failure.message) != Some(KnownRefusal::ExtractOfFormation) {
             return failure;
         }
         Failure::invalid("This tool does not extract a formation.")

@@ -3,8 +3,8 @@
 use crate::args::FormaApply;
 use crate::error::CommandError;
 use crate::ui::text::{lines, shell_word};
-use formwork_api::FormaCommand;
 use formwork_api::view::FormaResult;
+use formwork_api::{FormaCommand, KnownRefusal};
 use formwork_forma::Selection;
 
 /// The members of a selection that no released agent knows, each with its flag.
@@ -90,7 +90,7 @@ pub(super) fn explain_old_agent(request: &FormaCommand, error: CommandError) -> 
     let CommandError::Refused { error: refusal, .. } = &error else { return error };
     let is_unknown = |member: &str| {
         refusal.body.known_meta().unknown_fields.is_some()
-            || refusal.body.message.contains(&format!("unknown field `{member}`"))
+            || KnownRefusal::of(&refusal.body.message) == Some(KnownRefusal::UnknownMember(member))
     };
     match new_flags(request).find(|(member, _)| is_unknown(member)) {
         Some((_, flag)) => {
