@@ -2,8 +2,8 @@
 
 use crate::error::FileError;
 use formwork_api::json::{self, JsonError, JsonProblem};
-use formwork_diagnostics::json_mistake;
 use formwork_diagnostics::text::decode;
+use formwork_diagnostics::{is_pasted_json_mistake, json_mistake};
 use serde_json::Value;
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -54,6 +54,14 @@ pub fn json_text(text: &str, depth: usize) -> Result<Value, String> {
             format!("{}: {mistake}", json_problem(&error))
         }
         _ => json_problem(&error),
+    })
+}
+
+/// Whether the error of [`json_text`] names a mistake of pasted text.
+pub(crate) fn json_error_names_pasted_text(text: &str, depth: usize) -> bool {
+    json::parse(text.as_bytes(), depth).is_err_and(|error| {
+        matches!(error.problem, JsonProblem::Syntax(_))
+            && is_pasted_json_mistake(text, error.line, error.column)
     })
 }
 

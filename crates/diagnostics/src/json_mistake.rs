@@ -2,6 +2,14 @@
 
 use formwork_rules::{FENCE_HINT, is_pasted_space};
 
+const QUOTES_HINT: &str = "JSON strings need straight double quotes";
+const SPACE_HINT: &str = "remove the no-break space or invisible character";
+
+/// Whether the [`json_mistake`] at a place is one of pasted text, which `pasted_text_hint` would name a second time.
+pub fn is_pasted_json_mistake(text: &str, line: usize, column: usize) -> bool {
+    matches!(json_mistake(text, line, column), Some(QUOTES_HINT | SPACE_HINT | FENCE_HINT))
+}
+
 /// Returns the cause of a syntax error at a line and byte column (both from 1), if it is a common one. The result
 /// quotes nothing of the text, which may hold secrets.
 pub fn json_mistake(text: &str, line: usize, column: usize) -> Option<&'static str> {
@@ -17,9 +25,9 @@ pub fn json_mistake(text: &str, line: usize, column: usize) -> Option<&'static s
     match rest.chars().next()? {
         '/' | '#' => Some("JSON has no comments"),
         '}' | ']' if before.trim_end().ends_with(',') => Some("remove the comma before the closing bracket"),
-        '\'' | '‘' | '’' | '“' | '”' | '„' => Some("JSON strings need straight double quotes"),
+        '\'' | '‘' | '’' | '“' | '”' | '„' => Some(QUOTES_HINT),
         '`' if rest.starts_with("```") => Some(FENCE_HINT),
-        space if is_pasted_space(space) => Some("remove the no-break space or invisible character"),
+        space if is_pasted_space(space) => Some(SPACE_HINT),
         _ if rest.starts_with("NaN") || rest.starts_with("Infinity") => {
             Some("JSON has no `NaN` or `Infinity`")
         }

@@ -9,6 +9,6 @@ mod terminal;
 pub mod text;
 
 pub use formwork_rules::{FENCE_HINT, pasted_text_hint};
-pub use json_mistake::json_mistake;
+pub use json_mistake::{is_pasted_json_mistake, json_mistake};
 pub use render::{Color, render_human};
 pub use terminal::{clean, width};

@@ -42,7 +42,7 @@ impl Field {
         let count = hidden.iter().map(|line| line.count).sum();
         let text = hidden.iter().map(|line| line.text.as_str()).collect::<Vec<_>>().join("\n");
         let note = excerpt::note(&format!("{count} lines"), &text);
-        vec![Line { tone: Tone::Plain, text: format!("{:indent$}{}  {note}", "", self.path), count }]
+        vec![Line { count, ..Line::new(Tone::Plain, format!("{:indent$}{}  {note}", "", self.path)) }]
     }
 }
 
@@ -64,7 +64,7 @@ fn collect(entry: Entry<'_>, indent: usize, found: &mut Vec<Field>) {
     if parts.is_empty() {
         let mut lines = value_diff::changed(entry, (indent, 0), Extent::Excerpt);
         if entry.after.is_some_and(Value::is_array) {
-            lines.retain(|line| line.tone != Tone::Unchanged || !line.text.ends_with(" unchanged)"));
+            lines.retain(|line| !line.counts_elements);
         }
         found.push(Field { path: entry.name.to_owned(), lines });
     }

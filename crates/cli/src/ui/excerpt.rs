@@ -83,7 +83,7 @@ pub(super) fn limit(lines: &mut Vec<Line>, first: usize, room: Room) {
         Tone::Plain | Tone::Unchanged => "",
     };
     let indent = hidden.len() - hidden.trim_start_matches(' ').len();
-    lines.push(Line { tone, count, text: format!("{:indent$}{sign}{}", "", note(&what, &hidden)) });
+    lines.push(Line { count, ..Line::new(tone, format!("{:indent$}{sign}{}", "", note(&what, &hidden))) });
 }
 
 /// The note that stands for hidden text.

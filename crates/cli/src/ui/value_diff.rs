@@ -49,11 +49,13 @@ pub(crate) struct Line {
     pub(crate) text: String,
     /// The number of lines that it stands for: one, unless it is a note about lines that are left out.
     pub(super) count: usize,
+    /// Whether it only says how many elements of a list are unchanged.
+    pub(super) counts_elements: bool,
 }
 
 impl Line {
     pub(super) fn new(tone: Tone, text: String) -> Self {
-        Self { tone, text, count: 1 }
+        Self { tone, text, count: 1, counts_elements: false }
     }
 }
 
@@ -168,6 +170,9 @@ impl Lines {
         if count > 0 {
             let plural = if count == 1 || noun.is_empty() { "" } else { "s" };
             self.push(Tone::Unchanged, indent + 2, &format!("({count} unchanged{noun}{plural})"));
+            if let Some(line) = self.all.last_mut() {
+                line.counts_elements = noun.is_empty();
+            }
         }
     }
 

@@ -88,7 +88,7 @@ pub(super) fn read(context: &Context, path: &Path) -> Result<VarFile, LoadError>
         "tfvars" => from_tfvars(&text),
         _ => from_env(context, &text),
     };
-    let file = parsed.map_err(|problem| FileError::invalid(path, with_hint(problem, &text)))?;
+    let file = parsed.map_err(|problem| FileError::invalid(path, with_hint(problem, &text, &extension)))?;
     // `{}` says that no variables are meant.
     if file.members.is_empty() && !text.lines().any(|line| line.trim_start().starts_with('{')) {
         context.notify(Notice::EmptyVariables(path));
@@ -96,12 +96,12 @@ pub(super) fn read(context: &Context, path: &Path) -> Result<VarFile, LoadError>
     Ok(file)
 }
 
-fn with_hint(problem: String, text: &str) -> String {
-    let is_named = ["fence", "no-break", "straight"].iter().any(|cause| problem.contains(cause));
-    pasted_text_hint(text)
-        .filter(|_| !is_named)
-        .into_iter()
-        .fold(problem, |problem, hint| format!("{problem}; {hint}"))
+fn with_hint(problem: String, text: &str, extension: &str) -> String {
+    let is_named = extension == "json" && files::json_error_names_pasted_text(text, REQUEST_DEPTH);
+    match pasted_text_hint(text) {
+        Some(hint) if !is_named => format!("{problem}; {hint}"),
+        _ => problem,
+    }
 }
 
 /// Reads a list or an object that is given as text: in JSON, in Terraform's syntax or as a YAML flow collection.
