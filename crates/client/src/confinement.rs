@@ -37,11 +37,6 @@ impl Confinement {
         Self { variables, time, ..Self::default() }
     }
 
-    /// Whether an error's message says that a confinement, and not the module, is the cause.
-    pub fn is_refusal(message: &str) -> bool {
-        message.contains(REFUSED) || message.contains("is not within the root directory")
-    }
-
     /// The unsaved text of a file.
     pub(crate) fn buffer(&self, path: &Path) -> Option<Arc<str>> {
         self.buffers.get(&normal(path)).cloned()
@@ -55,7 +50,7 @@ impl fmt::Debug for Confinement {
     }
 }
 
-/// The words by which [`Confinement::is_refusal`] knows a message.
+/// The words with which a refusal names its reason.
 pub(crate) const REFUSED: &str = "in a confined evaluation";
 
 /// The client of a confined evaluation.
@@ -65,6 +60,6 @@ impl Client for NoNetwork {
     fn get(&self, url: &str, _limit: u64) -> Result<Vec<u8>, FetchError> {
         let reason =
             format!("Nothing is downloaded {REFUSED}. `formwork validate` downloads missing packages.");
-        Err(FetchError::Failed { url: url.to_owned(), reason })
+        Err(FetchError::Refused { url: url.to_owned(), reason })
     }
 }

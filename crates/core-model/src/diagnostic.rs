@@ -1,6 +1,6 @@
 //! Errors as data: what, where, and what to do.
 
-use crate::{DiagnosticCode, ErrorCode, Path, Place, Related, Severity};
+use crate::{DiagnosticCode, DiagnosticDetail, ErrorCode, Path, Place, Related, Severity};
 use serde::{Deserialize, Serialize};
 
 /// The beginning of the note in which the released form holds a precise code.
@@ -28,6 +28,8 @@ pub struct Diagnostic {
     pub notes: Vec<String>,
     /// Other places that belong to it: the edges of a cycle, a first definition.
     pub related: Vec<Related>,
+    /// The facts that other code acts on. The released form has no place for them.
+    pub detail: Option<DiagnosticDetail>,
 }
 
 impl Diagnostic {
@@ -52,6 +54,7 @@ impl Diagnostic {
             hint: None,
             notes: Vec::new(),
             related: Vec::new(),
+            detail: None,
         }
     }
 
@@ -74,6 +77,19 @@ impl Diagnostic {
     pub fn note(mut self, note: impl Into<String>) -> Self {
         self.notes.push(note.into());
         self
+    }
+
+    /// With the facts that other code acts on.
+    #[must_use]
+    pub fn detail(mut self, detail: DiagnosticDetail) -> Self {
+        self.detail = Some(detail);
+        self
+    }
+
+    /// Whether a confinement, and not the source, is the cause.
+    pub fn is_refusal(&self) -> bool {
+        use DiagnosticDetail::{Refused, RefusedEnvironmentVariable, RefusedOutputs};
+        matches!(self.detail, Some(Refused | RefusedEnvironmentVariable | RefusedOutputs))
     }
 
     /// Adds a precise code, which must refine the diagnostic's `code`.
@@ -117,8 +133,18 @@ impl Diagnostic {
 
 impl From<Diagnostic> for formwork_model::Diagnostic {
     fn from(diagnostic: Diagnostic) -> Self {
-        let Diagnostic { severity, code, precise_code, message, path, place, hint, mut notes, related } =
-            diagnostic;
+        let Diagnostic {
+            severity,
+            code,
+            precise_code,
+            message,
+            path,
+            place,
+            hint,
+            mut notes,
+            related,
+            detail: _,
+        } = diagnostic;
         notes.extend(precise_code.map(|code| format!("{PRECISE_CODE_NOTE}{code}")));
         Self { severity, code, message, path, place, hint, notes, related }
     }

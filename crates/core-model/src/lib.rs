@@ -8,6 +8,7 @@
 
 mod desired;
 mod diagnostic;
+mod diagnostic_detail;
 mod expr;
 mod formula;
 mod hints;
@@ -26,6 +27,7 @@ mod unknown_type;
 
 pub use desired::{Dependency, Desired, PlanOverrides, ResourceDesired, StackDesired};
 pub use diagnostic::{Diagnostic, Diagnostics};
+pub use diagnostic_detail::DiagnosticDetail;
 pub use expr::{Expr, ExprLeaf, Part};
 pub use formula::Formula;
 pub use hints::{ContentHint, ContentNames, HostCase, HostSetting, HostSettingKind, HostUse, PluginHints};

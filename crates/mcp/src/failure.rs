@@ -6,6 +6,20 @@ use formwork_model::{Diagnostic, WireCode};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+/// The hint for an error that the confinement has caused. It is for the [person](Audience::Person), wherever it stands.
+pub const CONFINED_HINT: &str = "a forma reads only the project's files, and the variables that the person passes to \
+     `formwork mcp --env`. For anything else, the person can use the command line";
+
+/// The reader for whom the flags in a text are meant.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Audience {
+    /// The text was written for the command line, so an assistant may take its flags for arguments of a tool.
+    #[default]
+    Anyone,
+    /// The text says itself that only the person can use its flags.
+    Person,
+}
+
 /// The reason that a tool failed.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Failure {
@@ -21,6 +35,8 @@ pub struct Failure {
     pub warnings: Vec<Detail>,
     /// Further facts, such as the dependents of a resource.
     pub facts: Option<Box<Value>>,
+    /// The reader for whom the flags in its message, its hint and its errors are meant.
+    pub audience: Audience,
 }
 
 impl Failure {
@@ -33,6 +49,11 @@ impl Failure {
     #[must_use]
     pub fn hint(self, hint: impl Into<String>) -> Self {
         Self { hint: Some(hint.into()), ..self }
+    }
+
+    /// Adds a next step that only the person can take.
+    pub(crate) fn hint_for_person(self, hint: Option<String>) -> Self {
+        Self { hint, audience: Audience::Person, ..self }
     }
 
     pub(crate) fn invalid(message: impl Into<String>) -> Self {
@@ -54,12 +75,12 @@ impl Failure {
             "code": self.code,
             "message": reworded(&self.message),
             "hint": hint,
-            "note": flag_note([Some(&*self.message), hint]),
+            "note": flag_note(self.audience, [Some(&*self.message), hint]),
             "facts": self.facts,
             "warnings": problems(&self.warnings, 5),
         }));
         if !self.errors.is_empty() {
-            let errors = self.errors.iter().map(problem).collect();
+            let errors = self.errors.iter().map(|error| problem_for(self.audience, error)).collect();
             document = limit::first(document, "errors", errors, "fix these, and call again");
         }
         document
@@ -76,9 +97,12 @@ pub(crate) fn reworded(message: &str) -> &str {
 }
 
 /// A note for texts that name a flag, unless they say whose it is.
-pub(crate) fn flag_note(texts: [Option<&str>; 2]) -> Option<&'static str> {
+pub(crate) fn flag_note(audience: Audience, texts: [Option<&str>; 2]) -> Option<&'static str> {
+    if audience == Audience::Person {
+        return None;
+    }
     let is_flag = |word: &str| word.strip_prefix("--").is_some_and(|it| it.starts_with(char::is_alphabetic));
-    let has_flag = |text: &str| text.split([' ', '`']).any(is_flag) && !text.contains("he person");
+    let has_flag = |text: &str| text.split([' ', '`']).any(is_flag);
     texts
         .into_iter()
         .flatten()
@@ -102,6 +126,12 @@ pub(crate) fn tool_hint(code: &str) -> Option<&'static str> {
 
 /// An error or a warning in a source.
 fn problem(detail: &Detail) -> Value {
+    problem_for(Audience::Anyone, detail)
+}
+
+fn problem_for(audience: Audience, detail: &Detail) -> Value {
+    // A `Detail` is the API's type, and has no member for an audience.
+    let hint_for_anyone = detail.hint.as_deref().filter(|hint| *hint != CONFINED_HINT);
     let is_note = |note: &&String| !note.starts_with(Diagnostic::PRECISE_CODE_NOTE);
     limit::without_empty(json!({
         "file": detail.file,
@@ -111,7 +141,7 @@ fn problem(detail: &Detail) -> Value {
         "code": detail.precise_code().or(detail.code.as_deref()),
         "message": detail.message,
         "hint": detail.hint,
-        "note": flag_note([Some(&*detail.message), detail.hint.as_deref()]),
+        "note": flag_note(audience, [Some(&*detail.message), hint_for_anyone]),
         "notes": detail.notes.iter().filter(is_note).collect::<Vec<_>>(),
     }))
 }
@@ -128,4 +158,20 @@ pub(crate) fn problems(details: &[Detail], most: usize) -> Vec<Value> {
 /// All of some errors or warnings.
 pub(crate) fn all_problems<'a>(details: impl IntoIterator<Item = &'a Detail>) -> Vec<Value> {
     details.into_iter().map(problem).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_flag_gets_a_note_unless_the_text_is_for_the_person() {
+        let has_note = |failure: Failure| failure.document().get("note").is_some();
+        let failure = || Failure::invalid("It cannot be done.");
+        assert!(has_note(failure().hint("ask the person to pass `--force`")));
+        assert!(!has_note(failure().hint_for_person(Some("someone can pass `--force`".to_owned()))));
+
+        let confined = Detail { hint: Some(CONFINED_HINT.to_owned()), ..Detail::default() };
+        assert_eq!(problem(&confined).get("note"), None);
+    }
 }

@@ -20,6 +20,6 @@ mod transport;
 mod types;
 
 pub use backend::{Backend, Get, INTERRUPTED, Job, PlanJob, Reply, SavedPlan, Schemas, Source};
-pub use failure::Failure;
+pub use failure::{Audience, CONFINED_HINT, Failure};
 pub use reach::Reach;
 pub use server::{Options, serve};

@@ -123,6 +123,14 @@ pub(crate) enum CommandError {
     /// The agent is not running, or cannot be started or stopped.
     #[error("{0}")]
     Agent(String),
+    /// An assistant asks for something that only the person may do. The message says how they can.
+    #[error("{message}")]
+    ForPerson {
+        /// The code of the tool's error.
+        code: formwork_core_model::WireCode,
+        /// The message.
+        message: String,
+    },
 }
 
 /// A template's text under the name that messages give it.

@@ -104,7 +104,7 @@ impl PklError {
 impl From<pkl_project::PublishError> for PklError {
     fn from(error: pkl_project::PublishError) -> Self {
         match error {
-            pkl_project::PublishError::Outside(error) => Self::Eval(error.into()),
+            pkl_project::PublishError::Outside(error) => Self::Eval((*error).into()),
             error => Self::Publish(Box::new(error)),
         }
     }

@@ -3,7 +3,7 @@
 #![cfg_attr(not(feature = "mcp"), allow(dead_code, reason = "only `mcp` supervises"))]
 
 use crate::error::CommandError;
-use formwork_api::{ApiError, Detail, ErrorDetail};
+use formwork_api::Detail;
 use formwork_core_model::WireCode;
 use serde_json::Value;
 use std::cell::RefCell;
@@ -67,8 +67,8 @@ impl Supervision {
 
 /// The error for something that an assistant may not do.
 pub(crate) fn forbidden(reason: &str) -> CommandError {
-    let (code, message) =
-        (WireCode::Forbidden.as_str().to_owned(), format!("Refused for an assistant: {reason}."));
-    let body = ErrorDetail { code, message, meta: None };
-    CommandError::Refused { error: Box::new(ApiError { status: 403, body }), map: Arc::default() }
+    CommandError::ForPerson {
+        code: WireCode::Forbidden,
+        message: format!("Refused for an assistant: {reason}."),
+    }
 }

@@ -51,7 +51,7 @@ pub(crate) fn print_pkl(error: &PklError) {
 }
 
 /// Prints why a module can't be evaluated, in the form that Pkl's users know.
-fn print_evaluation(error: &pkl_core::Error) {
+fn print_evaluation(error: &pkl_core::DetailedError) {
     let heading = "–– Pkl Error ––".style(Styles::new().error);
     say(format_args!("{heading}\n{}", text::lines(&without_encoding(error.to_string().trim_end()))));
 }

@@ -103,6 +103,7 @@ pub(crate) fn detail(error: &CommandError) -> ErrorDetail {
         | CommandError::Parameter(_)
         | CommandError::Pkl(PklError::Eval(EvalError::Evaluation(_) | EvalError::Project(_)))
         | CommandError::Overrun(_) => of(WireCode::ValidationFailed),
+        CommandError::ForPerson { code, .. } => of(*code),
         CommandError::Nothing(_) => of(WireCode::ResourceNotFound),
         CommandError::Read { source, .. }
         | CommandError::Pkl(PklError::Read { source, .. } | PklError::Eval(EvalError::Read { source, .. }))

@@ -1,6 +1,9 @@
 //! Errors in setting up and running Pkl's evaluator.
 
 use super::schema::SchemaError;
+use formwork_core_model::DiagnosticDetail;
+use pkl_core::DetailedError;
+use pkl_project::{FetchError, PackageError, ResolveError};
 use std::io;
 use std::time::Duration;
 
@@ -14,7 +17,7 @@ pub(crate) const MEMORY_HINT: &str =
 pub enum EvalError {
     /// The evaluator reports an error.
     #[error("{0}")]
-    Evaluation(#[from] Box<pkl_core::Error>),
+    Evaluation(#[from] Box<DetailedError>),
     /// An environment variable that sets a limit is invalid.
     #[error(transparent)]
     Config(Box<formwork_config::ConfigError>),
@@ -26,7 +29,7 @@ pub enum EvalError {
     Schemas(#[from] SchemaError),
     /// A project's dependencies cannot be resolved.
     #[error("{0}")]
-    Resolve(Box<pkl_project::ResolveError<pkl_project::PackageError>>),
+    Resolve(Box<ResolveError<PackageError>>),
     /// The project has no dependency of this name.
     #[error("{0}")]
     Dependency(pkl_core::host::ReadError),
@@ -55,6 +58,14 @@ pub enum EvalError {
         /// The cause.
         source: io::Error,
     },
+    /// A confinement keeps the evaluation from a file that is not read through the evaluator.
+    #[error("cannot read `{name}`")]
+    Refused {
+        /// Its path.
+        name: String,
+        /// The reason.
+        source: io::Error,
+    },
 }
 
 impl EvalError {
@@ -62,11 +73,25 @@ impl EvalError {
     pub fn hint(&self) -> Option<&'static str> {
         if let Self::Schemas(error) = self { error.hint() } else { None }
     }
+
+    /// The facts that the error keeps if it is shown as a diagnostic.
+    pub fn detail(&self) -> Option<DiagnosticDetail> {
+        match self {
+            Self::Evaluation(error) => formwork_forma::detail_of(error),
+            Self::Refused { .. } => Some(DiagnosticDetail::Refused),
+            Self::Resolve(error) => {
+                let is_refused =
+                    matches!(**error, ResolveError::Source(PackageError::Fetch(FetchError::Refused { .. })));
+                is_refused.then_some(DiagnosticDetail::Refused)
+            }
+            _ => None,
+        }
+    }
 }
 
 impl From<pkl_core::Error> for EvalError {
     fn from(error: pkl_core::Error) -> Self {
-        Self::Evaluation(Box::new(error))
+        Self::Evaluation(Box::new(error.into()))
     }
 }
 

@@ -7,20 +7,13 @@ use super::{Evaluated, FormaInput, load};
 use crate::context::{Context, Notice};
 use crate::error::LoadError;
 use crate::lookups::Lookups;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Severity, SourceMap};
+use formwork_core_model::{
+    Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode, Path, Severity, SourceMap,
+};
 
-/// The name of the stand-ins' class in `@formae`.
+/// The name of the stand-ins' class in `@formae`. A stand-in may be nested in any value that an error prints, so the
+/// name is searched for in all of its text.
 const STAND_IN: &str = "NotLookedUp";
-
-/// The beginnings of the evaluator's messages that no value can cause or cure.
-const CERTAIN: [&str; 6] = [
-    "Cannot find property",
-    "Cannot find method",
-    "Cannot find type",
-    "Cannot find module",
-    "Expected value of type",
-    "Duplicate definition",
-];
 
 /// A forma in which no error was found.
 #[derive(Debug)]
@@ -74,13 +67,7 @@ fn judged(diagnostic: &Diagnostic) -> Option<Diagnostic> {
         return None;
     }
     let is_certain = match diagnostic.code {
-        DiagnosticCode::EvaluationFailed => {
-            CERTAIN.iter().any(|start| diagnostic.message.starts_with(start))
-                && !diagnostic.message.contains("`null`")
-                && !diagnostic.message.contains("`Null`")
-                || diagnostic.message.contains("a lookup does not return")
-                || diagnostic.message.ends_with("is required, but has no value")
-        }
+        DiagnosticCode::EvaluationFailed => diagnostic.detail.as_ref().is_some_and(is_independent_of_lookups),
         // The resource, stack or target may be declared in a loop that stayed empty.
         DiagnosticCode::UnknownReference | DiagnosticCode::MissingProperty => false,
         _ => true,
@@ -89,8 +76,24 @@ fn judged(diagnostic: &Diagnostic) -> Option<Diagnostic> {
         return Some(diagnostic.clone());
     }
     let message = format!("Not checked, because a lookup may change it: {}", diagnostic.message);
-    let warning = Diagnostic::warning(DiagnosticCode::EvaluationFailed, Path::root(), message);
+    let mut warning = Diagnostic::warning(DiagnosticCode::EvaluationFailed, Path::root(), message);
+    if diagnostic.is_refusal() {
+        warning.detail.clone_from(&diagnostic.detail);
+    }
     Some(not_checked(warning).at(diagnostic.place.clone()))
+}
+
+/// Whether no value of a lookup can cause or cure an error of the evaluator. An empty list can cause a null.
+fn is_independent_of_lookups(detail: &DiagnosticDetail) -> bool {
+    matches!(
+        detail,
+        DiagnosticDetail::UnknownName
+            | DiagnosticDetail::WrongType
+            | DiagnosticDetail::DuplicateMember
+            | DiagnosticDetail::WithheldSecret
+            | DiagnosticDetail::UndefinedProperty { .. }
+            | DiagnosticDetail::Variable { is_missing: true, .. }
+    )
 }
 
 fn not_checked(warning: Diagnostic) -> Diagnostic {

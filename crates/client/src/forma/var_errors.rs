@@ -2,9 +2,11 @@
 
 use super::host::FormaHost;
 use super::var_files::{Given, PREFIX, Variables};
-use crate::error::LoadError;
+use crate::error::{EvalError, LoadError};
 use crate::settings::Assignment;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Path, Segment, Suggest};
+use formwork_core_model::{
+    Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, Path, Segment, Suggest,
+};
 use formwork_forma::variables::Finding;
 
 /// The sources of a failed evaluation's variables.
@@ -18,14 +20,14 @@ pub(super) struct Sources<'a> {
 impl Sources<'_> {
     /// The error to report for a failed evaluation.
     pub(super) fn explain(self, error: LoadError) -> LoadError {
-        let messages: Vec<&str> = match &error {
+        let details: Vec<DiagnosticDetail> = match &error {
             LoadError::Invalid { diagnostics, .. } => {
-                diagnostics.errors().map(|it| it.message.as_str()).collect()
+                diagnostics.errors().filter_map(|error| error.detail.clone()).collect()
             }
-            LoadError::Eval(crate::error::EvalError::Evaluation(error)) => vec![&error.message],
+            LoadError::Eval(error @ EvalError::Evaluation(_)) => error.detail().into_iter().collect(),
             _ => return error,
         };
-        let findings = causes(self.host.findings().mistakes, &messages);
+        let findings = causes(self.host.findings().mistakes, &details);
         if findings.is_empty() {
             return self.with_origins(error);
         }
@@ -52,10 +54,7 @@ impl Sources<'_> {
             let near = Suggest::default().hint(key, known.iter().map(String::as_str));
             error =
                 error.hint(near.unwrap_or_else(|| format!("its properties are `{}`", known.join("`, `"))));
-        } else if within.is_root()
-            && mistake.problem.ends_with("not a string")
-            && given.is_none_or(|it| it.is_text)
-        {
+        } else if within.is_root() && mistake.is_unparsed && given.is_none_or(|it| it.is_text) {
             let is_list = ["List", "Set"].iter().any(|kind| finding.type_name.starts_with(kind));
             let example = if is_list { r#"["a", "b"]"# } else { r#"{"key": "value"}"# };
             error = error.hint(format!(
@@ -92,15 +91,18 @@ impl Sources<'_> {
         })
     }
 
-    /// Says where the value of a `formae.Prop` is from. Its errors quote its name first, and have no place.
+    /// Says where the value of a `formae.Prop` is from. Its errors have no place.
     fn with_origins(self, mut error: LoadError) -> LoadError {
         if let LoadError::Invalid { diagnostics, .. } = &mut error
             && diagnostics.left_out() == 0
         {
-            let hint = |it: &Diagnostic| {
-                let name =
-                    it.message.split('`').nth(1).filter(|_| it.hint.is_none() && it.place.is_none())?;
-                self.given(name).map(origin)
+            let hint = |diagnostic: &Diagnostic| match &diagnostic.detail {
+                Some(DiagnosticDetail::Variable { name, .. })
+                    if diagnostic.hint.is_none() && diagnostic.place.is_none() =>
+                {
+                    self.given(name).map(origin)
+                }
+                _ => None,
             };
             let mut hinted = Diagnostics::default();
             hinted
@@ -112,13 +114,13 @@ impl Sources<'_> {
 }
 
 /// The findings that explain an evaluation's errors. A variable without a value is no error unless something reads it.
-fn causes(mut findings: Vec<Finding>, messages: &[&str]) -> Vec<Finding> {
-    let is_read = |name: &String| {
-        let words = [
-            format!("`{name}` is required, but has no value"),
-            format!("`{name}` but its value is undefined"),
-        ];
-        messages.iter().any(|message| words.iter().any(|words| message.contains(words)))
+fn causes(mut findings: Vec<Finding>, details: &[DiagnosticDetail]) -> Vec<Finding> {
+    let is_read = |variable: &String| {
+        details.iter().any(|detail| match detail {
+            DiagnosticDetail::UndefinedProperty { name }
+            | DiagnosticDetail::Variable { name, is_missing: true, .. } => **name == **variable,
+            _ => false,
+        })
     };
     if findings.iter().any(|it| it.is_given) {
         // The defaults that are computed from an invalid value fail too.
@@ -129,10 +131,15 @@ fn causes(mut findings: Vec<Finding>, messages: &[&str]) -> Vec<Finding> {
     findings
 }
 
-fn error(Finding { flag, mistake, .. }: &Finding, end: &str) -> Diagnostic {
+fn error(Finding { flag, mistake, is_given, .. }: &Finding, end: &str) -> Diagnostic {
     let message =
         format!("The property `{}` {}{end}", Path::of([flag]).join(&mistake.path()), mistake.problem);
-    Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message)
+    let detail = DiagnosticDetail::Variable {
+        name: flag.as_str().into(),
+        is_given: *is_given,
+        is_missing: mistake.is_missing,
+    };
+    Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message).detail(detail)
 }
 
 fn source(given: &Given<'_>) -> String {

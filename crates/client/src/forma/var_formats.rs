@@ -10,7 +10,7 @@ use crate::error::{EvalError, FileError, LoadError, UsageError};
 use crate::files;
 use formwork_api::json::REQUEST_DEPTH;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Path as ValuePath, Place, Segment, SourceMap, SourceNode,
+    Diagnostic, DiagnosticCode, DiagnosticDetail, Path as ValuePath, Place, Segment, SourceMap, SourceNode,
 };
 use formwork_diagnostics::pasted_text_hint;
 use formwork_formation::Limits;
@@ -165,7 +165,7 @@ fn yaml_problem(error: &Diagnostic) -> String {
         DiagnosticCode::WrongType => {
             "this value cannot be read as it is written; put it in quotes".to_owned()
         }
-        DiagnosticCode::UnsupportedYaml if message.contains(" tag ") => {
+        DiagnosticCode::UnsupportedYaml if error.detail == Some(DiagnosticDetail::YamlTag) => {
             "YAML tags are not supported; put a value that begins with `!` in quotes".to_owned()
         }
         _ => {
@@ -236,7 +236,7 @@ fn from_pkl(context: &Context, path: &Path, text: &str) -> Result<Result<VarFile
 }
 
 /// Describes a Pkl error without its excerpts, and without the parts of its message that may be values.
-fn pkl_problem(path: &Path, error: &pkl_core::Error) -> String {
+fn pkl_problem(path: &Path, error: &pkl_core::DetailedError) -> String {
     let first = error.message.lines().next().unwrap_or_default().trim_end_matches('.');
     let problem = match error.code {
         ErrorCode::NotFound

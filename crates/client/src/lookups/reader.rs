@@ -3,7 +3,7 @@
 use super::{Lookups, Source};
 use crate::error::LoadError;
 use formwork_api::{ClientError, Detail, KnownRefusal, LookupRequest};
-use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Path};
+use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode, Json, Path};
 use formwork_forma::{Forma, Lookup, LookupKind};
 use pkl_core::host::{ReadError, Resource, ResourceReader};
 use pkl_core::reader::percent_decode_strict;
@@ -38,9 +38,13 @@ enum Failure {
 
 impl Failure {
     fn new(subject: &str, why: &str, hint: &str) -> Self {
+        Self::Invalid(vec![Self::diagnostic(subject, why, hint)])
+    }
+
+    fn diagnostic(subject: &str, why: &str, hint: &str) -> Diagnostic {
         let message = format!("Cannot look up {subject}: {why}");
         let error = Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message);
-        Self::Invalid(vec![error.refined(ErrorCode::LookupFailed).hint(hint)])
+        error.refined(ErrorCode::LookupFailed).hint(hint)
     }
 
     fn of_request(subject: &str, error: ClientError) -> Self {
@@ -181,7 +185,8 @@ impl LookupReader {
             };
         };
         if let Some(Err(reason)) = self.lookups.check.as_ref().map(|check| check(&question)) {
-            return Err(Failure::new(&subject, &reason, "do without this lookup"));
+            let error = Failure::diagnostic(&subject, &reason, "do without this lookup");
+            return Err(Failure::Invalid(vec![error.detail(DiagnosticDetail::DisallowedLookup)]));
         }
         let mut log = self.log();
         let lookup = match &log.repeated {

@@ -9,12 +9,12 @@ use crate::error::EvalError;
 use crate::files::normal;
 use crate::settings::effective::Effective;
 use crate::settings::environment;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Json};
+use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, Json};
 use formwork_forma::expansion::{Expander, Expansion, SourceCall};
 use formwork_forma::library;
 use pkl_core::host::{Listed, ModuleReader, ReadError, Resource, ResourceReader};
 use pkl_core::reader::{FileView, percent_decode};
-use pkl_core::{ErrorCode, EvaluatorBuilder};
+use pkl_core::{Detail, ErrorCode, EvaluatorBuilder};
 use pkl_project::{Declared, LOCKFILE, ModulePath, PROJECT_FILE, Project};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
@@ -80,7 +80,7 @@ pub(super) fn demand_plain_lockfile(context: &Context, project: &Path) -> Result
         return Ok(());
     }
     let source = std::io::Error::other(format!("only regular files of the project are read {REFUSED}"));
-    Err(EvalError::Read { name: file.display().to_string(), source })
+    Err(EvalError::Refused { name: file.display().to_string(), source })
 }
 
 /// The directory if it is below `root`, and otherwise `root`.
@@ -204,20 +204,23 @@ impl ResourceReader for Guarded {
     }
 
     fn read(&self, uri: &str) -> Result<Option<Resource>, ReadError> {
-        let told = |code, message| Err(ReadError::Told { code, message, hint: None });
         if let Some(name) = uri.strip_prefix("env:").map(percent_decode) {
             return match self.reader.read(uri)? {
-                None if self.withheld.contains(&name) => told(
-                    ErrorCode::NotAllowed,
+                None if self.withheld.contains(&name) => Err(refusal(
+                    uri,
                     format!("The environment variable `{name}` is not among those allowed {REFUSED}."),
-                ),
+                )),
                 found => Ok(found),
             };
         }
         // A function may take long, and the evaluator looks at its limits only after many calls.
         let is_late = pkl_core::host::deadline().is_some_and(|it| std::time::Instant::now() > it);
         if is_late || self.confinement.cancellation.is_cancelled() {
-            return told(ErrorCode::LimitExceeded, "Evaluation timed out.".to_owned());
+            return Err(ReadError::Detailed {
+                code: ErrorCode::LimitExceeded,
+                message: "Evaluation timed out.".to_owned(),
+                detail: Box::new(Detail::TimeLimit),
+            });
         }
         let is_rsa = uri.starts_with("libext:///crypto/keyPair?") && uri.contains("encoding=pkcs");
         // An elliptic key takes no time, and is as random as the real one, so the same warnings apply.
@@ -227,6 +230,14 @@ impl ResourceReader for Guarded {
 
     fn list(&self, uri: &str) -> Result<Vec<Listed>, ReadError> {
         self.reader.list(uri)
+    }
+}
+
+fn refusal(uri: &str, message: String) -> ReadError {
+    ReadError::Detailed {
+        code: ErrorCode::NotAllowed,
+        message,
+        detail: Box::new(Detail::Refused { uri: uri.into() }),
     }
 }
 
@@ -241,9 +252,8 @@ pub(super) fn add_refusing(builder: EvaluatorBuilder, settings: &Effective) -> E
 struct Refusing(String);
 
 impl Refusing {
-    fn refusal<T>(&self) -> Result<T, ReadError> {
-        let message = format!("The external reader of `{}:` is not run {REFUSED}.", self.0);
-        Err(ReadError::Told { code: ErrorCode::NotAllowed, message, hint: None })
+    fn refuse<T>(&self, uri: &str) -> Result<T, ReadError> {
+        Err(refusal(uri, format!("The external reader of `{}:` is not run {REFUSED}.", self.0)))
     }
 }
 
@@ -252,12 +262,12 @@ impl ModuleReader for Refusing {
         &self.0
     }
 
-    fn read(&self, _: &str) -> Result<String, ReadError> {
-        self.refusal()
+    fn read(&self, uri: &str) -> Result<String, ReadError> {
+        self.refuse(uri)
     }
 
-    fn list(&self, _: &str) -> Result<Vec<Listed>, ReadError> {
-        self.refusal()
+    fn list(&self, uri: &str) -> Result<Vec<Listed>, ReadError> {
+        self.refuse(uri)
     }
 }
 
@@ -266,12 +276,12 @@ impl ResourceReader for Refusing {
         &self.0
     }
 
-    fn read(&self, _: &str) -> Result<Option<Resource>, ReadError> {
-        self.refusal()
+    fn read(&self, uri: &str) -> Result<Option<Resource>, ReadError> {
+        self.refuse(uri)
     }
 
-    fn list(&self, _: &str) -> Result<Vec<Listed>, ReadError> {
-        self.refusal()
+    fn list(&self, uri: &str) -> Result<Vec<Listed>, ReadError> {
+        self.refuse(uri)
     }
 }
 
@@ -302,6 +312,6 @@ impl Expander for PlainSources {
         let message = format!("The source `{}` is not expanded {REFUSED}, since {reason}", call.label);
         let error =
             Diagnostic::error(DiagnosticCode::InvalidValue, formwork_core_model::Path::root(), message);
-        Expansion { resources: Vec::new(), found: vec![error] }
+        Expansion { resources: Vec::new(), found: vec![error.detail(DiagnosticDetail::Refused)] }
     }
 }

@@ -280,8 +280,10 @@ impl Host {
     }
 
     /// Converts an evaluation error, adding links to its source locations for the user's editor.
-    pub fn linked(&self, error: pkl_core::Error) -> EvalError {
-        self.user_settings.linked(error).into()
+    pub fn linked(&self, error: impl Into<pkl_core::DetailedError>) -> EvalError {
+        let mut error = error.into();
+        self.user_settings.link(&mut error.trace);
+        EvalError::Evaluation(Box::new(error))
     }
 
     /// Chooses the versions of a project's dependencies. The result omits the URIs that installed schemas stand in for,

@@ -6,7 +6,7 @@
 use crate::context::Context;
 use crate::error::{EvalError, MEMORY_HINT, Overrun, TIME_HINT};
 use formwork_config::{Environment, EvalLimits};
-use pkl_core::{ErrorCode, Limits};
+use pkl_core::{Detail, DetailedError, Limits};
 use rustix::process::{Resource, getrlimit};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
@@ -41,14 +41,11 @@ pub(crate) fn for_forma(chosen: EvalLimits, project_time: Option<Duration>) -> L
 }
 
 /// Adds the way to raise the limit to an error of the evaluator that reports one.
-pub(crate) fn add_hint(error: &mut pkl_core::Error) {
-    if error.code != ErrorCode::LimitExceeded {
-        return;
-    }
-    if error.message.contains("timed out") {
-        error.hint = Some(TIME_HINT.to_owned());
-    } else if error.message.contains("of memory") {
-        error.hint = Some(MEMORY_HINT.to_owned());
+pub(crate) fn add_hint(error: &mut DetailedError) {
+    match error.detail() {
+        Some(Detail::TimeLimit) => error.hint = Some(TIME_HINT.to_owned()),
+        Some(Detail::MemoryLimit) => error.hint = Some(MEMORY_HINT.to_owned()),
+        _ => {}
     }
 }
 

@@ -59,15 +59,14 @@ impl UserSettings {
     }
 
     /// Adds links to an error's source locations that open them in the user's editor.
-    pub(crate) fn linked(&self, mut error: Error) -> Error {
+    pub(crate) fn link(&self, trace: &mut [pkl_core::TraceFrame]) {
         if let Some(editor) = &self.editor {
-            for frame in &mut error.trace {
+            for frame in trace {
                 if !frame.place.uri.starts_with("pkl:") {
                     frame.link = Some(editor.link(&frame.place));
                 }
             }
         }
-        error
     }
 }
 

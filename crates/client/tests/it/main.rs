@@ -148,7 +148,11 @@ fn a_confined_forma_reads_only_its_project_and_the_listed_variables() {
         assert_eq!(label(&format!("\"v\" + read(\"env:{CHILD}\")")), "v1");
         assert_eq!(label("read*(\"env:*\").keys.join(\"\").drop(4)"), CHILD);
         for refused in ["read?(\"env:HOME\") ?? \"x\"", &format!("import(\"{}\").value", secret.display())] {
-            assert!(Confinement::is_refusal(&label(refused)), "{}", label(refused));
+            let message = label(refused);
+            let Err(LoadError::Invalid { diagnostics, .. }) = load(&context, &[], &["name"]) else {
+                panic!("{message}");
+            };
+            assert!(diagnostics.iter().next().unwrap().is_refusal(), "{message}");
         }
         assert!(label("import(\"modulepath:/secret.pkl\").value").starts_with("Cannot find module"));
         assert!(label("read(\"pipe\").text").starts_with("I/O error"));

@@ -5,7 +5,7 @@ use crate::TypeSchema;
 use crate::extract::{FieldHint, Schema};
 use formwork_core_model::{PathPattern, TypeName};
 use indexmap::IndexMap;
-use pkl_core::{ClassHandle, Handle, Session, View, from_tree};
+use pkl_core::{ClassHandle, DetailedSession, Handle, View, from_tree};
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::rc::Rc;
@@ -104,7 +104,7 @@ struct FormaeClasses {
 
 impl Classes {
     /// `contents` is the `$contents` property of `forma.pkl`.
-    pub(super) fn new(session: &mut Session<'_, '_>, contents: Handle) -> Result<Self, Stop> {
+    pub(super) fn new(session: &mut DetailedSession<'_, '_>, contents: Handle) -> Result<Self, Stop> {
         Ok(Self {
             known: FormaeClasses::new(session, contents)?,
             catalog: None,
@@ -118,7 +118,7 @@ impl Classes {
     /// Builds one catalog for all of a forma's resource classes, since they share nested classes.
     pub(super) fn prepare(
         &mut self,
-        session: &mut Session<'_, '_>,
+        session: &mut DetailedSession<'_, '_>,
         classes: &[ClassHandle],
     ) -> Result<(), Stop> {
         let values: Vec<Handle> = classes.iter().map(|class| session.class_value(*class)).collect();
@@ -130,7 +130,7 @@ impl Classes {
     /// Returns the role of a class's instances.
     pub(super) fn meaning(
         &mut self,
-        session: &mut Session<'_, '_>,
+        session: &mut DetailedSession<'_, '_>,
         class: ClassHandle,
     ) -> Result<Meaning, Stop> {
         if let Some(meaning) = self.meanings.get(&class) {
@@ -148,14 +148,14 @@ impl Classes {
     }
 
     /// Like [`Self::meaning`], without evaluating anything: nested objects and data have no role.
-    pub(super) fn role(&self, session: &mut Session<'_, '_>, class: ClassHandle) -> Option<Meaning> {
+    pub(super) fn role(&self, session: &mut DetailedSession<'_, '_>, class: ClassHandle) -> Option<Meaning> {
         self.known.list.iter().find(|(of, _)| session.is_subclass(class, *of)).map(|(_, meaning)| meaning())
     }
 
     /// Returns the fields that are sent for a class's instances.
     pub(super) fn plan(
         &mut self,
-        session: &mut Session<'_, '_>,
+        session: &mut DetailedSession<'_, '_>,
         class: ClassHandle,
     ) -> Result<Rc<ClassPlan>, Stop> {
         if let Some(plan) = self.plans.get(&class) {
@@ -181,7 +181,7 @@ impl Classes {
     /// Returns the schema of a resource class.
     pub(super) fn schema(
         &mut self,
-        session: &mut Session<'_, '_>,
+        session: &mut DetailedSession<'_, '_>,
         class: ClassHandle,
     ) -> Result<Arc<TypeSchema>, Stop> {
         if let Some(schema) = self.schemas.get(&class) {
@@ -210,7 +210,7 @@ impl Classes {
 }
 
 impl FormaeClasses {
-    fn new(session: &mut Session<'_, '_>, contents: Handle) -> Result<Self, Stop> {
+    fn new(session: &mut DetailedSession<'_, '_>, contents: Handle) -> Result<Self, Stop> {
         // The first match wins, so a subclass must precede its superclass.
         type Named = (&'static str, fn() -> Meaning);
         const SOURCE: Named = ("source", || Meaning::Source);
@@ -240,13 +240,13 @@ impl FormaeClasses {
     }
 }
 
-fn fields(session: &mut Session<'_, '_>, plan: Handle) -> Result<Vec<Field>, Stop> {
+fn fields(session: &mut DetailedSession<'_, '_>, plan: Handle) -> Result<Vec<Field>, Stop> {
     let fields = session.property(plan, "fields")?;
     let View::Items(fields) = session.view(fields)? else { return Err(Stop::unexpected("fields")) };
     fields.into_iter().map(|field| self::field(session, field)).collect()
 }
 
-fn field(session: &mut Session<'_, '_>, field: Handle) -> Result<Field, Stop> {
+fn field(session: &mut DetailedSession<'_, '_>, field: Handle) -> Result<Field, Stop> {
     let name = session.property(field, "name")?;
     let key = session.property(field, "key")?;
     let hint = session.property(field, "hint")?;
@@ -268,13 +268,13 @@ fn field(session: &mut Session<'_, '_>, field: Handle) -> Result<Field, Stop> {
     })
 }
 
-fn flag(session: &mut Session<'_, '_>, hint: Handle, name: &str) -> Result<bool, Stop> {
+fn flag(session: &mut DetailedSession<'_, '_>, hint: Handle, name: &str) -> Result<bool, Stop> {
     let value = session.property(hint, name)?;
     Ok(matches!(session.view(value)?, View::Bool(true)))
 }
 
 /// Reads a value that must be a string.
-pub(super) fn text(session: &mut Session<'_, '_>, value: Handle) -> Result<Arc<str>, Stop> {
+pub(super) fn text(session: &mut DetailedSession<'_, '_>, value: Handle) -> Result<Arc<str>, Stop> {
     match session.view(value)? {
         View::String(text) => Ok(text),
         _ => Err(Stop::unexpected("a string")),

@@ -7,13 +7,13 @@ use super::values::At;
 use super::{CONTENTS, FormaError, FormaRequest, Nodes, Stop, Walk, node, properties_of};
 use crate::{Description, Forma, Named};
 use formwork_core_model::{DiagnosticCode, Diagnostics, Json, Path, SourceMap, Span};
-use pkl_core::{ClassHandle, Handle, Session, View};
+use pkl_core::{ClassHandle, DetailedSession, Handle, View};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
     pub(super) fn run(
-        session: &'w mut Session<'s, 'ir>,
+        session: &'w mut DetailedSession<'s, 'ir>,
         request: &'w FormaRequest<'_>,
     ) -> Result<(Forma, Diagnostics), Stop> {
         let leaks = super::leaks::Leaks::default();

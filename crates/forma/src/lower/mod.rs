@@ -18,8 +18,10 @@ mod sources;
 mod stacks;
 mod stopped;
 mod targets;
+pub(crate) mod thrown;
 mod values;
 
+pub use report::detail_of;
 pub(crate) use values::KEEP_STORED;
 
 use crate::library::Drawn;
@@ -31,7 +33,8 @@ use formwork_core_model::{
 use formwork_forma_model::conceal::concealed;
 use indexmap::IndexMap;
 use pkl_core::{
-    ClassHandle, DeserializeError, Error, Evaluator, Handle, ModuleSource, Session, View, from_tree,
+    ClassHandle, DeserializeError, DetailedError, DetailedSession, Evaluator, Handle, ModuleSource, View,
+    from_tree,
 };
 use sources::Sources;
 use std::collections::{HashMap, HashSet};
@@ -58,7 +61,7 @@ pub struct FormaRequest<'a> {
 pub enum FormaError {
     /// The module can't be evaluated.
     #[error(transparent)]
-    Evaluate(Box<Error>),
+    Evaluate(Box<DetailedError>),
     /// The module is not a forma.
     #[error("the module neither amends nor extends `@formae/forma.pkl`, so it declares nothing")]
     NotAForma,
@@ -108,7 +111,7 @@ pub(crate) fn evaluate_partly(
     evaluator: &Evaluator,
     request: &FormaRequest<'_>,
 ) -> Result<(Forma, Diagnostics), FormaError> {
-    let lowered = evaluator.session(request.module, |session| match Walk::run(session, request) {
+    let lowered = evaluator.detailed_session(request.module, |session| match Walk::run(session, request) {
         Ok(lowered) => Ok(Ok(lowered)),
         Err(Stop::Evaluate(error)) => Err(*error),
         Err(Stop::Refused(error)) => Ok(Err(error)),
@@ -125,7 +128,7 @@ pub fn properties(
     evaluator: &Evaluator,
     module: &ModuleSource,
 ) -> Result<IndexMap<Arc<str>, Json>, FormaError> {
-    let read = evaluator.session(module, |session| {
+    let read = evaluator.detailed_session(module, |session| {
         let root = session.module();
         let Some(contents) = session.find_property(root, CONTENTS)? else {
             return Ok(Err(FormaError::NotAForma));
@@ -144,12 +147,12 @@ const CONTENTS: &str = "$contents";
 
 /// Why a walk ends early.
 enum Stop {
-    Evaluate(Box<Error>),
+    Evaluate(Box<DetailedError>),
     Refused(FormaError),
 }
 
-impl From<Error> for Stop {
-    fn from(error: Error) -> Self {
+impl From<DetailedError> for Stop {
+    fn from(error: DetailedError) -> Self {
         Self::Evaluate(Box::new(error))
     }
 }
@@ -180,7 +183,7 @@ type StackAssignment = (Option<Arc<str>>, bool);
 
 /// A walk through one forma.
 struct Walk<'w, 's, 'ir> {
-    session: &'w mut Session<'s, 'ir>,
+    session: &'w mut DetailedSession<'s, 'ir>,
     project: &'w ProjectId,
     drawn: Option<&'w Drawn>,
     expander: Option<&'w dyn Expander>,
@@ -238,7 +241,10 @@ impl Nodes {
     }
 }
 
-fn properties_of(session: &mut Session<'_, '_>, contents: Handle) -> Result<IndexMap<Arc<str>, Json>, Stop> {
+fn properties_of(
+    session: &mut DetailedSession<'_, '_>,
+    contents: Handle,
+) -> Result<IndexMap<Arc<str>, Json>, Stop> {
     let rendered = session.property(contents, "renderedProperties")?;
     match session.view(rendered)? {
         View::Null => Ok(IndexMap::new()),

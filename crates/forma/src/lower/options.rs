@@ -3,7 +3,9 @@
 use super::values::{At, Lowered, object};
 use super::{Stop, Walk, children, node};
 use crate::{Forma, Safeguards};
-use formwork_core_model::{Diagnostic, DiagnosticCode, NativeId, Path, Segment, SourceNode, Span};
+use formwork_core_model::{
+    Diagnostic, DiagnosticCode, DiagnosticDetail, NativeId, Path, Segment, SourceNode, Span,
+};
 use formwork_forma_model::wire;
 use pkl_core::{Handle, Key, View};
 
@@ -104,7 +106,10 @@ impl Walk<'_, '_, '_> {
         forma.has_ignored_outputs = true;
         // No excerpt is shown, since the secrets of an ignored value are not masked.
         let message = "The top-level `outputs` is ignored, because it cannot be stored";
-        let warning = Diagnostic::warning(DiagnosticCode::WrongType, Path::root(), message).note(problem);
+        let mut warning = Diagnostic::warning(DiagnosticCode::WrongType, Path::root(), message).note(problem);
+        if found.errors().next().is_some_and(Diagnostic::is_refusal) {
+            warning.detail = Some(DiagnosticDetail::RefusedOutputs);
+        }
         // An error that says what to write is in real outputs, which `local` would only hide.
         let hint = found.errors().next().and_then(|error| {
             let unlisted = "correct the reference, or add its resource to `forma { }`";

@@ -3,7 +3,7 @@
 use super::{Stop, Walk};
 use formwork_core_model::{DiagnosticCode, Ref, Span};
 use formwork_forma_model::references::Envelope;
-use pkl_core::{Error, Handle, View};
+use pkl_core::{DetailedError, Handle, View};
 use std::sync::Arc;
 
 impl Walk<'_, '_, '_> {
@@ -20,7 +20,7 @@ impl Walk<'_, '_, '_> {
         let [label, type_name, stack, property, visibility] =
             ["label", "type", "stack", "property", "visibility"]
                 .map(|name| self.session.property(value, name));
-        let mut text = |value: Result<Handle, Error>| -> Result<Option<Arc<str>>, Stop> {
+        let mut text = |value: Result<Handle, DetailedError>| -> Result<Option<Arc<str>>, Stop> {
             Ok(match self.session.view(value?)? {
                 View::String(text) => Some(text),
                 _ => None,

@@ -1,9 +1,14 @@
 //! Converts evaluation errors to diagnostics, located where the author can fix them.
 
-use super::hints::{HINT, by_message};
+use super::hints::by_detail;
+use super::thrown::Thrown;
 use super::{Stop, Walk};
-use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Place, Span};
-use pkl_core::{Error, ErrorCode};
+use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, Path, Place, Span};
+use pkl_core::{Detail, DetailedError, ErrorCode};
+use std::sync::Arc;
+
+/// The class of `null`.
+const NULL: &str = "Null";
 
 /// The maximum number of an error's further lines that are shown as notes.
 const MAX_NOTES: usize = 6;
@@ -11,7 +16,11 @@ const MAX_NOTES: usize = 6;
 impl Walk<'_, '_, '_> {
     /// Returns an evaluation's result, or reports its error and returns `None`. An exceeded limit stops the
     /// walk.
-    pub(super) fn evaluated<T>(&mut self, result: Result<T, Error>, at: Span) -> Result<Option<T>, Stop> {
+    pub(super) fn evaluated<T>(
+        &mut self,
+        result: Result<T, DetailedError>,
+        at: Span,
+    ) -> Result<Option<T>, Stop> {
         match result {
             Ok(value) => Ok(Some(value)),
             Err(error) => self.failed(&error, at).map(|()| None),
@@ -27,7 +36,7 @@ impl Walk<'_, '_, '_> {
         }
     }
 
-    fn failed(&mut self, error: &Error, at: Span) -> Result<(), Stop> {
+    fn failed(&mut self, error: &DetailedError, at: Span) -> Result<(), Stop> {
         if error.code == ErrorCode::LimitExceeded {
             return Err(Stop::Evaluate(Box::new(error.clone())));
         }
@@ -46,7 +55,7 @@ impl Walk<'_, '_, '_> {
             ErrorCode::UndefinedValue => Some("declared here"),
             _ => None,
         };
-        let is_hinted = error.hint.as_deref().is_some_and(|hint| hint.starts_with(HINT));
+        let is_hinted = error.advice.is_some();
         let (place, related, words) = match (happened, self.place(at), words) {
             // A hint is shown under the code that it says to change.
             (Some(happened), Some(reached), _) if is_hinted && is_own && is_within(&happened, &reached) => {
@@ -87,41 +96,80 @@ impl Walk<'_, '_, '_> {
 }
 
 /// Converts an evaluation error to a diagnostic without a source location.
-pub(super) fn to_diagnostic(error: &Error) -> Diagnostic {
-    let explained = by_message(error);
+pub(super) fn to_diagnostic(error: &DetailedError) -> Diagnostic {
+    let explained = by_detail(error);
     let error = explained.as_ref().unwrap_or(error);
-    let mut notes = error.hint.iter().flat_map(|hint| hint.lines()).peekable();
-    let hint = notes.next_if(|line| line.starts_with(HINT)).and_then(|line| line.strip_prefix(HINT));
-    let mut lines = error.message.trim_end().lines().chain(notes);
-    let message = lines.next().unwrap_or_default();
-    if let Some(name) = unread_property(message) {
+    let detail = detail_of(error);
+    if let Some(DiagnosticDetail::Variable { name, is_missing: true, .. }) = &detail {
         let message = format!("The property `{name}` is required, but has no value");
-        return Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message)
+        let diagnostic = Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message)
             .hint(format!("pass it with `-p {name}=VALUE`"));
+        return Diagnostic { detail, ..diagnostic };
     }
-    let (code, lacking) = match error.code {
-        ErrorCode::Syntax => (DiagnosticCode::SyntaxError, None),
-        ErrorCode::UndefinedValue => (DiagnosticCode::EvaluationFailed, undefined_message(message)),
-        _ => (DiagnosticCode::EvaluationFailed, None),
+    // The first line of Formwork's advice is shown under the source. All of Pkl's hint becomes notes.
+    let mut notes = error.advice.as_ref().or(error.hint.as_ref()).into_iter().flat_map(|hint| hint.lines());
+    let hint = if error.advice.is_some() { notes.next().map(str::to_owned) } else { None };
+    let mut lines = error.message.trim_end().lines().chain(notes);
+    let first_line = lines.next().unwrap_or_default();
+    let message = match &detail {
+        // Pkl words this for the code that reads the property, not for the author who has to set it.
+        Some(DiagnosticDetail::UndefinedProperty { name }) => {
+            format!("`{name}` is required, but has no value")
+        }
+        _ => first_line.to_owned(),
     };
-    let mut diagnostic = Diagnostic::error(code, Path::root(), lacking.unwrap_or_else(|| message.to_owned()));
-    diagnostic.hint = hint.map(str::to_owned);
-    for line in lines.map(str::trim).filter(|line| !line.is_empty()).take(MAX_NOTES) {
-        diagnostic = diagnostic.note(line);
-    }
-    diagnostic
+    let code = if error.code == ErrorCode::Syntax {
+        DiagnosticCode::SyntaxError
+    } else {
+        DiagnosticCode::EvaluationFailed
+    };
+    let notes =
+        lines.map(str::trim).filter(|line| !line.is_empty()).take(MAX_NOTES).map(str::to_owned).collect();
+    Diagnostic { hint, notes, detail, ..Diagnostic::error(code, Path::root(), message) }
 }
 
-/// The name of the missing external property, if the message is about one.
-fn unread_property(message: &str) -> Option<&str> {
-    message.strip_prefix("Cannot find resource `prop:")?.strip_suffix("`.")
-}
-
-/// Rewords Pkl's message about an undefined property for the author who has to set it.
-fn undefined_message(message: &str) -> Option<String> {
-    let rest = message.strip_prefix("Tried to read property `")?;
-    let (name, rest) = rest.split_once('`')?;
-    (rest == " but its value is undefined.").then(|| format!("`{name}` is required, but has no value"))
+/// The facts that an evaluation error keeps when it becomes a diagnostic.
+pub fn detail_of(error: &DetailedError) -> Option<DiagnosticDetail> {
+    let Some(detail) = error.detail() else {
+        return Some(match Thrown::of(error)? {
+            Thrown::InvalidVariable(name) | Thrown::UnprotectableVariable(name) => {
+                DiagnosticDetail::Variable { name: name.into(), is_given: true, is_missing: false }
+            }
+            Thrown::WithheldSecret => DiagnosticDetail::WithheldSecret,
+        });
+    };
+    Some(match detail {
+        Detail::TimeLimit => DiagnosticDetail::TimeLimit,
+        Detail::MemoryLimit => DiagnosticDetail::MemoryLimit,
+        Detail::UnknownMember { owner: Some(owner), .. } if &*owner.name == NULL => {
+            DiagnosticDetail::UnexpectedNull
+        }
+        Detail::WrongType { expected, actual } if &**expected == NULL || &**actual == NULL => {
+            DiagnosticDetail::UnexpectedNull
+        }
+        Detail::WrongType { .. } => DiagnosticDetail::WrongType,
+        Detail::UnknownMember { .. }
+        | Detail::UnknownType { .. }
+        | Detail::UnknownImport { .. }
+        | Detail::UnknownModule { .. } => DiagnosticDetail::UnknownName,
+        Detail::DuplicateMember { .. } => DiagnosticDetail::DuplicateMember,
+        // The first line of the message has all of the constraint only if that is on one line.
+        Detail::ViolatedConstraint { source } if !source.contains('\n') => {
+            DiagnosticDetail::ViolatedConstraint
+        }
+        Detail::UndefinedProperty { name } => DiagnosticDetail::UndefinedProperty { name: Arc::clone(name) },
+        Detail::UnknownResource { uri } if uri.starts_with("env:") => {
+            DiagnosticDetail::UnsetEnvironmentVariable
+        }
+        Detail::UnknownResource { uri } => DiagnosticDetail::Variable {
+            name: uri.strip_prefix("prop:")?.into(),
+            is_given: false,
+            is_missing: true,
+        },
+        Detail::Refused { uri } if uri.starts_with("env:") => DiagnosticDetail::RefusedEnvironmentVariable,
+        Detail::Refused { .. } => DiagnosticDetail::Refused,
+        _ => return None,
+    })
 }
 
 /// Whether a place is part of another.

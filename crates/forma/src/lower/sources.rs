@@ -2,7 +2,7 @@
 
 use formwork_core_model::{Place, SourceFile, Span};
 use pkl_core::reader::file_path;
-use pkl_core::{CodeSpan, Session, SourceId, SourcePlace};
+use pkl_core::{CodeSpan, DetailedSession, SourceId, SourcePlace};
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -34,19 +34,19 @@ impl Sources {
     }
 
     /// Converts a span, if it is in a file of the forma's author.
-    pub(super) fn own(&mut self, session: &mut Session<'_, '_>, code: CodeSpan) -> Option<Span> {
+    pub(super) fn own(&mut self, session: &mut DetailedSession<'_, '_>, code: CodeSpan) -> Option<Span> {
         let file = self.number(session, code.source)?;
         Some(Span { file, start: code.start, end: code.end })
     }
 
     /// The span of a member's name, if it has one in a file of the forma's author.
-    pub(super) fn own_name(&mut self, session: &mut Session<'_, '_>, code: CodeSpan) -> Option<Span> {
+    pub(super) fn own_name(&mut self, session: &mut DetailedSession<'_, '_>, code: CodeSpan) -> Option<Span> {
         let (start, end) = code.name?;
         let file = self.number(session, code.source)?;
         Some(Span { file, start, end })
     }
 
-    fn number(&mut self, session: &mut Session<'_, '_>, source: SourceId) -> Option<u16> {
+    fn number(&mut self, session: &mut DetailedSession<'_, '_>, source: SourceId) -> Option<u16> {
         if let Some(known) = self.known.get(&source) {
             return *known;
         }
@@ -80,8 +80,8 @@ impl Sources {
     /// files, or else the innermost frame.
     pub(super) fn place_of(
         &mut self,
-        session: &mut Session<'_, '_>,
-        error: &pkl_core::Error,
+        session: &mut DetailedSession<'_, '_>,
+        error: &pkl_core::DetailedError,
     ) -> Option<(Place, bool)> {
         let places = || error.trace.iter().map(|frame| &frame.place);
         let place = places().find(|place| !is_foreign(&place.uri)).or_else(|| places().next())?;

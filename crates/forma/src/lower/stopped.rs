@@ -3,9 +3,10 @@
 use super::Invalid;
 use super::report::to_diagnostic;
 use super::sources::{is_foreign, shown_place, shown_uri};
+use super::thrown::Thrown;
 use formwork_core_model::{Diagnostics, SourceFile, SourceMap};
 use formwork_forma_model::conceal::concealed;
-use pkl_core::Error;
+use pkl_core::DetailedError;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -14,7 +15,7 @@ impl Invalid {
     /// one of the forma's properties. `base` is the directory that locations are shown relative to; `text`
     /// returns the source of a URI.
     pub fn stopped(
-        error: &Error,
+        error: &DetailedError,
         base: Option<&Path>,
         text: impl FnOnce(&str) -> Option<String>,
     ) -> Option<Self> {
@@ -23,7 +24,7 @@ impl Invalid {
             // `@formae` rejects a property's type or value before any line of the forma runs.
             let thrower = &error.trace.first()?.place.uri;
             found.push(to_diagnostic(error));
-            let is_about_property = error.message.starts_with("The property `");
+            let is_about_property = matches!(Thrown::of(error), Some(Thrown::InvalidVariable(_)));
             return (is_about_property && thrower.ends_with("/internal/properties.pkl"))
                 .then(|| Self { found, source_map: SourceMap::default() });
         };

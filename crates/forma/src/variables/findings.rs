@@ -42,6 +42,12 @@ pub struct Mistake {
     pub found: Option<String>,
     /// The properties of a class, if the path ends with a key that is none of them.
     pub known: Option<Vec<String>>,
+    /// Whether the part is required, and has no value.
+    #[serde(default, rename = "isMissing")]
+    pub is_missing: bool,
+    /// Whether the part is a string, where a collection or an object is required.
+    #[serde(default, rename = "isUnparsed")]
+    pub is_unparsed: bool,
 }
 
 impl Mistake {

@@ -2,7 +2,9 @@
 //!
 //! A word is shown only if the evaluation with stand-ins has it too.
 
-use formwork_core_model::{Diagnostic, Diagnostics, Path};
+use crate::detail_of;
+use formwork_core_model::{Diagnostic, DiagnosticDetail, Diagnostics, Path};
+use pkl_core::DetailedError;
 use std::collections::HashSet;
 
 const MASK: &str = "(secret)";
@@ -37,16 +39,34 @@ impl<'s> Masks<'s> {
     }
 
     /// An error's message. `other` is that of the same error with stand-ins, if they cause it too.
-    pub(super) fn message(&self, message: &str, other: Option<&str>) -> String {
-        let first = message.lines().next().unwrap_or_default();
+    fn message(&self, message: &str, detail: Option<&DiagnosticDetail>, other: Option<&str>) -> String {
         match other {
             Some(other) => self.text(message, other),
-            // This quotes only source code.
-            None if first.starts_with("Type constraint `") && first.ends_with("` violated.") => {
-                first.to_owned()
-            }
+            // Its first line quotes only source code.
+            None if detail == Some(&DiagnosticDetail::ViolatedConstraint) => first_line(message).to_owned(),
             None => HIDDEN.to_owned(),
         }
+    }
+
+    /// A hint, which is shown only if the error with stand-ins has one too.
+    fn hint(&self, hint: Option<&str>, other: Option<&str>) -> Option<String> {
+        Some(self.text(hint?, other?))
+    }
+
+    /// Masks the error that has ended an evaluation. `other` is the same error with stand-ins.
+    pub(super) fn mask_error(&self, error: &mut DetailedError, other: Option<&DetailedError>) {
+        let message = self.message(
+            &error.message,
+            detail_of(error).as_ref(),
+            other.map(|other| other.message.as_str()),
+        );
+        // A detail repeats the names in the first line, and hints are made from it.
+        if first_line(&message) != first_line(&error.message) {
+            error.detail = None;
+        }
+        error.message = message;
+        error.hint = self.hint(error.hint.as_deref(), other.and_then(|other| other.hint.as_deref()));
+        error.advice = self.hint(error.advice.as_deref(), other.and_then(|other| other.advice.as_deref()));
     }
 
     pub(super) fn diagnostics(&self, found: &Diagnostics, others: &Diagnostics) -> Diagnostics {
@@ -61,14 +81,16 @@ impl<'s> Masks<'s> {
 
     fn diagnostic(&self, found: &Diagnostic, other: Option<&Diagnostic>) -> Diagnostic {
         let notes = found.notes.iter().zip(other.iter().flat_map(|it| &it.notes));
-        let hints = found.hint.as_ref().zip(other.and_then(|it| it.hint.as_ref()));
+        let message =
+            self.message(&found.message, found.detail.as_ref(), other.map(|other| other.message.as_str()));
         Diagnostic {
-            message: self.message(&found.message, other.map(|it| it.message.as_str())),
+            detail: if message == found.message { found.detail.clone() } else { None },
+            message,
             notes: notes.map(|(note, other)| self.text(note, other)).collect(),
             precise_code: other
                 .and_then(|other| other.precise_code)
                 .filter(|code| found.precise_code == Some(*code)),
-            hint: hints.map(|(hint, other)| self.text(hint, other)),
+            hint: self.hint(found.hint.as_deref(), other.and_then(|other| other.hint.as_deref())),
             path: other.filter(|it| it.path == found.path).map_or_else(Path::root, |it| it.path.clone()),
             ..found.clone()
         }
@@ -91,6 +113,10 @@ impl<'s> Masks<'s> {
     }
 }
 
+fn first_line(text: &str) -> &str {
+    text.lines().next().unwrap_or_default()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -102,6 +128,23 @@ mod tests {
         assert_eq!(masks.text("x = a b c (line 1)", "x = b b d (line 1)"), "x = (secret) (line 1)");
         assert_eq!(masks.text("the same ", "the same "), "the same ");
         assert_eq!(masks.text("anything", ""), "(secret)");
+    }
+
+    #[test]
+    fn a_masked_name_does_not_stay_in_the_detail() {
+        let error = |name: &str| {
+            let module = pkl_core::ModuleSource::text(format!("a = read(\"prop:{name}\")"));
+            let evaluator = pkl_core::Evaluator::builder().build();
+            evaluator.detailed_session(&module, |session| session.export(session.module())).unwrap_err()
+        };
+        let masks = Masks::new(&[]);
+        let mut same = error("zone");
+        masks.mask_error(&mut same, Some(&error("zone")));
+        assert_eq!(same, error("zone"));
+
+        let mut secret = error("hunter2");
+        masks.mask_error(&mut secret, Some(&error("stand-in")));
+        assert_eq!((secret.message.as_str(), secret.detail()), ("Cannot find resource (secret)", None));
     }
 
     #[test]

@@ -8,6 +8,7 @@ use super::findings::findings;
 use super::held::Holding;
 use super::masks::Masks;
 use super::replay::{Record, Replaying, Shared};
+use crate::lower::thrown::Thrown;
 use crate::lower::{evaluate, evaluate_partly};
 use crate::{Expander, Forma, FormaError, FormaRequest, Invalid};
 use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Path};
@@ -120,9 +121,7 @@ impl Secrecy {
                     Err(FormaError::Evaluate(other)) if other.place() == error.place() => Some(other),
                     _ => None,
                 };
-                error.message = masks.message(&error.message, other.map(|it| it.message.as_str()));
-                let hints = error.hint.as_ref().zip(other.and_then(|it| it.hint.as_ref()));
-                error.hint = hints.map(|(hint, other)| masks.text(hint, other));
+                masks.mask_error(&mut error, other.map(|other| &**other));
                 Err(FormaError::Evaluate(error))
             }
             (Err(error), _) => Err(error),
@@ -178,8 +177,10 @@ fn untraceable(cause: Option<&FormaError>) -> Diagnostic {
     let error = Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message)
         .hint("use a secret only in the values of properties, not in a `for`, a `when` or a lookup");
     match cause {
-        Some(FormaError::Evaluate(cause)) if cause.message.contains("` cannot be kept secret, ") => {
-            Diagnostic { message: cause.message.clone(), ..error }
+        Some(FormaError::Evaluate(cause))
+            if matches!(Thrown::of(cause), Some(Thrown::UnprotectableVariable(_))) =>
+        {
+            Diagnostic { message: cause.message.clone(), detail: crate::detail_of(cause), ..error }
                 .hint("loosen its constraint, or remove `@Sensitive`")
         }
         Some(FormaError::Evaluate(cause)) => {

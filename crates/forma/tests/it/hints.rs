@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use formwork_core_model::{Diagnostics, ProjectId};
+use formwork_core_model::{DiagnosticDetail, Diagnostics, ProjectId};
 use formwork_forma::package::PackageReader;
 use formwork_forma::{FormaError, FormaRequest, Invalid, evaluate};
 use pkl_core::reader::{FileReader, file_uri};
@@ -28,8 +28,8 @@ fn source(keyword: &str, case: &str) -> String {
     )
 }
 
-/// The messages, hints and notes of a forma, and anything that it traces.
-fn said(text: &str) -> String {
+/// The diagnostics of a forma, and anything that it traces.
+fn diagnosed(text: &str) -> (Diagnostics, String) {
     let traced = Arc::new(Mutex::new(String::new()));
     let sink = Arc::clone(&traced);
     let builder = Evaluator::builder().files(FileReader::new()).module_reader(PackageReader);
@@ -49,9 +49,16 @@ fn said(text: &str) -> String {
         Err(FormaError::Evaluate(error)) => Invalid::stopped(&error, None, |_| None).unwrap().found,
         Err(error) => panic!("{error}"),
     };
+    let traced = traced.lock().unwrap().clone();
+    (found, traced)
+}
+
+/// The messages, hints and notes of a forma, and anything that it traces.
+fn said(text: &str) -> String {
+    let (found, traced) = diagnosed(text);
     let lines = found.iter().flat_map(|it| std::iter::once(&it.message).chain(&it.hint).chain(&it.notes));
     let mut lines: Vec<String> = lines.cloned().collect();
-    lines.push(traced.lock().unwrap().clone());
+    lines.push(traced);
     lines.join("\n").trim().to_owned()
 }
 
@@ -218,4 +225,28 @@ fn habits_from_terraform_get_the_pkl_for_them() {
         [r#"|>> NOTE{path = upper("x") }"#, "`text.toUpperCase()`", r#"upper("x")"#, r#""x".toUpperCase()"#],
         [r#"|>> new other.Note { label = "a" }"#, "import it at the top", "other.", "vault."],
     ]);
+}
+
+#[test]
+fn a_diagnostic_keeps_the_facts_of_the_evaluators_error() {
+    let variable =
+        |is_given, is_missing| DiagnosticDetail::Variable { name: "zone".into(), is_given, is_missing };
+    for (case, expected) in [
+        ("|>> nowhere", Some(DiagnosticDetail::UnknownName)),
+        ("|>> new vault.Note { label = 1 }", Some(DiagnosticDetail::WrongType)),
+        ("|>> new vault.Note { label = null }", Some(DiagnosticDetail::UnexpectedNull)),
+        (
+            "local a: String(!isEmpty) = \"\" |>> new vault.Note { label = a }",
+            Some(DiagnosticDetail::ViolatedConstraint),
+        ),
+        ("|>> new vault.Note {}", Some(DiagnosticDetail::UndefinedProperty { name: "label".into() })),
+        ("|>> new vault.Note { label = read(\"prop:zone\") }", Some(variable(false, true))),
+        ("class P { zone = 1 } NL properties: P |>>", Some(variable(true, false))),
+        // The words of an error make no difference.
+        ("|>> throw(\"Cannot find property `a`.\")", None),
+        ("|>> throw(\"The property `zone` is required, but has no value\")", None),
+    ] {
+        let (found, _) = diagnosed(&source("extends", case));
+        assert_eq!(found.errors().next().unwrap().detail, expected, "{case}: {found:?}");
+    }
 }

@@ -10,7 +10,7 @@ mod tabs;
 use crate::Limits;
 use crate::builder::{Builder, Built, Closed, NUL, Problem, TooLarge};
 use crate::report::Report;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Path, Span};
+use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, Json, Path, Span};
 use formwork_rules::pasted_text_hint;
 use place::Positions;
 use saphyr_parser::{Event, Parser, ScalarStyle, ScanError, Tag};
@@ -267,7 +267,8 @@ impl Reader<'_, '_, '_> {
     /// templates learn what stands for theirs.
     fn unsupported_tag(&mut self, tag: &Tag, span: Span) {
         let message = format!("Templates do not support the tag `{}`", scalar::tag_text(tag));
-        let mut diagnostic = Diagnostic::error(DiagnosticCode::UnsupportedYaml, self.builder.path(), message);
+        let mut diagnostic = Diagnostic::error(DiagnosticCode::UnsupportedYaml, self.builder.path(), message)
+            .detail(DiagnosticDetail::YamlTag);
         diagnostic.hint = match tag.suffix.as_str() {
             "Ref" => Some("write `{ ref: LogicalId }` or `{ param: Name }`".to_owned()),
             "Sub" => Some("write `{ sub: \"… ${Name}\" }`".to_owned()),

@@ -2,8 +2,7 @@
 
 use crate::documents::range;
 use formwork_client::files::{self, normal};
-use formwork_client::pkl::Confinement;
-use formwork_core_model::{Diagnostic, Place, Severity};
+use formwork_core_model::{Diagnostic, DiagnosticDetail, Place, Severity};
 use gen_lsp_types::{DiagnosticSeverity, Range};
 use pkl_analysis::{Module, Span, Text};
 use std::cell::RefCell;
@@ -85,10 +84,7 @@ impl<'a> Places<'a> {
     pub(super) fn at(&self, place: Option<&Place>, severity: DiagnosticSeverity, message: &str) -> Finding {
         let (path, range) = place.and_then(|it| self.locate(it)).unwrap_or_else(|| {
             let module = self.entry_module();
-            let property =
-                message.strip_prefix("The property `").and_then(|rest| rest.split(['`', '.']).next());
-            let declared = property.and_then(|name| module.properties_named(name).next());
-            let span = declared.or_else(|| module.addresses().next().map(|(_, span)| span));
+            let span = module.addresses().next().map(|(_, span)| span);
             (self.entry.to_owned(), range(module.text(), span.unwrap_or_default()))
         });
         Finding {
@@ -100,6 +96,17 @@ impl<'a> Places<'a> {
             related: Vec::new(),
             fixes: Vec::new(),
         }
+    }
+
+    /// The range of the entry's property that declares the variable which a diagnostic without a place is about.
+    fn variable_range(&self, diagnostic: &Diagnostic) -> Option<Range> {
+        let Some(DiagnosticDetail::Variable { name, .. }) = &diagnostic.detail else { return None };
+        if diagnostic.place.as_ref().is_some_and(|place| path_named(&place.file).is_some()) {
+            return None;
+        }
+        let module = self.entry_module();
+        let span = module.properties_named(name.split('.').next()?).next()?;
+        Some(range(module.text(), span))
     }
 
     pub(super) fn at_entry(&self, severity: DiagnosticSeverity, message: &str) -> Finding {
@@ -124,9 +131,13 @@ impl<'a> Places<'a> {
         let (severity, hint) = judged(diagnostic, self.lacks_environment);
         let elsewhere =
             diagnostic.place.iter().filter(|it| path_named(&it.file).is_none()).map(|it| format!("in {it}"));
+        // The note of a limit names flags, which the editor does not have.
+        let is_limit =
+            matches!(diagnostic.detail, Some(DiagnosticDetail::TimeLimit | DiagnosticDetail::MemoryLimit));
+        let notes: Vec<String> = if is_limit { Vec::new() } else { diagnostic.notes.clone() };
         let lines: Vec<String> =
             std::iter::once(formwork_forma::without_encoding(&diagnostic.message).into_owned())
-                .chain(diagnostic.notes.iter().filter(|it| !it.contains("or raise `--eval-")).cloned())
+                .chain(notes)
                 .chain(elsewhere)
                 .chain(hint.map(|it| format!("hint: {it}")))
                 .collect();
@@ -134,43 +145,41 @@ impl<'a> Places<'a> {
             .related
             .iter()
             .filter_map(|it| self.locate(&it.place).map(|(path, range)| (path, range, it.message.clone())));
+        let finding = self.at(diagnostic.place.as_ref(), severity, &lines.join("\n"));
         Finding {
+            range: self.variable_range(diagnostic).unwrap_or(finding.range),
             code: Some(diagnostic.shown_code().to_owned()),
             related: related.collect(),
-            ..self.at(diagnostic.place.as_ref(), severity, &lines.join("\n"))
+            ..finding
         }
     }
 }
 
 /// The severity and the hint of a diagnostic. What only the editor's confinement causes is not held against the forma.
 fn judged(diagnostic: &Diagnostic, lacks_environment: bool) -> (DiagnosticSeverity, Option<&str>) {
-    let (message, hint) = (&diagnostic.message, diagnostic.hint.as_deref());
-    let own = hint.unwrap_or_default();
-    let is_refused = std::iter::once(message).chain(&diagnostic.notes).any(|it| Confinement::is_refusal(it));
-    if message.starts_with("Cannot find resource `env:")
-        || is_refused && message.contains("environment variable")
-    {
-        let hint = "the editor reads only the variables in its setting `allowedVariables`";
-        (DiagnosticSeverity::Hint, Some(hint))
-    } else if is_refused {
-        (DiagnosticSeverity::Hint, Some("the editor does not check this; `formwork validate` does"))
-    } else if own.starts_with("pass it with `-p ") || own.starts_with("it is secret: set `") {
-        let hint = if lacks_environment {
-            "name an environment of `formwork.json` in the setting `environment`, or a file with the value in `varFiles`"
-        } else {
-            "to check what depends on it, name a file with its value in the setting `varFiles`"
-        };
-        (DiagnosticSeverity::Hint, Some(hint))
-    } else if message.starts_with("Evaluation timed out")
-        || message.starts_with("The evaluation needs more than")
-    {
-        (
+    match &diagnostic.detail {
+        Some(DiagnosticDetail::UnsetEnvironmentVariable | DiagnosticDetail::RefusedEnvironmentVariable) => {
+            let hint = "the editor reads only the variables in its setting `allowedVariables`";
+            (DiagnosticSeverity::Hint, Some(hint))
+        }
+        Some(DiagnosticDetail::Refused | DiagnosticDetail::RefusedOutputs) => {
+            (DiagnosticSeverity::Hint, Some("the editor does not check this; `formwork validate` does"))
+        }
+        Some(DiagnosticDetail::Variable { is_given: false, .. }) => {
+            let hint = if lacks_environment {
+                "name an environment of `formwork.json` in the setting `environment`, or a file with the value in `varFiles`"
+            } else {
+                "to check what depends on it, name a file with its value in the setting `varFiles`"
+            };
+            (DiagnosticSeverity::Hint, Some(hint))
+        }
+        Some(DiagnosticDetail::TimeLimit | DiagnosticDetail::MemoryLimit) => (
             DiagnosticSeverity::Warning,
             Some("the editor stops after 5 seconds or 512 MiB; `formwork validate` goes on"),
-        )
-    } else if diagnostic.severity == Severity::Error {
-        (DiagnosticSeverity::Error, hint)
-    } else {
-        (DiagnosticSeverity::Warning, hint)
+        ),
+        _ if diagnostic.severity == Severity::Error => {
+            (DiagnosticSeverity::Error, diagnostic.hint.as_deref())
+        }
+        _ => (DiagnosticSeverity::Warning, diagnostic.hint.as_deref()),
     }
 }

@@ -166,16 +166,22 @@ impl Check<'_> {
             LoadError::Invalid { diagnostics, .. } => {
                 return diagnostics.iter().map(|it| self.places.finding(it)).collect();
             }
-            LoadError::Eval(EvalError::Evaluation(error)) => {
+            LoadError::Eval(failure @ EvalError::Evaluation(error)) => {
                 let base = std::env::current_dir().ok();
                 match formwork_forma::Invalid::stopped(error, base.as_deref(), |_| None) {
                     Some(located) => return located.found.iter().map(|it| self.places.finding(it)).collect(),
-                    None => Diagnostic { hint: error.hint.clone(), ..diagnostic(error.message.clone()) },
+                    None => Diagnostic {
+                        hint: error.shown_hint(),
+                        detail: failure.detail(),
+                        ..diagnostic(error.message.clone())
+                    },
                 }
             }
-            LoadError::Eval(error) => {
-                Diagnostic { hint: error.hint().map(str::to_owned), ..diagnostic(with_causes(error)) }
-            }
+            LoadError::Eval(error) => Diagnostic {
+                hint: error.hint().map(str::to_owned),
+                detail: error.detail(),
+                ..diagnostic(with_causes(error))
+            },
             error => diagnostic(with_causes(error)),
         };
         vec![self.places.finding(&single)]

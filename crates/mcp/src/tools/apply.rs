@@ -50,7 +50,7 @@ async fn advance(call: &Call<'_>, plan: &KeptPlan, stage: &mut Stage) -> Result<
         let message =
             format!("The plan changes {what}. This server may change only `{}`.", allowed.join("`, `"));
         let hint = plan.command.as_ref().map(|command| format!("the person can run `{command}`"));
-        return Err(Failure { hint, ..Failure::new(WireCode::Forbidden, message) });
+        return Err(Failure::new(WireCode::Forbidden, message).hint_for_person(hint));
     }
     if let Some(submission) = &plan.submission {
         let review: Review = call.job(Job::Submit(submission.expose().clone())).await?.decode()?;

@@ -247,8 +247,9 @@ pub(super) async fn extract(call: &Call<'_>, Extract { query, offset }: Extract)
         if KnownRefusal::of(&failure.message) != Some(KnownRefusal::ExtractOfFormation) {
             return failure;
         }
-        Failure::invalid("This tool does not extract a formation.")
-            .hint("the person can run `formwork extract` with `--output-schema formation`")
+        Failure::invalid("This tool does not extract a formation.").hint_for_person(Some(
+            "the person can run `formwork extract` with `--output-schema formation`".to_owned(),
+        ))
     };
     let ExtractedForma { files, mut reports, packages, .. } = call.get(request).await.map_err(for_person)?;
     let is_unsafe = |loss: &str| matches!(loss, "would-replace" | "would-delete" | "invalid");

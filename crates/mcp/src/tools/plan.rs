@@ -2,7 +2,7 @@
 
 use super::Call;
 use super::source::{at, source};
-use crate::failure::{all_problems, flag_note, problems, reworded, tool_hint};
+use crate::failure::{Audience, all_problems, flag_note, problems, reworded, tool_hint};
 use crate::plans::{self, KeptPlan};
 use crate::{Failure, Get, Job, PlanJob, limit};
 use formwork_api::view::{Change, FormaResult};
@@ -96,7 +96,7 @@ fn refusal(error: &ErrorDetail) -> Value {
     limit::without_empty(json!({
         "code": error.shown_code(),
         "message": reworded(&error.message),
-        "note": flag_note([Some(&*error.message), None]),
+        "note": flag_note(Audience::Anyone, [Some(&*error.message), None]),
         "hint": tool_hint(&error.code),
         "errors": problems(&error.known_meta().details, SHOWN_WARNINGS),
     }))

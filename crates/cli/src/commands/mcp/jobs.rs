@@ -231,10 +231,12 @@ impl Scope<'_> {
         let file = self.supervise(session, &job.source, job.formation.as_deref()).await?;
         self.prepare_change(session, Some(&file))?;
         let is_template = Language::of(&file, job.formation.is_some()) == Language::Template;
+        if is_template && job.destroy {
+            let message = "the deletion of a formation cannot be saved as a plan. The person can run `formwork destroy --stack NAME`";
+            let code = formwork_core_model::WireCode::ValidationFailed;
+            return Err(CommandError::ForPerson { code, message: message.to_owned() });
+        }
         let mistake = match (is_template, &job.formation) {
-            (true, _) if job.destroy => Some(
-                "the deletion of a formation cannot be saved as a plan. The person can run `formwork destroy --stack NAME`",
-            ),
             (true, _) if job.patch => Some("`patch` is only for a forma"),
             (true, None) => Some("a template needs the name of its formation. Pass `formation`"),
             (false, Some(_)) => Some("`formation` is only for a template. A forma names its own stacks"),

@@ -14,8 +14,9 @@ use formwork_client::error::Overrun;
 use formwork_client::pkl::Confinement;
 use formwork_client::session::Need;
 use formwork_config::LogLevel;
+use formwork_core_model::{Diagnostic, DiagnosticDetail};
 use formwork_forma::without_encoding;
-use formwork_mcp::{Failure, Job, Reply};
+use formwork_mcp::{Audience, CONFINED_HINT, Failure, Job, Reply};
 use serde_json::Value;
 use std::io::{self, Write as _};
 use std::sync::Arc;
@@ -25,10 +26,6 @@ use std::time::Duration;
 const EVALUATION: Duration = Duration::from_secs(30);
 /// How long the answer waits for the data directory to be released. It takes longer only while an operation runs.
 const RELEASE: Duration = Duration::from_secs(2);
-
-/// The hint for an error that the confinement has caused.
-const CONFINED: &str = "a forma reads only the project's files, and the variables that the person passes to `formwork mcp --env`. \
-     For anything else, the person can use the command line";
 
 pub(super) async fn run(global: &Global, arguments: &Mcp) -> Result<(), CommandError> {
     let mut line = String::new();
@@ -41,27 +38,28 @@ pub(super) async fn run(global: &Global, arguments: &Mcp) -> Result<(), CommandE
         // The server is gone. The journal has all that the next command needs to finish an operation.
         std::process::exit(1)
     });
-    let (root, warnings) = (std::env::current_dir()?, Warnings::default());
+    let root = std::env::current_dir()?;
+    let collector = Collector::default();
     let mut confinement = Confinement::new(arguments.variables.clone(), EVALUATION);
     confinement.root = Some(root.clone());
-    context::confine(confinement, Arc::new(Collector(warnings.clone())));
+    context::confine(confinement, Arc::new(collector.clone()));
     context::select_project(None, global.environment.as_deref());
     hint::set_environment(context().environment());
 
-    let scope = Scope { arguments, root: &root, client: &client, warnings: &warnings };
+    let scope = Scope { arguments, root: &root, client: &client, warnings: &collector.warnings };
     let connected = match job {
-        Job::Explain(code) => return answer(explain::page_of(&code).map(Value::from), &warnings),
-        Job::Schemas => return answer(jobs::schemas(&root), &warnings),
+        Job::Explain(code) => return answer(explain::page_of(&code).map(Value::from), &collector),
+        Job::Schemas => return answer(jobs::schemas(&root), &collector),
         job => connect(global, arguments, &job).await.map(|session| (session, job)),
     };
     let (mut session, job) = match connected {
         Ok(connected) => connected,
-        Err(error) => return answer(Err(error), &warnings),
+        Err(error) => return answer(Err(error), &collector),
     };
     let outcome = Box::pin(scope.run(&mut session, job)).await;
     let mut leaving = Box::pin(session.leave());
     let has_left = tokio::time::timeout(RELEASE, &mut leaving).await.is_ok();
-    let answered = answer(outcome.map_err(crate::commands::rules::explain_old_agent), &warnings);
+    let answered = answer(outcome.map_err(crate::commands::rules::explain_old_agent), &collector);
     if !has_left {
         leaving.await;
     }
@@ -85,10 +83,9 @@ async fn connect(global: &Global, arguments: &Mcp, job: &Job) -> Result<Session,
     Ok(Session::connect(global, Need::Write).await?)
 }
 
-fn answer(outcome: Result<Value, CommandError>, warnings: &Warnings) -> Result<(), CommandError> {
-    let warnings = readable(warnings.take());
-    // The source would mean something else on the command line, such as a stack without its outputs.
-    let (errors, warnings): (Vec<_>, Vec<_>) = warnings.into_iter().partition(|it| is_refused(&it.notes));
+fn answer(outcome: Result<Value, CommandError>, collector: &Collector) -> Result<(), CommandError> {
+    let warnings = decoded(collector.warnings.take());
+    let errors = decoded(collector.errors.take());
     let outcome = match outcome {
         _ if !errors.is_empty() => {
             let message = "A part of the forma cannot be evaluated for an assistant.";
@@ -109,31 +106,45 @@ fn failure(error: &CommandError) -> Failure {
     let detail = machine::detail(error);
     let mut facts = detail.meta.as_ref().and_then(Value::as_object).cloned().unwrap_or_default();
     facts.retain(|name, _| !matches!(name.as_str(), "details" | "precise_code"));
+    let mut audience =
+        if matches!(error, CommandError::ForPerson { .. }) { Audience::Person } else { Audience::Anyone };
+    let errors = if let CommandError::Forma { diagnostics, .. } = error {
+        // Its message ends with the same advice as that of a forma which is not allowed.
+        if diagnostics.errors().any(|error| error.detail == Some(DiagnosticDetail::DisallowedLookup)) {
+            audience = Audience::Person;
+        }
+        diagnostics.errors().map(explained).collect()
+    } else {
+        detail.known_meta().details
+    };
     Failure {
         code: detail.shown_code().to_owned(),
         message: without_encoding(&detail.message).into_owned(),
         hint: error.hint().map(|it| hint::with_profile(&it)),
-        errors: readable(detail.known_meta().details),
+        errors: decoded(errors),
         warnings: Vec::new(),
         facts: (!facts.is_empty()).then(|| Box::new(facts.into())),
+        audience,
     }
 }
 
-/// Whether the notes of a diagnostic name the confinement as its cause.
-fn is_refused(notes: &[String]) -> bool {
-    notes.iter().any(|it| Confinement::is_refusal(it))
+/// A diagnostic of this process, with a hint that explains the confinement if that is its cause.
+fn explained(diagnostic: &Diagnostic) -> Detail {
+    let mut diagnostic = diagnostic.clone();
+    if diagnostic.is_refusal() {
+        diagnostic.hint = Some(CONFINED_HINT.to_owned());
+    } else if diagnostic.detail == Some(DiagnosticDetail::TimeLimit) {
+        // They name a flag that does not raise this limit.
+        diagnostic.notes.clear();
+        diagnostic.hint =
+            Some("look for a loop that never ends; the command line allows more time".to_owned());
+    }
+    Detail::from(&diagnostic.to_released())
 }
 
-/// Explains the confinement. A message may also quote a string in which references and secrets are encoded.
-fn readable(mut details: Vec<Detail>) -> Vec<Detail> {
+/// A message may quote a string in which references and secrets are encoded.
+fn decoded(mut details: Vec<Detail>) -> Vec<Detail> {
     for Detail { message, hint, notes, .. } in &mut details {
-        if Confinement::is_refusal(message) || is_refused(notes) {
-            *hint = Some(CONFINED.to_owned());
-        } else if message.starts_with("Evaluation timed out") {
-            // They name a flag that does not raise this limit.
-            notes.clear();
-            *hint = Some("look for a loop that never ends; the command line allows more time".to_owned());
-        }
         for text in std::iter::once(message).chain(hint).chain(notes) {
             *text = without_encoding(text).into_owned();
         }
@@ -142,17 +153,26 @@ fn readable(mut details: Vec<Detail>) -> Vec<Detail> {
 }
 
 /// Keeps the warnings for the answer. Every notice also goes to the log.
-struct Collector(Warnings);
+#[derive(Clone, Default)]
+struct Collector {
+    warnings: Warnings,
+    /// The warnings that fail the job, because the source would mean something else on the command line.
+    errors: Warnings,
+}
 
 impl Observer for Collector {
     fn notice(&self, notice: Notice<'_>) {
         match notice {
             Notice::Warnings { diagnostics, .. } => {
-                self.0.add(diagnostics.iter().map(|diagnostic| Detail::from(&diagnostic.to_released())));
+                for diagnostic in diagnostics {
+                    let is_fatal = diagnostic.detail == Some(DiagnosticDetail::RefusedOutputs);
+                    let list = if is_fatal { &self.errors } else { &self.warnings };
+                    list.add([explained(diagnostic)]);
+                }
             }
             Notice::WithoutState(reason) => {
                 let message = format!("Checked without the project's state: {reason}");
-                self.0
+                self.warnings
                     .add(serde_json::from_value(serde_json::json!({ "path": "", "message": message })).ok());
             }
             _ => {}
@@ -166,7 +186,7 @@ impl Observer for Collector {
 
     /// Answers and ends the process, since nothing else can stop the evaluation.
     fn overrun(&self, overrun: Overrun) {
-        let _ = answer(Err(overrun.into()), &self.0);
+        let _ = answer(Err(overrun.into()), self);
         std::process::exit(1)
     }
 }

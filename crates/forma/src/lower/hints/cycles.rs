@@ -2,11 +2,11 @@
 
 use super::scopes::{Binding, Holder, Kind, Module, Reach, Variable};
 use super::top_level::DECLARING;
-use super::{HINT, code_at, is_path};
+use super::{code_at, hinted, is_path};
 use crate::lower::Walk;
 use crate::lower::sources::is_foreign;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
-use pkl_core::{Error, ErrorCode, SourcePlace, TraceFrame};
+use pkl_core::{DetailedError, Error, ErrorCode, SourcePlace, TraceFrame};
 use pkl_parser::ast::Name;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -104,7 +104,7 @@ impl Step<'_> {
 
 impl Walk<'_, '_, '_> {
     /// Explains an error that a property causes by referring to itself.
-    pub(super) fn self_reference(&mut self, error: &Error) -> Option<Error> {
+    pub(super) fn self_reference(&mut self, error: &DetailedError) -> Option<DetailedError> {
         use ErrorCode::{
             InvalidOperands, OutOfRange, TypeMismatch, UnknownKey, UnknownMethod, UnknownProperty,
         };
@@ -141,7 +141,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Finds the cycle in a trace: it runs from a read to the frame of the property that is read.
-    fn cycle(&mut self, steps: &[Step<'_>]) -> Option<Error> {
+    fn cycle(&mut self, steps: &[Step<'_>]) -> Option<DetailedError> {
         let cycle = steps.iter().enumerate().find_map(|(first, step)| {
             let length = steps[first..].iter().position(|other| step.reads(other))?;
             steps.get(first..=first + length)
@@ -162,10 +162,10 @@ impl Walk<'_, '_, '_> {
         shown: &str,
         through: Option<&str>,
         at: &TraceFrame,
-    ) -> Error {
+    ) -> DetailedError {
         let (message, hint) = self.wording(found, shown, through);
-        let hint = Some(format!("{HINT}{hint}"));
-        Error { code: ErrorCode::StackOverflow, message, hint, trace: vec![at.clone()] }
+        let error = Error { code: ErrorCode::StackOverflow, message, hint: None, trace: vec![at.clone()] };
+        hinted(&error.into(), &hint)
     }
 
     /// The message, and the hint with its notes.
@@ -191,7 +191,7 @@ impl Walk<'_, '_, '_> {
 
     /// Reports an object within a span that contains itself in place of an outer value, and returns whether there is
     /// one. A function of `@formae` that walks it overflows so deeply that no frame is the author's.
-    pub(in crate::lower) fn report_endless_object(&mut self, error: &Error, span: Span) -> bool {
+    pub(in crate::lower) fn report_endless_object(&mut self, error: &DetailedError, span: Span) -> bool {
         error.code == ErrorCode::StackOverflow
             && super::own_place(error).is_none()
             && self.report_self_reference(span, |found| found.hidden.is_some())

@@ -4,11 +4,11 @@
 //! reads one of those gets a constant in place of the resource's value, so they are never suggested.
 
 use super::scopes::{Holder, Kind, Reach};
-use super::{code_at, hinted, quoted};
+use super::{code_at, hinted, noted};
 use crate::lower::Walk;
 use crate::lower::classes::Meaning;
 use formwork_core_model::Suggest;
-use pkl_core::{Error, ErrorCode, Handle, Key, SourcePlace, View};
+use pkl_core::{Detail, DetailedError, ErrorCode, Handle, Key, SourcePlace, View};
 use std::sync::Arc;
 
 /// The members of a reference that are not properties of its resource.
@@ -25,21 +25,21 @@ const COMPUTED: [&str; 12] = [
     "sha256",
 ];
 
-/// The first line of Pkl's list of similar names.
+/// The first line of a list of similar names, as Pkl words it.
 const SIMILAR: &str = "Did you mean any of the following?";
 
 impl Walk<'_, '_, '_> {
     /// Explains an unknown property or method.
-    pub(super) fn unknown_member(&mut self, error: &Error, place: &SourcePlace) -> Option<Error> {
-        if !matches!(error.code, ErrorCode::UnknownProperty | ErrorCode::UnknownMethod) {
-            return None;
-        }
+    pub(super) fn unknown_member(
+        &mut self,
+        error: &DetailedError,
+        place: &SourcePlace,
+    ) -> Option<DetailedError> {
+        let Detail::UnknownMember { name, owner, .. } = error.detail()? else { return None };
+        let name = &**name;
+        let Some(owner) = owner else { return self.unknown_name(error, name, place) };
+        let class = &*owner.name;
         let code = code_at(place);
-        let (name, class) = match quoted(&error.message)[..] {
-            [name] => return self.unknown_name(error, name, place),
-            [name, class] => (name, class),
-            _ => return None,
-        };
         let is_assigned = code.trim_matches('`') == name;
         if code.strip_prefix("module.") == Some(name) && self.is_local_of_module(name, place) {
             return Some(hinted(
@@ -71,7 +71,12 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Explains a name without a receiver.
-    fn unknown_name(&mut self, error: &Error, name: &str, place: &SourcePlace) -> Option<Error> {
+    fn unknown_name(
+        &mut self,
+        error: &DetailedError,
+        name: &str,
+        place: &SourcePlace,
+    ) -> Option<DetailedError> {
         if error.code == ErrorCode::UnknownProperty {
             if self.has_variable(name) {
                 return Some(hinted(error, &format!("for the input variable, write `properties.{name}`")));
@@ -83,14 +88,14 @@ impl Walk<'_, '_, '_> {
                 return Some(hinted(error, &hint));
             }
         }
-        super::by_message(error).or_else(|| {
+        super::by_detail(error).or_else(|| {
             let names = similar(error, |it| it != "valueProperty" && it != "managed");
-            Some(Error { hint: listed_similar(&names), ..error.clone() })
+            Some(noted(error, listed_similar(&names)))
         })
     }
 
     /// Explains a property that a resource's body sets, but its class lacks.
-    fn unknown_assigned(&mut self, error: &Error, name: &str, resource: Handle) -> Error {
+    fn unknown_assigned(&mut self, error: &DetailedError, name: &str, resource: Handle) -> DetailedError {
         let settable = self.settable(resource);
         let hint = match name {
             "count" | "for_each" | "forEach" => {
@@ -108,14 +113,14 @@ impl Walk<'_, '_, '_> {
                     Some(inputs) => list("its inputs", &inputs),
                     None => list("its properties", &settable),
                 });
-                return Error { hint: Some(hint), ..error.clone() };
+                return noted(error, Some(hint));
             }
         };
         hinted(error, hint)
     }
 
     /// Explains a property that is read from a resource, but may belong to the reference to it.
-    fn unknown_of_resource(&mut self, error: &Error, name: &str, resource: Handle) -> Error {
+    fn unknown_of_resource(&mut self, error: &DetailedError, name: &str, resource: Handle) -> DetailedError {
         let settable = self.settable(resource);
         let reference = self.session.probe_property(resource, "res").ok();
         let offered = reference.map(|it| self.referable(it)).unwrap_or_default();
@@ -136,7 +141,12 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Explains a member that is read from a reference.
-    fn unknown_of_reference(&mut self, error: &Error, name: &str, reference: Handle) -> Error {
+    fn unknown_of_reference(
+        &mut self,
+        error: &DetailedError,
+        name: &str,
+        reference: Handle,
+    ) -> DetailedError {
         let offered = self.referable(reference);
         let near =
             similar(error, |it| contains(&offered, it) || it.ends_with(')') && !is_internal_method(it));
@@ -244,9 +254,9 @@ fn is_internal_method(shown: &str) -> bool {
 }
 
 /// The similar names that Pkl suggests, as far as they are wanted.
-fn similar(error: &Error, is_wanted: impl Fn(&str) -> bool) -> Vec<&str> {
-    let names = error.hint.as_deref().and_then(|hint| hint.strip_prefix(SIMILAR)).unwrap_or_default();
-    names.lines().filter(|it| !it.is_empty() && is_wanted(it)).collect()
+fn similar(error: &DetailedError, is_wanted: impl Fn(&str) -> bool) -> Vec<&str> {
+    let Some(Detail::UnknownMember { similar, .. }) = error.detail() else { return Vec::new() };
+    similar.iter().map(|name| &**name).filter(|name| is_wanted(name)).collect()
 }
 
 fn listed_similar(names: &[&str]) -> Option<String> {

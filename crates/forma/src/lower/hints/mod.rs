@@ -4,9 +4,9 @@
 
 mod calls;
 mod cycles;
+mod details;
 mod literals;
 mod members;
-mod messages;
 mod reads;
 mod scopes;
 mod sensitive;
@@ -16,7 +16,7 @@ mod unlisted;
 mod values;
 
 pub(super) use calls::masked;
-pub(super) use messages::by_message;
+pub(super) use details::by_detail;
 pub(super) use reads::WATCHED;
 pub(super) use top_level::unread_hint;
 
@@ -25,14 +25,11 @@ use super::sources::is_foreign;
 use super::{Stop, Walk};
 use crate::Forma;
 use formwork_core_model::Span;
-use pkl_core::{Error, ErrorCode, Handle, SourcePlace};
+use pkl_core::{DetailedError, ErrorCode, Handle, SourcePlace};
 use scopes::Module;
 use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
 use std::sync::Arc;
-
-/// Starts the line of an [`Error`]'s hint that is shown under the source. The other lines are notes.
-pub(super) const HINT: &str = "hint: ";
 
 /// The most errors that are explained. Each may cost a pass over its module's syntax.
 const MAX_EXPLAINED: usize = 200;
@@ -48,7 +45,7 @@ pub(super) struct Hints {
     secret_inputs: HashSet<Arc<str>>,
     modules: HashMap<Arc<str>, Rc<Module>>,
     /// The explained errors by message and place, since a loop repeats them.
-    explained: HashMap<(String, Arc<str>, u32, u32), Error>,
+    explained: HashMap<(String, Arc<str>, u32, u32), DetailedError>,
     /// The places of the strings that were searched for an interpolated object.
     searched: HashSet<(u16, u32)>,
     /// Whether the rest of the current value is skipped, because it is nested too deeply.
@@ -57,7 +54,7 @@ pub(super) struct Hints {
 
 impl Walk<'_, '_, '_> {
     /// Returns the error, with a better message or hint if its cause is a known mistake.
-    pub(super) fn explained(&mut self, error: &Error) -> Error {
+    pub(super) fn explained(&mut self, error: &DetailedError) -> DetailedError {
         let Some(place) = own_place(error).filter(|_| error.code != ErrorCode::LimitExceeded) else {
             return error.clone();
         };
@@ -72,7 +69,7 @@ impl Walk<'_, '_, '_> {
             .self_reference(error)
             .or_else(|| self.unknown_member(error, place))
             .or_else(|| self.misused_value(error))
-            .or_else(|| by_message(error))
+            .or_else(|| by_detail(error))
             .unwrap_or_else(|| error.clone());
         self.hints.explained.insert(key, explained.clone());
         explained
@@ -109,7 +106,7 @@ impl Walk<'_, '_, '_> {
         self.classes.role(self.session, class)
     }
 
-    /// The role of the class that an error message names.
+    /// The role of the class that an error names.
     fn role_named(&mut self, name: &str) -> Option<Meaning> {
         let class = self.session.class_named(name)?;
         self.classes.role(self.session, class)
@@ -135,7 +132,7 @@ impl Walk<'_, '_, '_> {
 }
 
 /// The innermost place of an error in the author's files.
-fn own_place(error: &Error) -> Option<&SourcePlace> {
+fn own_place(error: &DetailedError) -> Option<&SourcePlace> {
     error.trace.iter().map(|frame| &frame.place).find(|place| !is_foreign(&place.uri))
 }
 
@@ -150,11 +147,6 @@ fn code_at(place: &SourcePlace) -> String {
     split_line(place).1.chars().take(place.width as usize).collect()
 }
 
-/// The parts of a message's first line that are in backticks.
-fn quoted(message: &str) -> Vec<&str> {
-    message.lines().next().unwrap_or_default().split('`').skip(1).step_by(2).collect()
-}
-
 /// Whether code is only names and dots. Such code holds no secret, so a message may repeat it.
 fn is_path(code: &str) -> bool {
     let is_name = |name: &str| {
@@ -165,6 +157,15 @@ fn is_path(code: &str) -> bool {
 }
 
 /// The error with this hint in place of Pkl's. Further lines of `hint` are notes.
-fn hinted(error: &Error, hint: &str) -> Error {
-    Error { hint: Some(format!("{HINT}{hint}")), ..error.clone() }
+fn hinted(error: &DetailedError, hint: &str) -> DetailedError {
+    let mut hinted = error.clone();
+    hinted.advice = Some(hint.to_owned());
+    hinted
+}
+
+/// The error with these lines as its notes, in place of Pkl's hint.
+fn noted(error: &DetailedError, notes: Option<String>) -> DetailedError {
+    let mut noted = error.clone();
+    noted.hint = notes;
+    noted
 }

@@ -1,10 +1,14 @@
 //! Says how Pkl writes the things that HCL, YAML and JSON write differently.
 
 use super::split_line;
-use pkl_core::SourcePlace;
+use pkl_core::{Detail, SourcePlace};
 
-/// The hint for a syntax error, from its message and its line.
-pub(super) fn hint(message: &str, place: &SourcePlace) -> Option<String> {
+/// The hint for a syntax error, from its detail and its line.
+pub(super) fn hint(detail: Option<&Detail>, place: &SourcePlace) -> Option<String> {
+    let expected = match detail {
+        Some(Detail::UnexpectedToken { expected }) => expected.as_deref(),
+        _ => None,
+    };
     let (before, rest) = split_line(place);
     let (before, line) = (before.trim_end(), place.text.trim_start());
     let is_local = line.starts_with("local ");
@@ -14,17 +18,19 @@ pub(super) fn hint(message: &str, place: &SourcePlace) -> Option<String> {
         _ if line.starts_with('#') && !line.trim_start_matches('#').starts_with('"') => {
             "a comment starts with `//`"
         }
-        _ if message.starts_with("Invalid property definition") => block(rest.split_once(" \"")?.0)?,
-        _ if message.starts_with("Duplicate definition of member `forma`") => "merge the two blocks into one",
+        _ if matches!(detail, Some(Detail::IncompleteProperty)) => block(rest.split_once(" \"")?.0)?,
+        _ if matches!(detail, Some(Detail::DuplicateMember { name }) if &**name == "forma") => {
+            "merge the two blocks into one"
+        }
         _ if rest.starts_with("local.") => "write the name alone, without `local.`",
         _ if rest.starts_with("<<") => "a string of several lines is written between two lines with `\"\"\"`",
-        _ if message.ends_with("Expected `else`.") && rest.starts_with('{') => {
+        _ if expected == Some("else") && rest.starts_with('{') => {
             "to add members only sometimes, write `when (condition) { … }`"
         }
-        _ if message.ends_with("Expected `(`.") && last_name == "for" => "write `for (item in items) { … }`",
-        _ if message.ends_with("Expected `=`.") => "a property is set with `=`, not with `:`",
+        _ if expected == Some("(") && last_name == "for" => "write `for (item in items) { … }`",
+        _ if expected == Some("=") => "a property is set with `=`, not with `:`",
         Some('\'') => "a string is written in double quotes",
-        _ if !message.starts_with("Unexpected token") => return None,
+        _ if !matches!(detail, Some(Detail::UnexpectedToken { .. })) => return None,
         Some('[') if is_value && !is_local => "write a list without `=` and commas: `name { first; second }`",
         Some('[') => "write a list as `List(first, second)`",
         Some('{') if is_value && is_local => {
@@ -34,7 +40,7 @@ pub(super) fn hint(message: &str, place: &SourcePlace) -> Option<String> {
         Some('{') if before.ends_with('(') => "write `new Dynamic { … }`",
         Some('{') if last_name.starts_with(char::is_uppercase) => "write `new` before the name of the class",
         Some('=' | ':') if before.ends_with('"') => "write an entry as `[\"key\"] = value`",
-        Some(',') if message.ends_with("Expected `}`.") => "separate members with a new line or `;`",
+        Some(',') if expected == Some("}") => "separate members with a new line or `;`",
         Some('?') => "write `if (condition) first else second`",
         _ => return None,
     };

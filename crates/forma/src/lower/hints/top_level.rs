@@ -4,25 +4,30 @@ use super::{code_at, split_line};
 use crate::lower::classes::Meaning;
 use crate::lower::{Stop, Walk};
 use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Suggest};
-use pkl_core::{Error, ErrorCode, SourcePlace};
+use pkl_core::{Detail, SourcePlace};
+use std::sync::Arc;
 
 /// The top-level members that declare something. Pkl's own `output` is not one of them.
 pub(super) const DECLARING: [&str; 4] = ["forma", "description", "properties", "outputs"];
 
 const EXTENDS: &str = "write `extends` in place of `amends` at the top of the file";
 
-/// The hint for a property that a module sets, although the module which it amends has none of that name.
-pub(super) fn unknown_when_amending(name: &str, place: &SourcePlace, error: &Error) -> Option<String> {
+/// The hint for a property that a module sets, although the module `amended` has none of that name.
+pub(super) fn unknown_when_amending(
+    name: &str,
+    amended: &str,
+    similar: &[Arc<str>],
+    place: &SourcePlace,
+) -> Option<String> {
     if code_at(place).trim_matches('`') != name || !is_top_level(place) {
         return None;
     }
-    let is_direct = error.message.ends_with("`formae.Forma`.");
-    let has_similar = error.hint.as_deref().is_some_and(|hint| hint.starts_with("Did you mean"));
+    let is_direct = amended == "formae.Forma";
     let hint = match Suggest::default().nearest(name, DECLARING) {
         Some("outputs") if name == "outputs" => EXTENDS.to_owned(),
         Some("outputs") => format!("did you mean `outputs`? For that, also {EXTENDS}"),
         Some(near) if is_direct => return Some(format!("did you mean `{near}`?")),
-        _ if is_direct || !has_similar => format!("to add a property, {EXTENDS}"),
+        _ if is_direct || similar.is_empty() => format!("to add a property, {EXTENDS}"),
         _ => return None,
     };
     Some(if is_direct { hint } else { format!("{hint}\nonly an `open module` can be extended") })
@@ -35,10 +40,18 @@ fn is_top_level(place: &SourcePlace) -> bool {
 }
 
 /// The hint for a class, a function or a typed property in a module that amends another.
-pub(super) fn needs_extends(message: &str, place: &SourcePlace) -> Option<String> {
-    let is_typed = message.starts_with("A non-local object property cannot have a type annotation");
-    (message.ends_with("needs a `local` modifier.") || is_typed && is_top_level(place))
-        .then(|| EXTENDS.to_owned())
+pub(super) fn needs_extends(detail: &Detail, place: &SourcePlace) -> Option<String> {
+    (*detail == Detail::NonLocalDeclaration || is_top_level(place)).then(|| EXTENDS.to_owned())
+}
+
+/// Whether an error is about a value or a member that does not fit Pkl's own `output`.
+fn is_about_output(detail: &Detail) -> bool {
+    let class = match detail {
+        Detail::UnknownMember { owner: Some(owner), .. } => &owner.name,
+        Detail::WrongType { expected: class, .. } | Detail::MisplacedMember { class, .. } => class,
+        _ => return false,
+    };
+    &**class == "ModuleOutput"
 }
 
 /// The hint for a top-level member that Formwork does not read.
@@ -68,7 +81,7 @@ impl Walk<'_, '_, '_> {
                 let role = value.and_then(|value| self.role_of(value));
                 matches!(role, Some(Meaning::Reference | Meaning::Embedded))
             }
-            Err(error) => error.code != ErrorCode::LimitExceeded && error.message.contains("ModuleOutput`"),
+            Err(error) => error.detail().is_some_and(is_about_output),
         };
         if is_misspelt {
             let message = "`output` is ignored: it only sets how `pkl eval` prints the module";

@@ -48,7 +48,7 @@ struct Search {
 
 impl Search {
     /// Runs a probe, unless too many have been slow.
-    fn probe(&mut self, probe: impl FnOnce() -> Result<Handle, pkl_core::Error>) -> Option<Handle> {
+    fn probe(&mut self, probe: impl FnOnce() -> Result<Handle, pkl_core::DetailedError>) -> Option<Handle> {
         if self.exhausted >= MAX_EXHAUSTED {
             return None;
         }

@@ -1,25 +1,26 @@
 //! Explains a resource or a reference that is used where another kind of value is needed.
 
+use super::hinted;
 use super::members::{contains, list};
-use super::{hinted, quoted};
 use crate::lower::Walk;
 use crate::lower::classes::Meaning;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
-use pkl_core::{Error, ErrorCode, Handle, View};
+use pkl_core::{Detail, DetailedError, Handle, View};
 
 const NOT_YET: &str = "a reference has its value only during the apply: use the value that the forma declares, \
      without `.res`\na data source or another stack's outputs can be read earlier, with `@formae/lookup.pkl`";
 
 impl Walk<'_, '_, '_> {
     /// Explains an error about the type of a value.
-    pub(super) fn misused_value(&mut self, error: &Error) -> Option<Error> {
-        let hint = match (error.code, &quoted(&error.message)[..]) {
-            (ErrorCode::TypeMismatch, [wanted, given]) => self.mismatch(wanted, given)?,
-            (ErrorCode::TypeMismatch, [iterated]) if self.is_reference(iterated) => NOT_YET.to_owned(),
-            (ErrorCode::InvalidOperands, [operator, operands @ ..])
-                if operands.iter().any(|it| self.is_reference(it)) =>
+    pub(super) fn misused_value(&mut self, error: &DetailedError) -> Option<DetailedError> {
+        let hint = match error.detail()? {
+            Detail::WrongType { expected, actual } => self.mismatch(expected, actual)?,
+            Detail::WrongKeyType { actual } => self.mismatch("Int", actual)?,
+            Detail::NotIterable { actual } if self.is_reference(actual) => NOT_YET.to_owned(),
+            Detail::WrongOperands { operator, operands }
+                if operands.iter().any(|class| self.is_reference(class)) =>
             {
-                match *operator {
+                match &**operator {
                     "+" => r#"to join strings, write `formae.embed("\(NAME.res.PROPERTY) and more")`"#,
                     "[]" => "write `.at(…)` in place of `[…]`",
                     _ => NOT_YET,

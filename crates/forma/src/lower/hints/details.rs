@@ -1,9 +1,7 @@
-//! The hints that need only an error's message and its line, and so also serve a module that cannot be loaded.
+//! The hints that need only an error's detail and its line, and so also serve a module that cannot be loaded.
 
-use super::{HINT, code_at, hinted, own_place, quoted, syntax, top_level};
-use pkl_core::{Error, ErrorCode};
-
-const NO_DEPENDENCY: &str = "Cannot find a dependency named";
+use super::{code_at, hinted, own_place, syntax, top_level};
+use pkl_core::{Detail, DetailedError, ErrorCode, MemberKind, SourcePlace};
 
 /// Terraform's functions, and the code that does the same.
 const FUNCTIONS: [(&str, &str); 24] = [
@@ -33,56 +31,67 @@ const FUNCTIONS: [(&str, &str); 24] = [
     ("yamlencode", "formae.yaml(value)"),
 ];
 
-/// Returns the error with a hint, if its message shows a known mistake.
-pub(in crate::lower) fn by_message(error: &Error) -> Option<Error> {
-    if error.hint.as_deref().is_some_and(|hint| hint.starts_with(HINT)) {
+/// Returns the error with a hint, if its detail shows a known mistake.
+pub(in crate::lower) fn by_detail(error: &DetailedError) -> Option<DetailedError> {
+    if error.advice.is_some() {
         return None;
     }
     let place = own_place(error)?;
-    let code = code_at(place);
-    let names = quoted(&error.message);
-    let hint = match (error.code, &names[..]) {
-        (ErrorCode::Syntax, _) => syntax::hint(&error.message, place)?,
-        (ErrorCode::InvalidDeclaration, _) => top_level::needs_extends(&error.message, place)?,
-        (ErrorCode::UnknownProperty, [name, _]) if error.message.contains("` in module `") => {
-            top_level::unknown_when_amending(name, place, error)?
-        }
-        (ErrorCode::UnknownProperty, [name]) => unknown_name(name)?,
-        (ErrorCode::UnknownMethod, [name]) => {
-            format!("write `{}`", FUNCTIONS.iter().find(|(known, _)| known == name)?.1)
-        }
-        (ErrorCode::TypeMismatch, [wanted, given]) => mismatch(wanted, given)?.to_owned(),
-        (ErrorCode::InvalidMember, ["Listing", "default"]) => {
-            format!("a list has no names: write `local {code} = …`, and then `{code}` on a line of its own")
-        }
-        (ErrorCode::InvalidMember, ["Mapping", "default"]) => format!("write the key as `[\"{code}\"]`"),
-        (ErrorCode::InvalidMember, [_])
-            if error.message.contains("an element") && code.starts_with("new ") =>
-        {
-            "assign it to a property; or, if it is a resource, list it directly in `forma { }`".to_owned()
-        }
-        (ErrorCode::UndefinedValue, ["default"]) if code == "new" => {
-            "name its class, as in `new formae.Stack { … }`".to_owned()
-        }
-        (_, [name]) if error.message.starts_with("Cannot find module import") => {
-            import(name).unwrap_or_else(|| {
-                format!("import it at the top of the file, as in `import \"@PLUGIN/{name}.pkl\"`")
-            })
-        }
-        (_, ["modules"]) if error.message.starts_with(NO_DEPENDENCY) => {
-            "add the Terraform module with `formwork module add SOURCE`".to_owned()
-        }
-        (_, [name]) if error.message.starts_with(NO_DEPENDENCY) => format!(
-            "add the plugin with `formwork init --include {name}`, or a provider with `formwork provider add NAME`"
-        ),
-        _ => return None,
+    let hint = if error.code == ErrorCode::Syntax {
+        syntax::hint(error.detail(), place)?
+    } else {
+        hint(error.code, error.detail()?, place)?
     };
     let mut explained = hinted(error, &hint);
-    if error.code == ErrorCode::Syntax || error.message.starts_with(NO_DEPENDENCY) {
+    if error.code == ErrorCode::Syntax || matches!(error.detail(), Some(Detail::UnknownDependency { .. })) {
         // Their further lines are Pkl's advice, which the hint replaces.
         explained.message.truncate(error.message.find('\n').unwrap_or(error.message.len()));
     }
     Some(explained)
+}
+
+fn hint(kind: ErrorCode, detail: &Detail, place: &SourcePlace) -> Option<String> {
+    let code = code_at(place);
+    Some(match detail {
+        Detail::NonLocalDeclaration | Detail::NonLocalTypedProperty => {
+            top_level::needs_extends(detail, place)?
+        }
+        Detail::UnknownMember { name, owner: None, .. } if kind == ErrorCode::UnknownMethod => {
+            format!("write `{}`", FUNCTIONS.iter().find(|(known, _)| *known == &**name)?.1)
+        }
+        Detail::UnknownMember { name, owner: None, .. } => unknown_name(name)?,
+        Detail::UnknownMember { name, owner: Some(owner), similar }
+            if kind == ErrorCode::UnknownProperty && owner.is_module =>
+        {
+            top_level::unknown_when_amending(name, &owner.name, similar, place)?
+        }
+        Detail::WrongType { expected, actual } => mismatch(expected, actual)?.to_owned(),
+        Detail::MisplacedMember { class, kind: MemberKind::Property } => match &**class {
+            "Listing" => {
+                format!(
+                    "a list has no names: write `local {code} = …`, and then `{code}` on a line of its own"
+                )
+            }
+            "Mapping" => format!("write the key as `[\"{code}\"]`"),
+            _ => return None,
+        },
+        Detail::MisplacedMember { kind: MemberKind::Element, .. } if code.starts_with("new ") => {
+            "assign it to a property; or, if it is a resource, list it directly in `forma { }`".to_owned()
+        }
+        Detail::UndefinedProperty { name } if &**name == "default" && code == "new" => {
+            "name its class, as in `new formae.Stack { … }`".to_owned()
+        }
+        Detail::UnknownImport { name } => import(name).unwrap_or_else(|| {
+            format!("import it at the top of the file, as in `import \"@PLUGIN/{name}.pkl\"`")
+        }),
+        Detail::UnknownDependency { name } if &**name == "modules" => {
+            "add the Terraform module with `formwork module add SOURCE`".to_owned()
+        }
+        Detail::UnknownDependency { name } => format!(
+            "add the plugin with `formwork init --include {name}`, or a provider with `formwork provider add NAME`"
+        ),
+        _ => return None,
+    })
 }
 
 fn unknown_name(name: &str) -> Option<String> {
@@ -114,7 +123,7 @@ fn mismatch(wanted: &str, given: &str) -> Option<&'static str> {
         (_, "Listing" | "List" | "Set") if is_listed => "to list each of its items, write `...` before it",
         (_, "Mapping") if is_listed => "to list each of its values, write `...NAME.toMap().values`",
         (_, "Map") if is_listed => "to list each of its values, write `...NAME.values`",
-        (_, "null") if is_listed => "to list something only sometimes, write `when (condition) { … }`",
+        (_, "Null") if is_listed => "to list something only sometimes, write `when (condition) { … }`",
         ("formae#TargetResolvable", "String") => {
             "write `NAME.res` for a `local` target, or `new formae.TargetResolvable { label = \"…\" }`"
         }

@@ -1,0 +1,62 @@
+//! The facts of a diagnostic that other code acts on.
+
+use std::sync::Arc;
+
+/// The facts of a diagnostic that its code does not give. Code that treats a diagnostic in a special way matches on
+/// this, never on the message.
+///
+/// A detail stays in the process that found it: it is neither stored nor sent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum DiagnosticDetail {
+    /// A property, a method, a type or a module of Pkl does not exist.
+    UnknownName,
+    /// A value of Pkl has another type than the declared one.
+    WrongType,
+    /// Either of those two errors, about a null.
+    UnexpectedNull,
+    /// An object of Pkl defines a member twice.
+    DuplicateMember,
+    /// A type constraint does not hold. The message quotes only its source text.
+    ViolatedConstraint,
+    /// A property without a value is read.
+    UndefinedProperty {
+        /// Its name.
+        name: Arc<str>,
+    },
+    /// An input variable has no valid value.
+    Variable {
+        /// The name that sets it.
+        name: Arc<str>,
+        /// Whether a value was given for it.
+        is_given: bool,
+        /// Whether it, or a required part of it, has no value.
+        is_missing: bool,
+    },
+    /// A forma reads an environment variable that is not set.
+    UnsetEnvironmentVariable,
+    /// A forma uses a secret that a lookup has withheld.
+    WithheldSecret,
+    /// The evaluation has used up its time.
+    TimeLimit,
+    /// The evaluation needs more memory than it may have.
+    MemoryLimit,
+    /// A confinement keeps the forma from a file, a download or a program.
+    Refused,
+    /// A confinement keeps the forma from an environment variable.
+    RefusedEnvironmentVariable,
+    /// The top-level `outputs` is ignored only because a confinement has refused something.
+    RefusedOutputs,
+    /// The supervisor of a command does not allow a lookup.
+    DisallowedLookup,
+    /// A YAML document has a tag that is not supported.
+    YamlTag,
+    /// A stack, or a resource in it, does not exist.
+    MissingInStack {
+        /// The stack's label.
+        stack: Arc<str>,
+    },
+    /// A resource has an import, but its state already has or had an object.
+    StaleImport,
+    /// A resource differs from the object that it imports, in a way that would replace the object.
+    MismatchedImport,
+}
