@@ -5,7 +5,7 @@ use super::plan::FormaPlanInput;
 use super::{FormaPlanner, FormaStacks};
 use crate::query::Query;
 use crate::{ControlError, Principal};
-use formwork_core_model::{Diagnostic, DiagnosticCode, ProjectId, Suggest, is_target_stack};
+use formwork_core_model::{Diagnostic, DiagnosticDetail, ProjectId, Suggest, is_target_stack};
 use std::collections::BTreeSet;
 
 /// The labels of the stacks in a request.
@@ -18,9 +18,7 @@ pub(super) struct StackLabels {
 
 /// Whether a diagnostic reports that this stack, or a resource in it, does not exist.
 fn is_about(diagnostic: &Diagnostic, stack: &str) -> bool {
-    let forms = || [format!("'{stack}/"), format!("`{stack}/"), format!("stack `{stack}`")];
-    diagnostic.code == DiagnosticCode::UnknownReference
-        && forms().iter().any(|form| diagnostic.message.contains(form.as_str()))
+    matches!(&diagnostic.detail, Some(DiagnosticDetail::MissingInStack { stack: named }) if &**named == stack)
 }
 
 impl FormaStacks {

@@ -12,8 +12,8 @@ use crate::deploy::each_ref;
 use crate::query::Query;
 use crate::{ControlError, Principal, access};
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Formula, Json, Operand, Part, Path, ProjectId,
-    Ref, RefPath, RefTarget, Row, Tree, Visibility,
+    Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, Expr, ExprLeaf, Formula, Json, Operand, Part,
+    Path, ProjectId, Ref, RefPath, RefTarget, Row, Tree, Visibility,
 };
 use formwork_engine_core::shown_by;
 use formwork_forma_model::{Forma, Output, stack_id, wire};
@@ -285,10 +285,13 @@ impl FormaStacks {
                     } else {
                         Diagnostic::error
                     };
-                found.push(report(DiagnosticCode::UnknownReference, path, message).at(place));
+                let mut diagnostic = report(DiagnosticCode::UnknownReference, path, message).at(place);
                 if let RefTarget::Resource { stack: Some(stack), .. } = &missing.to {
                     referred.insert(stack.name.to_string());
+                    diagnostic.detail =
+                        Some(DiagnosticDetail::MissingInStack { stack: stack.name.to_string().into() });
                 }
+                found.push(diagnostic);
             }
         }
         let mut outcome: Result<Vec<Diagnostic>, ControlError> = if found.has_errors() {

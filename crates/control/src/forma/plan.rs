@@ -21,9 +21,9 @@ use crate::{
     AffectedStacks, ApplyForma, ControlError, DeniedAction, PlanChange, Principal, ResourceDrift, access,
 };
 use formwork_core_model::{
-    Action, Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Failure, Mode,
-    Observation, OnFailure, OperationKind, Plan, PlanHash, ProjectId, RefTarget, Row, RowId, StackId,
-    StackKey, TARGET_STACK, is_target_stack, target_stack,
+    Action, Catalog as _, Desired, Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode,
+    Failure, Mode, Observation, OnFailure, OperationKind, Plan, PlanHash, ProjectId, RefTarget, Row, RowId,
+    StackId, StackKey, TARGET_STACK, is_target_stack, target_stack,
 };
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_planner::{Imports, KnownStacks, PlanOutput, PlanRequest, plan};
@@ -426,7 +426,8 @@ impl FormaPlanner {
                 let place = source.place(&named.path);
                 let path = named.path.clone();
                 let diagnostic = Diagnostic::error(DiagnosticCode::UnknownReference, path, message);
-                found.push(diagnostic.refined(ErrorCode::UnknownStack).at(place));
+                let detail = DiagnosticDetail::MissingInStack { stack: named.label.to_string().into() };
+                found.push(diagnostic.refined(ErrorCode::UnknownStack).detail(detail).at(place));
             }
         }
         if request.mode == Mode::Patch {
@@ -436,7 +437,8 @@ impl FormaPlanner {
                 let place = source.place(&path);
                 let message = format!("The stack `{}` does not exist, so it can't be patched", stack.label);
                 let diagnostic = Diagnostic::error(DiagnosticCode::UnknownReference, path, message)
-                    .refined(ErrorCode::UnknownStack);
+                    .refined(ErrorCode::UnknownStack)
+                    .detail(DiagnosticDetail::MissingInStack { stack: stack.label.as_str().into() });
                 found.push(diagnostic.at(place).hint("apply it with `--mode reconcile` first"));
             }
         }

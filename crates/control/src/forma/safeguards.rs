@@ -8,8 +8,8 @@ use crate::deploy::import::target_stand_in;
 use crate::deploy::import_calls::Instances;
 use crate::{ApplyForma, ControlError};
 use formwork_core_model::{
-    Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, ExprLeaf, Mode, Path, Row, Stored,
-    is_target_stack,
+    Desired, Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode, ExprLeaf, Mode, Path, Row,
+    Stored, is_target_stack,
 };
 use formwork_forma_model::Safeguards;
 use formwork_planner::{Import, Imports};
@@ -71,17 +71,17 @@ pub(super) fn inherit(
 /// The error for a failed plan, with the planner's template hints reworded for a forma.
 pub(super) fn unplannable(found: &Diagnostics) -> ControlError {
     let reworded = |diagnostic: &Diagnostic| {
-        let hint = match diagnostic.code {
-            DiagnosticCode::ProtectedResource => Some(
-                "apply it with `protect = false` first, or keep the object and run `formwork state rm`"
-                    .to_owned(),
-            ),
-            DiagnosticCode::ImportRefused => {
-                diagnostic.hint.as_ref().map(|hint| hint.replace("take `import` off", "remove `importId`"))
+        let hint = match (diagnostic.code, &diagnostic.detail) {
+            (DiagnosticCode::ProtectedResource, _) => {
+                Some("apply it with `protect = false` first, or keep the object and run `formwork state rm`")
             }
-            _ => diagnostic.hint.clone(),
+            (_, Some(DiagnosticDetail::StaleImport)) => Some("remove `importId`"),
+            (_, Some(DiagnosticDetail::MismatchedImport)) => {
+                Some("declare the object's current values, or remove `importId`")
+            }
+            _ => diagnostic.hint.as_deref(),
         };
-        Diagnostic { hint, ..diagnostic.clone() }
+        Diagnostic { hint: hint.map(str::to_owned), ..diagnostic.clone() }
     };
     let mut error = ControlError::invalid_template(found);
     error.diagnostics = error.diagnostics.iter().map(reworded).collect();

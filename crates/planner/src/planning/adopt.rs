@@ -12,8 +12,8 @@ use super::resolve::SecretSource;
 use super::tiers::text_at;
 use crate::{Import, ImportKey};
 use formwork_core_model::{
-    Action, CauseKind, Certainty, Diagnostic, DiagnosticCode, Guard, Metadata, NativeId, Object, OnFailure,
-    PatchOp, Row, Step, Undo, fingerprint,
+    Action, CauseKind, Certainty, Diagnostic, DiagnosticCode, DiagnosticDetail, Guard, Metadata, NativeId,
+    Object, OnFailure, PatchOp, Row, Step, Undo, fingerprint,
 };
 
 /// The metadata that marks an adopted object as tainted. The next step replaces it.
@@ -36,7 +36,7 @@ impl<'a> Draft<'_, 'a> {
         match case.object() {
             Some(object) if object.native_id != *native_id => {
                 let why = format!("already manages `{}`", object.native_id);
-                self.refuse_import(case, native_id, &why, Some("take `import` off"));
+                self.refuse_import(case, native_id, &why, Some(Remedy::RemoveImport));
             }
             // The declaration was not recorded if the operation that adopted the object ended just after that.
             Some(object) if matches!(found, Some(Import::Adopted)) => {
@@ -47,7 +47,7 @@ impl<'a> Draft<'_, 'a> {
                     case,
                     native_id,
                     "no longer has that object, which was deleted outside Formwork",
-                    Some("take `import` off"),
+                    Some(Remedy::RemoveImport),
                 );
             }
             Some(_) => match found {
@@ -167,15 +167,18 @@ impl<'a> Draft<'_, 'a> {
         } else {
             format!("would have to replace it, since {} cannot be changed", fixed.join(", "))
         };
-        let hint = if case.resource().handling.found {
-            "declare the object's current values, or use another label"
-        } else {
-            "declare the object's current values, or take `import` off"
-        };
-        self.refuse_import(case, native_id, &why, Some(hint));
+        let remedy =
+            if case.resource().handling.found { Remedy::MatchOrRelabel } else { Remedy::MatchOrRemoveImport };
+        self.refuse_import(case, native_id, &why, Some(remedy));
     }
 
-    fn refuse_import(&mut self, case: &Case<'_, '_>, native_id: &NativeId, why: &str, hint: Option<&str>) {
+    fn refuse_import(
+        &mut self,
+        case: &Case<'_, '_>,
+        native_id: &NativeId,
+        why: &str,
+        remedy: Option<Remedy>,
+    ) {
         let resource = case.resource();
         let path = resource.path.key("import");
         let verb = if resource.handling.found { "adopt" } else { "import" };
@@ -183,7 +186,38 @@ impl<'a> Draft<'_, 'a> {
         let place = self.world.request.desired.source_map.place(&path);
         let place = place.or_else(|| declaration_place(self.world, resource));
         let mut error = Diagnostic::error(DiagnosticCode::ImportRefused, path, text).at(place);
-        error.hint = hint.map(str::to_owned);
+        if let Some(remedy) = remedy {
+            error.hint = Some(remedy.hint().to_owned());
+            error.detail = remedy.detail();
+        }
         self.found.push(error);
+    }
+}
+
+/// The way out of a refused import.
+#[derive(Clone, Copy)]
+enum Remedy {
+    RemoveImport,
+    MatchOrRemoveImport,
+    MatchOrRelabel,
+}
+
+impl Remedy {
+    /// The hint, in the words of a template.
+    fn hint(self) -> &'static str {
+        match self {
+            Self::RemoveImport => "take `import` off",
+            Self::MatchOrRemoveImport => "declare the object's current values, or take `import` off",
+            Self::MatchOrRelabel => "declare the object's current values, or use another label",
+        }
+    }
+
+    /// The detail from which a forma's hint is worded, if that differs.
+    fn detail(self) -> Option<DiagnosticDetail> {
+        match self {
+            Self::RemoveImport => Some(DiagnosticDetail::StaleImport),
+            Self::MatchOrRemoveImport => Some(DiagnosticDetail::MismatchedImport),
+            Self::MatchOrRelabel => None,
+        }
     }
 }

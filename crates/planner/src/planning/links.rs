@@ -6,7 +6,7 @@ use crate::graph::{
     Csr, MAX_SUGGESTIONS, dependency_cycle, kahn, narrow, self_reference, shortest_cycle, unknown_reference,
 };
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Part, Path, Ref, RefTarget,
+    Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, Expr, ExprLeaf, Part, Path, Ref, RefTarget,
 };
 
 /// The dependencies of each declared resource.
@@ -121,7 +121,7 @@ impl Linker<'_, '_> {
         if let Some(target) = &node.resource.target {
             let found = world.find_target(node.stack, target);
             if !self.link(from, found) {
-                self.report(from, target.as_str(), &node.resource.path.key("target"), found);
+                self.report(from, target.as_str(), None, &node.resource.path.key("target"), found);
             }
         }
         // A resource that is derived from its row also keeps the row's references, which include its dependencies.
@@ -136,7 +136,7 @@ impl Linker<'_, '_> {
         for (on, path) in node.resource.dependencies() {
             let found = world.find(node.stack, &on);
             if !self.link(from, found) {
-                self.report(from, &target_text(&on), &path, found);
+                self.report(from, &target_text(&on), missing_in_stack(&on), &path, found);
             }
         }
     }
@@ -165,10 +165,17 @@ impl Linker<'_, '_> {
         let resource = self.world.node(from).resource;
         let below = path_of_ref(&resource.properties, &|other| other == reference).unwrap_or_default();
         let path = resource.properties_path.join(&below);
-        self.report(from, &target_text(&reference.to), &path, found);
+        self.report(from, &target_text(&reference.to), missing_in_stack(&reference.to), &path, found);
     }
 
-    fn report(&mut self, from: u32, to: &str, path: &Path, found: Referent) {
+    fn report(
+        &mut self,
+        from: u32,
+        to: &str,
+        if_missing: Option<DiagnosticDetail>,
+        path: &Path,
+        found: Referent,
+    ) {
         let node = self.world.node(from);
         let source = &self.world.request.desired.source_map;
         self.found.push(match found {
@@ -178,7 +185,7 @@ impl Linker<'_, '_> {
                 let suggest = self.found.error_count() < MAX_SUGGESTIONS;
                 let nodes = self.world.nodes.iter().filter(|other| suggest && other.stack == node.stack);
                 let labels = nodes.map(|other| other.resource.label.as_str());
-                unknown_reference(to, labels, path, source)
+                Diagnostic { detail: if_missing, ..unknown_reference(to, labels, path, source) }
             }
         });
     }
@@ -199,4 +206,10 @@ pub(crate) fn target_text(target: &RefTarget) -> String {
         RefTarget::Target(target) => format!("target {target}"),
         RefTarget::Policy(policy) => format!("policy {policy}"),
     }
+}
+
+/// The detail of the error for a missing resource, if the reference names its stack.
+pub(crate) fn missing_in_stack(target: &RefTarget) -> Option<DiagnosticDetail> {
+    let RefTarget::Resource { stack: Some(stack), .. } = target else { return None };
+    Some(DiagnosticDetail::MissingInStack { stack: stack.name.to_string().into() })
 }

@@ -4,7 +4,7 @@ use super::draft::{Draft, Slots};
 use super::early_deletes::referrers_first;
 use super::ignoring::quiet_observations;
 use super::inputs::Binder;
-use super::links::{Links, for_each_ref, several, target_text};
+use super::links::{Links, for_each_ref, missing_in_stack, several, target_text};
 use super::live_secrets::{conceal_old_values, concealed_imports};
 use super::move_step::source_stacks;
 use super::request_index::{Referent, RequestIndex};
@@ -132,7 +132,8 @@ fn report_outputs(world: &RequestIndex<'_>, found: &mut Diagnostics) {
                     Referent::Nothing => {
                         let nodes = world.nodes.iter().filter(|node| node.stack == at);
                         let labels = nodes.map(|node| node.resource.label.as_str());
-                        found.push(unknown_reference(&to, labels, &path, source));
+                        let detail = missing_in_stack(&reference.to);
+                        found.push(Diagnostic { detail, ..unknown_reference(&to, labels, &path, source) });
                     }
                 }
             });
