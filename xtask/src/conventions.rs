@@ -4,7 +4,8 @@
 //! - two paths that differ only in case, which collide on macOS and Windows;
 //! - a path in the design notes that does not exist;
 //! - a broken link, or a manual that has outgrown its limits (see [`crate::manual`]);
-//! - a doc comment that begins with "What" instead of naming its subject.
+//! - a doc comment that begins with "What" instead of naming its subject;
+//! - a branch on the wording of a message (see [`crate::wording`]).
 
 use crate::{TaskError, manual, output, root};
 use std::collections::{BTreeMap, BTreeSet};
@@ -64,6 +65,7 @@ pub(crate) fn check() -> Result<(), TaskError> {
         if PLAINLY_COMMENTED.iter().any(|folder| file.starts_with(folder)) && !file.starts_with(HELP_TEXT) {
             findings.extend(unnamed_subjects(&text));
         }
+        findings.extend(crate::wording::branches(file, &text));
         violations.extend(findings.iter().map(|(line, message)| format!("{file}:{line}: {message}")));
     }
     if violations.is_empty() { Ok(()) } else { Err(TaskError::Conventions(violations)) }
@@ -124,7 +126,7 @@ impl<'a> Tree<'a> {
     }
 }
 
-fn has_extension(path: &str, extensions: &[&str]) -> bool {
+pub(crate) fn has_extension(path: &str, extensions: &[&str]) -> bool {
     path.rsplit_once('.').is_some_and(|(_, extension)| extensions.contains(&extension))
 }
 

@@ -99,6 +99,7 @@ mod tenants;
 mod test;
 mod webapp;
 mod wire;
+mod wording;
 mod work_sweep;
 mod workspace;
 
