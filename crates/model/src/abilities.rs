@@ -28,6 +28,11 @@ pub struct TypeAbilities {
     pub receipts: bool,
     /// A list with properties is as current as a read, so plans may confirm unchanged objects by listing them.
     pub reads_by_list: bool,
+    /// A resource is a group of inner objects, in the form that [`module_call`](crate::module_call) describes, and may be
+    /// on a target of any namespace. It counts only together with [`plans`](Self::plans).
+    // Plans pin and hash the abilities, so those of other types must be written without this member.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub groups_objects: bool,
 }
 
 impl TypeAbilities {
@@ -70,6 +75,12 @@ impl TypeAbilities {
     #[must_use]
     pub fn with_reads_by_list(self) -> Self {
         Self { reads_by_list: true, ..self }
+    }
+
+    /// Sets [`groups_objects`](Self::groups_objects).
+    #[must_use]
+    pub fn with_groups_objects(self) -> Self {
+        Self { groups_objects: true, ..self }
     }
 }
 

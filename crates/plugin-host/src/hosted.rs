@@ -6,6 +6,7 @@
 
 mod checks;
 mod contents;
+mod identity;
 mod optional;
 
 use crate::launch::{Client, chain};
@@ -21,10 +22,11 @@ use formwork_core_model::{
 use formwork_plugin::wire::{Announcement, Description, LARGEST_MESSAGE, TRACEPARENT, pb};
 use formwork_plugin::{
     CallContext, CallLimits, CancelRequest, Contents, ContentsRequest, CreateRequest, DataRequest,
-    DataResult, DeleteBlocker, DeleteReplacedRequest, DeleteRequest, ImportRequest, Imported, LabelConfig,
-    ListRequest, ListResult, MatchFilter, Operation, Opinion, PlanChangeRequest, PluginError, PluginType,
-    Private, ProgressResult, PropertyProblem, RateLimitConfig, ReadRequest, ReadResult, ResourcePlugin,
-    Review, ReviewRequest, Scope, ScopeRequest, StatusRequest, UpdateRequest, ValidateRequest, WithPrivate,
+    DataResult, DeleteBlocker, DeleteReplacedRequest, DeleteRequest, IdentifyRequest, ImportRequest,
+    Imported, LabelConfig, ListRequest, ListResult, MatchFilter, ObjectIdentity, Operation, Opinion,
+    PlanChangeRequest, PluginError, PluginType, Private, ProgressResult, PropertyProblem, RateLimitConfig,
+    ReadRequest, ReadResult, ResourcePlugin, Review, ReviewRequest, Scope, ScopeRequest, StatusRequest,
+    UpdateRequest, ValidateRequest, WithPrivate,
 };
 use prost::Message;
 use std::sync::{Arc, LazyLock};
@@ -404,6 +406,14 @@ impl ResourcePlugin for Hosted {
         request: ContentsRequest,
     ) -> Result<Vec<Contents>, PluginError> {
         self.ask_for_contents(context, request).await
+    }
+
+    async fn identify_objects(
+        &self,
+        context: &CallContext,
+        request: IdentifyRequest,
+    ) -> Result<Vec<ObjectIdentity>, PluginError> {
+        self.ask_for_identities(context, request).await
     }
 
     async fn delete_replaced(

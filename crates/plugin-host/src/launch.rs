@@ -211,7 +211,7 @@ impl Launch {
             .max_decoding_message_size(LARGEST_MESSAGE)
             .max_encoding_message_size(LARGEST_MESSAGE);
         let description = match client.describe(pb::DescribeRequest { protocol: PROTOCOL }).await {
-            Ok(response) => response.into_inner().into(),
+            Ok(response) => Description::from_response(response),
             // The call is optional. Not every server answers a call that it does not know with `UNIMPLEMENTED`.
             Err(status) if std::error::Error::source(&status).is_none() => Description::default(),
             Err(status) => return Err(HandshakeFailure::Broken(chain(&status))),

@@ -16,6 +16,7 @@ mod context;
 mod data;
 mod error;
 mod host_paths;
+mod identity;
 mod import;
 mod opinion;
 mod private;
@@ -40,6 +41,9 @@ pub use data::{DataRequest, DataResult};
 pub use error::PluginError;
 pub use formwork_model::{OperationErrorCode, TypeAbilities};
 pub use host_paths::HostPaths;
+pub use identity::{
+    AttributeRole, IdentifyRequest, IdentifyingAttribute, ObjectIdentity, ResourceProperties,
+};
 pub use import::{ImportRequest, ImportSource, Imported};
 pub use opinion::{Opinion, PlanChangeRequest, PropertyChange};
 pub use private::{Private, WithPrivate};
@@ -189,6 +193,25 @@ pub trait ResourcePlugin: Send + Sync + 'static {
     ) -> Result<Vec<Contents>, PluginError> {
         let _ = (context, request);
         Ok(Vec::new())
+    }
+
+    /// Reports the objects of some resources, with their identities and containers, and must change nothing. Called before
+    /// a plan deletes an object, if the project has one of the plugin's [groups](TypeAbilities::groups_objects). Leave out
+    /// an object that no other resource can have.
+    ///
+    /// # Errors
+    /// [`PluginError`] if there is no answer, which is the default. The plan is then rejected.
+    async fn identify_objects(
+        &self,
+        context: &CallContext,
+        request: IdentifyRequest,
+    ) -> Result<Vec<ObjectIdentity>, PluginError> {
+        let _ = (context, request);
+        Err(PluginError::Failed {
+            code: formwork_model::WireCode::PluginUnavailable,
+            message: format!("the plugin of `{}` cannot identify objects", self.namespace()),
+            meta: Json::Null,
+        })
     }
 
     /// [`delete`](Self::delete), for an object that the plan then creates again. The plugin may leave its contents for

@@ -6,11 +6,12 @@ use async_trait::async_trait;
 use formwork_core_model::{ClientToken, Json, NativeId, Secret, TypeName};
 use formwork_plugin::{
     CallContext, CallLimits, CancelRequest, Contents, ContentsRequest, CreateRequest, DataRequest,
-    DataResult, DeleteBlocker, DeleteReplacedRequest, DeleteRequest, ImportRequest, Imported, LabelConfig,
-    ListRequest, ListResult, MatchFilter, OperationErrorCode, OperationStatus, Opinion, PlanChangeRequest,
-    PluginError, PluginType, Private, ProgressResult, PropertyProblem, RateLimitConfig, ReadRequest,
-    ReadResult, Receipts, ResourcePlugin, Review, ReviewRequest, Scope, ScopeRequest, StatusRequest,
-    TypeAbilities, UpdateRequest, ValidateRequest, WithPrivate,
+    DataResult, DeleteBlocker, DeleteReplacedRequest, DeleteRequest, IdentifyRequest, ImportRequest,
+    Imported, LabelConfig, ListRequest, ListResult, MatchFilter, ObjectIdentity, OperationErrorCode,
+    OperationStatus, Opinion, PlanChangeRequest, PluginError, PluginType, Private, ProgressResult,
+    PropertyProblem, RateLimitConfig, ReadRequest, ReadResult, Receipts, ResourcePlugin, Review,
+    ReviewRequest, Scope, ScopeRequest, StatusRequest, TypeAbilities, UpdateRequest, ValidateRequest,
+    WithPrivate,
 };
 use opentelemetry::KeyValue;
 use opentelemetry::trace::SpanKind;
@@ -225,6 +226,15 @@ impl ResourcePlugin for Monitored {
     ) -> Result<Vec<Contents>, PluginError> {
         let (call, context) = self.begin("list_contents", context, None);
         call.end(self.inner.list_contents(&context, request).await, |_| None)
+    }
+
+    async fn identify_objects(
+        &self,
+        context: &CallContext,
+        request: IdentifyRequest,
+    ) -> Result<Vec<ObjectIdentity>, PluginError> {
+        let (call, context) = self.begin("identify_objects", context, None);
+        call.end(self.inner.identify_objects(&context, request).await, |_| None)
     }
 
     async fn delete_replaced(

@@ -8,6 +8,7 @@
 
 mod bridge;
 mod calls;
+mod containers;
 mod declared;
 mod failure;
 pub mod generate;

@@ -154,6 +154,14 @@ impl pb::plugin_server::Plugin for Service {
         Ok(Response::new(self.outcome(self.plugin.list_contents(&context, request)).await.into()))
     }
 
+    async fn identify_objects(
+        &self,
+        request: Request<pb::IdentifyRequest>,
+    ) -> Result<Response<pb::IdentifyResponse>, Status> {
+        let (context, request) = read(request)?;
+        Ok(Response::new(self.outcome(self.plugin.identify_objects(&context, request)).await.into()))
+    }
+
     async fn delete_replaced(
         &self,
         request: Request<pb::DeleteReplacedRequest>,
@@ -204,7 +212,7 @@ impl pb::plugin_server::Plugin for Service {
     }
 
     async fn describe(&self, _: Request<pb::DescribeRequest>) -> Result<Response<pb::Description>, Status> {
-        Ok(Response::new(Description::of(&*self.plugin).into()))
+        Ok(Description::of(&*self.plugin).into_response())
     }
 
     async fn apply_with_private(

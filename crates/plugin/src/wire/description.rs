@@ -1,10 +1,12 @@
 //! The message of `Describe`.
 
-use super::pb;
+use super::{GROUP_TYPES, pb};
 use crate::ResourcePlugin;
 use formwork_model::{TypeAbilities, TypeName};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use tonic::Response;
+use tonic::metadata::AsciiMetadataValue;
 
 /// The optional calls that a plugin's types answer. The default is that of a plugin without `Describe`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +31,30 @@ impl Description {
     /// The abilities of a type.
     pub fn abilities_of(&self, resource_type: &TypeName) -> TypeAbilities {
         self.abilities.get(resource_type).copied().unwrap_or_default()
+    }
+
+    /// The response to `Describe`. Its metadata has the groups, since a new field would break Rust code that builds the
+    /// message.
+    pub fn into_response(self) -> Response<pb::Description> {
+        let groups = self.abilities.iter().filter(|(_, abilities)| abilities.groups_objects);
+        let names: Vec<AsciiMetadataValue> =
+            groups.filter_map(|(name, _)| name.as_str().parse().ok()).collect();
+        let mut response = Response::new(self.into());
+        for name in names {
+            response.metadata_mut().append(GROUP_TYPES, name);
+        }
+        response
+    }
+
+    /// The description in a response to `Describe`.
+    pub fn from_response(response: Response<pb::Description>) -> Self {
+        let (metadata, message, _) = response.into_parts();
+        let mut description = Self::from(message);
+        for name in metadata.get_all(GROUP_TYPES) {
+            let name = TypeName::from(&*String::from_utf8_lossy(name.as_bytes()));
+            description.abilities.entry(name).or_default().groups_objects = true;
+        }
+        description
     }
 }
 
@@ -65,5 +91,20 @@ impl From<pb::Description> for Description {
             abilities: message.abilities.into_iter().map(entry).collect(),
             provider_version: message.provider_version,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn groups_survive_the_wire() {
+        let plans = TypeAbilities::default().with_plans();
+        let group = plans.with_groups_objects();
+        let abilities =
+            [("A::B::Bundle".into(), group), ("A::B::Kit".into(), group), ("A::B::C".into(), plans)];
+        let description = Description { abilities: abilities.into(), provider_version: None };
+        assert_eq!(Description::from_response(description.clone().into_response()), description);
     }
 }

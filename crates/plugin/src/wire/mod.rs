@@ -11,6 +11,7 @@ mod announcement;
 mod contents;
 mod context;
 mod description;
+mod identity;
 mod import;
 mod opinion;
 mod outcome;
@@ -48,6 +49,8 @@ pub const TRACEPARENT: &str = "traceparent";
 pub const NO_REVIEWS: &str = "formwork-no-reviews";
 /// The name of the metadata in which a `ValidateBatch` call gives each of its validations a time limit, in milliseconds.
 pub const TIMEOUT_OF_EACH: &str = "formwork-timeout-of-each";
+/// The name of the metadata with which a response to `Describe` lists the types whose resources are groups.
+pub const GROUP_TYPES: &str = "formwork-group-types";
 
 /// The names of the variables by which a host tells a plugin's process what it needs.
 pub mod variable {

@@ -266,3 +266,4 @@ response!(ListResponse, list_response, ListResult);
 response!(DeleteBlockersResponse, delete_blockers_response, Vec<DeleteBlocker>);
 response!(ValidateResponse, validate_response, Vec<PropertyProblem>);
 response!(ContentsResponse, contents_response, Vec<crate::Contents>);
+response!(IdentifyResponse, identify_response, Vec<crate::ObjectIdentity>);

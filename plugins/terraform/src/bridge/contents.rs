@@ -1,60 +1,13 @@
 //! The managed objects that go with a delete.
 //!
-//! The protocol has no containment, so the bridge knows it for a few types. It compares names in native ids and planned
-//! properties, and calls no provider. Unmanaged contents are therefore not listed.
+//! The bridge compares names in native ids and planned properties, and calls no provider. Unmanaged contents are therefore
+//! not listed.
 
 use super::Bridge;
+use crate::containers::{CONTAINER_KINDS, ContainerKind};
 use formwork_model::Json;
 use formwork_plugin::{Contents, Fate, ManagedObject};
 use formwork_rules::without_id_suffix;
-
-/// A kind of container. Types have their provider's names, and one that ends with `_` is a prefix.
-struct Recipe {
-    types: &'static [&'static str],
-    /// The member of a container's identity that has its name. Without an identity, its `id` is the name.
-    name: &'static str,
-    /// The types of its contents.
-    contents: &'static [&'static str],
-    /// The member of their identities that names the container.
-    member: &'static str,
-    /// A JSON pointer to the property that does.
-    property: &'static str,
-    /// The container's name in the `id` of an object of a type.
-    in_id: for<'a> fn(&str, &'a str) -> Option<&'a str>,
-}
-
-const RECIPES: &[Recipe] = &[
-    Recipe {
-        types: &["aws_s3_bucket"],
-        name: "bucket",
-        contents: &["aws_s3_object", "aws_s3_object_copy", "aws_s3_bucket_"],
-        member: "bucket",
-        property: "/bucket",
-        // Before version 6, an object's `id` is only its key.
-        in_id: |kind, id| id.split([',', ':']).next().filter(|_| !kind.split('_').any(|it| it == "object")),
-    },
-    Recipe {
-        types: &["kubernetes_namespace", "kubernetes_namespace_v1"],
-        name: "name",
-        contents: &["kubernetes_"],
-        member: "namespace",
-        property: "/metadata/namespace",
-        in_id: |_, id| Some(id.split_once('/')?.0),
-    },
-    Recipe {
-        types: &["postgresql_database"],
-        name: "name",
-        contents: &[
-            "postgresql_schema",
-            "postgresql_extension",
-            "postgresql_function",
-            "postgresql_publication",
-        ],
-        member: "database",
-        property: "/database",
-        in_id: |_, id| Some(id.split_once('.')?.0),
-    },
-];
 
 impl Bridge {
     /// The contents of the deleted objects that are known containers.
@@ -73,13 +26,13 @@ fn contents(objects: &[(&str, &ManagedObject)]) -> Vec<Contents> {
         objects.iter().enumerate().filter(move |(_, (kind, it))| it.fate == fate && is_one_of(kind, types))
     };
     let mut all = Vec::new();
-    for recipe in RECIPES {
+    for container in CONTAINER_KINDS {
         let mut inside = None;
-        for (index, (_, deleted)) in with_fate(Fate::Deleted, recipe.types) {
-            let Some(name) = in_native_id(deleted, recipe.name, |id| Some(id)) else { continue };
+        for (index, (_, deleted)) in with_fate(Fate::Deleted, container.types) {
+            let Some(name) = in_native_id(deleted, container.name, |id| Some(id)) else { continue };
             let inside: &Vec<(usize, String)> = inside.get_or_insert_with(|| {
-                with_fate(Fate::Remains, recipe.contents)
-                    .filter_map(|(at, (kind, object))| Some((at, recipe.container_of(kind, object)?)))
+                with_fate(Fate::Remains, container.contents)
+                    .filter_map(|(at, (kind, object))| Some((at, container.container_of(kind, object)?)))
                     .collect()
             });
             let mut contents = Contents::of(index);
@@ -90,7 +43,7 @@ fn contents(objects: &[(&str, &ManagedObject)]) -> Vec<Contents> {
     all
 }
 
-impl Recipe {
+impl ContainerKind {
     /// The name of the container that an object is planned to be in, or else is in.
     fn container_of(&self, kind: &str, object: &ManagedObject) -> Option<String> {
         match object.desired_properties.pointer(self.property).and_then(Json::as_str) {

@@ -11,6 +11,7 @@ mod call;
 mod changes;
 pub mod description;
 mod directory;
+mod identity;
 mod idle;
 mod jobs;
 mod journal;

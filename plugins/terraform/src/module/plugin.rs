@@ -6,7 +6,7 @@ use super::jobs::Request;
 use super::journal::Journal;
 use super::runner::{LONGEST_CALL, Runner};
 use super::stored::Stored;
-use super::{LONGEST_RUN, TYPE, workspace};
+use super::{LONGEST_RUN, TYPE, identity, workspace};
 use crate::failure::Failure;
 use async_trait::async_trait;
 use formwork_model::module_call::{NAMESPACE, PLANNED, UNSAVED};
@@ -14,10 +14,10 @@ use formwork_model::{
     ClientToken, Json, LookupRule, NativeId, Path, RetryRule, TypeCapabilities, TypeName, sha256_hex,
 };
 use formwork_plugin::{
-    CallContext, CallLimits, CancelRequest, CreateRequest, DeleteRequest, ImportRequest, ImportSource,
-    Imported, Operation, Opinion, PlanChangeRequest, PluginError, PluginType, Private, ProgressResult,
-    ReadRequest, ReadResult, Receipts, ResourcePlugin, Scope, ScopeRequest, StatusRequest, TypeAbilities,
-    UpdateRequest, WithPrivate,
+    CallContext, CallLimits, CancelRequest, CreateRequest, DeleteRequest, IdentifyRequest, ImportRequest,
+    ImportSource, Imported, ObjectIdentity, Operation, Opinion, PlanChangeRequest, PluginError, PluginType,
+    Private, ProgressResult, ReadRequest, ReadResult, Receipts, ResourcePlugin, Scope, ScopeRequest,
+    StatusRequest, TypeAbilities, UpdateRequest, WithPrivate,
 };
 use formwork_secret::{hex, random_bytes};
 use std::time::Duration;
@@ -103,7 +103,7 @@ impl ResourcePlugin for Runner {
     }
 
     fn abilities(&self, _: &TypeName) -> TypeAbilities {
-        TypeAbilities::default().with_plans().with_imports().with_receipts()
+        TypeAbilities::default().with_plans().with_imports().with_receipts().with_groups_objects()
     }
 
     async fn call_limits(&self, _: &TypeName) -> CallLimits {
@@ -217,6 +217,14 @@ impl ResourcePlugin for Runner {
                 .fold(Opinion::default(), |opinion, it| opinion.reject(it.path, it.message))),
             other => Ok(other?),
         }
+    }
+
+    async fn identify_objects(
+        &self,
+        _: &CallContext,
+        request: IdentifyRequest,
+    ) -> Answer<Vec<ObjectIdentity>> {
+        Ok(identity::identify(&request.resources))
     }
 
     async fn import(&self, _: &CallContext, request: ImportRequest) -> Answer<Option<Imported>> {

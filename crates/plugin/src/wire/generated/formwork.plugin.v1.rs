@@ -805,7 +805,8 @@ pub struct DescribeRequest {
     #[prost(uint32, tag = "1")]
     pub protocol: u32,
 }
-/// The optional calls that a plugin's types answer.
+/// The optional calls that a plugin's types answer. The response's metadata has one entry `formwork-group-types` with the
+/// name of each type that `plans` and whose resources are groups of inner objects.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Description {
     /// The abilities of the types that have any, by type name.
@@ -1293,6 +1294,110 @@ pub struct DeleteReplacedRequest {
     #[prost(bytes = "vec", tag = "3")]
     pub desired_properties: ::prost::alloc::vec::Vec<u8>,
 }
+/// Asks for the identities of some resources' objects.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct IdentifyRequest {
+    /// The caller and purpose of the call.
+    #[prost(message, optional, tag = "1")]
+    pub context: ::core::option::Option<CallContext>,
+    /// The plugin's groups, and the project's plain resources of any plugin. Many resources are sent in several requests.
+    #[prost(message, repeated, tag = "2")]
+    pub resources: ::prost::alloc::vec::Vec<ResourceProperties>,
+}
+/// A resource as it exists, or the part of it that a plan creates.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ResourceProperties {
+    /// The resource type.
+    #[prost(string, tag = "1")]
+    pub resource_type: ::prost::alloc::string::String,
+    /// The attributes of a plain resource's object, as JSON. For a group, only `resources`: each object's attributes by
+    /// address. An attribute is `null` exactly if it is not known yet. A stored secret is an object with its digest.
+    #[prost(bytes = "vec", tag = "2")]
+    pub properties: ::prost::alloc::vec::Vec<u8>,
+}
+/// The response to `IdentifyObjects`.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct IdentifyResponse {
+    /// The result or the failure.
+    #[prost(oneof = "identify_response::Outcome", tags = "1, 2")]
+    pub outcome: ::core::option::Option<identify_response::Outcome>,
+}
+/// Nested message and enum types in `IdentifyResponse`.
+pub mod identify_response {
+    /// The result or the failure.
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Outcome {
+        /// The identities.
+        #[prost(message, tag = "1")]
+        Result(super::ObjectIdentityList),
+        /// The plugin could not find out. The plan is rejected.
+        #[prost(message, tag = "2")]
+        Failure(super::CallFailure),
+    }
+}
+/// The identities of objects.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ObjectIdentityList {
+    /// One entry for each object that another resource can have too.
+    #[prost(message, repeated, tag = "1")]
+    pub objects: ::prost::alloc::vec::Vec<ObjectIdentity>,
+}
+/// The facts by which an object is recognised in another resource.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ObjectIdentity {
+    /// The resource that has it, as an index into `IdentifyRequest.resources`.
+    #[prost(uint32, tag = "1")]
+    pub resource: u32,
+    /// Its address, if that resource is a group.
+    #[prost(string, optional, tag = "2")]
+    pub address: ::core::option::Option<::prost::alloc::string::String>,
+    /// The name of its provider, in the same spelling inside and outside a group.
+    #[prost(string, tag = "3")]
+    pub provider: ::prost::alloc::string::String,
+    /// Its type at that provider, in the same spelling inside and outside a group.
+    #[prost(string, tag = "4")]
+    pub kind: ::prost::alloc::string::String,
+    /// The attributes that tell it from other objects of its kind.
+    #[prost(message, repeated, tag = "5")]
+    pub attributes: ::prost::alloc::vec::Vec<IdentifyingAttribute>,
+    /// An id that is unique across all accounts and regions.
+    #[prost(string, optional, tag = "6")]
+    pub global_id: ::core::option::Option<::prost::alloc::string::String>,
+    /// Whether it only links its parents, and is identified by them.
+    #[prost(bool, tag = "7")]
+    pub is_link: bool,
+    /// Whether its names identify it, whatever its ids and parents are.
+    #[prost(bool, tag = "8")]
+    pub is_identified_by_name: bool,
+    /// Whether its name is known only during the apply, and may be that of another object.
+    #[prost(bool, tag = "9")]
+    pub has_unknown_name: bool,
+    /// Whether its name was generated, so that no other object will get it.
+    #[prost(bool, tag = "10")]
+    pub has_generated_name: bool,
+    /// If its name is a relative path: the key of the target's configuration with the directory at which that starts.
+    #[prost(string, optional, tag = "11")]
+    pub relative_to: ::core::option::Option<::prost::alloc::string::String>,
+    /// If it is a container: the name that its contents have as their `container`.
+    #[prost(string, optional, tag = "12")]
+    pub container_name: ::core::option::Option<::prost::alloc::string::String>,
+    /// The name of the container, at the same provider, that it would be deleted with.
+    #[prost(string, optional, tag = "13")]
+    pub container: ::core::option::Option<::prost::alloc::string::String>,
+}
+/// An attribute that is part of an object's identity.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct IdentifyingAttribute {
+    /// Its name.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// Its value, as JSON; `null` if that is not known yet.
+    #[prost(bytes = "vec", tag = "2")]
+    pub value: ::prost::alloc::vec::Vec<u8>,
+    /// Its part in the identity.
+    #[prost(enumeration = "AttributeRole", tag = "3")]
+    pub role: i32,
+}
 /// Whether failed calls may be retried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -1735,6 +1840,47 @@ impl Fate {
             "FATE_DELETED" => Some(Self::Deleted),
             "FATE_DELETED_ELSEWHERE" => Some(Self::DeletedElsewhere),
             "FATE_REMAINS" => Some(Self::Remains),
+            _ => None,
+        }
+    }
+}
+/// The part that an attribute has in an object's identity.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum AttributeRole {
+    /// Not set.
+    Unspecified = 0,
+    /// It names the object itself.
+    OwnName = 1,
+    /// It names the object, or one that the object uses.
+    Name = 2,
+    /// The provider assigns it to an object that exists.
+    Id = 3,
+    /// It says what the object's name is unique in.
+    Parent = 4,
+}
+impl AttributeRole {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "ATTRIBUTE_ROLE_UNSPECIFIED",
+            Self::OwnName => "ATTRIBUTE_ROLE_OWN_NAME",
+            Self::Name => "ATTRIBUTE_ROLE_NAME",
+            Self::Id => "ATTRIBUTE_ROLE_ID",
+            Self::Parent => "ATTRIBUTE_ROLE_PARENT",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "ATTRIBUTE_ROLE_UNSPECIFIED" => Some(Self::Unspecified),
+            "ATTRIBUTE_ROLE_OWN_NAME" => Some(Self::OwnName),
+            "ATTRIBUTE_ROLE_NAME" => Some(Self::Name),
+            "ATTRIBUTE_ROLE_ID" => Some(Self::Id),
+            "ATTRIBUTE_ROLE_PARENT" => Some(Self::Parent),
             _ => None,
         }
     }
@@ -2408,6 +2554,32 @@ pub mod plugin_client {
                 .insert(GrpcMethod::new("formwork.plugin.v1.Plugin", "ValidateBatch"));
             self.inner.unary(req, path, codec).await
         }
+        /// Asks, while planning a delete, for the identities of the objects in groups. It must change nothing. Only for a plugin
+        /// that has groups, which must implement it.
+        pub async fn identify_objects(
+            &mut self,
+            request: impl tonic::IntoRequest<super::IdentifyRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::IdentifyResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/formwork.plugin.v1.Plugin/IdentifyObjects",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("formwork.plugin.v1.Plugin", "IdentifyObjects"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -2641,6 +2813,17 @@ pub mod plugin_server {
             request: tonic::Request<super::ValidateBatchRequest>,
         ) -> std::result::Result<
             tonic::Response<super::ValidateBatchResponse>,
+            tonic::Status,
+        > {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
+        /// Asks, while planning a delete, for the identities of the objects in groups. It must change nothing. Only for a plugin
+        /// that has groups, which must implement it.
+        async fn identify_objects(
+            &self,
+            request: tonic::Request<super::IdentifyRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::IdentifyResponse>,
             tonic::Status,
         > {
             Err(tonic::Status::unimplemented("Not yet implemented"))
@@ -3758,6 +3941,49 @@ pub mod plugin_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ValidateBatchSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/formwork.plugin.v1.Plugin/IdentifyObjects" => {
+                    #[allow(non_camel_case_types)]
+                    struct IdentifyObjectsSvc<T: Plugin>(pub Arc<T>);
+                    impl<T: Plugin> tonic::server::UnaryService<super::IdentifyRequest>
+                    for IdentifyObjectsSvc<T> {
+                        type Response = super::IdentifyResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::IdentifyRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Plugin>::identify_objects(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = IdentifyObjectsSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
