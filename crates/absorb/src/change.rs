@@ -75,7 +75,7 @@ impl<'d> Change<'d> {
     /// What is in the way in any language.
     pub(crate) fn obstacle(self) -> Option<Obstacle> {
         let property = self.property?;
-        if self.resource.type_name == formwork_core_model::MODULE_TYPE {
+        if self.resource.type_name == formwork_model::MODULE_TYPE {
             return Some(Obstacle::InModule);
         }
         let was_secret = |path: &Path| path.get(&self.resource.declared).is_some_and(has_mask);

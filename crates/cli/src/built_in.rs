@@ -69,7 +69,7 @@ const PLUGINS: &[Entry] = &[
         BuiltInPlugin {
             name: formwork_plugin_terraform::module::ABOUT.name,
             version: formwork_plugin_terraform::module::ABOUT.version,
-            namespace: formwork_core_model::module_call::NAMESPACE,
+            namespace: formwork_model::module_call::NAMESPACE,
             files: &[],
             generated: Some(formwork_plugin_host::GeneratedSchema {
                 manifest: formwork_plugin_terraform::module::description::manifest,

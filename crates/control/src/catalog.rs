@@ -3,6 +3,7 @@
 use crate::ControlError;
 use crate::services::Services;
 use crate::target_type::TargetRules;
+use formwork_core_model::group::is_group;
 use formwork_core_model::{
     Catalog, ConfigShape, Json, Path, PluginHints, Row, Stored, TARGET_TYPE, TypeName, TypeRules,
 };
@@ -105,6 +106,11 @@ impl TypeCatalog {
     /// Whether a type is served outside of this process: by a handler or a plugin.
     pub(crate) fn is_outside(&self, name: &TypeName) -> bool {
         self.platform.get(name).is_none() && self.outside(name).is_some()
+    }
+
+    /// Whether the resources of a type are groups of inner objects.
+    pub(crate) fn is_group(&self, name: &TypeName) -> bool {
+        is_group(name, self.get(name).map(|rules| rules.abilities()).unwrap_or_default())
     }
 
     /// Whether no plugin has a type in a target's namespace.

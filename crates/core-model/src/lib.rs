@@ -11,12 +11,12 @@ mod diagnostic;
 mod diagnostic_detail;
 mod expr;
 mod formula;
+pub mod group;
 mod hints;
 mod inputs;
 mod journal;
 mod lifecycle;
 mod metadata;
-pub mod module_call;
 mod moves;
 mod pinned_type;
 mod plan;
@@ -51,15 +51,15 @@ pub use formwork_model::{
     DeletionPolicy, DiagnosticCode, Digest, Discovery, DriftedProperty, EdgeKind, ErrorCode, Event,
     EventAction, EventStatus, EventSubject, Failure, Fence, FieldHint, FormationName, FormulaError, Function,
     Generation, INPUT_DEPTH, IamActions, ImmutableRule, IndexBy, InstanceKey, Json, Kind, Label, Leaf,
-    ListParameter, LookupRule, MODULE_TYPE, Matching, Members, Mode, NameProblem, NativeId, NestedHints,
-    NestedKey, NotAPath, NotHex, Observation, OnFailure, Operand, OperationErrorCode, OperationId,
-    OperationKind, OperationRecord, OperationStatus, OwnerId, Ownership, Parent, Path, PathPattern, Place,
-    PlanHash, Planned, PlannedLeaf, ProjectId, PropertySchema, REAPED, Ref, RefPath, RefTarget, Related,
-    ReleasedCode, ReplaceOrder, Replacement, RetryRule, RowId, RowStatus, STORED_DEPTH, Schema, Sealed,
-    Secret, SecretKeeping, SecretSlots, Segment, Selector, Severity, SlotId, SourceFile, SourceMap,
-    SourceNode, Span, StackId, StackKey, StepId, Stored, StoredLeaf, Suggest, TARGET_STACK, TARGET_TYPE,
-    TargetName, Term, TextAt, TextPiece, Tier, Timestamp, Tree, TypeAbilities, TypeCapabilities, TypeName,
-    Unabsorbed, Unreadable, UpdateMethod, Visibility, WireCode, WriteOnlyRule, amend, as_text, canonical,
+    ListParameter, LookupRule, Matching, Members, Mode, NameProblem, NativeId, NestedHints, NestedKey,
+    NotAPath, NotHex, Observation, OnFailure, Operand, OperationErrorCode, OperationId, OperationKind,
+    OperationRecord, OperationStatus, OwnerId, Ownership, Parent, Path, PathPattern, Place, PlanHash,
+    Planned, PlannedLeaf, ProjectId, PropertySchema, REAPED, Ref, RefPath, RefTarget, Related, ReleasedCode,
+    ReplaceOrder, Replacement, RetryRule, RowId, RowStatus, STORED_DEPTH, Schema, Sealed, Secret,
+    SecretKeeping, SecretSlots, Segment, Selector, Severity, SlotId, SourceFile, SourceMap, SourceNode, Span,
+    StackId, StackKey, StepId, Stored, StoredLeaf, Suggest, TARGET_STACK, TARGET_TYPE, TargetName, Term,
+    TextAt, TextPiece, Tier, Timestamp, Tree, TypeAbilities, TypeCapabilities, TypeName, Unabsorbed,
+    Unreadable, UpdateMethod, Visibility, WireCode, WriteOnlyRule, amend, as_text, canonical,
     canonical_bytes, depth, digest_of, digest_of_part, digest_of_text, is_storable, is_target_stack, mask,
     name_problem, read_stored, same, sha256_hex, string_bytes, target_stack, with_error_codes,
 };

@@ -2,6 +2,7 @@
 //!
 //! The abilities and tiers of a type are stored as the last property of its schema, under a name that no property has.
 
+use crate::group::pinned_abilities;
 use crate::{Kind, PropertySchema, Schema, TypeAbilities, TypeCapabilities, TypeName, TypeRules};
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize, Serializer};
@@ -52,7 +53,7 @@ impl PinnedType {
         }
         let abilities = rules.abilities();
         if abilities.plans || abilities.data_source || abilities.receipts {
-            pinned.abilities = abilities;
+            pinned.abilities = pinned_abilities(&pinned.schema.type_name, abilities);
             pinned.provider_version =
                 rules.provider_version().filter(|version| !version.is_empty()).map(Arc::from);
         } else if rules.tier(&|_| None).is_some() {

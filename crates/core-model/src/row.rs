@@ -78,10 +78,10 @@ impl Object {
     ///
     /// A provider leaves secrets out of what it answers, so that nothing is known of them but whose they are.
     pub fn secret_mark(&self, key: &InstanceKey, path: &Path) -> Digest {
-        // A module says when a secret output changes. For any other object, only its declaration can tell.
+        // A group says when a secret output changes. For any other object, only its declaration can tell.
         let version = match path.segments() {
-            [_, output, ..] if crate::module_call::is_module(&self.type_name) => {
-                let marks = self.echo.at(&Path::of([crate::module_call::SECRET_MARKS]));
+            [_, output, ..] => {
+                let marks = self.echo.at(&Path::of([crate::group::secret_marks_property(&self.type_name)]));
                 marks.and_then(|marks| marks.child(output))
             }
             _ => None,

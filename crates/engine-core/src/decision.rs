@@ -1,7 +1,6 @@
 //! The creates that need `--adopt` or `--discard`, and the names by which those refer to a resource.
 
 use crate::unknown_outcome::{findable, original_cause};
-use formwork_core_model::module_call::is_module;
 use formwork_core_model::{IntentKind, Json, Lookup, OpenIntent, Plan, Row, Step};
 
 /// The names of a step's resource, shortest first: `LABEL`, `STACK/LABEL` and `STACK/TYPE/LABEL`.
@@ -21,16 +20,16 @@ pub fn shortest_name(plan: &Plan, step: &Step) -> String {
     [label, in_stack].into_iter().find(|name| !taken.contains(name)).unwrap_or(full)
 }
 
-/// Whether a user may decide the outcome of a call. That of a module's accepted create is in its state, which a decision
+/// Whether a user may decide the outcome of a call. That of a group's accepted create is in its state, which a decision
 /// would drop.
-pub fn is_decidable(intent: &OpenIntent) -> bool {
-    intent.kind == IntentKind::Create && !(is_module(&intent.type_name) && intent.request_id.is_some())
+pub fn is_decidable(plan: &Plan, intent: &OpenIntent) -> bool {
+    intent.kind == IntentKind::Create && !(plan.is_group(&intent.type_name) && intent.request_id.is_some())
 }
 
 /// Whether a row has a create whose outcome no further call can determine, so that its `Resolve` step fails without a
 /// decision.
 pub fn needs_decision(plan: &Plan, row: &Row) -> bool {
-    let Some(intent) = row.intent.as_ref().filter(|intent| is_decidable(intent)) else {
+    let Some(intent) = row.intent.as_ref().filter(|intent| is_decidable(plan, intent)) else {
         return false;
     };
     if plan.types.get(&intent.type_name).is_some_and(|pinned| pinned.abilities.receipts) {

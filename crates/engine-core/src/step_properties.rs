@@ -8,7 +8,7 @@ use formwork_core_model::{
     BoundRef, Digest, Failure, INPUT_DEPTH, InputLeaf, InputPart, Inputs, InstanceKey, Json, Object, Path,
     Planned, PlannedLeaf, PluginHints, Ref, RefPath, Row, RowRef, Schema, SecretKeeping, Segment, Stored,
     StoredLeaf, TargetRev, TextPiece, Visibility, WireCode, as_text, depth, digest_of, digest_of_part,
-    digest_of_text, module_call, same,
+    digest_of_text, group, same,
 };
 use std::convert::Infallible;
 
@@ -34,7 +34,7 @@ pub(crate) enum Unresolved {
     /// The referenced object or value does not exist.
     #[error("Unresolved ref: {0}")]
     Missing(Ref),
-    /// It is a secret output of a module, and the reference is not opaque.
+    /// It is a secret output of a group, and the reference is not opaque.
     #[error("`{0}` is a secret: add `.opaque` to the reference")]
     NotOpaque(Ref),
     /// It is a secret whose plaintext is unavailable.
@@ -277,7 +277,7 @@ impl Resolver<'_, '_> {
         Some((output, digest))
     }
 
-    /// Whether a reference that is not opaque names a secret output of a module.
+    /// Whether a reference that is not opaque names a secret output of a group.
     fn is_secret_output(&self, bound: &BoundRef) -> bool {
         let Ref { path: RefPath::Property(path), visibility: Visibility::Clear, .. } = &*bound.reference
         else {
@@ -285,8 +285,8 @@ impl Resolver<'_, '_> {
         };
         let object = (self.rows)(&bound.row).and_then(|row| row.current.as_ref());
         object.zip(path.segments().get(1)).is_some_and(|(object, name)| {
-            let mark = [Segment::Key(module_call::SECRET_MARKS.into()), name.clone()];
-            module_call::is_module(&object.type_name) && part(&object.echo, &mark).is_some()
+            let mark = [Segment::Key(group::secret_marks_property(&object.type_name).into()), name.clone()];
+            part(&object.echo, &mark).is_some()
         })
     }
 

@@ -255,7 +255,7 @@ impl Operation {
         } else {
             failure.code
         };
-        let meta = if self.intent(key).is_none_or(decision::is_decidable) {
+        let meta = if self.intent(key).is_none_or(|intent| decision::is_decidable(&self.plan, intent)) {
             Some(decision::with_name(failure.meta, &self.plan, step))
         } else {
             failure.meta

@@ -316,6 +316,20 @@ impl Engine {
         Box::pin(async move { self.observer().contents(caller, plugin, target, objects).await })
     }
 
+    /// Asks the plugin of some groups for the identities of the objects that these resources have.
+    ///
+    /// # Errors
+    /// The plugin could not find out.
+    pub fn identities<'a>(
+        &'a self,
+        project: &'a ProjectId,
+        actor: &'a ActorId,
+        plugin: &'a dyn formwork_plugin::ResourcePlugin,
+        resources: Vec<formwork_plugin::ResourceProperties>,
+    ) -> BoxFuture<'a, Result<Vec<formwork_plugin::ObjectIdentity>, Failure>> {
+        Box::pin(async move { self.observer().identities(project, actor, plugin, resources).await })
+    }
+
     /// Prepares the searches for other rows that have the objects which a plan deletes.
     pub fn owner_search(&self, plan: Arc<Plan>, actor: ActorId, reach: Reach) -> OwnerSearch {
         owner_search(&self.shared, plan, actor, Asker::Plan(reach))

@@ -18,6 +18,7 @@ mod driver;
 mod engine;
 mod handle;
 mod hooks;
+mod identity;
 mod import;
 mod lease;
 mod lookup;

@@ -4,7 +4,7 @@ use crate::contents::Transition;
 use crate::private::slot_of_decisions;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::SecretPlaces;
-use formwork_core_model::module_call::{APPROVED, Approved, DECIDED};
+use formwork_core_model::group::{APPROVED, ApprovedChange, DECIDED};
 use formwork_core_model::{Json, NativeId, RowId, Secret, SecretSlots, TypeName};
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteRequest, Private, ResourcePlugin, StatusRequest, UpdateRequest,
@@ -26,8 +26,8 @@ pub(crate) struct Prepared {
 }
 
 impl Prepared {
-    /// Tells a module's create or update which changes the plan showed.
-    pub(crate) fn approve(&mut self, approved: Option<&[Approved]>) {
+    /// Tells a group's create or update which changes the plan showed.
+    pub(crate) fn approve(&mut self, approved: Option<&[ApprovedChange]>) {
         let (Request::Create(CreateRequest { properties, .. })
         | Request::Update(UpdateRequest { desired_properties: properties, .. })) = &mut self.request
         else {
@@ -38,7 +38,7 @@ impl Prepared {
         *properties = Secret::new(members.into());
     }
 
-    /// Tells a module's run what the user decided about its unsaved objects. A delete has no properties to carry that.
+    /// Tells a group's run what the user decided about its unsaved objects. A delete has no properties to carry that.
     pub(crate) fn decide(&mut self, slots: &SecretSlots) {
         let decided = self.row.as_ref().and_then(|row| slots.get(&slot_of_decisions(row)));
         let (Request::Create(CreateRequest { target_config, .. })

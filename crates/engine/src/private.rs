@@ -7,7 +7,7 @@
 use crate::Registry;
 use crate::answer::RawResponse;
 use crate::slots::{RowSlotsError, SlotError, of_row};
-use formwork_core_model::module_call::Decided;
+use formwork_core_model::group::Decided;
 use formwork_core_model::{
     Action, InstanceKey, Json, NativeId, Object, Plan, Row, RowId, Secret, SecretSlots, SlotId, Step, StepId,
     TargetName, TargetRev, TypeName, sha256_hex,
@@ -39,7 +39,7 @@ fn slot_of_step(step: StepId) -> SlotId {
     SlotId::new(format!("{PREFIX}step:{}", step.0))
 }
 
-/// The operation slot that carries the user's decisions about the unsaved objects of a row's module.
+/// The operation slot that carries the user's decisions about the unsaved objects of a row's group.
 pub(crate) fn slot_of_decisions(row: &RowId) -> SlotId {
     SlotId::new(format!("{PREFIX}decided:{row}"))
 }
@@ -226,9 +226,8 @@ fn slots_of(row: &Row, registry: &Registry) -> BTreeSet<SlotId> {
         None => object.target != TargetRev::default(),
     };
     let objects = row.current.iter().chain(&row.deposed).filter(may_have);
-    // A module's state is saved while it is created, before the row has an object.
-    let running =
-        row.intent.iter().filter(|intent| formwork_core_model::module_call::is_module(&intent.type_name));
+    // A group's state is saved while it is created, before the row has an object.
+    let running = row.intent.iter().filter(|intent| registry.is_group(&intent.type_name));
     let running = running.filter_map(|intent| Some(slot_of(&intent.type_name, intent.native_id.as_ref()?)));
     objects.map(|object| slot_of(&object.type_name, &object.native_id)).chain(running).collect()
 }

@@ -1,7 +1,7 @@
 //! Maps resource types to the plugins that serve them.
 
 use crate::Monitor;
-use formwork_core_model::{PluginHints, TypeName};
+use formwork_core_model::{PluginHints, TypeName, group};
 use formwork_plugin::ResourcePlugin;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -138,6 +138,12 @@ impl Registry {
     pub fn plugin(&self, type_name: &TypeName) -> Option<Arc<dyn ResourcePlugin>> {
         let own = self.plugins.read().unwrap_or_else(PoisonError::into_inner).get(type_name).cloned();
         own.or_else(|| self.serving_all_of(type_name.as_str().split_once("::")?.0))
+    }
+
+    /// Whether the resources of a type are [groups](group).
+    pub fn is_group(&self, type_name: &TypeName) -> bool {
+        let abilities = self.plugin(type_name).map(|plugin| plugin.abilities(type_name));
+        group::is_group(type_name, abilities.unwrap_or_default())
     }
 
     /// The plugin that serves the first type of a namespace.

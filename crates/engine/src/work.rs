@@ -13,8 +13,9 @@ use crate::read_back::ReadBack;
 use crate::secrets::provider_held::SecretSources;
 use crate::secrets::to_digests::{SecretPlaces, digest_places, places_after_write, secret_places};
 use crate::targets::TargetLocation;
+use formwork_core_model::group::GroupChanges;
 use formwork_core_model::{
-    Action, Failure, Fence, IntentKind, Plan, Row, RowRef, StepId, Timestamp, TypeName, WireCode, module_call,
+    Action, Failure, Fence, IntentKind, Plan, Row, RowRef, StepId, Timestamp, TypeName, WireCode,
 };
 use formwork_engine_core::{
     Answer, AskAnswer, AskCall, Call, CallId, Found, Input, LookupCall, OwnerQuery, PermitRequest,
@@ -174,8 +175,8 @@ impl Work {
         let id = call.id;
         let read_back = row.and_then(|row| ReadBack::of(row, &self.plan));
         let replaced = self.plan.step(id.step).and_then(|step| Transition::of_replaced(&self.plan, step));
-        let module = self.plan.step(id.step).filter(|step| module_call::is_module(&step.type_name));
-        let approved = module.map(module_call::approved);
+        let group = self.plan.step(id.step).and_then(|step| GroupChanges::of(&self.plan, step));
+        let approved = group.as_ref().map(GroupChanges::approved);
         self.spawn(TaskKind::Call(id), async move {
             let answer = match calls.prepare(call, &location, sources, fence, places).await {
                 Ok(mut prepared) => {

@@ -4,7 +4,7 @@ use super::approval::AppliedReview;
 use super::host::UncheckedTargets;
 use super::{DeniedAction, Places, PlanChange, ResourceDrift};
 use crate::ControlError;
-use formwork_core_model::module_call::Decided;
+use formwork_core_model::group::Decided;
 use formwork_core_model::{Diagnostic, Failure, NativeId, RowId, StepId, WireCode};
 use std::collections::{BTreeMap, BTreeSet};
 

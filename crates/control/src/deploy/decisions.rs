@@ -21,7 +21,7 @@ pub(crate) fn decided_steps(
 ) -> Result<BTreeMap<StepId, Option<NativeId>>, ControlError> {
     let mut steps = BTreeMap::new();
     for (name, adopt) in decisions {
-        let step = named_step(plan, name, |step| is_create(&step.row, rows))?;
+        let step = named_step(plan, name, |step| is_create(plan, &step.row, rows))?;
         if steps.insert(step.id, adopt.clone()).is_some() {
             return Err(ControlError::validation(format!("'{}' has more than one decision.", step.label)));
         }
@@ -64,8 +64,8 @@ fn named_step<'p>(
     }
 }
 
-fn is_create(row: &RowRef, rows: &[Row]) -> bool {
+fn is_create(plan: &Plan, row: &RowRef, rows: &[Row]) -> bool {
     let RowRef::Existing(id) = row else { return false };
     let intent = rows.iter().find(|row| row.id == *id).and_then(|row| row.intent.as_ref());
-    intent.is_some_and(is_decidable)
+    intent.is_some_and(|intent| is_decidable(plan, intent))
 }

@@ -1,7 +1,7 @@
 //! Compares an observed object with what was last applied.
 
 use super::Describer;
-use formwork_core_model::module_call::{RESOURCES, is_module};
+use formwork_core_model::group::{RESOURCES, is_group};
 use formwork_core_model::{
     Action, Amend, Amendment, Catalog as _, DriftedProperty, Json, Lifecycle, NativeId, Observation, Patch,
     PatchOp, Path, Place, Planned, Row, RowId, Segment, Step, Stored, Timestamp, TypeName, Unabsorbed, mask,
@@ -101,7 +101,7 @@ impl Describer {
             Observation::Failed { .. } => None,
             Observation::Gone { .. } => Some(Unabsorbed::Gone),
             Observation::Present { properties, .. } => {
-                if is_module(&object.type_name) {
+                if self.catalog.is_group(&object.type_name) {
                     let open = self.reverted(step, row, observation);
                     return (!open.is_empty()).then_some(Unabsorbed::Changed(open));
                 }
@@ -148,6 +148,11 @@ impl Describer {
         self.describe_drift(row, found, reverted)
     }
 
+    /// Whether the resources of a type are groups of inner objects.
+    pub(crate) fn is_group(&self, type_name: &TypeName) -> bool {
+        self.catalog.is_group(type_name)
+    }
+
     /// The drift of a row's object that the last sync has recorded. No provider is called.
     pub(crate) fn recorded_drift(&self, row: &Row) -> Option<ResourceDrift> {
         let object = row.current.as_ref().filter(|object| object.drifted_since.is_some())?;
@@ -182,7 +187,7 @@ impl Describer {
         let Some(rules) = self.catalog.get(&object.type_name) else {
             return Some(DriftFound::Unreadable(format!("The type '{}' is not known.", object.type_name)));
         };
-        if is_module(&object.type_name) {
+        if is_group(&object.type_name, rules.abilities()) {
             let changes = inner_drift(&object.echo, live, reverted);
             return (!changes.is_empty()).then_some(DriftFound::Changed(changes));
         }
@@ -231,7 +236,7 @@ fn add_secret(open: &mut Vec<DriftedProperty>, path: &Path) {
     }
 }
 
-/// The differences of some of a module's objects: each attribute that changed, or the whole object if it is gone.
+/// The differences of some of a group's objects: each attribute that changed, or the whole object if it is gone.
 fn inner_drift(echo: &Stored, live: &Stored, addresses: &[Arc<str>]) -> Vec<DriftChange> {
     let mut changes = Vec::new();
     for address in addresses {

@@ -11,7 +11,6 @@ use crate::access::host_config::Config;
 use crate::target_type::TargetGuard;
 use crate::{ControlError, HostAccess, Principal};
 use async_trait::async_trait;
-use formwork_core_model::module_call::is_module;
 use formwork_core_model::{
     Action, Desired, Expr, InstanceKey, Json, OperationId, Path, Plan, PluginHints, ProjectId,
     ResourceDesired, Row, RowRef, StackDesired, StackId, Step, Stored, TARGET_TYPE, TargetName, TypeName,
@@ -112,7 +111,7 @@ impl HostChecker {
         resources: Vec<(&TypeName, &TargetName)>,
     ) -> Result<(), ControlError> {
         let host = self.host.as_ref().filter(|_| is_limited(p));
-        let module = resources.into_iter().find(|(type_name, _)| is_module(type_name));
+        let module = resources.into_iter().find(|(type_name, _)| self.catalog.is_group(type_name));
         let refused =
             module.and_then(|(type_name, target)| Some((target.as_str(), host?.modules(type_name)?)));
         self.refuse_host(p, Some(project), refused).await

@@ -4,7 +4,6 @@
 use super::Importer;
 use super::import::stand_in;
 use crate::{ControlError, Principal};
-use formwork_core_model::module_call::is_module;
 use formwork_core_model::{
     Catalog as _, Certainty, Desired, Expr, ExprLeaf, Label, NativeId, Part, Path, ProjectId,
     ResourceDesired, Row, RowId, Secret, StackId, TypeName, Visibility,
@@ -90,7 +89,8 @@ impl Importer {
                     "".into(),
                 );
                 asked.push((row, question(resource, instance)));
-                declarations.push(is_module(&resource.type_name).then(|| resource.properties.clone()));
+                declarations
+                    .push(self.catalog.is_group(&resource.type_name).then(|| resource.properties.clone()));
                 resources.push((id, resource, own));
             }
         }

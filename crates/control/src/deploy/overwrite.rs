@@ -74,10 +74,9 @@ impl Assessor {
             DriftFound::Gone if is_expected_to_be_gone(row) => return None,
             DriftFound::Changed(_) if leaves_object_behind(first, !undeclared.is_empty()) => return None,
             DriftFound::Changed(changes) => {
-                let is_reverted = |it: &DriftChange| {
-                    formwork_core_model::module_call::is_module(&first.type_name)
-                        || undeclared.iter().any(|name| Path::of([name]) == it.path)
-                };
+                let is_group = self.catalog.is_group(&first.type_name);
+                let is_reverted =
+                    |it: &DriftChange| is_group || undeclared.iter().any(|name| Path::of([name]) == it.path);
                 let is_lost =
                     |it: &DriftChange| steps.iter().any(|step| !self.keeps_live_value(step, row, seen, it));
                 let is_own = |it: &DriftChange| {

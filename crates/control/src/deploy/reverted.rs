@@ -3,6 +3,7 @@
 
 use super::{Clearance, Describer, Observer, ResourceDrift};
 use crate::{ControlError, DriftFound};
+use formwork_core_model::group::is_group;
 use formwork_core_model::{
     Catalog as _, DriftedProperty, Observation, Patch, ProjectId, Row, RowId, Step, TARGET_TYPE,
 };
@@ -103,15 +104,20 @@ impl Describer {
         let (Some(object), Observation::Present { properties, .. }) = (&row.current, seen) else {
             return None;
         };
-        // A module's unfinished run changes its objects.
-        if row.intent.is_some() && formwork_core_model::module_call::is_module(&object.type_name) {
+        let rules = self.catalog.get(&object.type_name).filter(|rules| rules.abilities().plans)?;
+        let is_group = is_group(&object.type_name, rules.abilities());
+        // A group's unfinished run changes its objects.
+        if is_group && row.intent.is_some() {
             return None;
         }
-        let rules = self.catalog.get(&object.type_name).filter(|rules| rules.abilities().plans)?;
         let ignored = IgnoredChanges::of(row.declared_metadata());
         let quiet = ignored.map(|it| it.as_answered(Some(&**rules.schema()), properties, &object.echo));
         let properties = quiet.as_ref().unwrap_or(properties);
-        let changes = UndeclaredChanges::of(rules.schema(), rules.capabilities(), object, properties)?;
+        let changes = if is_group {
+            UndeclaredChanges::of_group(object, properties)?
+        } else {
+            UndeclaredChanges::of(rules.schema(), rules.capabilities(), object, properties)?
+        };
         Some(inspect(&changes))
     }
 }

@@ -56,7 +56,7 @@ pub(super) fn drift_error(forma: &Forma, prepared: &PreparedPlan, unforced: &[Un
             let place = forma.source_map.place(&path);
             let error = Diagnostic::error(DiagnosticCode::Drifted, path, message).at(place);
             let same = if forma.properties.is_empty() { "" } else { " with the same variables" };
-            let keep = if formwork_core_model::module_call::is_module(&drift.resource_type) {
+            let keep = if prepared.plan.is_group(&drift.resource_type) {
                 "an edit of the module's inputs keeps the change".to_owned()
             } else {
                 format!("`drift --absorb`{same} writes the change into the forma")

@@ -5,10 +5,11 @@ use super::{FormaPlanner, Formae};
 use crate::deploy::Purpose;
 use crate::target_config::{TargetConfig, misconfigured};
 use crate::{ControlError, Principal, access};
+use formwork_core_model::group::is_group;
 use formwork_core_model::{
     Action, Catalog, CheckContext, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Expr, Json,
-    LookupRule, Mode, OnFailure, Path, Plan, ProjectId, ResourceDesired, Row, Step, is_target_stack,
-    target_stack,
+    LookupRule, Mode, OnFailure, Path, Plan, ProjectId, ResourceDesired, Row, Step, TypeRules,
+    is_target_stack, target_stack,
 };
 use formwork_forma_model::{DesireRequest, Forma, desired};
 use futures_util::future::BoxFuture;
@@ -146,7 +147,7 @@ fn rule_violations(
             }
             continue;
         }
-        found.extend(misplaced(resource, rules.target_namespace(), namespaces));
+        found.extend(misplaced(resource, &*rules, namespaces));
         let base = resource.properties_path.clone();
         rules.check(&resource.properties, &mut CheckContext { base, found: &mut found });
     }
@@ -157,20 +158,20 @@ fn rule_violations(
 /// another plugin's credentials.
 fn misplaced(
     resource: &ResourceDesired,
-    needs: Option<&str>,
+    rules: &dyn TypeRules,
     namespaces: &BTreeMap<&str, String>,
 ) -> Option<Diagnostic> {
     let ResourceDesired { label, type_name, target, path, .. } = resource;
     let error = |message| Diagnostic::error(DiagnosticCode::InvalidValue, path.key("Target"), message);
-    let Some(needs) = needs else {
+    let Some(needs) = rules.target_namespace() else {
         let message =
             || format!("`{label}` has a target, but a resource of type `{type_name}` does not accept one");
         return target.is_some().then(|| error(message()).hint("leave `target` out"));
     };
     let but = match target {
         None => "it has none".to_owned(),
-        // A module uses a provider's own target. Its plugin says if that is not one.
-        Some(_) if formwork_core_model::module_call::is_module(type_name) => return None,
+        // A group uses a provider's own target. Its plugin says if that is not one.
+        Some(_) if is_group(type_name, rules.abilities()) => return None,
         Some(target) => {
             // The planner reports a target that does not exist.
             let has = namespaces.get(target.as_str()).filter(|has| !has.eq_ignore_ascii_case(needs))?;

@@ -18,7 +18,6 @@ use crate::operations::Operations;
 use crate::query::Query;
 use crate::services::Services;
 use crate::{CommandView, ControlError, DriftFound, Principal, ResourceDrift, access};
-use formwork_core_model::module_call::is_module;
 use formwork_core_model::{ProjectId, Row, StackId, Timestamp};
 use formwork_store_core::{HistoryKey, Reader};
 use futures_util::future::BoxFuture;
@@ -155,8 +154,8 @@ impl Overview {
             return Some(ResourceDrift { first_seen: Some(since), ..drift });
         }
         let object = row.current.as_ref().filter(|object| object.drifted_since.is_some())?;
-        if is_module(&object.type_name) {
-            // Only the module can say which of the differences count.
+        if self.pipeline.describer.is_group(&object.type_name) {
+            // Only its plugin can say which of the differences count.
             let drift = self.pipeline.describer.describe_drift(row, DriftFound::Changed(Vec::new()), &[])?;
             return Some(ResourceDrift { changed_after: None, ..drift });
         }

@@ -1,4 +1,6 @@
 //! The rules around calls of Terraform modules, with a plugin in memory whose module has one bucket.
+//!
+//! The plugin has two types: the released one, which declares nothing, and one that declares that it groups objects.
 
 use crate::Paused;
 use crate::effects::allow;
@@ -8,15 +10,16 @@ use formwork_control::{
     ApplyForma, Control, ControlError, Decisions, DestroyForma, DestroySelector, HostAccess, OutsideTypes,
     PluginTypes, Principal, RequestOptions, Role,
 };
-use formwork_core_model::module_call::{ACTION, DECIDED, MODULE_TYPE, NAMESPACE, RESOURCES, UNSAVED};
 use formwork_core_model::{
     Catalog, Json, Kind, NativeId, OperationId, Path, ProjectId, PropertySchema, Schema, TypeAbilities,
     TypeCapabilities, TypeName, TypeRules, WireCode,
 };
 use formwork_iam::{Layer, Policy, PolicyDocument, Subject};
+use formwork_model::module_call::{ACTION, DECIDED, MODULE_TYPE, NAMESPACE, RESOURCES, UNSAVED};
 use formwork_plugin::{
-    CallContext, CreateRequest, DeleteRequest, Operation, Opinion, PlanChangeRequest, PluginError,
-    ProgressResult, PropertyChange, ReadRequest, ReadResult, ResourcePlugin, UpdateRequest,
+    AttributeRole, CallContext, CreateRequest, DeleteRequest, IdentifyRequest, IdentifyingAttribute,
+    ObjectIdentity, Operation, Opinion, PlanChangeRequest, PluginError, ProgressResult, PropertyChange,
+    ReadRequest, ReadResult, ResourcePlugin, UpdateRequest,
 };
 use formwork_store::{MemOptions, MemStore};
 use serde_json::json;
@@ -24,12 +27,20 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 const BUCKET: &str = "cloud_bucket.this";
+const DECLARED_GROUP: &str = "TERRAFORM::Kit::Bundle";
+const GROUP_TYPES: [&str; 2] = [MODULE_TYPE, DECLARED_GROUP];
+
+fn abilities(type_name: &TypeName) -> TypeAbilities {
+    let plans = TypeAbilities::default().with_plans();
+    if type_name.as_str() == DECLARED_GROUP { plans.with_groups_objects() } else { plans }
+}
 
 #[derive(Default)]
 struct Calls {
     properties: BTreeMap<NativeId, Json>,
     /// The decisions that each plan, create, update or delete came with.
     runs: Vec<Json>,
+    fails_to_identify: bool,
 }
 
 #[derive(Default)]
@@ -57,8 +68,37 @@ impl ResourcePlugin for Runner {
         NAMESPACE
     }
 
-    fn abilities(&self, _: &TypeName) -> TypeAbilities {
-        TypeAbilities::default().with_plans()
+    fn abilities(&self, type_name: &TypeName) -> TypeAbilities {
+        abilities(type_name)
+    }
+
+    async fn identify_objects(
+        &self,
+        _: &CallContext,
+        request: IdentifyRequest,
+    ) -> Result<Vec<ObjectIdentity>, PluginError> {
+        if self.calls().fails_to_identify {
+            return Err(PluginError::Lost { namespace: NAMESPACE.to_owned(), reason: "it died".to_owned() });
+        }
+        let mut identities = Vec::new();
+        for (index, resource) in request.resources.iter().enumerate() {
+            for (address, attributes) in resource.properties[RESOURCES].as_object().into_iter().flatten() {
+                let mut identity = ObjectIdentity::new(index, "cloud".to_owned(), address.clone());
+                identity.address = Some(address.clone());
+                let bucket = attributes["bucket"].as_str().map(str::to_owned);
+                match address.as_str() {
+                    "aws_s3_bucket.this" => identity.container_name = bucket,
+                    "aws_s3_object.this" => identity.container = bucket,
+                    _ => {
+                        let name = attributes["name"].clone();
+                        identity.attributes =
+                            vec![IdentifyingAttribute::new("name".to_owned(), name, AttributeRole::OwnName)];
+                    }
+                }
+                identities.push(identity);
+            }
+        }
+        Ok(identities)
     }
 
     async fn create(
@@ -116,7 +156,7 @@ impl TypeRules for Rules {
     }
 
     fn abilities(&self) -> TypeAbilities {
-        TypeAbilities::default().with_plans()
+        abilities(&self.0.type_name)
     }
 
     fn target_namespace(&self) -> Option<&str> {
@@ -131,11 +171,11 @@ impl Catalog for Types {
         let properties = [("name".into(), PropertySchema::new(Kind::Any, ""))].into();
         let schema = Schema { type_name: name.clone(), doc: "".into(), properties };
         let rules = Rules(Arc::new(schema), TypeCapabilities::of_plugin());
-        (name.as_str() == MODULE_TYPE).then(|| Arc::new(rules) as Arc<dyn TypeRules>)
+        GROUP_TYPES.contains(&name.as_str()).then(|| Arc::new(rules) as Arc<dyn TypeRules>)
     }
 
     fn names(&self) -> Vec<TypeName> {
-        vec![MODULE_TYPE.into()]
+        GROUP_TYPES.map(TypeName::from).into()
     }
 }
 
@@ -144,11 +184,13 @@ struct Server {
     admin: Principal,
     project: ProjectId,
     runner: Arc<Runner>,
+    /// The type of its calls.
+    type_name: &'static str,
 }
 
 impl Server {
     /// A server that allows these providers to limited callers, on which an admin has applied the stack `a`.
-    async fn allowing(providers: &[&str]) -> Self {
+    async fn allowing(type_name: &'static str, providers: &[&str]) -> Self {
         let clock = Arc::new(Paused(tokio::time::Instant::now()));
         let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
         let runner = Arc::new(Runner::default());
@@ -161,7 +203,7 @@ impl Server {
         let host = Some(HostAccess { providers, ..HostAccess::default() });
         let outside = OutsideTypes { plugins, host, ..OutsideTypes::default() };
         let (control, admin, project) = open_over("things", store, clock, outside).await;
-        let server = Self { control, admin, project, runner };
+        let server = Self { control, admin, project, runner, type_name };
         server.apply(&server.admin, ("a", "logs"), &[]).await.unwrap();
         server.runner.calls().runs.clear();
         server
@@ -174,12 +216,12 @@ impl Server {
             "Portable": false, "Parent": "", "ParentMappings": [],
         });
         let call = json!({
-            "Label": stack, "Type": MODULE_TYPE, "Stack": stack, "Target": "here", "Properties": { "name": name },
+            "Label": stack, "Type": self.type_name, "Stack": stack, "Target": "here", "Properties": { "name": name },
         });
         let forma = json!({
             "Stacks": [{ "Label": stack }],
             "Targets": [{ "Label": "here", "Namespace": NAMESPACE, "Config": {} }],
-            "Schemas": { MODULE_TYPE: schema },
+            "Schemas": { self.type_name: schema },
             "Resources": [call],
         });
         World::reconciling(formwork_forma_model::wire::from_json(forma, &self.project).unwrap())
@@ -251,81 +293,106 @@ fn decisions(decided: &[(&str, Option<&str>)]) -> Decisions {
 
 #[tokio::test(start_paused = true)]
 async fn a_limited_caller_runs_no_module_unless_the_operator_allows_it() {
-    let server = Server::allowing(&["TFAWS"]).await;
-    let dev = server.developer();
-    for result in [
-        server.control.formae().plan(&dev, &server.request(("a", "logs"))).await.map(drop),
-        server.apply(&dev, ("a", "other"), &[]).await,
-        server.apply(&dev, ("b", "other"), &[]).await,
-        server.destroy(&dev, &[]).await,
-    ] {
-        let error = result.unwrap_err();
-        assert_eq!(error.code, WireCode::Forbidden, "{error}");
-        assert!(error.message.contains("would run a Terraform module"), "{error}");
-    }
-    assert_eq!(server.runner.calls().runs.len(), 0);
+    for type_name in GROUP_TYPES {
+        let server = Server::allowing(type_name, &["TFAWS"]).await;
+        let dev = server.developer();
+        for result in [
+            server.control.formae().plan(&dev, &server.request(("a", "logs"))).await.map(drop),
+            server.apply(&dev, ("a", "other"), &[]).await,
+            server.apply(&dev, ("b", "other"), &[]).await,
+            server.destroy(&dev, &[]).await,
+        ] {
+            let error = result.unwrap_err();
+            assert_eq!(error.code, WireCode::Forbidden, "{error}");
+            assert!(error.message.contains("would run a Terraform module"), "{error}");
+        }
+        assert_eq!(server.runner.calls().runs.len(), 0);
 
-    let server = Server::allowing(&["terraform"]).await;
-    server.apply(&server.developer(), ("a", "other"), &[]).await.unwrap();
+        let server = Server::allowing(type_name, &["terraform"]).await;
+        server.apply(&server.developer(), ("a", "other"), &[]).await.unwrap();
+    }
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_object_that_a_call_of_another_stack_has_is_neither_replaced_nor_destroyed() {
-    let server = Server::allowing(&[]).await;
-    server.apply(&server.admin, ("b", "logs"), &[]).await.unwrap();
-    for result in
-        [server.apply(&server.admin, ("a", "other"), &[]).await, server.destroy(&server.admin, &[]).await]
-    {
-        assert_eq!(
-            result.unwrap_err().diagnostics[0].message,
-            "Cannot delete `cloud_bucket.this` in `a`: `cloud_bucket.this` in `b` of the stack `b` also has the same object"
-        );
+    for type_name in GROUP_TYPES {
+        let server = Server::allowing(type_name, &[]).await;
+        server.apply(&server.admin, ("b", "logs"), &[]).await.unwrap();
+        for result in
+            [server.apply(&server.admin, ("a", "other"), &[]).await, server.destroy(&server.admin, &[]).await]
+        {
+            assert_eq!(
+                result.unwrap_err().diagnostics[0].message,
+                "Cannot delete `cloud_bucket.this` in `a`: `cloud_bucket.this` in `b` of the stack `b` also has the same object"
+            );
+        }
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_bucket_is_not_destroyed_while_another_call_has_an_object_in_it() {
-    let server = Server::allowing(&[]).await;
-    server.apply(&server.admin, ("a", "aws_s3_bucket"), &[]).await.unwrap();
-    server.apply(&server.admin, ("b", "aws_s3_object"), &[]).await.unwrap();
-    assert_eq!(
-        server.destroy(&server.admin, &[]).await.unwrap_err().diagnostics[0].message,
-        "Cannot delete `aws_s3_bucket.this` in `a`: it contains `aws_s3_object.this` in `b` of the stack `b`"
-    );
-    server.apply(&server.admin, ("b", "other"), &[]).await.unwrap();
-    server.destroy(&server.admin, &[]).await.unwrap();
+    for type_name in GROUP_TYPES {
+        let server = Server::allowing(type_name, &[]).await;
+        server.apply(&server.admin, ("a", "aws_s3_bucket"), &[]).await.unwrap();
+        server.apply(&server.admin, ("b", "aws_s3_object"), &[]).await.unwrap();
+        assert_eq!(
+            server.destroy(&server.admin, &[]).await.unwrap_err().diagnostics[0].message,
+            "Cannot delete `aws_s3_bucket.this` in `a`: it contains `aws_s3_object.this` in `b` of the stack `b`"
+        );
+        server.apply(&server.admin, ("b", "other"), &[]).await.unwrap();
+        server.destroy(&server.admin, &[]).await.unwrap();
+    }
 }
 
 #[tokio::test(start_paused = true)]
 async fn unsaved_objects_stop_every_run_until_each_has_a_decision() {
-    let server = Server::allowing(&[]).await;
-    let (admin, call, adopt) = (&server.admin, ("a", "logs"), ("a/cloud_bucket.this", Some("logs")));
-    server.kill().await;
-    let planned = server.control.formae().plan(admin, &server.request(call)).await.unwrap();
-    let refusal = &planned.refusals[0].message;
-    assert!(refusal.contains("a/cloud_bucket.this=logs") && refusal.contains("`--discard a`"), "{refusal}");
-    for (result, code) in [
-        (server.destroy(admin, &[]).await, WireCode::OutcomeUnknown),
-        (server.destroy(admin, &[adopt, ("a", None)]).await, WireCode::ValidationFailed),
-    ] {
-        assert_eq!(result.unwrap_err().code, code);
-    }
+    for type_name in GROUP_TYPES {
+        let server = Server::allowing(type_name, &[]).await;
+        let (admin, call, adopt) = (&server.admin, ("a", "logs"), ("a/cloud_bucket.this", Some("logs")));
+        server.kill().await;
+        let planned = server.control.formae().plan(admin, &server.request(call)).await.unwrap();
+        let refusal = &planned.refusals[0].message;
+        assert!(
+            refusal.contains("a/cloud_bucket.this=logs") && refusal.contains("`--discard a`"),
+            "{refusal}"
+        );
+        for (result, code) in [
+            (server.destroy(admin, &[]).await, WireCode::OutcomeUnknown),
+            (server.destroy(admin, &[adopt, ("a", None)]).await, WireCode::ValidationFailed),
+        ] {
+            assert_eq!(result.unwrap_err().code, code);
+        }
 
-    for (decided, code) in [
-        (&[][..], WireCode::OutcomeUnknown),
-        (&[adopt], WireCode::OutcomeUnknown),
-        (&[("a", Some("logs"))], WireCode::ValidationFailed),
-        (&[("a/cloud_bucket.other", Some("logs")), ("a", None)], WireCode::ValidationFailed),
-    ] {
-        assert_eq!(server.apply(admin, call, decided).await.unwrap_err().code, code, "{decided:?}");
+        for (decided, code) in [
+            (&[][..], WireCode::OutcomeUnknown),
+            (&[adopt], WireCode::OutcomeUnknown),
+            (&[("a", Some("logs"))], WireCode::ValidationFailed),
+            (&[("a/cloud_bucket.other", Some("logs")), ("a", None)], WireCode::ValidationFailed),
+        ] {
+            assert_eq!(server.apply(admin, call, decided).await.unwrap_err().code, code, "{decided:?}");
+        }
+        server.apply(admin, call, &[adopt, ("a", None)]).await.unwrap();
+        assert_eq!(
+            server.runner.calls().runs.pop(),
+            Some(json!({ "adopted": { BUCKET: "logs" }, "discards": true }))
+        );
+
+        server.kill().await;
+        server.destroy(admin, &[("a", None)]).await.unwrap();
+        assert_eq!(server.runner.calls().runs.pop(), Some(json!({ "adopted": {}, "discards": true })));
     }
-    server.apply(admin, call, &[adopt, ("a", None)]).await.unwrap();
-    assert_eq!(
-        server.runner.calls().runs.pop(),
-        Some(json!({ "adopted": { BUCKET: "logs" }, "discards": true }))
+}
+
+#[tokio::test(start_paused = true)]
+async fn nothing_is_deleted_while_the_plugin_cannot_identify_the_objects() {
+    let server = Server::allowing(DECLARED_GROUP, &[]).await;
+    server.runner.calls().fails_to_identify = true;
+    let error = server.destroy(&server.admin, &[]).await.unwrap_err();
+    let message = &error.diagnostics[0].message;
+    assert!(
+        message.starts_with("Cannot find out whether another resource has an object that `a`"),
+        "{message}"
     );
-
-    server.kill().await;
-    server.destroy(admin, &[("a", None)]).await.unwrap();
-    assert_eq!(server.runner.calls().runs.pop(), Some(json!({ "adopted": {}, "discards": true })));
+    assert_eq!(server.runner.calls().runs.len(), 0);
+    server.apply(&server.admin, ("b", "other"), &[]).await.unwrap();
 }

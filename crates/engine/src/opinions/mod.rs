@@ -14,7 +14,7 @@ use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces, conceal, secret_places};
 use formwork_core_model::{
     ActorId, Catalog, Failure, INPUT_DEPTH, InstanceKey, Json, Path, ProjectId, Row, Segment, Stored,
-    WireCode, depth, module_call,
+    WireCode, depth, group,
 };
 use formwork_planner::{Opinion, ProviderChange, Question, QuestionKey, data_id};
 use formwork_plugin::{
@@ -136,18 +136,18 @@ impl Observer {
         };
         let answer =
             client.call_with_retries(ask, answered).await.map_err(|it| query_failure(&it, &redactor))?;
-        let is_module = module_call::is_module(type_name);
-        let changes = answer.changes.into_iter().filter(|_| is_module || question.object.is_some());
+        let is_group = group::is_group(type_name, plugin.abilities(type_name));
+        let changes = if is_group || question.object.is_some() { answer.changes } else { Vec::new() };
         let shown = |change: PropertyChange| {
             // The safety check reads the actions, so a secret that spells one must not hide it.
-            if is_module && module_call::is_action(&change.path) {
+            if is_group && group::is_action(&change.path) {
                 let PropertyChange { path, after, .. } = change;
                 return ProviderChange { path, before: None, after, unknown: false, secret: false };
             }
             concealed(change, &places, &redactor)
         };
         Ok(Opinion {
-            changes: changes.map(shown).collect(),
+            changes: changes.into_iter().map(shown).collect(),
             replace_paths: answer.replace_paths,
             unless_changed: answer.unless_changed,
             ..messages(&answer.problems, &answer.warnings, &redactor)

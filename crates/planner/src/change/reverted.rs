@@ -8,7 +8,7 @@ use super::declared::{is_empty, observed_as_declared, without_ignored};
 use super::drift::drift;
 use super::rule::is_private;
 use crate::opinion::{Opinion, Question, QuestionKey, QuestionTarget, QuestionValue};
-use formwork_core_model::module_call::{RESOURCES, inner_path, is_module};
+use formwork_core_model::group::{RESOURCES, inner_path};
 use formwork_core_model::{
     Amend, Amendment, Certainty, DriftedProperty, InstanceKey, Json, Object, PatchOp, Path, Planned,
     PlannedLeaf, Row, Schema, Segment, Stored, StoredLeaf, TypeCapabilities, same,
@@ -20,7 +20,8 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub struct UndeclaredChanges<'a> {
     object: &'a Object,
-    /// The properties that have such changes; for a module, the addresses of the objects that do.
+    is_group: bool,
+    /// The properties that have such changes; for a group, the addresses of the objects that do.
     names: Vec<Arc<str>>,
     /// The provider's response to the last write, and the live state, both without the ignored paths.
     before: Json,
@@ -35,14 +36,7 @@ impl<'a> UndeclaredChanges<'a> {
         object: &'a Object,
         observed: &Stored,
     ) -> Option<Self> {
-        if *observed == object.echo {
-            return None;
-        }
-        let sent = object.sent.comparable();
-        let [before, live] = [&object.echo, observed].map(|it| without_ignored(it.masked(), &sent));
-        if is_module(&object.type_name) {
-            return Self::of_module(object, before, live);
-        }
+        let [before, live] = states(object, observed)?;
         let as_declared = observed_as_declared(object, observed);
         let reported = drift(schema, capabilities, object, &as_declared, Some(&object.sent));
         let names: Vec<_> = (schema.properties.iter())
@@ -54,18 +48,19 @@ impl<'a> UndeclaredChanges<'a> {
             })
             .map(|(name, _)| Arc::clone(name))
             .collect();
-        (!names.is_empty()).then_some(Self { object, names, before, live })
+        (!names.is_empty()).then_some(Self { object, is_group: false, names, before, live })
     }
 
-    /// The objects of a module that have changed. After a run that did not finish, such changes may be its own.
-    fn of_module(object: &'a Object, before: Json, live: Json) -> Option<Self> {
+    /// The objects of a group that have changed. After a run that did not finish, such changes may be its own.
+    pub fn of_group(object: &'a Object, observed: &Stored) -> Option<Self> {
+        let [before, live] = states(object, observed)?;
         let objects = before[RESOURCES].as_object().filter(|_| object.certainty == Certainty::Certain)?;
         let is_changed = |address: &&String| {
             live[RESOURCES].get(address.as_str()).is_none()
                 || differs(&before, &live, &Path::of([RESOURCES, address.as_str()]))
         };
         let names: Vec<Arc<str>> = objects.keys().filter(is_changed).map(|it| it.as_str().into()).collect();
-        (!names.is_empty()).then_some(Self { object, names, before, live })
+        (!names.is_empty()).then_some(Self { object, is_group: true, names, before, live })
     }
 
     /// The question whether applying a row's last declaration again would change its object.
@@ -108,8 +103,8 @@ impl<'a> UndeclaredChanges<'a> {
         };
         let property = |name: &Arc<str>| {
             let mut changes = patch.iter().filter(|it| self.is_changed_at(name, &it.path)).filter(is_unasked);
-            if is_module(&self.object.type_name) {
-                // No edit of a call's inputs is known to keep a change inside it.
+            if self.is_group {
+                // No edit of a group's inputs is known to keep a change inside it.
                 let kept =
                     DriftedProperty { name: Arc::clone(name), conflict: false, amendments: Vec::new() };
                 return changes.next().map(|_| kept);
@@ -127,7 +122,7 @@ impl<'a> UndeclaredChanges<'a> {
 
     /// Whether a path lies in the property `name`, and the value there was changed.
     fn is_changed_at(&self, name: &str, path: &Path) -> bool {
-        if is_module(&self.object.type_name) {
+        if self.is_group {
             let is_gone = self.live[RESOURCES].get(name).is_none();
             return inner_path(path).is_some_and(|(address, _)| address == name)
                 && (is_gone || differs(&self.before, &self.live, path));
@@ -149,6 +144,15 @@ impl<'a> UndeclaredChanges<'a> {
         };
         Amendment { path: at, op }
     }
+}
+
+/// The provider's response to the last write and the live state, without the ignored paths; `None` if nothing changed.
+fn states(object: &Object, observed: &Stored) -> Option<[Json; 2]> {
+    if *observed == object.echo {
+        return None;
+    }
+    let sent = object.sent.comparable();
+    Some([&object.echo, observed].map(|state| without_ignored(state.masked(), &sent)))
 }
 
 /// Whether two states differ at a path. As for declared values, null equals empty.

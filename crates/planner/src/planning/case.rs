@@ -35,9 +35,9 @@ impl<'a> Case<'_, 'a> {
         self.row.is_some_and(|row| row.intent.is_some())
     }
 
-    /// Whether it is the call of a Terraform module.
-    pub(crate) fn is_module(&self) -> bool {
-        formwork_core_model::module_call::is_module(&self.resource().type_name)
+    /// Whether it is a group of inner objects.
+    pub(crate) fn is_group(&self) -> bool {
+        self.node.is_group()
     }
 
     /// Whether the row's label differs from the declared one.

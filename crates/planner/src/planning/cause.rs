@@ -4,7 +4,7 @@ use super::case::Case;
 use super::draft::Draft;
 use super::request_index::{Referent, RequestIndex};
 use crate::change::{hint, is_always_sent};
-use formwork_core_model::module_call::{OUTPUTS, RESOURCES, UNSAVED};
+use formwork_core_model::group::{OUTPUTS, RESOURCES, UNSAVED};
 use formwork_core_model::{
     Cause, CauseKind, CauseLink, Certainty, PatchOp, Path, Place, Planned, PlannedLeaf, REAPED, Ref,
     ResourceDesired, Row,
@@ -60,10 +60,10 @@ impl Draft<'_, '_> {
                 // A value that the provider computes is a consequence, not a cause.
                 continue;
             }
-            if case.is_module()
+            if case.is_group()
                 && [RESOURCES, OUTPUTS, UNSAVED].iter().any(|it| Path::of([*it]).contains(&operation.path))
             {
-                // So are the changes inside a module.
+                // So are the changes inside a group.
                 continue;
             }
             let name = operation.path.to_string();

@@ -64,7 +64,7 @@ pub(crate) enum Values {
 }
 
 impl<'w, 'a> Draft<'w, 'a> {
-    /// Asks the provider to check a create, if the type supports plans or dry runs. Returns the objects that a module
+    /// Asks the provider to check a create, if the type supports plans or dry runs. Returns the objects that a group
     /// would create, as a patch.
     pub(crate) fn consult_create(
         &mut self,
@@ -77,7 +77,7 @@ impl<'w, 'a> Draft<'w, 'a> {
         }
         let asked = self.ask(case, bag.to_planned(), None, (previous, Values::Planned));
         match self.rely_on(case, asked) {
-            QuestionState::Answered(opinion) if case.is_module() => {
+            QuestionState::Answered(opinion) if case.is_group() => {
                 provider::created(self.world.request.key, opinion)
             }
             _ => Vec::new(),

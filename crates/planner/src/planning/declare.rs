@@ -515,8 +515,8 @@ pub(crate) fn settled_patch(case: &Case<'_, '_>, patch: Vec<PatchOp>) -> Patch {
     } else {
         patch.iter().all(|operation| operation.after.as_ref().is_none_or(Planned::is_known))
     };
-    // A module may change no object that the plan does not show, whatever an interrupted run turns out to have done.
-    if known && (!case.is_resolving() || case.is_module()) { Patch::Final(patch) } else { Patch::AtRuntime }
+    // A group may change no object that the plan does not show, whatever an interrupted run turns out to have done.
+    if known && (!case.is_resolving() || case.is_group()) { Patch::Final(patch) } else { Patch::AtRuntime }
 }
 
 /// The deletion policy for a replaced object. A protected one is retained.

@@ -109,7 +109,7 @@ impl<'a> Draft<'_, 'a> {
             && resource.handling.order == Some(ReplaceOrder::CreateFirst)
             && !takes_another_id(case, &patch);
         patch.extend(no_longer_ignored);
-        if case.is_module() {
+        if case.is_group() {
             patch = self.consult_create(case, &change.bag, Some(&object.sent));
         }
         step.patch = settled_patch(case, patch);

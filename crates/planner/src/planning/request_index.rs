@@ -7,7 +7,7 @@ use crate::{Import, ImportKey, PlanRequest};
 use formwork_core_model::{
     Diagnostics, EdgeKind, Label, Matching, Mode, Object, Observation, RefTarget, ResourceDesired, Row,
     RowId, RowRef, RowStatus, Schema, StackDesired, StackId, StackKey, Stored, Suggest, TARGET_STACK,
-    TARGET_TYPE, TargetName, TypeAbilities, TypeCapabilities, TypeName, TypeRules, UnknownType,
+    TARGET_TYPE, TargetName, TypeAbilities, TypeCapabilities, TypeName, TypeRules, UnknownType, group,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeSet;
@@ -32,6 +32,13 @@ pub(crate) struct Node<'a> {
     pub(crate) ignored: Option<IgnoredChanges>,
     /// The observation of its object, if that has ignored changes.
     pub(crate) live: Option<&'a Stored>,
+}
+
+impl Node<'_> {
+    /// Whether it is a group of inner objects.
+    pub(crate) fn is_group(&self) -> bool {
+        group::is_group(&self.resource.type_name, self.abilities)
+    }
 }
 
 /// The result of reading a row's object.

@@ -5,7 +5,7 @@ use super::Plugin;
 use crate::built_in::BuiltInPlugin;
 use crate::options::{HostOptions, PluginOptions};
 use formwork_core_model::Json;
-use formwork_core_model::module_call::NAMESPACE;
+use formwork_model::module_call::NAMESPACE;
 use formwork_secret::Secret;
 use serde_json::json;
 

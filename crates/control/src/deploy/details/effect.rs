@@ -1,7 +1,7 @@
 //! Decides, for every client, which action a change shows and whether it can lose data.
 
 use super::{ChangeDetails, DELETION_POLICY, InnerChange};
-use formwork_core_model::module_call::InnerAction;
+use formwork_core_model::group::InnerAction;
 use formwork_core_model::{Action, DeletionPolicy, Plan, Step};
 use serde::Deserialize as _;
 

@@ -1,22 +1,19 @@
-//! The changes of the objects in a Terraform module.
+//! The changes of the objects in a group, such as a module.
 
 use super::PropertyChange;
 use super::provider::{is_computed, put};
-use formwork_core_model::module_call::{
-    self, FORCED_BY, InnerAction, MOVED_FROM, PLANNED, RESOURCES, UNSAVED, inner_path, is_module,
-};
-use formwork_core_model::{Action, Json, Observation, PatchOp, Path, Row, Segment, Step};
-use indexmap::IndexMap;
+use formwork_core_model::group::{GroupChanges, InnerAction, ObjectChange, RESOURCES};
+use formwork_core_model::{Action, Observation, Path, Plan, Row, Segment, Step};
 use std::sync::Arc;
 
-/// The change of one object of a module.
+/// The change of one object of a group.
 #[derive(Clone, Debug)]
 pub struct InnerChange {
-    /// Its address in the module.
+    /// Its address in the group.
     pub address: String,
     /// The action on it.
     pub action: InnerAction,
-    /// The address that it had, if the module moves it.
+    /// The address that it had, if the group moves it.
     pub moved_from: Option<String>,
     /// The attributes that differ.
     pub properties: Vec<PropertyChange>,
@@ -27,48 +24,49 @@ impl InnerChange {
         Self { address: address.to_owned(), action, moved_from: None, properties: Vec::new() }
     }
 
-    /// Adds the change of one value, at a path from the object's attributes.
-    fn add(&mut self, name: &Arc<str>, within: &[Segment], operation: &PatchOp) {
-        let plain = operation.after.as_ref().and_then(|after| after.as_plain());
-        if &**name == MOVED_FROM {
-            self.moved_from = plain.and_then(Json::as_str).map(str::to_owned);
-        } else if &**name == FORCED_BY {
-            let forcing = plain.and_then(Json::as_array).map_or(&[][..], Vec::as_slice);
-            for property in self.properties.iter_mut().filter(|it| forcing.iter().any(|by| *by == *it.name)) {
-                property.forces_replacement.push(Path::root().key(Arc::clone(&property.name)));
+    fn of(object: &ObjectChange<'_>) -> Self {
+        let mut properties: Vec<PropertyChange> = Vec::new();
+        for change in &object.attributes {
+            let [Segment::Key(name), within @ ..] = change.path else { continue };
+            if properties.last().is_none_or(|last| last.name != *name) {
+                let mut property = PropertyChange { name: Arc::clone(name), ..PropertyChange::default() };
+                if object.forced_by.contains(&&**name) {
+                    property.forces_replacement.push(Path::root().key(Arc::clone(name)));
+                }
+                properties.push(property);
             }
-        } else if !name.starts_with('$') {
-            if self.properties.last().is_none_or(|last| last.name != *name) {
-                self.properties.push(PropertyChange { name: Arc::clone(name), ..PropertyChange::default() });
+            let Some(property) = properties.last_mut() else { continue };
+            if change.before.is_some() {
+                property.before = put(property.before.take(), within, change.before.cloned());
             }
-            let Some(property) = self.properties.last_mut() else { return };
-            if operation.before.is_some() {
-                property.before = put(property.before.take(), within, operation.before.clone());
-            }
-            property.after = put(property.after.take(), within, operation.after.clone());
+            property.after = put(property.after.take(), within, change.after.cloned());
         }
+        // A replacement always gets new computed values, so they are not worth showing.
+        if object.action == InnerAction::Replace {
+            properties.retain(|property| {
+                !property.forces_replacement.is_empty() || !is_computed(property.after.as_ref())
+            });
+        }
+        let moved_from = object.moved_from.map(str::to_owned);
+        Self { moved_from, properties, ..Self::new(object.address, object.action) }
     }
 }
 
-/// Whether a change in a step's patch is about the objects of a module.
-pub(super) fn is_inner(step: &Step, operation: &PatchOp) -> bool {
-    is_module(&step.type_name)
-        && (inner_path(&operation.path).is_some()
-            || [PLANNED, UNSAVED].iter().any(|it| operation.path == Path::of([*it])))
-}
-
-/// The warning for a module whose objects are not known.
-pub(super) fn warning(step: &Step) -> Option<String> {
+/// The warning for a group whose objects are not known.
+pub(super) fn warning(plan: &Plan, step: &Step) -> Option<String> {
     let text =
         "its objects are planned during the apply, because its target's configuration is not known yet";
-    module_call::is_unplanned(step).then(|| text.to_owned())
+    GroupChanges::of(plan, step)?.is_unplanned.then(|| text.to_owned())
 }
 
-/// The changes that a step makes inside a module; none for any other step.
-pub(super) fn changes(step: &Step, row: Option<&Row>, observed: Option<&Observation>) -> Vec<InnerChange> {
-    if !is_module(&step.type_name) {
-        return Vec::new();
-    }
+/// The changes that a step makes inside a group; none for any other step.
+pub(super) fn changes(
+    plan: &Plan,
+    step: &Step,
+    row: Option<&Row>,
+    observed: Option<&Observation>,
+) -> Vec<InnerChange> {
+    let Some(group) = GroupChanges::of(plan, step) else { return Vec::new() };
     let mut all = Vec::new();
     if matches!(step.action, Action::Delete { .. } | Action::Replace) {
         let properties = match observed {
@@ -78,24 +76,6 @@ pub(super) fn changes(step: &Step, row: Option<&Row>, observed: Option<&Observat
         let objects = properties.and_then(|it| it.at(&Path::of([RESOURCES]))?.members()).unwrap_or_default();
         all.extend(objects.iter().map(|(address, _)| InnerChange::new(address, InnerAction::Delete)));
     }
-    let mut planned: IndexMap<&str, InnerChange> = module_call::inner_actions(step)
-        .map(|(address, action)| (address, InnerChange::new(address, action)))
-        .collect();
-    for operation in module_call::changes(step) {
-        let Some((address, [Segment::Key(name), within @ ..])) = inner_path(&operation.path) else {
-            continue;
-        };
-        let Some(change) = planned.get_mut(address) else { continue };
-        change.add(name, within, operation);
-    }
-    for mut change in planned.into_values() {
-        // A replacement always gets new computed values, so they are not worth showing.
-        if change.action == InnerAction::Replace {
-            change
-                .properties
-                .retain(|it| !it.forces_replacement.is_empty() || !is_computed(it.after.as_ref()));
-        }
-        all.push(change);
-    }
+    all.extend(group.objects.iter().map(InnerChange::of));
     all
 }

@@ -73,8 +73,8 @@ impl ChangeDetails {
             outputs: Vec::new(),
             keeps_object: step.action == Action::Forget,
             moved_from: moved_from(step),
-            warnings: inner::warning(step).into_iter().collect(),
-            inner_changes: inner::changes(step, row, observed),
+            warnings: inner::warning(plan, step).into_iter().collect(),
+            inner_changes: inner::changes(plan, step, row, observed),
             overwrites_drift: false,
         }
     }
@@ -109,7 +109,7 @@ impl ChangeDetails {
     /// Adds the step that follows an import.
     pub(crate) fn follow(&mut self, plan: &Plan, step: &Step) {
         self.steps.push(step.id);
-        self.inner_changes = inner::changes(step, None, None);
+        self.inner_changes = inner::changes(plan, step, None, None);
         self.properties = properties::changes(plan, step, None, None).or(self.properties.take());
     }
 }

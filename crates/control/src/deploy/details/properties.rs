@@ -57,7 +57,7 @@ pub(super) fn changes(
             if let Patch::Final(patch) = &step.patch
                 && plan.types.get(&step.type_name).is_some_and(|pinned| pinned.abilities.plans)
             {
-                return Some(super::provider::by_property(step, patch));
+                return Some(super::provider::by_property(plan, step, patch));
             }
             let observed = match observed {
                 Some(Observation::Present { properties, .. }) => Some(properties),

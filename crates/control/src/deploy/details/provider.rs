@@ -1,17 +1,20 @@
 //! The properties that a step changes, for a patch that the provider computed.
 
 use super::PropertyChange;
-use formwork_core_model::{Action, PatchOp, PlannedLeaf, Segment, Step, Stored, StoredLeaf, Tree};
+use formwork_core_model::group::is_inner_change;
+use formwork_core_model::{Action, PatchOp, Plan, PlannedLeaf, Segment, Step, Stored, StoredLeaf, Tree};
 use indexmap::IndexMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 
 /// One change for each top-level property that the provider's patch touches, with its value before and after.
-pub(super) fn by_property(step: &Step, patch: &[PatchOp]) -> Vec<PropertyChange> {
+pub(super) fn by_property(plan: &Plan, step: &Step, patch: &[PatchOp]) -> Vec<PropertyChange> {
     let mut changes: IndexMap<&Arc<str>, PropertyChange> = IndexMap::new();
     let mut ordered: Vec<&PatchOp> = patch.iter().collect();
-    // A module's objects are listed separately.
-    ordered.retain(|it| !super::inner::is_inner(step, it));
+    if plan.is_group(&step.type_name) {
+        // Its objects are listed separately.
+        ordered.retain(|operation| !is_inner_change(&operation.path));
+    }
     // A replacement always gets new computed values, so they are not worth showing.
     ordered.retain(|it| step.action != Action::Replace || it.immutable || !is_computed(it.after.as_ref()));
     // Remove elements last and from the end, so that the other indices stay valid.

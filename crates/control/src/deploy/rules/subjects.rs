@@ -4,10 +4,9 @@ use crate::deploy::StackConventions;
 use crate::deploy::changes::wire_action;
 use crate::deploy::details::provider::{planned, put};
 use crate::rule_engine::{RuleChange, RuleSettings};
-use formwork_core_model::module_call::{self, InnerAction, RESOURCES, inner_path, is_module, type_in};
+use formwork_core_model::group::{AttributeChange, GroupChanges, InnerAction, RESOURCES, type_in};
 use formwork_core_model::{
-    Action, Condition, Json, PatchOp, Path, Plan, Planned, PlannedLeaf, Segment, Step, StepId, TARGET_TYPE,
-    Tree,
+    Action, Condition, Json, Path, Plan, Planned, PlannedLeaf, Step, StepId, TARGET_TYPE, Tree,
 };
 use formwork_rules::Wildcards;
 use serde_json::json;
@@ -20,8 +19,10 @@ const DECLARING: [&str; 4] = ["create", "update", "replace", "adopt"];
 pub(super) struct Subject<'a> {
     pub(super) step: &'a Step,
     pub(super) change: RuleChange,
-    /// Whether it is an object of a module, whose properties have no lines of their own.
+    /// Whether it is an object of a group, whose properties have no lines of their own.
     pub(super) is_inner: bool,
+    /// Whether it creates a group whose objects are not known yet.
+    is_unplanned_group: bool,
 }
 
 impl Subject<'_> {
@@ -31,12 +32,12 @@ impl Subject<'_> {
         judges_action(rule, action) && (has_type || rule.types.is_empty() && type_name != TARGET_TYPE)
     }
 
-    /// Whether it creates a module whose objects are not known yet, and the rule might judge one of them.
+    /// Whether it creates a group whose objects are not known yet, and the rule might judge one of them.
     pub(super) fn hides_objects_from(&self, rule: &RuleSettings) -> bool {
-        // The types of a module's objects are Terraform's, which have no `::`.
+        // The type of a group's object is a part of its address, which has no `::`.
         let has_type =
             rule.types.is_empty() || rule.types.iter().any(|it| !it.contains("::") && it != TARGET_TYPE);
-        !self.is_inner && has_type && judges_action(rule, "create") && module_call::is_unplanned(self.step)
+        self.is_unplanned_group && has_type && judges_action(rule, "create")
     }
 }
 
@@ -78,11 +79,14 @@ pub(super) fn subjects<'a>(conventions: &dyn StackConventions, plan: &'a Plan) -
             before,
             ..of_step()
         };
-        all.push(Subject { step, change, is_inner: false });
-        for (address, action, [before, after]) in objects(step, action, existing.as_ref()) {
+        let group = GroupChanges::of(plan, step);
+        let is_unplanned_group = group.as_ref().is_some_and(|group| group.is_unplanned);
+        all.push(Subject { step, change, is_inner: false, is_unplanned_group });
+        let Some(group) = group else { continue };
+        for (address, action, [before, after]) in objects(&group, action, existing.as_ref()) {
             let (type_name, label) = (type_in(&address).to_owned(), format!("{}/{address}", step.label));
             let change = RuleChange { action, type_name, label, after, before, ..of_step() };
-            all.push(Subject { step, change, is_inner: true });
+            all.push(Subject { step, change, is_inner: true, is_unplanned_group: false });
         }
     }
     for (index, subject) in all.iter_mut().enumerate() {
@@ -120,15 +124,12 @@ fn readable(plan: &Plan, step: &Step, existing: Option<&Planned>) -> Json {
     json!({ "o": members.into_iter().filter_map(member).collect::<serde_json::Map<_, _>>() })
 }
 
-/// The address, the action and the attributes before and after of each object that a step changes inside a module.
+/// The address, the action and the attributes before and after of each object that a step changes inside a group.
 fn objects(
-    step: &Step,
+    group: &GroupChanges<'_>,
     action: &'static str,
     existing: Option<&Planned>,
 ) -> Vec<(String, &'static str, [Json; 2])> {
-    if !is_module(&step.type_name) {
-        return Vec::new();
-    }
     let objects = existing.and_then(|it| it.at(&Path::of([RESOURCES]))?.members()).unwrap_or_default();
     let mut all = Vec::new();
     if matches!(action, "delete" | "forget" | "replace") {
@@ -138,42 +139,31 @@ fn objects(
         );
     }
     let objects: HashMap<&str, &Planned> = objects.iter().map(|(address, it)| (&**address, it)).collect();
-    let mut patches: HashMap<&str, Vec<(&[Segment], &PatchOp)>> = HashMap::new();
-    for operation in module_call::changes(step) {
-        if let Some((address, within)) = inner_path(&operation.path) {
-            patches.entry(address).or_default().push((within, operation));
-        }
-    }
-    for (address, inner) in module_call::inner_actions(step) {
-        let patch = patches.remove(address).unwrap_or_default();
-        let moved_from = patch.iter().find(|(within, _)| is_key(within, module_call::MOVED_FROM));
-        let moved_from = moved_from.and_then(|(_, it)| it.after.as_ref()?.as_plain()?.as_str());
-        let old = objects.get(moved_from.unwrap_or(address)).copied();
+    for object in &group.objects {
+        let old = objects.get(object.moved_from.unwrap_or(object.address)).copied();
         let before = old.map_or_else(|| hidden("unknown"), encode);
-        let changed = || old.map_or_else(|| hidden("unknown"), |old| patched(old.clone(), patch.clone()));
-        let (action, values) = match inner {
-            InnerAction::Create => ("create", [nothing(), patched(Tree::empty_object(), patch.clone())]),
+        let changed =
+            || old.map_or_else(|| hidden("unknown"), |old| patched(old.clone(), &object.attributes));
+        let (action, values) = match object.action {
+            InnerAction::Create => ("create", [nothing(), patched(Tree::empty_object(), &object.attributes)]),
             InnerAction::Delete => ("delete", [before, nothing()]),
             InnerAction::Forget => ("forget", [before, nothing()]),
             InnerAction::Replace => ("replace", [before, changed()]),
             InnerAction::Move => ("move", [before, changed()]),
             _ => ("update", [before, changed()]),
         };
-        all.push((address.to_owned(), action, values));
+        all.push((object.address.to_owned(), action, values));
     }
     all
 }
 
-fn is_key(path: &[Segment], name: &str) -> bool {
-    matches!(path, [Segment::Key(key)] if &**key == name)
-}
-
-/// The attributes of a module's object after its changes.
-fn patched(old: Planned, mut patch: Vec<(&[Segment], &PatchOp)>) -> Json {
-    patch.retain(|(within, _)| !matches!(within.first(), Some(Segment::Key(key)) if key.starts_with('$')));
+/// The attributes of a group's object after its changes.
+fn patched(old: Planned, changes: &[AttributeChange<'_>]) -> Json {
+    let mut changes = changes.to_vec();
     // Remove elements last and from the end, so that the other indices stay valid.
-    patch.sort_by_key(|(within, it)| it.after.is_none().then_some(std::cmp::Reverse(*within)));
-    let new = patch.into_iter().try_fold(old, |tree, (within, it)| put(Some(tree), within, it.after.clone()));
+    changes.sort_by_key(|change| change.after.is_none().then_some(std::cmp::Reverse(change.path)));
+    let new =
+        changes.into_iter().try_fold(old, |tree, change| put(Some(tree), change.path, change.after.cloned()));
     new.as_ref().map_or_else(|| hidden("unknown"), encode)
 }
 
@@ -205,11 +195,11 @@ fn nothing() -> Json {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_core_model::{Patch, TargetRev};
+    use formwork_core_model::{Patch, PatchOp, TargetRev};
 
     fn call(action: &Action, patch: Vec<(&[&str], Planned)>) -> Step {
         let step = json!({
-            "id": 0, "row": { "new": 0 }, "stack": "s", "label": "call", "type_name": module_call::MODULE_TYPE,
+            "id": 0, "row": { "new": 0 }, "stack": "s", "label": "call", "type_name": "CLOUD::Kit::Bundle",
             "action": action, "target": TargetRev::default(), "cause": [],
         });
         let operation = |(keys, after): (&[&str], Planned)| {
@@ -239,10 +229,10 @@ mod tests {
             ("a.old".to_owned(), "update", [old.clone(), new]),
             ("a.new".to_owned(), "create", [nothing(), json!({ "o": { "id": { "h": "unknown" } } })]),
         ];
-        assert_eq!(objects(&step, "update", Some(&existing)), expected);
+        assert_eq!(objects(&GroupChanges::decode(&step), "update", Some(&existing)), expected);
         let step = call(&Action::Delete { replacing: false }, Vec::new());
         assert_eq!(
-            objects(&step, "delete", Some(&existing)),
+            objects(&GroupChanges::decode(&step), "delete", Some(&existing)),
             [("a.old".to_owned(), "delete", [old, nothing()])]
         );
     }
@@ -250,9 +240,12 @@ mod tests {
     #[test]
     fn an_unplanned_module_hides_objects_from_rules_that_could_judge_them() {
         let step = call(&Action::Create, Vec::new());
-        let subject = Subject { step: &step, change: RuleChange::default(), is_inner: false };
+        let is_unplanned_group = GroupChanges::decode(&step).is_unplanned;
+        let subject =
+            Subject { step: &step, change: RuleChange::default(), is_inner: false, is_unplanned_group };
         let of = |pattern: &str| RuleSettings { types: vec![pattern.to_owned()], ..RuleSettings::default() };
-        let hides = ["aws_*", "*", "LOCAL::FS::File"].map(|pattern| subject.hides_objects_from(&of(pattern)));
+        let hides =
+            ["cloud_*", "*", "CLOUD::Disk::File"].map(|pattern| subject.hides_objects_from(&of(pattern)));
         assert_eq!(hides, [true, true, false]);
     }
 }

@@ -51,7 +51,7 @@ pub(super) async fn check(
 
 /// The steps that resolve a create of unknown outcome, with their rows.
 fn unknown_creates<'p>(plan: &'p Plan, rows: &'p [Row]) -> impl Iterator<Item = (&'p Step, &'p Row)> {
-    let is_open = |row: &&Row| row.intent.as_ref().is_some_and(is_decidable);
+    let is_open = |row: &&Row| row.intent.as_ref().is_some_and(|intent| is_decidable(plan, intent));
     let open: HashMap<&RowId, &Row> = rows.iter().filter(is_open).map(|row| (&row.id, row)).collect();
     plan.steps.iter().filter(|step| step.action == Action::Resolve).filter_map(move |step| match &step.row {
         RowRef::Existing(id) => Some((step, *open.get(id)?)),

@@ -7,7 +7,7 @@ use super::{RefValue, Resolver, descend, subtree};
 use crate::change::View;
 use crate::opinion::is_within;
 use crate::planning::request_index::{Referent, RequestIndex};
-use formwork_core_model::module_call::{SECRET_MARKS, is_module};
+use formwork_core_model::group::secret_marks_property;
 use formwork_core_model::{
     ContentHint, Diagnostic, DiagnosticCode, Json, Object, Path, Ref, Segment, Stored, TypeName, Visibility,
 };
@@ -135,8 +135,8 @@ impl Resolver<'_, '_> {
         }
         let after = Stored::Plain(change.after.clone().unwrap_or_default());
         let found = gap(&after, &path.segments()[change.path.segments().len()..], 0)?;
-        // Only a module's plan has every member of a value.
-        let is_whole = is_module(&self.world.node(node).resource.type_name);
+        // Only a group's plan has every member of a value.
+        let is_whole = self.world.node(node).is_group();
         (is_whole || matches!(found, Gap::Element(_))).then_some(found)
     }
 }
@@ -145,8 +145,8 @@ impl Resolver<'_, '_> {
 fn gap_in(object: &Object, answered: &Stored, path: &Path) -> Option<Gap> {
     let segments = path.segments();
     let found = gap(answered, segments, 1)?;
-    let mark = [Segment::Key(SECRET_MARKS.into()), segments.get(1)?.clone()];
-    if is_module(&object.type_name) && subtree(answered, &mark).is_some() {
+    let mark = [Segment::Key(secret_marks_property(&object.type_name).into()), segments.get(1)?.clone()];
+    if subtree(answered, &mark).is_some() {
         return Some(Gap::Secret);
     }
     let has = |stored: &Stored| subtree(stored, segments).is_some();

@@ -2,9 +2,10 @@
 
 use super::{Import, note};
 use crate::error::CommandError;
-use formwork_core_model::{DeletionPolicy, MODULE_TYPE};
+use formwork_core_model::DeletionPolicy;
 use formwork_forma::extract::write::TerraformInstance;
 use formwork_forma::{Adoption, Forma};
+use formwork_model::MODULE_TYPE;
 use formwork_plugin_terraform::module::instance_of_call;
 use formwork_plugin_terraform::state_file::{call_of, selects};
 use formwork_secret::Secret;

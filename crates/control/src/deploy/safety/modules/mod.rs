@@ -1,11 +1,11 @@
-//! The laws for the objects inside Terraform modules: `protect` and `retain` cover them, no object is deleted through
+//! The laws for the objects inside [groups](formwork_core_model::group), such as modules: `protect` and `retain` cover them, no object is deleted through
 //! one resource while another one has it or creates it, and none that a killed run left behind is created again.
 //!
-//! A module deletes its objects by itself, so the engine cannot look for their other owners before each delete.
+//! A group deletes its objects by itself, so the engine cannot look for their other owners before each delete.
 
+mod objects;
 mod owners;
 mod safeguards;
-mod things;
 mod unsaved;
 
 pub(crate) use safeguards::check_declared_protection;
@@ -13,7 +13,6 @@ pub(crate) use unsaved::ModuleDecisions;
 
 use crate::ControlError;
 use crate::deploy::{Assessment, Assessor, GuardContext, Clearance, PreparedPlan};
-use formwork_core_model::module_call::is_module;
 use formwork_core_model::{Action, Certainty, Diagnostics, Row, RowRef, Step};
 
 /// # Errors
@@ -21,7 +20,7 @@ use formwork_core_model::{Action, Certainty, Diagnostics, Row, RowRef, Step};
 pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
     let mut found = Diagnostics::default();
     found.extend(safeguards::violations(context.prepared));
-    found.extend(context.assessor.shared_with_modules(context.clearance, context.prepared).await?);
+    found.extend(context.assessor.shared_with_groups(context.clearance, context.prepared).await?);
     if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
 }
 
@@ -43,7 +42,7 @@ impl Assessor {
 /// The calls that a plan deletes without having read them, although their last runs did not succeed. Their rows do not
 /// list the objects of those runs.
 fn unsettled(prepared: &PreparedPlan) -> Vec<Row> {
-    let deletes = |step: &&Step| is_module(&step.type_name) && matches!(step.action, Action::Delete { .. });
+    let deletes = |step: &&Step| prepared.plan.is_group(&step.type_name) && matches!(step.action, Action::Delete { .. });
     let rows = prepared.plan.steps.iter().filter(deletes).filter_map(|step| match &step.row {
         RowRef::Existing(id) if !prepared.observed.contains_key(id) => {
             prepared.rows.iter().find(|it| it.id == *id)

@@ -2,7 +2,7 @@
 
 use crate::ControlError;
 use crate::deploy::PreparedPlan;
-use formwork_core_model::module_call::{self, RESOURCES, is_module};
+use formwork_core_model::group::{GroupChanges, RESOURCES};
 use formwork_core_model::{
     Action, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, Expr, Json, Object, Observation, Path,
     Planned, RowRef, Step, Tree, same,
@@ -18,17 +18,20 @@ const MAX_NAMED: usize = 5;
 struct Call<'p> {
     step: &'p Step,
     object: &'p Object,
+    /// The addresses of the objects that the step deletes or replaces inside it.
+    deleted: Vec<&'p str>,
     /// The addresses of its objects, if the step deletes all of them.
     all: Vec<String>,
 }
 
 fn calls(prepared: &PreparedPlan) -> impl Iterator<Item = Call<'_>> {
-    let steps = prepared.plan.steps.iter().filter(|step| step.action.has_effect());
+    let plan = &*prepared.plan;
+    let steps = plan.steps.iter().filter(|step| step.action.has_effect());
     // A replacement may change the type.
-    steps.filter(|step| is_module(&step.type_name) || step.action == Action::Replace).filter_map(|step| {
+    steps.filter(|step| plan.is_group(&step.type_name) || step.action == Action::Replace).filter_map(|step| {
         let RowRef::Existing(id) = &step.row else { return None };
         let object = prepared.rows.iter().find(|row| row.id == *id)?.current.as_ref();
-        let object = object.filter(|it| is_module(&it.type_name))?;
+        let object = object.filter(|object| plan.is_group(&object.type_name))?;
         let properties = match prepared.observed.get(id) {
             Some(Observation::Present { properties, .. }) => properties,
             _ => &object.echo,
@@ -36,13 +39,21 @@ fn calls(prepared: &PreparedPlan) -> impl Iterator<Item = Call<'_>> {
         let goes = matches!(step.action, Action::Delete { replacing: false } | Action::Replace);
         let all =
             goes.then(|| properties.at(&Path::of([RESOURCES]))?.members()).flatten().unwrap_or_default();
-        Some(Call { step, object, all: all.iter().map(|(address, _)| address.to_string()).collect() })
+        let deleted =
+            GroupChanges::of(plan, step).map(|changes| changes.deleted().collect()).unwrap_or_default();
+        Some(Call {
+            step,
+            object,
+            deleted,
+            all: all.iter().map(|(address, _)| address.to_string()).collect(),
+        })
     })
 }
 
 /// An error for each call that would lose objects which are protected or retained.
 pub(super) fn violations(prepared: &PreparedPlan) -> Vec<Diagnostic> {
-    if !prepared.rows.iter().any(|row| row.current.as_ref().is_some_and(|it| is_module(&it.type_name))) {
+    let mut objects = prepared.rows.iter().filter_map(|row| row.current.as_ref());
+    if !objects.any(|object| prepared.plan.is_group(&object.type_name)) {
         return Vec::new();
     }
     let mut reported = BTreeSet::new();
@@ -77,7 +88,7 @@ fn protected<L: formwork_core_model::Leaf>(properties: &Tree<L>) -> Vec<Json> {
 impl Call<'_> {
     /// The error for `protect` or `retain`, as it is declared or as it was last applied.
     fn safeguarded(&self) -> Option<Diagnostic> {
-        let Self { step, object, all } = self;
+        let Self { step, object, deleted, all } = self;
         // A module may delete an object in every run, as it does a tainted one. The flag could then never be lifted.
         let declared = step.after.as_ref().and_then(Planned::comparable);
         let is_as_applied =
@@ -89,8 +100,7 @@ impl Call<'_> {
             DeletionPolicy::Protect => ("is protected", "protect"),
             DeletionPolicy::Retain => ("retains its objects", "retain"),
         };
-        let doomed = module_call::inner_actions(step).filter(|(_, action)| action.deletes());
-        let names = listed(doomed.map(|(address, _)| address).chain(all.iter().map(String::as_str)))?;
+        let names = listed(deleted.iter().copied().chain(all.iter().map(String::as_str)))?;
         let hint = if is_lifted {
             format!(
                 "`{setting} = false` takes effect once it is applied: apply it without the other change first"

@@ -5,7 +5,7 @@
 
 use crate::ControlError;
 use crate::deploy::{Decisions, PreparedPlan};
-use formwork_core_model::module_call::{Decided, UNSAVED, is_module};
+use formwork_core_model::group::{Decided, UNSAVED};
 use formwork_core_model::{Action, Json, NativeId, Observation, Path, RowId, RowRef, Step, WireCode};
 use formwork_engine_core::{decision_names, shortest_name};
 use formwork_rules::shell_word;
@@ -69,8 +69,9 @@ impl ModuleDecisions {
 /// The calls that may need a decision.
 fn calls(prepared: &PreparedPlan) -> BTreeMap<&RowId, Call<'_>> {
     let mut calls = BTreeMap::new();
-    let runs =
-        |it: &&Step| is_module(&it.type_name) && it.action.has_effect() && it.action != Action::Resolve;
+    let runs = |step: &&Step| {
+        step.action.has_effect() && step.action != Action::Resolve && prepared.plan.is_group(&step.type_name)
+    };
     for step in prepared.plan.steps.iter().filter(runs) {
         let RowRef::Existing(id) = &step.row else { continue };
         let Some(row) = prepared.rows.iter().find(|row| row.id == *id && row.current.is_some()) else {

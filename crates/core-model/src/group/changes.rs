@@ -1,0 +1,151 @@
+//! The changes that a step makes inside a group.
+//!
+//! The step's patch has them below [`RESOURCES`](super::RESOURCES), with reserved keys beside each object's attributes, so
+//! the plan's hash covers them. Only this file reads those keys.
+
+use super::{InnerAction, UNSAVED, inner_path};
+use crate::{Action, Json, Patch, PatchOp, Path, Plan, Planned, Segment, Step, Stored};
+use formwork_model::module_call::{ACTION, FORCED_BY, MOVED_FROM, PLANNED};
+use indexmap::IndexMap;
+use serde::{Deserialize as _, Serialize};
+
+/// The changes that a step makes inside a group. A step that deletes the whole group lists no objects.
+#[derive(Clone, Debug)]
+pub struct GroupChanges<'a> {
+    /// The objects that change, in the plugin's order.
+    pub objects: Vec<ObjectChange<'a>>,
+    /// Whether the step creates a group that could not be planned beforehand, because its target was not known.
+    pub is_unplanned: bool,
+    patch: &'a [PatchOp],
+}
+
+/// The change of one object of a group.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ObjectChange<'a> {
+    /// Its address in the group.
+    pub address: &'a str,
+    /// The action on it.
+    pub action: InnerAction,
+    /// The address that it had, if the step moves it.
+    pub moved_from: Option<&'a str>,
+    /// The names of the attributes that force its replacement.
+    pub forced_by: Vec<&'a str>,
+    /// The values that differ.
+    pub attributes: Vec<AttributeChange<'a>>,
+}
+
+/// The change of one value of a group's object.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct AttributeChange<'a> {
+    /// The path from the object's attributes.
+    pub path: &'a [Segment],
+    /// The old value, if there is one.
+    pub before: Option<&'a Stored>,
+    /// The new value; `None` if it is removed.
+    pub after: Option<&'a Planned>,
+}
+
+/// One change that a plan showed. The plugin reads it as [`formwork_model::module_call::Approved`].
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct ApprovedChange {
+    /// The path in the group's properties.
+    pub path: Path,
+    /// The new value; null if it is removed or open.
+    pub after: Json,
+    /// Whether the new value is unknown or secret, so that any will do.
+    pub is_open: bool,
+}
+
+impl<'a> GroupChanges<'a> {
+    /// The changes of one of a plan's steps; `None` if its resource is not a group.
+    pub fn of(plan: &Plan, step: &'a Step) -> Option<Self> {
+        plan.is_group(&step.type_name).then(|| Self::decode(step))
+    }
+
+    /// The changes of a step whose resource is known to be a group.
+    pub fn decode(step: &'a Step) -> Self {
+        let patch = match &step.patch {
+            Patch::Final(patch) => &patch[..],
+            _ => &[],
+        };
+        let planned = Path::of([PLANNED]);
+        let is_unplanned = matches!(step.action, Action::Create | Action::Replace)
+            && patch.iter().all(|operation| operation.path != planned);
+
+        // An object's action need not be the first of its entries.
+        let mut objects: IndexMap<&str, ObjectChange<'a>> = patch
+            .iter()
+            .filter_map(ObjectChange::from_action)
+            .map(|object| (object.address, object))
+            .collect();
+        for operation in patch {
+            if let Some((address, path)) = inner_path(&operation.path)
+                && let Some(object) = objects.get_mut(address)
+            {
+                object.add(path, operation);
+            }
+        }
+        Self { objects: objects.into_values().collect(), is_unplanned, patch }
+    }
+
+    /// The addresses of the objects that are deleted or replaced.
+    pub fn deleted(&self) -> impl Iterator<Item = &'a str> {
+        self.objects.iter().filter(|object| object.action.deletes()).map(|object| object.address)
+    }
+
+    /// The changes that the plugin may make; `None` if the group is unplanned, and may create any object.
+    pub fn approved(&self) -> Option<Vec<ApprovedChange>> {
+        if self.is_unplanned {
+            return None;
+        }
+        let approved = |operation: &PatchOp| {
+            let after = operation.after.as_ref().map_or(Some(Json::Null), |after| after.as_plain().cloned());
+            ApprovedChange {
+                path: operation.path.clone(),
+                is_open: after.is_none(),
+                after: after.unwrap_or_default(),
+            }
+        };
+        Some(
+            self.patch
+                .iter()
+                .filter(|operation| inner_path(&operation.path).is_some())
+                .map(approved)
+                .collect(),
+        )
+    }
+}
+
+impl<'a> ObjectChange<'a> {
+    /// The object whose action an entry of the patch sets, if it sets one.
+    fn from_action(operation: &'a PatchOp) -> Option<Self> {
+        let (address, [Segment::Key(key)]) = inner_path(&operation.path)? else { return None };
+        if &**key != ACTION {
+            return None;
+        }
+        let action = InnerAction::deserialize(operation.after.as_ref()?.as_plain()?).ok()?;
+        Some(Self { address, action, moved_from: None, forced_by: Vec::new(), attributes: Vec::new() })
+    }
+
+    fn add(&mut self, path: &'a [Segment], operation: &'a PatchOp) {
+        let plain = operation.after.as_ref().and_then(Planned::as_plain);
+        match path.first() {
+            Some(Segment::Key(key)) if &**key == MOVED_FROM => self.moved_from = plain.and_then(Json::as_str),
+            Some(Segment::Key(key)) if &**key == FORCED_BY => {
+                let names = plain.and_then(Json::as_array).into_iter().flatten();
+                self.forced_by.extend(names.filter_map(Json::as_str));
+            }
+            Some(Segment::Key(key)) if key.starts_with('$') => {}
+            _ => self.attributes.push(AttributeChange {
+                path,
+                before: operation.before.as_ref(),
+                after: operation.after.as_ref(),
+            }),
+        }
+    }
+}
+
+/// Whether a path in a group's patch is about its objects, and not about one of its own properties.
+pub fn is_inner_change(path: &Path) -> bool {
+    inner_path(path).is_some() || [PLANNED, UNSAVED].iter().any(|key| *path == Path::of([*key]))
+}

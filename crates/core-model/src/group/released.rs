@@ -1,0 +1,30 @@
+//! The default for released data: the one type that is a group by its name.
+//!
+//! Release 0.2.0 had no declaration of groups. Its rows, plans and interrupted operations have only this type's name, and
+//! must be protected even where its plugin is not loaded. New ones are stored in the same form, so that their hashes match.
+//!
+//! **Architecture invariant:** no other file of the core knows this name.
+
+use crate::{TypeAbilities, TypeName};
+use formwork_model::module_call::{MODULE_TYPE, SECRET_MARKS};
+
+/// Whether a type is a group without saying so.
+pub(super) fn is_implied_group(type_name: &TypeName) -> bool {
+    type_name.as_str() == MODULE_TYPE
+}
+
+/// The abilities that a plan pins for a type: all but the one that its name implies.
+pub(crate) fn pinned_abilities(type_name: &TypeName, mut abilities: TypeAbilities) -> TypeAbilities {
+    if is_implied_group(type_name) {
+        abilities.groups_objects = false;
+    }
+    abilities
+}
+
+/// The property with a mark for each secret output of a group, which changes with the output.
+///
+/// For every other type it has a reserved name. So the planner and the engine agree about a referenced row, although a plan
+/// does not pin that row's type.
+pub fn secret_marks_property(type_name: &TypeName) -> &'static str {
+    if is_implied_group(type_name) { SECRET_MARKS } else { "$secretMarks" }
+}

@@ -1,0 +1,130 @@
+use super::*;
+use crate::{
+    Action, Json, OperationKind, PLAN_FORMAT, Patch, PatchOp, Path, PinnedType, Planned, PlannedLeaf, Schema,
+    Segment, Step, TargetRev, TypeCapabilities, TypeRules,
+};
+use formwork_model::module_call::MODULE_TYPE;
+use serde_json::json;
+use std::sync::Arc;
+
+const BUNDLE: &str = "CLOUD::Kit::Bundle";
+
+struct Rules {
+    schema: Arc<Schema>,
+    capabilities: TypeCapabilities,
+    abilities: TypeAbilities,
+}
+
+impl TypeRules for Rules {
+    fn schema(&self) -> &Arc<Schema> {
+        &self.schema
+    }
+
+    fn capabilities(&self) -> &TypeCapabilities {
+        &self.capabilities
+    }
+
+    fn abilities(&self) -> TypeAbilities {
+        self.abilities
+    }
+}
+
+fn rules(type_name: &str, abilities: TypeAbilities) -> Rules {
+    let schema = Schema { type_name: type_name.into(), doc: "".into(), properties: [].into() };
+    Rules { schema: Arc::new(schema), capabilities: TypeCapabilities::of_plugin(), abilities }
+}
+
+/// A plan that pins these types, after it was stored and loaded.
+fn stored_plan(types: &[Rules]) -> Plan {
+    let pinned = |rules: &Rules| (rules.schema.type_name.clone(), PinnedType::of(rules));
+    let plan = Plan {
+        format: PLAN_FORMAT,
+        kind: OperationKind::Update,
+        project: "project".into(),
+        stacks: Vec::new(),
+        steps: Vec::new(),
+        bases: Vec::new(),
+        types: types.iter().map(pinned).collect(),
+    };
+    serde_json::from_value(json!(plan)).expect("a plan")
+}
+
+fn step(action: &Action, patch: Vec<(&[&str], Planned)>) -> Step {
+    let step = json!({
+        "id": 0, "row": { "new": 0 }, "stack": "s", "label": "group", "type_name": BUNDLE,
+        "action": action, "target": TargetRev::default(), "cause": [],
+    });
+    let operation = |(keys, after): (&[&str], Planned)| {
+        let path = keys.iter().fold(Path::root(), |path, key| path.key(*key));
+        PatchOp { path, before: None, after: Some(after), drift: false, immutable: false, place: None }
+    };
+    let patch = Patch::Final(patch.into_iter().map(operation).collect());
+    Step { patch, ..serde_json::from_value(step).expect("a step") }
+}
+
+#[test]
+fn a_stored_plan_knows_the_types_that_declare_groups() {
+    let plans = TypeAbilities::default().with_plans();
+    assert!(stored_plan(&[rules(BUNDLE, plans.with_groups_objects())]).is_group(&BUNDLE.into()));
+    assert!(!stored_plan(&[rules(BUNDLE, plans)]).is_group(&BUNDLE.into()));
+    assert!(!is_group(&BUNDLE.into(), TypeAbilities::default().with_groups_objects()));
+}
+
+#[test]
+fn the_released_type_is_a_group_without_a_declaration_or_a_plugin() {
+    assert!(stored_plan(&[]).is_group(&MODULE_TYPE.into()));
+    assert_eq!(secret_marks_property(&MODULE_TYPE.into()), "secretMarks");
+    assert_eq!(secret_marks_property(&BUNDLE.into()), "$secretMarks");
+}
+
+#[test]
+fn the_released_type_is_pinned_as_it_was_released() {
+    let abilities = TypeAbilities::default().with_plans().with_imports().with_receipts();
+    let pinned = json!(PinnedType::of(&rules(MODULE_TYPE, abilities.with_groups_objects())));
+    assert_eq!(pinned, json!(PinnedType::of(&rules(MODULE_TYPE, abilities))));
+    assert!(!pinned.to_string().contains("groups_objects"), "{pinned}");
+}
+
+#[test]
+fn the_reserved_keys_of_a_patch_become_fields() {
+    let unknown = Planned::Leaf(PlannedLeaf::Unknown { from: Vec::new(), secret: false });
+    let step = step(
+        &Action::Update,
+        vec![
+            (&["inputs", "name"], json!("b").into()),
+            (&[RESOURCES, "a.new", "id"], unknown.clone()),
+            (&[RESOURCES, "a.new", "$action"], json!("replace").into()),
+            (&[RESOURCES, "a.new", "$movedFrom"], json!("a.old").into()),
+            (&[RESOURCES, "a.new", "$forcedBy"], json!(["id"]).into()),
+            (&[RESOURCES, "a.kept", "$action"], json!("forget").into()),
+        ],
+    );
+    assert!(GroupChanges::of(&stored_plan(&[]), &step).is_none());
+
+    let changes = GroupChanges::decode(&step);
+    let id = [Segment::Key("id".into())];
+    let replaced = ObjectChange {
+        address: "a.new",
+        action: InnerAction::Replace,
+        moved_from: Some("a.old"),
+        forced_by: vec!["id"],
+        attributes: vec![AttributeChange { path: &id, before: None, after: Some(&unknown) }],
+    };
+    assert_eq!(changes.objects[0], replaced);
+    assert_eq!(changes.objects[1].action, InnerAction::Forget);
+    assert_eq!(changes.deleted().collect::<Vec<_>>(), ["a.new"]);
+
+    let approved: Vec<formwork_model::module_call::Approved> =
+        serde_json::from_value(json!(changes.approved())).expect("the plugin reads them");
+    assert_eq!(approved.len(), 5);
+    assert!(approved[0].is_open && approved[0].after == Json::Null);
+    assert!(!approved[1].is_open && approved[1].after == "replace");
+}
+
+#[test]
+fn a_new_group_may_create_any_object_only_if_it_was_not_planned() {
+    let unplanned = step(&Action::Create, Vec::new());
+    assert_eq!(GroupChanges::decode(&unplanned).approved(), None);
+    let planned = step(&Action::Create, vec![(&["$planned"], json!(true).into())]);
+    assert_eq!(GroupChanges::decode(&planned).approved(), Some(Vec::new()));
+}

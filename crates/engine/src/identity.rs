@@ -1,0 +1,81 @@
+//! Asks the plugin of some groups for the identities of their objects.
+
+use crate::answer::{QueryError, RawResponse};
+use crate::calls::bounded;
+use crate::observe::Observer;
+use crate::secrets::redact::OperationRedactor;
+use formwork_core_model::{ActorId, Failure, ProjectId, SecretSlots, WireCode};
+use formwork_plugin::{CallContext, IdentifyRequest, ObjectIdentity, ResourcePlugin, ResourceProperties};
+
+/// How long a plugin may take for one request, in milliseconds.
+const TIMEOUT_MILLIS: u64 = 60_000;
+/// The size, in bytes, above which a request is split. The response must fit into a message too.
+const REQUEST_BYTES: usize = 2 * 1024 * 1024;
+
+impl Observer {
+    /// The plugin gets no target and calls no provider, so the rate limit does not apply.
+    pub(crate) async fn identities(
+        &self,
+        project: &ProjectId,
+        actor: &ActorId,
+        plugin: &dyn ResourcePlugin,
+        resources: Vec<ResourceProperties>,
+    ) -> Result<Vec<ObjectIdentity>, Failure> {
+        let redactor = OperationRedactor::new(&SecretSlots::new());
+        let mut all = Vec::new();
+        let mut first = 0;
+        for batch in batches(resources, REQUEST_BYTES) {
+            let count = batch.len();
+            let deadline = self.clock.now().plus(TIMEOUT_MILLIS);
+            let context = CallContext::observing(project.clone(), actor.clone(), deadline);
+            let call = plugin.identify_objects(&context, IdentifyRequest::new(batch));
+            let identities = match bounded(plugin.namespace(), TIMEOUT_MILLIS, call).await {
+                RawResponse::Answer(Ok(identities)) => identities,
+                RawResponse::Answer(Err(error)) => return Err(QueryError::Failed(error).failure(&redactor)),
+                RawResponse::Deadline => return Err(QueryError::Deadline.failure(&redactor)),
+            };
+            for mut identity in identities {
+                if identity.resource >= count {
+                    let message = "the plugin's response is about a resource that was not in the request";
+                    return Err(Failure::new(WireCode::PluginUnavailable, message));
+                }
+                identity.resource += first;
+                all.push(identity);
+            }
+            first += count;
+        }
+        Ok(all)
+    }
+}
+
+/// Splits resources into lists of at most `limit` bytes. A larger resource gets a list of its own.
+fn batches(resources: Vec<ResourceProperties>, limit: usize) -> Vec<Vec<ResourceProperties>> {
+    let mut batches: Vec<Vec<ResourceProperties>> = Vec::new();
+    let mut batch_size = 0;
+    for resource in resources {
+        let size = resource.resource_type.as_str().len() + resource.properties.to_string().len();
+        batch_size += size;
+        match batches.last_mut() {
+            Some(batch) if batch_size <= limit => batch.push(resource),
+            _ => {
+                batches.push(vec![resource]);
+                batch_size = size;
+            }
+        }
+    }
+    batches
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requests_are_split_by_size_and_keep_their_order() {
+        let resources =
+            [30, 5, 5, 5].map(|length| ResourceProperties::new("T".into(), "x".repeat(length).into()));
+        let split = batches(resources.to_vec(), 16);
+        assert_eq!(split.iter().map(Vec::len).collect::<Vec<_>>(), [1, 2, 1]);
+        assert_eq!(split.concat(), resources);
+    }
+}
