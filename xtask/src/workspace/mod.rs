@@ -3,6 +3,7 @@
 pub(crate) mod features;
 mod layers;
 mod modules;
+mod plugin_names;
 mod rust_version;
 
 use crate::{TaskError, output, root};
@@ -63,12 +64,13 @@ pub(crate) fn packages<P: DeserializeOwned>(options: &[&str]) -> Result<Vec<P>, 
         .map_err(|error| TaskError::Failed { command: "cargo metadata".into(), stderr: error.to_string() })
 }
 
-/// Checks the dependency table, the imports between modules, the features of each member, and the minimum Rust
-/// version.
+/// Checks the dependency table, the imports between modules, that the core names no plugin, the features of each member,
+/// and the minimum Rust version.
 pub(crate) fn check() -> Result<(), TaskError> {
     let members = members()?;
     let mut problems = layers::problems(&members);
     problems.extend(modules::problems(&root()));
+    problems.extend(plugin_names::problems(&root()));
     problems.extend(features::problems(&members)?);
     problems.extend(rust_version::problems()?);
     if problems.is_empty() { Ok(()) } else { Err(TaskError::Workspace(problems)) }
