@@ -2,7 +2,7 @@
 //!
 //! The core names no plugin. Schemas and manifests declare these facts, and the plugin host collects them.
 //!
-//! **Architecture invariant:** no plan pins a hint, and no hint depends on a plugin's process. They therefore hold for
+//! **Architecture invariant:** no plan pins a hint, and contents and host settings come from files alone. They therefore hold for
 //! an operation that an earlier release planned, and for a plugin that does not start.
 
 mod content;

@@ -53,6 +53,10 @@ pub(crate) fn collect(plugins: &[Plugin]) -> PluginHints {
             hints.add_clone_setting(namespace, setting);
         }
         for rules in &plugin.types {
+            // A group's plugin configures the providers that its target names, so each of those must be allowed too.
+            if rules.abilities().groups_objects {
+                hints.add_nested_targets(&plugin.namespace);
+            }
             for content in rules.descriptor().into_iter().flat_map(|descriptor| &descriptor.contents) {
                 hints.add_content(rules.schema().type_name.clone(), content.clone());
             }
