@@ -3,6 +3,7 @@
 mod extract;
 mod inventory;
 pub(super) mod lookups;
+mod options;
 mod output;
 mod parked;
 mod plan_file;
@@ -25,6 +26,7 @@ mod work;
 pub(super) use extract::Destination;
 pub(crate) use extract::extract;
 pub(crate) use inventory::{discover, inventory, sync};
+pub(super) use options::RequestOptions;
 pub(crate) use output::output;
 pub(crate) use rollback::rollback;
 #[cfg(feature = "mcp")]
@@ -35,7 +37,7 @@ pub(crate) use terraform::import_terraform;
 #[cfg(feature = "mcp")]
 pub(super) use validate::check;
 pub(crate) use validate::validate;
-pub(super) use work::{answers_yes, is_attended};
+use work::{answers_yes, is_attended};
 
 use super::answer::{query_source, request_error, send_request};
 use super::language::{self, Language};
@@ -170,11 +172,13 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
         submits: arguments.submit,
         plan_out: arguments.plan_out.as_deref(),
         yes: arguments.yes,
-        decisions: &arguments.decisions,
+        options: RequestOptions {
+            decisions: &arguments.decisions,
+            source: Source::of_file(file)?,
+            take_over: arguments.take_over,
+        },
         output: &arguments.output,
         layout: arguments.watch.status_output_layout,
-        source: Source::of_file(file)?,
-        take_over: arguments.take_over,
         confirm: forma.description.as_ref(),
         again: retry_command(given, || {
             let mut again = format!("{} apply {} --mode {mode}", hint::program(), quoted_path(file));
@@ -211,11 +215,13 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
         submits: false,
         plan_out: None,
         yes: arguments.yes,
-        decisions: &arguments.decisions,
+        options: RequestOptions {
+            decisions: &arguments.decisions,
+            source: Source::default(),
+            take_over: arguments.take_over,
+        },
         output: &arguments.output,
         layout: arguments.watch.status_output_layout,
-        source: Source::default(),
-        take_over: arguments.take_over,
         confirm: None,
         // A partly applied plan is outdated, so suggest saving a new one.
         again: Some(format!("{} apply FILE --mode … --plan-out {}", hint::program(), quoted_path(file))),
@@ -296,11 +302,17 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         submits: arguments.submit,
         plan_out: arguments.plan_out.as_deref(),
         yes: arguments.yes,
-        decisions: &arguments.decisions,
+        options: RequestOptions {
+            decisions: &arguments.decisions,
+            source: arguments
+                .forma
+                .file
+                .as_deref()
+                .map_or_else(Source::of_working_directory, Source::of_file)?,
+            take_over: arguments.take_over,
+        },
         output: &arguments.output,
         layout: arguments.watch.status_output_layout,
-        source: arguments.forma.file.as_deref().map_or_else(Source::of_working_directory, Source::of_file)?,
-        take_over: arguments.take_over,
         confirm: None,
         again,
     };

@@ -1,5 +1,6 @@
 //! `rollback`.
 
+use super::options::RequestOptions;
 use super::work::{Route, StateEdit, Work};
 use crate::args::{Layout, Rollback};
 use crate::error::CommandError;
@@ -27,11 +28,13 @@ pub(crate) async fn rollback(session: &Session, arguments: &Rollback) -> Result<
         submits: approval.submit,
         plan_out: None,
         yes: approval.yes,
-        decisions: &arguments.decisions,
+        options: RequestOptions {
+            decisions: &arguments.decisions,
+            source: Source::of_working_directory()?,
+            take_over: approval.take_over,
+        },
         output: &scope.output,
         layout: Layout::Summary,
-        source: Source::of_working_directory()?,
-        take_over: approval.take_over,
         confirm: None,
         again: None,
     };

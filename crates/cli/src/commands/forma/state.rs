@@ -1,5 +1,6 @@
 //! `state list`, `state show`, `state mv` and `state rm`.
 
+use super::options::RequestOptions;
 use super::work::{Route, StateEdit, Work};
 use crate::args::{Consumer, State, StateApproval, StateScope};
 use crate::commands::answer::{print_output, send_request};
@@ -172,11 +173,13 @@ async fn change(
         submits: approval.submit,
         plan_out: None,
         yes: approval.yes,
-        decisions: &crate::args::FormaDecisions::default(),
+        options: RequestOptions {
+            decisions: &crate::args::FormaDecisions::default(),
+            source: Source::of_working_directory()?,
+            take_over: approval.take_over,
+        },
         output: &scope.output,
         layout: crate::args::Layout::Summary,
-        source: Source::of_working_directory()?,
-        take_over: approval.take_over,
         confirm: None,
         again: None,
     };

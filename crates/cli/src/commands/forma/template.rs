@@ -1,13 +1,14 @@
 //! `plan`, `apply` and `destroy` for a template. Responses of the formation routes are converted to a forma's format,
 //! so that [`Work`] shows, confirms and follows both in the same way.
 
+use super::options::RequestOptions;
 use super::template_plan::{self, SavedPlan};
 use super::work::{Route, Work};
 use super::{in_project, selection};
-use crate::args::{self, FormaApply, FormaDecisions, FormaDestroy, TemplateArgs, TemplateFlags};
+use crate::args::{self, FormaApply, FormaDestroy, TemplateArgs, TemplateFlags};
 use crate::commands::answer::send_request;
 use crate::commands::deploy::unknown_outcomes;
-use crate::commands::formation::taking_over;
+
 use crate::commands::formation_name::{self, StoredFormation};
 use crate::commands::request::{Body, required_template};
 use crate::commands::template_values;
@@ -41,8 +42,7 @@ pub(super) struct FormationChange {
     force: bool,
     /// The logical ids of the resources whose drift may be overwritten.
     forced: Vec<String>,
-    /// Whether a target may lead to another place than before.
-    take_over: bool,
+
     action: Action,
 }
 
@@ -99,7 +99,6 @@ pub(super) async fn apply(
             name: name.to_owned(),
             force: arguments.forces_all(),
             forced: arguments.forced().to_vec(),
-            take_over: arguments.take_over,
             action: Action::Deploy(Box::new(deploy)),
         };
         Box::pin(run_apply(session, arguments, change, drawn, None)).await
@@ -158,11 +157,13 @@ async fn run_apply(
         submits: arguments.submit,
         plan_out: arguments.plan_out.as_deref(),
         yes: arguments.yes,
-        decisions: &arguments.decisions,
+        options: RequestOptions {
+            decisions: &arguments.decisions,
+            source: Source::default(),
+            take_over: arguments.take_over,
+        },
         output: &arguments.output,
         layout: arguments.watch.status_output_layout,
-        source: Source::default(),
-        take_over: false,
         confirm: None,
         again,
     };
@@ -184,7 +185,6 @@ pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
             name: found.name,
             force: true,
             forced: Vec::new(),
-            take_over: arguments.take_over,
             action: Action::Delete(found.id),
         }),
         shown: plan::Options::default(),
@@ -192,11 +192,13 @@ pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         submits: arguments.submit,
         plan_out: None,
         yes: arguments.yes,
-        decisions: &arguments.decisions,
+        options: RequestOptions {
+            decisions: &arguments.decisions,
+            source: Source::default(),
+            take_over: arguments.take_over,
+        },
         output: &arguments.output,
         layout: arguments.watch.status_output_layout,
-        source: Source::default(),
-        take_over: false,
         confirm: None,
         again: None,
     };
@@ -209,7 +211,7 @@ pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
 impl FormationChange {
     pub(super) fn of_saved(saved: SavedPlan) -> Self {
         let (name, force) = (saved.name.clone(), saved.force);
-        Self { name, force, forced: Vec::new(), take_over: false, action: Action::ApplySaved(saved) }
+        Self { name, force, forced: Vec::new(), action: Action::ApplySaved(saved) }
     }
 
     /// Plans the change, or starts the plan with the request's hash. The response has the same format as a forma's.
@@ -217,14 +219,14 @@ impl FormationChange {
         &self,
         session: &Session,
         request: &FormaCommand,
-        decisions: &FormaDecisions,
+        options: &RequestOptions<'_>,
         drawn: &Arc<SourceMap>,
     ) -> Result<Value, CommandError> {
-        let outcomes = unknown_outcomes(&decisions.adopt, &decisions.discard, "LABEL=ID")?;
+        let outcomes = unknown_outcomes(&options.decisions.adopt, &options.decisions.discard, "LABEL=ID")?;
         let answer = if request.simulate {
-            self.plan(session, request.plan_out, outcomes.as_ref(), drawn).await
+            self.plan(session, request.plan_out, options, outcomes.as_ref(), drawn).await
         } else {
-            self.start(session, request.plan_hash.as_deref(), (decisions, outcomes), drawn).await
+            self.start(session, request.plan_hash.as_deref(), options, outcomes, drawn).await
         };
         answer.map_err(|error| match &self.action {
             Action::Deploy(deploy) => in_file(error, &deploy.template.name),
@@ -236,6 +238,7 @@ impl FormationChange {
         &self,
         session: &Session,
         save: bool,
+        options: &RequestOptions<'_>,
         outcomes: Option<&Value>,
         drawn: &Arc<SourceMap>,
     ) -> Result<Value, CommandError> {
@@ -243,7 +246,7 @@ impl FormationChange {
         let post = async |flag: &str, body: Value| {
             let mut query = session.in_environment(&[(flag, "true")]);
             let required = query.len();
-            query.extend_from_slice(taking_over(self.take_over));
+            query.extend(options.query());
             query.extend(outcomes.as_deref().map(|outcomes| ("unknown_outcomes", outcomes)));
             let path = "/formations/plan";
             match send_request(session, HttpMethod::Post, path, &query, Some(&body), drawn).await {
@@ -314,16 +317,22 @@ impl FormationChange {
         &self,
         session: &Session,
         hash: Option<&str>,
-        (decisions, outcomes): (&FormaDecisions, Option<Value>),
+        options: &RequestOptions<'_>,
+        outcomes: Option<Value>,
         drawn: &Arc<SourceMap>,
     ) -> Result<Value, CommandError> {
         let item = |id: &str| format!("/formations/{}", Client::segment(id));
-        let adopt = decisions.adopt.join(",");
-        let discard = decisions.discard.join(",");
+        let adopt = options.decisions.adopt.join(",");
+        let discard = options.decisions.discard.join(",");
         let mut query = session.in_environment(&[NO_WAIT]);
-        // A new formation has nothing to take over.
-        if !matches!(&self.action, Action::Deploy(deploy) if deploy.existing.is_none()) {
-            query.extend_from_slice(taking_over(self.take_over));
+        // A new formation has nothing to take over, and a saved plan has its own consent.
+        let takes_options = match &self.action {
+            Action::Deploy(deploy) => deploy.existing.is_some(),
+            Action::Delete(_) => true,
+            Action::ApplySaved(_) => false,
+        };
+        if takes_options {
+            query.extend(options.query());
         }
         let (method, path, body) = match &self.action {
             Action::Delete(id) => {
@@ -360,9 +369,9 @@ impl FormationChange {
         )
     }
 
-    /// The change as the body of a review, and whether it takes anything over.
-    pub(super) fn proposal(&self) -> (Value, bool) {
-        let body = match &self.action {
+    /// The change as the body of a review.
+    pub(super) fn proposal(&self) -> Value {
+        match &self.action {
             Action::Delete(id) => json!({ "delete_formation": id }),
             Action::Deploy(deploy) => {
                 let template = (deploy.body())
@@ -372,8 +381,7 @@ impl FormationChange {
             }
             // `--plan` excludes `--submit`.
             Action::ApplySaved(_) => json!({}),
-        };
-        (body, self.take_over)
+        }
     }
 
     /// Rejects a plan that would overwrite drift, as the server does for a forma.

@@ -1,5 +1,6 @@
 //! The flow shared by commands that change resources: plan, show, confirm, start and follow.
 
+use super::options::RequestOptions;
 use super::parked::Parked;
 use super::template::FormationChange;
 use super::{output, plan_file, plan_scope, selection};
@@ -18,7 +19,7 @@ use crate::ui::progress::Next;
 use crate::ui::{error, inventory as shown, plan, plan_report, say};
 use formwork_api::view::{FormaResult, decode};
 use formwork_api::{ErrorDetail, FormaCommand};
-use formwork_client::project::id::Source;
+
 use formwork_core_model::{ErrorCode, OperationStatus, Severity, SourceMap, WireCode};
 use serde_json::Value;
 use std::io::{IsTerminal as _, Write as _};
@@ -87,12 +88,9 @@ pub(super) struct Work<'a> {
     pub(super) route: Route,
     /// How the plan is shown.
     pub(super) shown: plan::Options<'a>,
-    pub(super) decisions: &'a FormaDecisions,
+    pub(super) options: RequestOptions<'a>,
     pub(super) output: &'a FormaOutput,
     pub(super) layout: Layout,
-    /// The project and the file that the request comes from.
-    pub(super) source: Source,
-    pub(super) take_over: bool,
     pub(super) confirm: Option<&'a formwork_forma::Description>,
     /// The command to suggest after a failure; `None` suggests repeating the same one.
     pub(super) again: Option<String>,
@@ -105,7 +103,7 @@ impl Work<'_> {
         mut request: FormaCommand,
         drawn: Arc<SourceMap>,
     ) -> Result<Exit, CommandError> {
-        if let (Some(forma), Some(file)) = (&mut request.forma, &self.source.file) {
+        if let (Some(forma), Some(file)) = (&mut request.forma, &self.options.source.file) {
             // Sent inside the forma, where an older server ignores it.
             forma["SourceFile"] = file.as_str().into();
         }
@@ -197,25 +195,23 @@ impl Work<'_> {
         (mut request, parked): (FormaCommand, Option<&Parked>),
         planned: &FormaResult,
     ) -> Result<ReviewRequest, CommandError> {
-        let (mut body, take_over) = match &self.route {
+        let mut body = match &self.route {
             Route::Formation(change) => {
                 change.reject_drift(planned)?;
                 change.proposal()
             }
-            Route::State(edit) => (edit.proposal(), self.take_over),
+            Route::State(edit) => edit.proposal(),
             Route::Commands => {
                 if let Some(parked) = parked {
                     let read = parked.put_back(request.forma.get_or_insert_default());
                     read.map_err(|source| CommandError::Read { path: std::env::temp_dir(), source })?;
                 }
-                (serde_json::json!({ "command": request }), self.take_over)
+                serde_json::json!({ "command": request })
             }
         };
         body["plan_hash"] = planned.plan.plan_hash.clone().into();
-        let mut query = Vec::from_iter(take_over.then_some(("take_over", "true")));
-        query.extend(self.source.project.as_deref().map(|project| ("source_project", project)));
         let query = session
-            .in_environment(&query)
+            .in_environment(&self.options.query())
             .into_iter()
             .map(|(name, value)| (name.to_owned(), value.to_owned()));
         Ok(ReviewRequest { body, query: query.collect() })
@@ -262,7 +258,8 @@ impl Work<'_> {
         }
         // A rejection carries no plan, so fetch one to show the drift or the dependents. Only an invalid request cannot
         // be planned at all.
-        let has_decisions = !self.decisions.adopt.is_empty() || !self.decisions.discard.is_empty();
+        let has_decisions =
+            !self.options.decisions.adopt.is_empty() || !self.options.decisions.discard.is_empty();
         if refusal.code != WireCode::ValidationFailed.as_str() || has_decisions {
             self.show(request, &decode(&self.submit(session, request, parked, drawn).await?)?, drawn)?;
         }
@@ -356,7 +353,12 @@ impl Work<'_> {
             has_outputs(forma) || forma["Stacks"].as_array().is_some_and(|it| it.iter().any(has_outputs))
         });
         if self.verb == "apply" && may_have_outputs {
-            Box::pin(output::warn_of_unavailable(session, request.project_id.as_deref(), &self.source)).await;
+            Box::pin(output::warn_of_unavailable(
+                session,
+                request.project_id.as_deref(),
+                &self.options.source,
+            ))
+            .await;
         }
     }
 
@@ -392,20 +394,19 @@ impl Work<'_> {
         drawn: &Arc<SourceMap>,
     ) -> Result<Value, CommandError> {
         if let Route::Formation(change) = &self.route {
-            return Box::pin(change.submit(session, request, self.decisions, drawn)).await;
+            return Box::pin(change.submit(session, request, &self.options, drawn)).await;
         }
-        let FormaDecisions { adopt, discard } = self.decisions;
+        let FormaDecisions { adopt, discard } = self.options.decisions;
         let outcomes = unknown_outcomes(adopt, discard, "LABEL=ID")?.map(|outcomes| outcomes.to_string());
         // An agent that would ignore the selection and apply everything does not know `take_over` either, and so rejects
         // the request before it does anything.
         let is_guarded = has_only(request) && !request.simulate && request.plan_hash.is_none()
             || selection::new_flags(request).next().is_some();
-        let query = [
-            ("unknown_outcomes", outcomes.as_deref()),
-            ("source_project", self.source.project.as_deref()),
-            ("take_over", self.take_over.then_some("true").or(is_guarded.then_some("false"))),
-        ];
-        let query: Vec<_> = query.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+        let mut query = self.options.query();
+        query.extend(outcomes.as_deref().map(|outcomes| ("unknown_outcomes", outcomes)));
+        if is_guarded && !self.options.take_over {
+            query.push(("take_over", "false"));
+        }
         let query = session.in_environment(&query);
         if let Route::State(edit) = &self.route {
             let (path, body) = edit.clone().into_request(request);

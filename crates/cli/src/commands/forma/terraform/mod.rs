@@ -16,6 +16,7 @@ mod source;
 mod targets;
 mod translation;
 
+use super::options::RequestOptions;
 use super::work::{Route, Work, is_attended};
 use super::{extract, in_project, load_forma, quoted_path, unfinished_import};
 use crate::args::{self, FormaDecisions, FormaOutput, Global, ImportTerraform, Layout, VarFiles};
@@ -223,11 +224,13 @@ impl Import<'_> {
             simulate,
             plan_out: None,
             yes: self.arguments.yes,
-            decisions: &DECISIONS,
+            options: RequestOptions {
+                decisions: &DECISIONS,
+                source: Source::of_file(&self.main)?,
+                take_over: self.arguments.take_over,
+            },
             output: &OUTPUT,
             layout: Layout::Summary,
-            source: Source::of_file(&self.main)?,
-            take_over: self.arguments.take_over,
             confirm: None,
             again: None,
         })

@@ -1,0 +1,27 @@
+//! The options that a request has on every route, from the command's arguments to the query that carries them.
+
+use crate::args::FormaDecisions;
+use formwork_client::project::id::Source;
+
+/// The options of one request. The server reads them into a struct of the same name.
+pub(super) struct RequestOptions<'a> {
+    pub(super) decisions: &'a FormaDecisions,
+    /// The project and the file that the request comes from. A template has none.
+    pub(super) source: Source,
+    /// `--take-over`.
+    pub(super) take_over: bool,
+}
+
+impl RequestOptions<'_> {
+    /// The query parameters for the options that shape a plan. Each route has its own form for the decisions.
+    pub(super) fn query(&self) -> Vec<(&str, &str)> {
+        let mut query = Vec::new();
+        if let Some(project) = &self.source.project {
+            query.push(("source_project", project.as_str()));
+        }
+        if self.take_over {
+            query.push(("take_over", "true"));
+        }
+        query
+    }
+}
