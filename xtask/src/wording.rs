@@ -35,7 +35,10 @@ const EXEMPT: &[(&str, &str)] = &[
         "crates/client/src/forma/var_formats.rs",
         "it cuts quoted values out of messages, and chooses nothing by them",
     ),
-    ("crates/control/src/deploy/provider_checks.rs", "a plugin's problem is only a path and a sentence"),
+    (
+        "crates/control/src/deploy/consult/provider_checks.rs",
+        "a plugin's problem is only a path and a sentence",
+    ),
     ("crates/diagnostics/src/render.rs", "released servers repeat a note's list in the message"),
     ("crates/forma/src/lower/thrown.rs", "Pkl's `throw` carries only a string"),
     ("crates/plugin-host/src/hosted.rs", "tonic reports a timeout as a cancellation"),

@@ -1,7 +1,7 @@
 //! Updates the records of stacks, formations and targets when an operation ends, in the same transaction.
 
 use crate::Notifier;
-use crate::deploy::known_drift::KnownDrift;
+use crate::deploy::describe::known_drift::KnownDrift;
 use crate::forma;
 use crate::forma::unmanaged::found_id;
 use crate::formation::{

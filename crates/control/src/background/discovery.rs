@@ -7,7 +7,7 @@ use crate::access::actors::system_principal;
 use crate::access::stacks::stack_request;
 use crate::access::{Authoriser, ProjectRecords};
 use crate::damaged::reported;
-use crate::deploy::scopes::Scopes;
+use crate::deploy::locate::scopes::Scopes;
 use crate::deploy::{Effect, Effects, Pipeline, Purpose};
 use crate::forma::reaped::ReapedTargets;
 use crate::forma::unmanaged::{UnmanagedDoc, records, withhold_content};

@@ -3,7 +3,7 @@
 use super::watched_stacks::StackRef;
 use crate::access::notifier::{Notifier, some_names};
 use crate::access::stacks::{PLAN, stack_request};
-use crate::deploy::known_drift::{KnownDrift, Seen};
+use crate::deploy::describe::known_drift::{KnownDrift, Seen};
 use crate::formation::Formations;
 use crate::writes::write_all;
 use crate::{ControlError, access};

@@ -1,7 +1,7 @@
 //! The result of a sync: which objects were read, which have drifted, and why the others were not read.
 
 use super::watched_stacks::StackRef;
-use crate::deploy::known_drift::Seen;
+use crate::deploy::describe::known_drift::Seen;
 use crate::{DriftFound, ResourceDrift};
 use formwork_core_model::{Generation, Row, RowId, TargetName};
 use formwork_engine::Reachability;

@@ -2,9 +2,9 @@
 //! to it, before an operation starts, and, for a value that is unknown until then, before the operation stores it.
 
 use super::HostChecker;
-use super::endpoints::{Endpoints, NewEndpoint};
 use super::import::is_stand_in;
-use super::scopes::is_target_named;
+use super::locate::endpoints::{Endpoints, NewEndpoint};
+use super::locate::scopes::is_target_named;
 use super::target_replacement::is_target;
 use crate::access::host::{Refusal, TargetChange, Verdict, is_limited};
 use crate::access::host_config::Config;

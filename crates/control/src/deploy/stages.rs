@@ -1,9 +1,9 @@
 //! The stages of the deploy pipeline, each with the parts that it needs. A stage uses only those above it.
 
 use super::StackConventions;
+use super::consult::shown_reads::ShownReads;
 use super::handler_limits::HandlerLimits;
 use super::rules::RuleRunner;
-use super::shown_reads::ShownReads;
 use crate::services::Services;
 use crate::{HostAccess, TypeCatalog};
 use formwork_core_model::InstanceKey;
@@ -102,7 +102,7 @@ pub(crate) struct Approvals {
     pub(super) conventions: &'static dyn StackConventions,
 }
 
-/// Judges prepared plans, with the guards of `safety/`.
+/// Judges prepared plans, with the guards of `guards/`.
 pub(crate) struct Assessor {
     pub(super) store: Arc<dyn Store>,
     pub(super) host: Arc<HostChecker>,

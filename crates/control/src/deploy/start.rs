@@ -1,6 +1,6 @@
 //! Starts the operation of an assessed plan, and plans again if another operation got there first.
 
-use super::assessment::Facts;
+use super::assess::assessment::Facts;
 use super::effects::keeper_writes;
 use super::{AssessRequest, AssessedPlan, Clearance, Intent, PreparedPlan, ShownPlan, Starter};
 use crate::{ControlError, ids};

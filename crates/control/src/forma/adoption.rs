@@ -3,8 +3,8 @@
 use super::FormaPlanner;
 use super::plan::FormaPlanInput;
 use crate::ControlError;
+use crate::deploy::import::import_calls::{Instance, Instances};
 use crate::deploy::import::stand_in;
-use crate::deploy::import_calls::{Instance, Instances};
 use crate::deploy::{Clearance, ResourceKey};
 use formwork_core_model::{
     Action, Catalog as _, Certainty, Desired, Json, Label, Mode, NativeId, Object, Observation, Path, Plan,

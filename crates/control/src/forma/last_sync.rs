@@ -3,7 +3,7 @@
 use super::Formae;
 use super::plan::FormaPlanInput;
 use crate::deploy::Purpose;
-use crate::deploy::known_drift::KnownDrift;
+use crate::deploy::describe::known_drift::KnownDrift;
 use crate::{ControlError, PlanChange, Principal, access};
 use formwork_core_model::{
     Action, Certainty, DeletionPolicy, Json, Mode, Observation, OnFailure, Patch, Path, Plan, ProjectId, Row,

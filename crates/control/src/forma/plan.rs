@@ -13,7 +13,7 @@ use super::targets::{mark, still_replaced};
 use super::{FormaPlanner, Formae, adoption, safeguards, selection};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::{PLAN, stack_request};
-use crate::deploy::relocation::Relocations;
+use crate::deploy::observe::relocation::Relocations;
 use crate::deploy::{
     AssessRequest, AssessedPlan, Clearance, Consultation, Intent, PreparedPlan, Purpose, ShownPlan, each_ref,
 };

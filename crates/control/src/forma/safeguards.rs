@@ -4,8 +4,8 @@ use super::FormaPlanner;
 use super::plan::FormaPlanInput;
 use super::stacks::NamedStack;
 use crate::deploy::Clearance;
+use crate::deploy::import::import_calls::Instances;
 use crate::deploy::import::target_stand_in;
-use crate::deploy::import_calls::Instances;
 use crate::{ApplyForma, ControlError};
 use formwork_core_model::{
     Desired, Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode, ExprLeaf, Mode, Path, Row,

@@ -4,8 +4,8 @@ use super::plan::FormaPlanInput;
 use super::{FormaPlanner, FormaStacks};
 use crate::ControlError;
 use crate::deploy::Clearance;
-use crate::deploy::import_calls::Instances;
-use crate::deploy::scopes::{Location, Scopes};
+use crate::deploy::import::import_calls::Instances;
+use crate::deploy::locate::scopes::{Location, Scopes};
 use formwork_core_model::{
     Action, ContentHint, Label, NativeId, Plan, PluginHints, ProjectId, ResourceDesired, Row, RowRef,
     StackId, Stored, TARGET_TYPE, TargetName, TypeName, sha256_hex, target_stack,

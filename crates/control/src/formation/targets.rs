@@ -4,7 +4,7 @@
 use super::plan::{FormationPlanInput, ObservePolicy};
 use super::{Formations, Templates};
 use crate::ControlError;
-use crate::deploy::relocation::Relocations;
+use crate::deploy::observe::relocation::Relocations;
 use crate::deploy::target_replacement::{cannot_move, changed_keys, is_target, last_key, leaving};
 use crate::target_config::{TargetConfig, misconfigured};
 use formwork_core_model::{

@@ -3,7 +3,7 @@
 use super::Inventory;
 use crate::access::stacks::stack_request;
 use crate::background::TargetHealth;
-use crate::deploy::scopes::{ScopeSource, Scopes};
+use crate::deploy::locate::scopes::{ScopeSource, Scopes};
 use crate::forma::stacks::StackRecord;
 use crate::forma::unmanaged::{UnmanagedDoc, found_id};
 use crate::query::{POLICIES, Query, RESOURCES, STACKS, Searchable, SearchableRow, TARGETS, truth};

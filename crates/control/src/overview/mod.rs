@@ -10,7 +10,7 @@ use crate::access::operations::follows;
 use crate::access::stacks::{PLAN, stack_request};
 use crate::deploy::Pipeline;
 use crate::deploy::approval::Requirements;
-use crate::deploy::known_drift::KnownDrift;
+use crate::deploy::describe::known_drift::KnownDrift;
 use crate::forma::stacks::StackRecord;
 use crate::forma::{FormaStacks, expiry, policies};
 use crate::formation::live_formations;

@@ -1,7 +1,7 @@
 //! Searches the resources of stacks and formations.
 
 use super::Overview;
-use crate::deploy::known_drift::KnownDrift;
+use crate::deploy::describe::known_drift::KnownDrift;
 use crate::forma::state::entry;
 use crate::{ControlError, Principal, ResourceDrift, StateEntry, access};
 use formwork_core_model::{ProjectId, Row};

@@ -4,7 +4,7 @@
 //! configurations spell out: two names for one server are two addresses. Only the usual spellings of one name, and
 //! links in the file system, are recognised.
 
-use crate::deploy::import_calls::is_secret;
+use crate::deploy::import::import_calls::is_secret;
 use formwork_core_model::{Catalog, Expr, Json, Path, Planned, PlannedLeaf, Stored, Tree, as_text};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

@@ -6,7 +6,7 @@ use super::targets::configures;
 use crate::TypeCatalog;
 use crate::deploy::EffectAuthoriser;
 use crate::deploy::import::is_stand_in;
-use crate::deploy::scopes::is_target_named;
+use crate::deploy::locate::scopes::is_target_named;
 use crate::deploy::target_replacement::{changed_keys, is_target};
 use formwork_core_model::{
     Action, BoundRef, Catalog as _, Desired, Expr, ExprLeaf, InputLeaf, InputPart, Label, Object, Path, Plan,

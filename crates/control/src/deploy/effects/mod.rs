@@ -27,7 +27,7 @@ pub(super) use targets::keeper_writes;
 pub(crate) use visibility::HIDDEN_RESOURCE;
 
 use super::import::is_stand_in;
-use super::places::{Finding, Places, Reason};
+use super::locate::places::{Finding, Places, Reason};
 use super::{DeniedAction, EffectAuthoriser};
 use crate::access::authorise::{Permit, Permits, audit_record, forbidden_all};
 use crate::access::stacks::{

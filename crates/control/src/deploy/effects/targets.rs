@@ -5,7 +5,7 @@ use super::address::Address;
 use super::guests::guests;
 use super::keeper::Keeper;
 use crate::deploy::EffectAuthoriser;
-use crate::deploy::scopes::is_target_named;
+use crate::deploy::locate::scopes::is_target_named;
 use crate::{ControlError, Principal};
 use formwork_core_model::{
     Action, Patch, Path, Plan, ProjectId, Row, StackId, Step, is_target_stack, sha256_hex, target_stack,

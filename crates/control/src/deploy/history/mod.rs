@@ -16,7 +16,7 @@ pub(crate) use notes::{Line, Notes};
 pub(crate) use properties::{Creation, PropertyEntry, leaves, member};
 pub(crate) use variables::{Literals, shown_variables};
 
-use super::changes::StoredSettings;
+use super::describe::changes::StoredSettings;
 use super::{PreparedPlan, Starter};
 use crate::{ControlError, Principal};
 use formwork_core_model::{Json, Path, ProjectId, Row, RowId, StackId, Step, WireCode};
@@ -102,7 +102,7 @@ impl Starter {
         for stack in &plan.stacks {
             entries.push(Subject::Earlier(&stack.id).entry(&EarlierRows::of(plan, &stack.id, &touched)));
         }
-        let recreated = super::relabelled::recreated(prepared);
+        let recreated = super::assess::relabelled::recreated(prepared);
         for row in &touched {
             let is_recreated = row.steps.iter().any(|step| recreated.contains(&step.id));
             properties::add_entries(row, is_recreated, &prepared.notes, &mut entries);

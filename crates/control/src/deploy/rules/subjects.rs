@@ -1,8 +1,8 @@
 //! The changes of a plan as rules see them. They come from the plan alone, so a past plan is judged as a new one is.
 
 use crate::deploy::StackConventions;
-use crate::deploy::changes::wire_action;
-use crate::deploy::details::provider::{planned, put};
+use crate::deploy::describe::changes::wire_action;
+use crate::deploy::describe::details::provider::{planned, put};
 use crate::rule_engine::{RuleChange, RuleSettings};
 use formwork_core_model::group::{AttributeChange, GroupChanges, InnerAction, RESOURCES, type_in};
 use formwork_core_model::{

@@ -12,7 +12,7 @@ pub use terraform::{ExtractTerraform, TerraformObject};
 use crate::access::stacks::stack_request;
 use crate::access::{Authoriser, ProjectRecords};
 use crate::deploy::Pipeline;
-use crate::deploy::scopes::{ScopeSource, Scopes};
+use crate::deploy::locate::scopes::{ScopeSource, Scopes};
 use crate::forma::FormaStacks;
 use crate::forma::api_versions::of_row;
 use crate::forma::from_rows::{Rows, by_id};

@@ -3,7 +3,7 @@
 use super::{ExtractForma, ExtractFormat, ExtractInput, ExtractedForma, Extractor};
 use crate::access::stacks::APPLY;
 use crate::deploy::import::{stand_in, target_stand_in};
-use crate::deploy::scopes::{Location, Scopes};
+use crate::deploy::locate::scopes::{Location, Scopes};
 use crate::deploy::{Clearance, Effect, Effects, Purpose};
 use crate::forma::from_rows::expression;
 use crate::{ControlError, Principal};

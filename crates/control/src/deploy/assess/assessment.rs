@@ -1,0 +1,222 @@
+//! The verdict on a plan, as data. A preview prints it, a review stores it, and a start enforces it.
+
+use crate::ControlError;
+use crate::deploy::approval::AppliedReview;
+use crate::deploy::host::UncheckedTargets;
+use crate::deploy::{DeniedAction, Places, PlanChange, ResourceDrift};
+use formwork_core_model::group::Decided;
+use formwork_core_model::{Diagnostic, Failure, NativeId, RowId, StepId, WireCode};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The member of a listed refusal's `meta` that has its diagnostics.
+pub const REFUSAL_DIAGNOSTICS: &str = "diagnostics";
+
+/// What a request does with its plan.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Intent {
+    /// Shows it.
+    Preview,
+    /// Writes it to a plan file.
+    Save,
+    /// Submits it for review.
+    Review,
+    /// Starts it.
+    Run,
+}
+
+impl Intent {
+    /// The intent of a request that has the option `simulate`.
+    pub(crate) fn of_simulation(simulate: bool) -> Self {
+        if simulate { Self::Preview } else { Self::Run }
+    }
+}
+
+/// What would have to change for a refused plan to run. That decides which requests a refusal stops.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RefusalKind {
+    /// The plan itself. It stops a run and a review, and a preview lists it.
+    Rejected,
+    /// Something outside the plan, such as unfinished work. It stops only a run, and a preview lists it.
+    Blocked,
+    /// A flag of the request, such as `--force`. A saved plan cannot gain one, so it stops all but a preview. The
+    /// preview is how users decide about the flag, so it does not list the refusal.
+    NeedsFlag,
+    /// An approval. It stops only a run. A preview has a warning in its place.
+    NeedsApproval,
+    /// A failure that the engine will run into, when it begins or at one step. It stops nothing, since the engine
+    /// decides with newer facts and can finish the other steps. A preview lists it.
+    Foreseen,
+}
+
+impl RefusalKind {
+    fn stops(self, intent: Intent) -> bool {
+        match self {
+            Self::Rejected => matches!(intent, Intent::Review | Intent::Run),
+            Self::Blocked | Self::NeedsApproval => intent == Intent::Run,
+            Self::NeedsFlag => intent != Intent::Preview,
+            Self::Foreseen => false,
+        }
+    }
+
+    fn is_listed(self) -> bool {
+        matches!(self, Self::Rejected | Self::Blocked | Self::Foreseen)
+    }
+}
+
+#[derive(Debug)]
+struct PlanRefusal {
+    kind: RefusalKind,
+    error: ControlError,
+}
+
+#[derive(Debug)]
+struct PlanWarning {
+    diagnostic: Diagnostic,
+    /// Whether it is advice about starting the plan, which is of no use once the plan has started.
+    is_about_start: bool,
+}
+
+/// The stacks and formations that a plan affects, by name.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AffectedStacks {
+    /// Those whose resources or settings it changes.
+    pub changed: BTreeSet<String>,
+    /// Those that require approval, and that it changes or whose targets or policies it changes.
+    pub guarded: BTreeSet<String>,
+}
+
+/// The findings of the guards about one plan, in the order of the guards.
+#[derive(Default)]
+pub(crate) struct Assessment {
+    refusals: Vec<PlanRefusal>,
+    warnings: Vec<PlanWarning>,
+    pub(crate) stacks: AffectedStacks,
+    /// One change for each resource, with the warnings of its plugin. Empty for a plan that is not shown.
+    pub(crate) changes: Vec<PlanChange>,
+    /// The drift that the plan would overwrite.
+    pub(crate) drift: Vec<ResourceDrift>,
+    /// The actions that the caller of a preview is not permitted to perform.
+    pub(crate) unauthorized: Vec<DeniedAction>,
+    pub(crate) facts: Facts,
+}
+
+/// What guards have found out for later guards and for the start.
+#[derive(Default)]
+pub(crate) struct Facts {
+    /// Where the plan's targets lead.
+    pub(crate) places: Places,
+    /// Whether another operation holds a lock that the plan needs.
+    pub(in crate::deploy) is_locked: bool,
+    /// How often the plan requires each action, for the audit log.
+    pub(in crate::deploy) required_actions: BTreeMap<String, usize>,
+    /// For each `resolve` step that the user has decided: the object to adopt, or `None` to discard.
+    pub(in crate::deploy) decided_steps: BTreeMap<StepId, Option<NativeId>>,
+    /// The user's decisions about the objects inside a resource, by its row.
+    pub(in crate::deploy) decided_objects: BTreeMap<RowId, Decided>,
+    /// The approved review that the plan applies.
+    pub(in crate::deploy) review: Option<AppliedReview>,
+    /// The targets that can be checked against the server's machine only during the run.
+    pub(in crate::deploy) unchecked_targets: UncheckedTargets,
+}
+
+impl Assessment {
+    /// Adds a reason why the plan cannot run.
+    pub(crate) fn refuse(&mut self, kind: RefusalKind, error: ControlError) {
+        self.refusals.push(PlanRefusal { kind, error });
+    }
+
+    /// Adds warnings that a preview and a run both show.
+    pub(crate) fn warn(&mut self, warnings: impl IntoIterator<Item = Diagnostic>) {
+        for diagnostic in warnings {
+            self.warnings.push(PlanWarning { diagnostic, is_about_start: false });
+        }
+    }
+
+    /// Adds a warning that is shown only while the plan has not started.
+    pub(crate) fn warn_before_start(&mut self, diagnostic: Diagnostic) {
+        self.warnings.push(PlanWarning { diagnostic, is_about_start: true });
+    }
+
+    /// Whether an earlier guard has refused the plan with this code.
+    pub(crate) fn has_refusal(&self, code: WireCode) -> bool {
+        self.refusals.iter().any(|refusal| refusal.error.code == code)
+    }
+
+    /// Whether a refusal stops a request with this intent.
+    pub(crate) fn stops(&self, intent: Intent) -> bool {
+        self.refusals.iter().any(|refusal| refusal.kind.stops(intent))
+    }
+
+    /// Fails with the first refusal that stops a request with this intent.
+    pub(in crate::deploy) fn enforce(mut self, intent: Intent) -> Result<Self, ControlError> {
+        match self.refusals.iter().position(|refusal| refusal.kind.stops(intent)) {
+            Some(first) => Err(self.refusals.swap_remove(first).error),
+            None => Ok(self),
+        }
+    }
+
+    /// The warnings that the answer to a request with this intent has.
+    pub(in crate::deploy) fn warnings(&self, intent: Intent) -> impl Iterator<Item = &Diagnostic> {
+        let is_shown = move |warning: &&PlanWarning| intent != Intent::Run || !warning.is_about_start;
+        self.warnings.iter().filter(is_shown).map(|warning| &warning.diagnostic)
+    }
+
+    /// Removes the refusals, and returns those that a preview lists.
+    pub(super) fn take_listed_refusals(&mut self) -> Vec<Failure> {
+        let listed = self.refusals.drain(..).filter(|refusal| refusal.kind.is_listed());
+        listed.map(|refusal| with_diagnostics(refusal.error)).collect()
+    }
+}
+
+fn with_diagnostics(mut error: ControlError) -> Failure {
+    let diagnostics = std::mem::take(&mut error.diagnostics);
+    let mut failure = Failure::from(error);
+    if !diagnostics.is_empty() {
+        failure.meta.get_or_insert_default()[REFUSAL_DIAGNOSTICS] = serde_json::json!(diagnostics);
+    }
+    failure
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_core_model::{DiagnosticCode, Path};
+
+    fn refused_for(kinds: &[RefusalKind]) -> Assessment {
+        let mut assessment = Assessment::default();
+        for kind in kinds {
+            assessment.refuse(*kind, ControlError::validation(format!("{kind:?}")));
+        }
+        assessment
+    }
+
+    #[test]
+    fn each_intent_fails_with_the_first_refusal_that_stops_it() {
+        use RefusalKind::{Blocked, Foreseen, NeedsApproval, NeedsFlag, Rejected};
+        let error = |intent| {
+            let assessment = refused_for(&[Foreseen, NeedsApproval, Blocked, Rejected, NeedsFlag]);
+            assessment.enforce(intent).err().map(|error| error.message)
+        };
+        assert_eq!(error(Intent::Preview), None);
+        assert_eq!(error(Intent::Save).as_deref(), Some("NeedsFlag"));
+        assert_eq!(error(Intent::Review).as_deref(), Some("Rejected"));
+        assert_eq!(error(Intent::Run).as_deref(), Some("NeedsApproval"));
+
+        let listed =
+            refused_for(&[Foreseen, NeedsApproval, Blocked, Rejected, NeedsFlag]).take_listed_refusals();
+        let messages: Vec<_> = listed.iter().map(|failure| failure.message.as_str()).collect();
+        assert_eq!(messages, ["Foreseen", "Blocked", "Rejected"]);
+    }
+
+    #[test]
+    fn a_run_leaves_out_the_advice_about_starting_it() {
+        let warning = |message| Diagnostic::warning(DiagnosticCode::InvalidValue, Path::root(), message);
+        let mut assessment = Assessment::default();
+        assessment.warn_before_start(warning("before"));
+        assessment.warn([warning("always")]);
+        let shown =
+            |intent| assessment.warnings(intent).map(|found| found.message.as_str()).collect::<Vec<_>>();
+        assert_eq!(shown(Intent::Preview), ["before", "always"]);
+        assert_eq!(shown(Intent::Run), ["always"]);
+    }
+}

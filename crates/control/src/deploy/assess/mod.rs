@@ -1,0 +1,197 @@
+//! Judges a prepared plan, once, whatever its request then does with it.
+//!
+//! **Architecture invariant:** only [`Assessor::assess`] creates an [`AssessedPlan`], and only an `AssessedPlan` can be
+//! shown or started. No front end, saved plan, state edit or stack policy can therefore bypass a guard.
+
+pub(super) mod assessment;
+pub(super) mod attempts;
+pub(super) mod decisions;
+pub(super) mod overwrite;
+pub(super) mod prepared;
+pub(super) mod relabelled;
+
+use super::{
+    AffectedStacks, Assessment, Assessor, Clearance, DeniedAction, Intent, Overwrite, Places, PlanChange,
+    PreparedPlan, RequestOptions, ResourceDrift, guards,
+};
+use crate::ControlError;
+use async_trait::async_trait;
+use formwork_core_model::{Diagnostic, Failure, Plan, PlanHash};
+use futures_util::future::BoxFuture;
+use std::sync::Arc;
+
+/// The request that a plan was made for.
+#[derive(Clone, Copy)]
+pub(crate) struct AssessRequest<'a> {
+    /// The caller.
+    pub(crate) clearance: &'a Clearance,
+    pub(crate) options: &'a RequestOptions,
+    pub(crate) intent: Intent,
+}
+
+/// The checks that need a front end's source or records, which the pipeline does not know. Two entries of the list of
+/// guards call them.
+#[async_trait]
+pub(crate) trait FrontEndChecks: Sync {
+    /// Checks that the plan does no more than its request asks for. The plan has passed the safety laws.
+    async fn check_request(&self, _: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
+        Ok(())
+    }
+
+    /// Finds what keeps the plan from running now. The caller's permissions and the approved hash have been checked.
+    async fn check_blockers(&self, _: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
+        Ok(())
+    }
+}
+
+/// A front end that only has warnings to add.
+pub(crate) struct FrontEndWarnings(pub(crate) Vec<Diagnostic>);
+
+#[async_trait]
+impl FrontEndChecks for FrontEndWarnings {
+    async fn check_request(
+        &self,
+        _: &GuardContext<'_>,
+        assessment: &mut Assessment,
+    ) -> Result<(), ControlError> {
+        assessment.warn(self.0.iter().cloned());
+        Ok(())
+    }
+}
+
+/// Everything that a guard may look at.
+pub(crate) struct GuardContext<'a> {
+    /// The steps. The same as `prepared.plan`.
+    pub(crate) plan: &'a Plan,
+    /// The plan with the rows and observations that it was made from.
+    pub(crate) prepared: &'a PreparedPlan,
+    /// The caller.
+    pub(crate) clearance: &'a Clearance,
+    pub(crate) options: &'a RequestOptions,
+    /// A guard should find the same for every intent: the kind of a refusal decides which requests it stops.
+    pub(crate) intent: Intent,
+    /// The store, the plugins and the earlier stages.
+    pub(super) assessor: &'a Assessor,
+    pub(super) front_end: &'a dyn FrontEndChecks,
+}
+
+/// A plan with its assessment.
+pub(crate) struct AssessedPlan<'a> {
+    pub(super) prepared: PreparedPlan,
+    pub(super) request: AssessRequest<'a>,
+    pub(super) assessment: Assessment,
+}
+
+/// A plan as the answer to a request shows it.
+#[derive(Clone, Debug)]
+pub(crate) struct ShownPlan {
+    pub(crate) plan: Arc<Plan>,
+    pub(crate) hash: PlanHash,
+    pub(crate) changes: Vec<PlanChange>,
+    pub(crate) warnings: Vec<Diagnostic>,
+    pub(crate) drift: Vec<ResourceDrift>,
+    pub(crate) unauthorized: Vec<DeniedAction>,
+    /// The errors that its run would end with. Empty once it has started.
+    pub(crate) refusals: Vec<Failure>,
+    pub(crate) stacks: AffectedStacks,
+}
+
+/// A plan that is not started, with what is needed to save it.
+pub(crate) struct Preview {
+    pub(crate) shown: ShownPlan,
+    pub(crate) prepared: PreparedPlan,
+    /// Where its targets lead.
+    pub(crate) places: Places,
+}
+
+impl Assessor {
+    /// Runs the guards over a plan. Nothing is changed, apart from the audit record of a denied permission.
+    ///
+    /// # Errors
+    /// That of the first guard which finds the plan not even worth showing, such as `FORBIDDEN`, or `VALIDATION_FAILED`
+    /// with a diagnostic for each violation of a safety law.
+    pub(crate) fn assess<'s, 'a: 's>(
+        &'s self,
+        mut prepared: PreparedPlan,
+        request: AssessRequest<'a>,
+        front_end: &'s dyn FrontEndChecks,
+    ) -> BoxFuture<'s, Result<AssessedPlan<'a>, ControlError>> {
+        Box::pin(async move {
+            self.observe_unsettled(request.clearance, &mut prepared).await?;
+            let mut assessment = Assessment::default();
+            guards::run_all(&self.context(&prepared, request, front_end), &mut assessment).await?;
+            Ok(AssessedPlan { prepared, request, assessment })
+        })
+    }
+
+    /// The refusals that the stored state alone gives for a saved plan. Showing one contacts no target, so this is no
+    /// assessment: applying it makes one.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub(crate) async fn refusals_from_state(
+        &self,
+        prepared: &PreparedPlan,
+        request: AssessRequest<'_>,
+    ) -> Result<Vec<Failure>, ControlError> {
+        let front_end = FrontEndWarnings(Vec::new());
+        let mut assessment = Assessment::default();
+        guards::run_on_state(&self.context(prepared, request, &front_end), &mut assessment).await?;
+        Ok(assessment.take_listed_refusals())
+    }
+
+    fn context<'a>(
+        &'a self,
+        prepared: &'a PreparedPlan,
+        request: AssessRequest<'a>,
+        front_end: &'a dyn FrontEndChecks,
+    ) -> GuardContext<'a> {
+        let AssessRequest { clearance, options, intent } = request;
+        GuardContext { plan: &prepared.plan, prepared, clearance, options, intent, assessor: self, front_end }
+    }
+}
+
+impl GuardContext<'_> {
+    /// The drift that the plan would overwrite.
+    pub(crate) async fn overwrites(&self) -> Result<Vec<Overwrite>, ControlError> {
+        self.assessor.overwrites(self.prepared).await
+    }
+}
+
+impl AssessedPlan<'_> {
+    /// The plan as it is shown, saved or submitted.
+    ///
+    /// # Errors
+    /// The first refusal that stops the request.
+    pub(crate) fn preview(self) -> Result<Preview, ControlError> {
+        let Self { prepared, request, assessment } = self;
+        let mut assessment = assessment.enforce(request.intent)?;
+        let shown = ShownPlan::take(&prepared, &mut assessment, request.intent);
+        Ok(Preview { shown, prepared, places: assessment.facts.places })
+    }
+
+    pub(crate) fn intent(&self) -> Intent {
+        self.request.intent
+    }
+
+    pub(crate) fn plan(&self) -> &Plan {
+        &self.prepared.plan
+    }
+}
+
+impl ShownPlan {
+    /// Takes all but the facts out of an assessment.
+    pub(super) fn take(prepared: &PreparedPlan, assessment: &mut Assessment, intent: Intent) -> Self {
+        let refusals = if intent == Intent::Run { Vec::new() } else { assessment.take_listed_refusals() };
+        Self {
+            plan: Arc::clone(&prepared.plan),
+            hash: prepared.hash,
+            changes: std::mem::take(&mut assessment.changes),
+            warnings: prepared.warnings.iter().chain(assessment.warnings(intent)).cloned().collect(),
+            drift: std::mem::take(&mut assessment.drift),
+            unauthorized: std::mem::take(&mut assessment.unauthorized),
+            refusals,
+            stacks: std::mem::take(&mut assessment.stacks),
+        }
+    }
+}

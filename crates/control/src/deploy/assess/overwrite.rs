@@ -1,0 +1,175 @@
+//! Finds the changes that were made outside Formwork and that a plan would overwrite.
+//!
+//! A plan is how users see their drift, so it is no error here. The front end refuses to start it without a flag.
+
+use super::attempts::Attempts;
+use crate::deploy::{Assessor, PreparedPlan};
+use crate::{ControlError, DriftChange, DriftFound, ResourceDrift};
+use formwork_core_model::{
+    Action, Catalog as _, Certainty, DeletionPolicy, IntentKind, Json, Label, Observation, Patch, PatchOp,
+    Path, Planned, Row, RowId, RowRef, StackId, Step, Stored, StoredLeaf, TypeName, Unabsorbed, digest_of,
+    same,
+};
+use formwork_planner::{changed_secrets, unabsorbed};
+
+use std::collections::BTreeMap;
+
+/// The stack, type and label of a resource.
+pub(crate) type ResourceKey = (StackId, TypeName, Label);
+
+/// The resource that a step is for.
+pub(crate) fn key_of(step: &Step) -> ResourceKey {
+    (step.stack.clone(), step.type_name.clone(), step.label.clone())
+}
+
+/// Drift that a plan would overwrite.
+#[derive(Clone, Debug)]
+pub(crate) struct Overwrite {
+    /// The resource, as the plan names it.
+    pub(crate) resource: ResourceKey,
+    pub(crate) drift: ResourceDrift,
+    /// Whether a part of it is outside the declaration, so that nothing in the source asks for its loss.
+    pub(crate) is_undeclared: bool,
+}
+
+impl Assessor {
+    /// The drift that a plan would overwrite. Drift is left out if nothing of it would be lost: the plan leaves the
+    /// object alone, the declaration agrees with the live value, or the change is Formwork's own.
+    pub(in crate::deploy) async fn overwrites(
+        &self,
+        prepared: &PreparedPlan,
+    ) -> Result<Vec<Overwrite>, ControlError> {
+        let attempts = self.attempts(prepared).await?;
+        let mut effects: BTreeMap<&RowId, Vec<&Step>> = BTreeMap::new();
+        let recreated = super::relabelled::recreated(prepared);
+        for step in &prepared.plan.steps {
+            if let RowRef::Existing(row) = &step.row
+                && (writes(step) || recreated.contains(&step.id))
+            {
+                effects.entry(row).or_default().push(step);
+            }
+        }
+        let touched = prepared.rows.iter().filter_map(|row| Some((row, effects.get(&row.id)?)));
+        let found = touched.filter_map(|(row, steps)| {
+            self.overwrite(row, prepared.observed.get(&row.id)?, steps, &attempts)
+        });
+        Ok(found.collect())
+    }
+
+    /// The part of an object's drift that these steps overwrite, if any.
+    fn overwrite(
+        &self,
+        row: &Row,
+        seen: &Observation,
+        steps: &[&Step],
+        attempts: &Attempts,
+    ) -> Option<Overwrite> {
+        // The other steps of a replacement only make room for it.
+        let replacing = steps.iter().position(|step| step.action == Action::Replace);
+        let steps = replacing.map_or(steps, |at| &steps[at..=at]);
+        let first = steps.first()?;
+        let seen = &*self.describer.quietly_for(first, row, seen);
+        let undeclared: Vec<_> =
+            self.describer.reverted(first, row, seen).into_iter().map(|it| it.name).collect();
+        let mut drift = self.describer.row_drift(row, seen, &undeclared)?;
+        let mut is_undeclared = false;
+        match &mut drift.found {
+            DriftFound::Gone if is_expected_to_be_gone(row) => return None,
+            DriftFound::Changed(_) if leaves_object_behind(first, !undeclared.is_empty()) => return None,
+            DriftFound::Changed(changes) => {
+                let is_group = self.catalog.is_group(&first.type_name);
+                let is_reverted =
+                    |it: &DriftChange| is_group || undeclared.iter().any(|name| Path::of([name]) == it.path);
+                let is_lost =
+                    |it: &DriftChange| steps.iter().any(|step| !self.keeps_live_value(step, row, seen, it));
+                let is_own = |it: &DriftChange| {
+                    is_own_change(row, seen, &it.path) || self.is_attempted(row, seen, &it.path, attempts)
+                };
+                changes.retain(|it| !is_own(it) && (is_reverted(it) || is_lost(it)));
+                if changes.is_empty() {
+                    return None;
+                }
+                is_undeclared = changes.iter().any(is_reverted);
+            }
+            DriftFound::Gone | DriftFound::Unreadable(_) => {}
+        }
+        Some(Overwrite { resource: key_of(first), drift, is_undeclared })
+    }
+
+    /// Whether a live value of an unready object may be that of a write which failed to become ready.
+    fn is_attempted(&self, row: &Row, seen: &Observation, path: &Path, attempts: &Attempts) -> bool {
+        let (true, Some(object), Observation::Present { properties, .. }) =
+            (row.is_unready(), &row.current, seen)
+        else {
+            return false;
+        };
+        let (Some(sent), Some(rules)) = (attempts.get(&row.id), self.catalog.get(&object.type_name)) else {
+            return true;
+        };
+        let explains = |after: &Planned| {
+            let open = unabsorbed(rules.schema(), rules.capabilities(), object, properties, after);
+            after.at(path).is_some_and(|it| it.as_plain().is_none())
+                || open.iter().all(|property| Path::of([&property.name]) != *path)
+        };
+        sent.iter().any(explains)
+    }
+
+    /// Whether a step keeps a drifted property's live value. False if that cannot be determined, as for a secret.
+    fn keeps_live_value(&self, step: &Step, row: &Row, seen: &Observation, change: &DriftChange) -> bool {
+        let (Action::Update | Action::Replace, Some(after)) = (&step.action, &step.after) else {
+            return false;
+        };
+        if let (Some(object), Observation::Present { properties, .. }) = (&row.current, seen)
+            && let Some(secret) = changed_secrets(object, properties).iter().find(|it| it.path == change.path)
+        {
+            return crate::deploy::describe::drift::is_declared_away(secret, after);
+        }
+        let Some(declared) = after.at(&change.path) else {
+            return change.is.as_ref().is_none_or(Json::is_null) || leaves_to_provider(step, &change.path);
+        };
+        // A property that once held a secret is observed only as a digest, even if it is now plain.
+        if let (Some(declared), Observation::Present { properties, .. }) = (declared.as_plain(), seen)
+            && let Some(Stored::Leaf(StoredLeaf::Digest(digest))) = properties.at(&change.path)
+        {
+            return digest == digest_of(&self.key, declared);
+        }
+        let Some(Unabsorbed::Changed(open)) = self.describer.unabsorbed(step, row, seen) else { return true };
+        open.iter().all(|property| Path::of([&property.name]) != change.path)
+    }
+}
+
+/// Whether an update leaves a property that is no longer declared as it is.
+fn leaves_to_provider(step: &Step, path: &Path) -> bool {
+    step.action == Action::Update
+        && final_patch(step).is_some_and(|patch| patch.iter().all(|change| !path.contains(&change.path)))
+}
+
+fn final_patch(step: &Step) -> Option<&[PatchOp]> {
+    if let Patch::Final(patch) = &step.patch { Some(patch) } else { None }
+}
+
+/// Whether a step overwrites the object of its row.
+fn writes(step: &Step) -> bool {
+    matches!(step.action, Action::Create | Action::Update | Action::Replace | Action::Delete { .. })
+}
+
+/// Whether an interrupted operation was deleting the object, or it is the remains of a failed create.
+fn is_expected_to_be_gone(row: &Row) -> bool {
+    row.intent.as_ref().is_some_and(|intent| intent.kind == IntentKind::Delete)
+        || row.current.as_ref().is_some_and(|object| object.certainty == Certainty::Tainted)
+}
+
+/// Whether a replacement retains the old object with its drift, and the drift is not what causes it.
+fn leaves_object_behind(step: &Step, has_undeclared_drift: bool) -> bool {
+    step.action == Action::Replace
+        && step.deletion_policy == DeletionPolicy::Retain
+        && !has_undeclared_drift
+        && final_patch(step).is_some_and(|patch| patch.iter().all(|it| !(it.drift && it.immutable)))
+}
+
+/// Whether a live value is the one that an interrupted update sent.
+fn is_own_change(row: &Row, seen: &Observation, path: &Path) -> bool {
+    let (Some(intent), Observation::Present { properties, .. }) = (&row.intent, seen) else { return false };
+    let [sent, live] = [&intent.sent, properties].map(|it| it.at(path).unwrap_or_default().comparable());
+    intent.kind == IntentKind::Update && same(&sent, &live)
+}

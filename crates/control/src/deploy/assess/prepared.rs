@@ -1,0 +1,152 @@
+//! A plan whose steps are final, with everything that judging and starting it needs.
+
+use crate::ControlError;
+use crate::deploy::history::Notes;
+use crate::deploy::{Assessor, Places, ResourceKey, StackConventions};
+use crate::state_edit::StateEdit;
+use formwork_core_model::{
+    Action, Diagnostic, InputLeaf, InputPart, Json, Observation, Plan, PlanHash, Row, RowId, Secret,
+    SecretSlots, SlotId, WireCode,
+};
+use formwork_planner::{PartialText, PlanOutput};
+use formwork_store_core::ObjectWrite;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// A front end's result. It can be neither shown nor started until it is assessed, and cannot change afterwards.
+#[derive(Debug)]
+pub(crate) struct PreparedPlan {
+    pub(crate) plan: Arc<Plan>,
+    /// The hash that users approve. For a new formation, it is that of the plan with the placeholder id and name.
+    pub(crate) hash: PlanHash,
+    pub(crate) secrets: SecretSlots,
+    /// The rows that the plan was made from.
+    pub(crate) rows: Vec<Row>,
+    pub(crate) observed: BTreeMap<RowId, Observation>,
+    /// The warnings of planning.
+    pub(crate) warnings: Vec<Diagnostic>,
+    /// The strings that can be shown in part, in the order of their rows.
+    pub(crate) partial_texts: Vec<PartialText>,
+    /// The writes to the front end's own records, which begin with the operation.
+    pub(crate) records: Vec<ObjectWrite>,
+    /// The facts about its source that the history keeps.
+    pub(crate) notes: Notes,
+    /// The places that planning has checked, or that a saved plan was made for.
+    pub(crate) known_places: Places,
+    /// The resources that may adopt an object only as it is: discovery found it, and the source does not import it.
+    pub(crate) adopt_unchanged: BTreeSet<ResourceKey>,
+    /// The command, if it only edits the state.
+    pub(crate) state_edit: Option<StateEdit>,
+    /// Whether it restores a stack or reaps a target, with no user to read it.
+    pub(crate) is_unattended: bool,
+    /// Whether the decisions about unknown outcomes are given only when it is applied, as for a plan file.
+    pub(crate) takes_decisions_later: bool,
+}
+
+impl PreparedPlan {
+    /// A plan with the rows that it was made from, and nothing else.
+    pub(crate) fn new(plan: Arc<Plan>, hash: PlanHash, rows: Vec<Row>) -> Self {
+        Self {
+            plan,
+            hash,
+            secrets: SecretSlots::new(),
+            rows,
+            observed: BTreeMap::new(),
+            warnings: Vec::new(),
+            partial_texts: Vec::new(),
+            records: Vec::new(),
+            notes: Notes::default(),
+            known_places: Places::default(),
+            adopt_unchanged: BTreeSet::new(),
+            state_edit: None,
+            is_unattended: false,
+            takes_decisions_later: false,
+        }
+    }
+
+    pub(in crate::deploy) fn is_of_formation(&self, conventions: &dyn StackConventions) -> bool {
+        self.plan.stacks.iter().any(|stack| !conventions.shares_targets(&stack.id))
+    }
+
+    /// Whether running it starts an operation. A deploy always does, since it stores its template.
+    pub(in crate::deploy) fn needs_operation(&self, conventions: &dyn StackConventions) -> bool {
+        let has_work = self.plan.steps.iter().any(|step| step.action != Action::NoOp);
+        has_work || !self.records.is_empty() || self.is_of_formation(conventions)
+    }
+}
+
+impl Assessor {
+    /// Completes the output of the planner with the stored secrets that the plan sends again.
+    ///
+    /// # Errors
+    /// `SECRET_NOT_DECRYPTABLE`.
+    pub(crate) async fn prepare(
+        &self,
+        output: PlanOutput,
+        rows: Vec<Row>,
+    ) -> Result<PreparedPlan, ControlError> {
+        let PlanOutput { plan, mut secrets, warnings, partial_texts } = output;
+        self.add_row_secrets(&plan, &rows, &mut secrets).await?;
+        let hash = plan.hash();
+        let warnings = warnings.iter().cloned().collect();
+        Ok(PreparedPlan { secrets, warnings, partial_texts, ..PreparedPlan::new(Arc::new(plan), hash, rows) })
+    }
+
+    /// Adds the plaintexts of the secrets that rows store and that the plan sends again.
+    async fn add_row_secrets(
+        &self,
+        plan: &Plan,
+        rows: &[Row],
+        secrets: &mut SecretSlots,
+    ) -> Result<(), ControlError> {
+        let mut wanted = wanted_slots(plan);
+        wanted.retain(|slot| !secrets.contains_key(slot));
+        if wanted.is_empty() {
+            return Ok(());
+        }
+        for row in rows {
+            for (slot, sealed) in self.reader.row_slots(&row.id).await? {
+                if wanted.remove(&slot) {
+                    let aad = format!("row:{}:{slot}", row.id);
+                    secrets.insert(slot, open_json(&self.key, aad.as_bytes(), &sealed)?);
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn open_json(
+    key: &formwork_core_model::InstanceKey,
+    aad: &[u8],
+    sealed: &formwork_core_model::Sealed,
+) -> Result<Secret<Json>, ControlError> {
+    let refused = || {
+        ControlError::new(
+            WireCode::SecretNotDecryptable,
+            "A stored secret cannot be decrypted with this instance key.",
+        )
+    };
+    let opened = key.open(aad, sealed).map_err(|_| refused())?;
+    serde_json::from_slice(opened.expose()).map(Secret::new).map_err(|_| refused())
+}
+
+/// The slots that a plan's inputs name.
+fn wanted_slots(plan: &Plan) -> BTreeSet<SlotId> {
+    let mut wanted = BTreeSet::new();
+    for inputs in plan.steps.iter().filter_map(|step| step.inputs.as_ref()) {
+        inputs.for_each_leaf(&mut |_, leaf| match leaf {
+            InputLeaf::Secret { slot, .. } => {
+                wanted.insert(slot.clone());
+            }
+            InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => {
+                wanted.extend(parts.iter().filter_map(|part| match part {
+                    InputPart::Secret { slot, .. } => Some(slot.clone()),
+                    _ => None,
+                }));
+            }
+            InputLeaf::Ref(_) | InputLeaf::Kept(_) => {}
+        });
+    }
+    wanted
+}

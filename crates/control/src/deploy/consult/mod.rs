@@ -1,0 +1,68 @@
+//! Plans in rounds when providers must be consulted: the planner returns its questions, the engine asks them in
+//! parallel, and the planner runs again. Each round settles at least one more resource, and a plan without changes
+//! needs only one.
+
+pub(super) mod provider_checks;
+pub(super) mod provider_validation;
+pub(super) mod shown_reads;
+
+use super::consult::shown_reads::TargetRead;
+use super::{Clearance, Consultant};
+use crate::ControlError;
+use formwork_core_model::Diagnostics;
+use formwork_engine::{AskRequest, FreshPrivate};
+use formwork_planner::{Opinions, PlanOutput, PlanRequest, Round, plan_with};
+use std::sync::Arc;
+
+/// The providers' answers during one planning.
+#[derive(Debug, Default)]
+pub(crate) struct Consultation {
+    pub(crate) opinions: Opinions,
+    /// The private bytes that came with observations, imports and data sources.
+    pub(crate) fresh: Arc<FreshPrivate>,
+    target_reads: Vec<TargetRead>,
+}
+
+impl Consultant {
+    /// Plans until no question is open. The inner error is the planner's.
+    ///
+    /// # Errors
+    /// `RATE_LIMITED`.
+    pub(crate) async fn consult(
+        &self,
+        p: &Clearance,
+        request: &PlanRequest<'_>,
+        consultation: &mut Consultation,
+    ) -> Result<Result<PlanOutput, Diagnostics>, ControlError> {
+        loop {
+            let Round { mut result, questions } = plan_with(request, &consultation.opinions);
+            if questions.is_empty() {
+                if let Ok(PlanOutput { plan, secrets, warnings, .. }) = &mut result {
+                    warnings.extend(formwork_platform::models::ignored_temperatures(request.desired));
+                    consultation.fresh.hand_over(plan, secrets);
+                }
+                return Ok(result);
+            }
+            drop(result);
+            self.host
+                .demand_host_for_questions(p, &request.desired.project, (&questions, request.rows))
+                .await?;
+            let asked = AskRequest {
+                project: &request.desired.project,
+                actor: &p.actor,
+                trace: p.trace.as_deref(),
+                questions: &questions,
+                rows: request.rows,
+                types: request.catalog,
+                fresh: &consultation.fresh,
+            };
+            let answers = self.handler_limits.enter(&p.owner)?.look(self.engine.ask(asked)).await;
+            consultation.opinions.answers.extend(answers);
+            for question in &questions {
+                let Some(opinion) = consultation.opinions.answers.get(&question.key) else { continue };
+                let read = TargetRead::of(request.desired, (question, opinion), &consultation.fresh);
+                consultation.target_reads.extend(read);
+            }
+        }
+    }
+}

@@ -1,0 +1,107 @@
+//! Has Terraform providers validate declarations. They are started for that, but get no target and read nothing.
+
+use super::provider_checks::{PARALLEL, display_message, failed, secrets_of};
+use crate::deploy::Consultant;
+use crate::deploy::target_replacement::is_target;
+use crate::{ControlError, Principal};
+use formwork_core_model::{
+    Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Path,
+    ResourceDesired, Secret, Tree,
+};
+use formwork_plugin::{PropertyProblem, ResourcePlugin, ValidateRequest};
+use futures_util::future::BoxFuture;
+use futures_util::stream::{self, StreamExt as _};
+use std::convert::Infallible;
+
+impl Consultant {
+    /// The providers' objections to the resources, data sources and targets that they serve. Call it only for valid
+    /// declarations and an authorised caller.
+    ///
+    /// # Errors
+    /// `FORBIDDEN` if the caller may not start one of the providers; a provider's failure to answer; `RATE_LIMITED`.
+    pub(crate) async fn ask_providers(
+        &self,
+        p: &Principal,
+        desired: &Desired,
+    ) -> Result<Diagnostics, ControlError> {
+        let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
+        let asked: Vec<_> =
+            resources.filter_map(|it| Some((it, self.catalog.provider_of(&namespace_of(it)?)?))).collect();
+        for (resource, plugin) in &asked {
+            self.host.demand_host_to_validate(p, resource, plugin.namespace()).await?;
+        }
+        let slot = self.handler_limits.enter(&p.owner)?;
+        let mut answers: Vec<BoxFuture<'_, Result<Vec<Diagnostic>, ControlError>>> = Vec::new();
+        for (resource, plugin) in asked {
+            answers.push(Box::pin(slot.call(self.objections(&**plugin, resource))));
+        }
+        let (mut answers, mut all) = (stream::iter(answers).buffered(PARALLEL), Diagnostics::default());
+        while let Some(found) = answers.next().await {
+            all.extend(found?);
+        }
+        all.locate(|diagnostic| desired.source_map.place(&diagnostic.path));
+        Ok(all)
+    }
+
+    async fn objections(
+        &self,
+        plugin: &dyn ResourcePlugin,
+        resource: &ResourceDesired,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let base = if is_target(resource) { Path::of(["config"]) } else { Path::root() };
+        let (Some(declared), Some(rules)) =
+            (resource.properties.at(&base), self.catalog.get(&resource.type_name))
+        else {
+            return Ok(Vec::new());
+        };
+        let declared = first_values(&declared);
+        let (redactor, secret_paths) = secrets_of(&declared, rules.schema());
+        let request = ValidateRequest {
+            resource_type: resource.type_name.clone(),
+            label: resource.label.clone(),
+            properties: Secret::new(with_unknown(&declared)),
+            secret_paths,
+        };
+        let problems = plugin.validate(request).await.map_err(|error| failed(error, resource, &redactor))?;
+        // A forma's target has its own keys in the source.
+        let is_of_forma = is_target(resource) && resource.properties_path == resource.path;
+        let base = if is_of_forma { Path::of(["Config"]) } else { base };
+        let diagnostic = |PropertyProblem { path, message }: PropertyProblem| {
+            let label = &resource.label;
+            let subject = if path.is_root() { label.to_string() } else { format!("{label}.{path}") };
+            let message = display_message(&format!("`{subject}`: {message}"), &redactor);
+            let path = resource.properties_path.join(&base).join(&path);
+            Diagnostic::error(DiagnosticCode::InvalidValue, path, message)
+        };
+        Ok(problems.into_iter().map(diagnostic).collect())
+    }
+}
+
+fn namespace_of(resource: &ResourceDesired) -> Option<String> {
+    if is_target(resource) {
+        return Some(resource.properties.at(&Path::of(["namespace"]))?.into_plain()?.as_str()?.to_owned());
+    }
+    Some(resource.type_name.as_str().split_once("::")?.0.to_owned())
+}
+
+/// A declaration with the value that each `setOnce` has at its first apply.
+fn first_values(declared: &Expr) -> Expr {
+    let Ok(first) = declared.try_map::<_, Infallible>(&mut |_, leaf| {
+        Ok(Some(match leaf {
+            ExprLeaf::Once(value) => first_values(value),
+            other => Expr::Leaf(other.clone()),
+        }))
+    });
+    first.unwrap_or_default()
+}
+
+/// A declaration with its secrets, and a mark for each value that depends on the state.
+fn with_unknown(declared: &Expr) -> Json {
+    let Ok(filled) = declared.try_map::<Infallible, Infallible>(&mut |_, leaf| {
+        Ok(Some(Tree::Plain(match leaf {
+            ExprLeaf::Secret(secret) => secret.expose().clone(),
+            _ => ValidateRequest::UNKNOWN.into(),
+        })))
+    });
+    filled.and_then(Tree::into_plain).unwrap_or_default()
+}

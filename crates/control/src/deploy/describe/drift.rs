@@ -1,0 +1,259 @@
+//! Compares an observed object with what was last applied.
+
+use crate::deploy::Describer;
+use formwork_core_model::group::{RESOURCES, is_group};
+use formwork_core_model::{
+    Action, Amend, Amendment, Catalog as _, DriftedProperty, Json, Lifecycle, NativeId, Observation, Patch,
+    PatchOp, Path, Place, Planned, Row, RowId, Segment, Step, Stored, Timestamp, TypeName, Unabsorbed, mask,
+};
+use formwork_planner::{IgnoredChanges, changed_secrets, drift, observed_as_declared, unabsorbed};
+use std::borrow::Cow;
+use std::sync::Arc;
+
+/// An object that drifted, or could not be read.
+#[derive(Clone, Debug)]
+pub struct ResourceDrift {
+    /// Its row.
+    pub row: RowId,
+    /// The resource's logical id.
+    pub logical_id: String,
+    /// Its type.
+    pub resource_type: TypeName,
+    /// The object.
+    pub physical_resource_id: NativeId,
+    /// The kind of drift.
+    pub found: DriftFound,
+    /// The last time that the object was seen unchanged.
+    pub changed_after: Option<Timestamp>,
+    /// When a sync first saw the change.
+    pub first_seen: Option<Timestamp>,
+    /// Where it was declared when it was last applied.
+    pub place: Option<Place>,
+}
+
+/// The kind of drift.
+#[derive(Clone, Debug)]
+pub enum DriftFound {
+    /// Its properties changed.
+    Changed(Vec<DriftChange>),
+    /// It no longer exists.
+    Gone,
+    /// It could not be read, for this reason.
+    Unreadable(String),
+}
+
+/// A property that was changed out of band, secrets masked.
+#[derive(Clone, Debug)]
+pub struct DriftChange {
+    /// The property's path.
+    pub path: Path,
+    /// The value after the last deploy; `None` if it was not set.
+    pub was: Option<Json>,
+    /// The live value; `None` if it is not set.
+    pub is: Option<Json>,
+}
+
+impl Describer {
+    /// An observation of a row's object without some ignored changes.
+    pub(crate) fn quietly<'o>(
+        &self,
+        ignored: Option<&IgnoredChanges>,
+        row: &Row,
+        seen: &'o Observation,
+    ) -> Cow<'o, Observation> {
+        let (Some(ignored), Some(object)) = (ignored, &row.current) else { return Cow::Borrowed(seen) };
+        let mut seen = seen.clone();
+        if let Observation::Present { properties, .. } = &mut seen {
+            let rules = self.catalog.get(&object.type_name);
+            *properties =
+                ignored.as_answered(rules.as_ref().map(|it| &**it.schema()), properties, &object.echo);
+        }
+        Cow::Owned(seen)
+    }
+
+    /// An observation without the changes that a step ignores. A path counts from the plan that adds it.
+    pub(in crate::deploy) fn quietly_for<'o>(
+        &self,
+        step: &Step,
+        row: &Row,
+        seen: &'o Observation,
+    ) -> Cow<'o, Observation> {
+        self.quietly(self.ignored_by(step).as_ref(), row, seen)
+    }
+
+    /// The changes that a step ignores, by itself or through its provider.
+    fn ignored_by(&self, step: &Step) -> Option<IgnoredChanges> {
+        IgnoredChanges::of(&step.metadata).or_else(|| {
+            let paths = step.after.as_ref()?.at(&Path::of([Lifecycle::PROPERTY]))?;
+            let rules = self.catalog.get(&step.type_name)?;
+            IgnoredChanges::of_provider(&paths.masked()).filter(|_| Lifecycle::is_left_to_provider(&*rules))
+        })
+    }
+
+    /// The drift of a step's object that its declaration does not already contain, if any.
+    pub(crate) fn unabsorbed(&self, step: &Step, row: &Row, observation: &Observation) -> Option<Unabsorbed> {
+        let (object, declared) = (row.current.as_ref()?, step.after.as_ref()?);
+        if !step.action.has_effect() || object.type_name != step.type_name {
+            return None;
+        }
+        let observation = &*self.quietly_for(step, row, observation);
+        match observation {
+            Observation::Failed { .. } => None,
+            Observation::Gone { .. } => Some(Unabsorbed::Gone),
+            Observation::Present { properties, .. } => {
+                if self.catalog.is_group(&object.type_name) {
+                    let open = self.reverted(step, row, observation);
+                    return (!open.is_empty()).then_some(Unabsorbed::Changed(open));
+                }
+                let rules = self.catalog.get(&object.type_name)?;
+                let as_declared = rules.abilities().plans.then(|| observed_as_declared(object, properties));
+                let seen = as_declared.as_ref().unwrap_or(properties);
+                let mut open = match self.ignored_by(step) {
+                    Some(ignored) => {
+                        ignored.unabsorbed(rules.schema(), rules.capabilities(), object, seen, declared)
+                    }
+                    None => unabsorbed(rules.schema(), rules.capabilities(), object, seen, declared),
+                };
+                if let (Some(_), Action::Update, Patch::Final(patch)) =
+                    (&as_declared, &step.action, &step.patch)
+                {
+                    // The provider leaves the other properties alone: their values are equivalent, or their changes
+                    // are ignored.
+                    open.retain(|it| patch.iter().any(|change| Path::of([&it.name]).contains(&change.path)));
+                }
+                open.extend(self.reverted(step, row, observation));
+                for change in
+                    changed_secrets(object, properties).iter().filter(|it| !is_declared_away(it, declared))
+                {
+                    add_secret(&mut open, &change.path);
+                }
+                (!open.is_empty()).then_some(Unabsorbed::Changed(open))
+            }
+        }
+    }
+
+    /// The drift of a row's object, if any. `reverted` has the properties whose changes outside the declaration count
+    /// too.
+    pub(in crate::deploy) fn row_drift(
+        &self,
+        row: &Row,
+        observation: &Observation,
+        reverted: &[Arc<str>],
+    ) -> Option<ResourceDrift> {
+        let found = match observation {
+            Observation::Present { properties, .. } => self.changed(row, properties, reverted)?,
+            Observation::Gone { .. } => DriftFound::Gone,
+            Observation::Failed { message, .. } => DriftFound::Unreadable(message.clone()),
+        };
+        self.describe_drift(row, found, reverted)
+    }
+
+    /// Whether the resources of a type are groups of inner objects.
+    pub(crate) fn is_group(&self, type_name: &TypeName) -> bool {
+        self.catalog.is_group(type_name)
+    }
+
+    /// The drift of a row's object that the last sync has recorded. No provider is called.
+    pub(crate) fn recorded_drift(&self, row: &Row) -> Option<ResourceDrift> {
+        let object = row.current.as_ref().filter(|object| object.drifted_since.is_some())?;
+        let (seen, _) = object.observed.as_ref()?;
+        self.describe_drift(row, self.changed(row, seen, &[])?, &[])
+    }
+
+    /// A finding about a row's object, with the times between which it came about.
+    pub(crate) fn describe_drift(
+        &self,
+        row: &Row,
+        found: DriftFound,
+        reverted: &[Arc<str>],
+    ) -> Option<ResourceDrift> {
+        let object = row.current.as_ref()?;
+        let as_applied =
+            object.observed.as_ref().filter(|(seen, _)| self.changed(row, seen, reverted).is_none());
+        Some(ResourceDrift {
+            row: row.id.clone(),
+            logical_id: row.label.to_string(),
+            resource_type: object.type_name.clone(),
+            physical_resource_id: object.native_id.clone(),
+            changed_after: as_applied.map(|(_, at)| *at),
+            first_seen: object.drifted_since.filter(|_| matches!(found, DriftFound::Changed(_))),
+            place: None,
+            found,
+        })
+    }
+
+    fn changed(&self, row: &Row, live: &Stored, reverted: &[Arc<str>]) -> Option<DriftFound> {
+        let object = row.current.as_ref()?;
+        let Some(rules) = self.catalog.get(&object.type_name) else {
+            return Some(DriftFound::Unreadable(format!("The type '{}' is not known.", object.type_name)));
+        };
+        if is_group(&object.type_name, rules.abilities()) {
+            let changes = inner_drift(&object.echo, live, reverted);
+            return (!changes.is_empty()).then_some(DriftFound::Changed(changes));
+        }
+        let ignored = IgnoredChanges::of(row.declared_metadata());
+        let quiet = ignored.map(|it| it.as_answered(Some(&**rules.schema()), live, &object.echo));
+        let live = quiet.as_ref().unwrap_or(live);
+        let as_declared = rules.abilities().plans.then(|| observed_as_declared(object, live));
+        let seen = as_declared.as_ref().unwrap_or(live);
+        let declared = drift(rules.schema(), rules.capabilities(), object, seen, Some(&object.sent));
+        let shown = |change: PatchOp| DriftChange {
+            path: change.path,
+            was: change.before.map(|before| before.masked()),
+            is: change.after.map(|after| after.masked()),
+        };
+        let undeclared = reverted.iter().filter_map(|name| {
+            let path = Path::of([name]);
+            let [was, is] = [&object.echo, live].map(|it| it.at(&path).map(|it| it.masked()));
+            (was != is).then_some(DriftChange { path, was, is })
+        });
+        let secrets = changed_secrets(object, live);
+        let changes: Vec<_> = declared.into_iter().chain(secrets).map(shown).chain(undeclared).collect();
+        (!changes.is_empty()).then_some(DriftFound::Changed(changes))
+    }
+}
+
+/// Whether a secret that was removed outside is certainly no longer declared. A value that is secret as a whole hides its keys.
+pub(in crate::deploy) fn is_declared_away(change: &PatchOp, declared: &Planned) -> bool {
+    let segments = change.path.segments();
+    let mut outer = (1..segments.len()).map(|length| segments[..length].iter().cloned().collect::<Path>());
+    change.after.is_none()
+        && declared.at(&change.path).is_none()
+        && !outer.any(|path| matches!(declared.at(&path), Some(Planned::Leaf(_))))
+}
+
+/// Notes a changed secret, which keeps its property from being absorbed.
+fn add_secret(open: &mut Vec<DriftedProperty>, path: &Path) {
+    let Some(Segment::Key(name)) = path.segments().first() else { return };
+    let amendment = Amendment { path: path.clone(), op: Amend::Replace(mask()) };
+    match open.iter_mut().find(|it| it.name == *name) {
+        Some(property) => property.amendments.push(amendment),
+        None => open.push(DriftedProperty {
+            name: Arc::clone(name),
+            conflict: false,
+            amendments: vec![amendment],
+        }),
+    }
+}
+
+/// The differences of some of a group's objects: each attribute that changed, or the whole object if it is gone.
+fn inner_drift(echo: &Stored, live: &Stored, addresses: &[Arc<str>]) -> Vec<DriftChange> {
+    let mut changes = Vec::new();
+    for address in addresses {
+        let path = Path::of([RESOURCES, &**address]);
+        match [echo, live].map(|it| it.at(&path).map(|it| it.masked())) {
+            [Some(Json::Object(was)), Some(Json::Object(is))] => {
+                let names = was.keys().chain(is.keys().filter(|name| !was.contains_key(*name)));
+                changes.extend(names.filter(|name| was.get(*name) != is.get(*name)).map(|name| {
+                    DriftChange {
+                        path: path.key(name.as_str()),
+                        was: was.get(name).cloned(),
+                        is: is.get(name).cloned(),
+                    }
+                }));
+            }
+            [was, is] => changes.push(DriftChange { path, was, is }),
+        }
+    }
+    changes
+}

@@ -1,0 +1,128 @@
+//! Drift in what a declaration leaves out, for the types whose providers plan. Only the provider knows whether an apply
+//! would undo such a change.
+
+use crate::deploy::{Clearance, Describer, Observer, ResourceDrift};
+use crate::{ControlError, DriftFound};
+use formwork_core_model::group::is_group;
+use formwork_core_model::{
+    Catalog as _, DriftedProperty, Observation, Patch, ProjectId, Row, RowId, Step, TARGET_TYPE,
+};
+use formwork_engine::{AskRequest, FreshPrivate, Share};
+use formwork_planner::{IgnoredChanges, UndeclaredChanges};
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+impl Observer {
+    /// The drift of each observed row, including what the next apply would revert outside the declaration. `all` has the
+    /// rows of their targets.
+    ///
+    /// # Errors
+    /// `RATE_LIMITED`.
+    pub(crate) async fn drift_of_rows(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        (rows, all): (&[Row], &[Row]),
+        observed: &BTreeMap<RowId, Observation>,
+        share: Share,
+    ) -> Result<BTreeMap<RowId, ResourceDrift>, ControlError> {
+        let mut found = BTreeMap::new();
+        let mut doubtful = Vec::new();
+        for row in rows {
+            let Some(seen) = observed.get(&row.id) else { continue };
+            found.extend(self.describer.row_drift(row, seen, &[]).map(|drift| (row.id.clone(), drift)));
+            doubtful.extend(self.describer.undeclared(row, seen, |_| row.clone()));
+        }
+        if doubtful.is_empty() {
+            return Ok(found);
+        }
+        // A provider plans from the private bytes of a read, which the first one did not keep.
+        let fresh = Arc::<FreshPrivate>::default();
+        let again = self.observe_into(p, project, (doubtful.clone(), all), share, &fresh).await?;
+        let (mut asked, mut questions) = (Vec::new(), Vec::new());
+        for row in &doubtful {
+            let Some(seen) = again.get(&row.id) else { continue };
+            let Observation::Present { properties, .. } = seen else {
+                found.extend(self.describer.row_drift(row, seen, &[]).map(|drift| (row.id.clone(), drift)));
+                continue;
+            };
+            if let Some(question) =
+                self.describer.undeclared(row, seen, |it| it.question(row, properties, &self.key))
+            {
+                asked.push((question.key, row, seen));
+                questions.push(question);
+            }
+        }
+        let targets = all.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE);
+        let known: Vec<Row> = doubtful.iter().chain(targets).cloned().collect();
+        let request = AskRequest {
+            project,
+            actor: &p.actor,
+            trace: p.trace.as_deref(),
+            questions: &questions,
+            rows: &known,
+            types: &*self.catalog,
+            fresh: &fresh,
+        };
+        let answers = self.handler_limits.enter(&p.owner)?.look(self.engine.ask(request)).await;
+        let answers: HashMap<_, _> = answers.into_iter().collect();
+        for (key, row, seen) in asked {
+            let Some(opinion) = answers.get(&key) else { continue };
+            let names =
+                self.describer.undeclared(row, seen, |it| it.reverted_in(opinion)).unwrap_or_default();
+            let failure = opinion.failure.as_ref().or(opinion.problems.first().map(|(_, text)| text));
+            let unsure = || {
+                let why =
+                    format!("its provider cannot say whether an apply would revert a change: {}", failure?);
+                self.describer.describe_drift(row, DriftFound::Unreadable(why), &[])
+            };
+            found.extend(
+                self.describer
+                    .row_drift(row, seen, &names)
+                    .or_else(unsure)
+                    .map(|drift| (row.id.clone(), drift)),
+            );
+        }
+        Ok(found)
+    }
+}
+
+impl Describer {
+    /// The properties outside the declaration that a step reverts, each with the edits that would keep it.
+    pub(in crate::deploy) fn reverted(
+        &self,
+        step: &Step,
+        row: &Row,
+        seen: &Observation,
+    ) -> Vec<DriftedProperty> {
+        let (Patch::Final(patch), Some(declared)) = (&step.patch, &step.after) else { return Vec::new() };
+        self.undeclared(row, seen, |it| it.reverted_by(patch, declared)).unwrap_or_default()
+    }
+
+    /// Inspects the changes outside a row's declaration; `None` if there are none, or its provider does not plan.
+    fn undeclared<T>(
+        &self,
+        row: &Row,
+        seen: &Observation,
+        inspect: impl FnOnce(&UndeclaredChanges<'_>) -> T,
+    ) -> Option<T> {
+        let (Some(object), Observation::Present { properties, .. }) = (&row.current, seen) else {
+            return None;
+        };
+        let rules = self.catalog.get(&object.type_name).filter(|rules| rules.abilities().plans)?;
+        let is_group = is_group(&object.type_name, rules.abilities());
+        // A group's unfinished run changes its objects.
+        if is_group && row.intent.is_some() {
+            return None;
+        }
+        let ignored = IgnoredChanges::of(row.declared_metadata());
+        let quiet = ignored.map(|it| it.as_answered(Some(&**rules.schema()), properties, &object.echo));
+        let properties = quiet.as_ref().unwrap_or(properties);
+        let changes = if is_group {
+            UndeclaredChanges::of_group(object, properties)?
+        } else {
+            UndeclaredChanges::of(rules.schema(), rules.capabilities(), object, properties)?
+        };
+        Some(inspect(&changes))
+    }
+}

@@ -1,0 +1,138 @@
+//! Lets a destroy use the credentials that its forma declares, where the stored ones no longer work.
+//!
+//! The stored ones come first, because others may belong to another account, where the objects would seem to be gone. The
+//! new ones go into the operation's slots under the names of the stored ones, so the target is not changed.
+
+use crate::ControlError;
+use crate::access::host_config::Config;
+use crate::deploy::locate::endpoints::{Endpoints, NewEndpoint};
+use crate::deploy::locate::places::Finding;
+use crate::deploy::{Clearance, Effect, Observer, Places};
+use formwork_core_model::{Desired, Observation, ProjectId, Row, SecretSlots, SlotId, Stored, StoredLeaf};
+use formwork_engine::{Endpoint, ScopeRecord, Share};
+
+/// The most objects that are looked for with the declared credentials.
+const MAX_PROBED: usize = 16;
+
+impl Observer {
+    /// Finds the declared credentials that deleting the rows in `going` needs, and notes their targets in `places`.
+    /// `desired` has the declared targets, and `rows` the stored ones with the rows that they refer to.
+    ///
+    /// # Errors
+    /// `FORBIDDEN` if the new configuration reaches a part of the server that the caller may not; `RATE_LIMITED`.
+    pub(crate) async fn declared_credentials(
+        &self,
+        p: &Clearance,
+        (desired, rows): (&Desired, &[Row]),
+        going: &[&Row],
+        places: &mut Places,
+    ) -> Result<SecretSlots, ControlError> {
+        let endpoints =
+            Endpoints { desired, rows, moves: &[], key: &self.key, conventions: self.conventions };
+        let mut renewed = Vec::new();
+        let mut unchanged = Vec::new();
+        let Some(stack) = desired.stacks.first() else { return Ok(SecretSlots::new()) };
+        // Collected, since closures that live across an await make the future lose `Send`.
+        let targets: Vec<&Row> = rows.iter().filter(|row| row.stack == stack.id).collect();
+        for target in targets {
+            let name = target.label.as_str();
+            let is_there = |row: &Row| {
+                row.current.as_ref().is_some_and(|it| it.target.name.as_str() == name)
+                    && self.locator.can_be_read(row)
+            };
+            let objects: Vec<Row> =
+                going.iter().copied().filter(|it| is_there(it)).take(MAX_PROBED).cloned().collect();
+            let Some(stored) = target.current.as_ref().filter(|_| !objects.is_empty()) else { continue };
+            let secrets = match endpoints.after_plan(&stack.id, name) {
+                NewEndpoint::Declared(declared) => self.new_secrets(&stored.sent, &declared),
+                NewEndpoint::Stored(_) | NewEndpoint::Unknown => None,
+            };
+            if let Some(secrets) = secrets
+                && p.would_allow(Effect::ChangeTarget(name.to_owned())).await?
+                && p.would_allow(Effect::MoveSecrets(name.to_owned())).await?
+                && self
+                    .read_at(p, &desired.project, &objects[..1], &Endpoint::from(target.clone()))
+                    .await?
+                    .iter()
+                    .any(has_failed)
+            {
+                self.host.demand_host(p, desired, (rows, &[]), true).await?;
+                let endpoint = Endpoint { row: target.clone(), secrets };
+                let record = ScopeRecord::of(&*self.reader, target).await?;
+                let finding = self.locator.find(&desired.project, target, &record, Some(&endpoint)).await?;
+                if (record.scope.is_none() || matches!(finding, Finding::Same))
+                    && self.read_at(p, &desired.project, &objects, &endpoint).await?.iter().any(is_present)
+                {
+                    renewed.push(endpoint);
+                    continue;
+                }
+            }
+            unchanged.extend(slots_in(&stored.sent));
+        }
+        // Targets that had the same secret share its slot, and must then agree on the new one.
+        let mut secrets = SecretSlots::new();
+        for (slot, value) in renewed.iter().flat_map(|endpoint| &endpoint.secrets) {
+            let other = secrets.insert(slot.clone(), value.clone());
+            if unchanged.contains(slot) || other.is_some_and(|other| other.expose() != value.expose()) {
+                return Ok(SecretSlots::new());
+            }
+        }
+        for endpoint in renewed {
+            places.found.insert(endpoint.row.label.to_string(), Finding::Same);
+            places.reconfigured.insert(endpoint.row.label.to_string(), endpoint);
+        }
+        Ok(secrets)
+    }
+
+    /// The declared values of a stored target's secrets, by their stored slots; `None` unless only they differ.
+    fn new_secrets(&self, stored: &Stored, declared: &Endpoint) -> Option<SecretSlots> {
+        let sent = &declared.row.current.as_ref()?.sent;
+        let after = Config::declared(sent, Some(stored));
+        after.matches_but_for_credentials(&Config::stored(stored), &self.key).filter(|is_same| *is_same)?;
+        let (mut secrets, mut is_clear, mut is_new) = (SecretSlots::new(), true, false);
+        stored.for_each_leaf(&mut |path, leaf| {
+            if let StoredLeaf::Sealed { slot, .. } = leaf
+                && let Some(Stored::Leaf(StoredLeaf::Sealed { slot: new, .. })) = sent.at(path)
+                && let Some(value) = declared.secrets.get(&new)
+            {
+                is_new |= new != *slot;
+                let other = secrets.insert(slot.clone(), value.clone());
+                is_clear &= other.is_none_or(|other| other.expose() == value.expose());
+            }
+        });
+        (is_clear && is_new).then_some(secrets)
+    }
+
+    /// Reads objects at an endpoint.
+    async fn read_at(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        objects: &[Row],
+        endpoint: &Endpoint,
+    ) -> Result<Vec<Observation>, ControlError> {
+        let request = self.locator.observing(p, project, objects.to_vec(), &[], Share::Whole);
+        let slot = self.handler_limits.enter(&p.owner)?;
+        let seen = slot.look(self.engine.observe_at(request, endpoint, None)).await;
+        Ok(seen.into_values().collect())
+    }
+}
+
+/// An object that is gone says nothing against the credentials that it was read with.
+fn has_failed(seen: &Observation) -> bool {
+    matches!(seen, Observation::Failed { .. })
+}
+
+fn is_present(seen: &Observation) -> bool {
+    matches!(seen, Observation::Present { .. })
+}
+
+fn slots_in(stored: &Stored) -> Vec<SlotId> {
+    let mut slots = Vec::new();
+    stored.for_each_leaf(&mut |_, leaf| {
+        if let StoredLeaf::Sealed { slot, .. } = leaf {
+            slots.push(slot.clone());
+        }
+    });
+    slots
+}

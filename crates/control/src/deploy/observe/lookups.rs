@@ -1,0 +1,51 @@
+//! The checks of a target before a data source is read there outside a plan.
+
+use super::relocation::Relocations;
+use crate::ControlError;
+use crate::deploy::locate::places::Finding;
+use crate::deploy::{Clearance, Effect, Observer};
+use formwork_core_model::{Desired, Failure, Row};
+
+/// The place at which a lookup may read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LookupPlace {
+    /// The one that has the target's resources.
+    Recorded,
+    /// Any, because the user takes the target over.
+    TakenOver,
+    /// Any, because the declaration replaces the target. The plan decides whether it may.
+    Replaced,
+}
+
+impl Observer {
+    /// Applies the host rules and the place check to the target of a lookup. Returns the failure if it is not known where
+    /// the target leads.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`; `VALIDATION_FAILED` if the target leads elsewhere.
+    pub(crate) async fn check_lookup_target(
+        &self,
+        p: &Clearance,
+        (desired, rows): (&Desired, &[Row]),
+        target: &str,
+        place: LookupPlace,
+    ) -> Result<Option<Failure>, ControlError> {
+        self.host.demand_host(p, desired, (rows, &[]), true).await?;
+        if place == LookupPlace::Replaced {
+            return Ok(None);
+        }
+        let take_over = place == LookupPlace::TakenOver;
+        let mut state = Relocations { may_connect: true, take_over, ..Relocations::default() };
+        self.locator.demand_places(p, desired, rows, &mut state).await?;
+        match state.places.found.remove(target) {
+            Some(Finding::Unverified(failure)) => Ok(Some(failure)),
+            Some(Finding::Arrived(arrival))
+                if arrival.reason == crate::deploy::locate::places::Reason::TakenOver =>
+            {
+                p.cover(Effect::ChangeTarget(target.to_owned()).into()).await?;
+                if p.may_connect() { Ok(None) } else { Err(p.refusal_to_connect(target).await?) }
+            }
+            _ => Ok(None),
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! Reads the live state of their objects from providers.
+
+pub(super) mod credentials;
+pub(super) mod lookups;
+pub(super) mod place_reads;
+pub(crate) mod relocation;
+pub(super) mod reveal;
+
+use super::locate::endpoints::{Endpoints, NewEndpoint};
+use super::observe::relocation::Relocations;
+use super::{Clearance, Observer};
+use crate::ControlError;
+use formwork_core_model::{Catalog as _, Desired, Observation, ProjectId, Row, RowId, TARGET_TYPE};
+use formwork_engine::{FreshPrivate, Share};
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+impl Observer {
+    /// Reads the objects of `rows`, whose targets are among `all`. Reads from handlers and plugins count
+    /// against the limits of the caller.
+    ///
+    /// # Errors
+    /// `RATE_LIMITED`.
+    pub(crate) async fn observe(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        rows: &[Row],
+        all: &[Row],
+    ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
+        self.observe_with(p, project, rows.to_vec(), all, Share::Whole).await
+    }
+
+    /// Like [`observe`](Self::observe), but uses the given share of the providers' rate limits.
+    ///
+    /// # Errors
+    /// `RATE_LIMITED`.
+    pub(crate) async fn observe_with(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        live: Vec<Row>,
+        all: &[Row],
+        share: Share,
+    ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
+        let mut request = self.locator.observing(p, project, live, all, share);
+        let unproven = self.keep_in_place(&mut request).await;
+        let mut seen = self.observe_into(p, project, (request.rows, all), share, &Arc::default()).await?;
+        unproven.mark(&mut seen);
+        Ok(seen)
+    }
+
+    /// Like [`observe_with`](Self::observe_with), but collects the reads' private bytes in `fresh`, for the
+    /// questions of a plan. The plan has checked where its targets lead.
+    ///
+    /// # Errors
+    /// `RATE_LIMITED`.
+    pub(crate) async fn observe_into(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        (mut live, all): (Vec<Row>, &[Row]),
+        share: Share,
+        fresh: &Arc<FreshPrivate>,
+    ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
+        live.retain(|row| row.current.is_some());
+        if live.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        let is_outside =
+            |row: &Row| row.current.as_ref().is_some_and(|object| self.catalog.is_outside(&object.type_name));
+        let goes_outside = live.iter().any(is_outside);
+        let request = self.locator.observing(p, project, live, all, share);
+        if goes_outside {
+            // Spare reads are slow by design, so they get their own quota and the caller's plans do not queue
+            // behind them.
+            let slot = match share {
+                Share::Whole => self.handler_limits.enter(&p.owner)?,
+                Share::Spare => self.handler_limits.enter(&format!("{}/spare", p.owner).into())?,
+            };
+            return Ok(slot.look(self.engine.observe_into(request, fresh)).await);
+        }
+        Ok(self.engine.observe(request).await)
+    }
+
+    /// [`observe_into`](Self::observe_into) for a plan that may reconfigure targets in place. Types whose providers
+    /// take part in planning are read with the declared configuration, which also plans them, because the stored
+    /// credentials may have been revoked. Other types fall back on it if a read with the stored one fails.
+    ///
+    /// # Errors
+    /// `RATE_LIMITED`.
+    pub(crate) async fn observe_as_declared(
+        &self,
+        p: &Clearance,
+        (desired, relocations): (&Desired, &Relocations),
+        (mut live, all): (Vec<Row>, &[Row]),
+        fresh: &Arc<FreshPrivate>,
+    ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
+        let (project, moves) = (&desired.project, &relocations.moves);
+        let endpoints =
+            Endpoints { desired, rows: all, moves, key: &self.key, conventions: self.conventions };
+        let has_a_say = |row: &Row| {
+            let abilities = self.catalog.get(&row.type_name).map(|rules| rules.abilities());
+            abilities.is_some_and(|it| it.plans || it.dry_runs)
+        };
+        let (mut seen, unproven) = (BTreeMap::new(), relocations.places.unproven(&live));
+        let declared =
+            desired.stacks.iter().flat_map(|stack| stack.resources.iter().map(|it| (&stack.id, it)));
+        // Collected, since closures that live across an await make the future lose `Send`.
+        let targets: Vec<_> = declared.filter(|(_, it)| it.type_name.as_str() == TARGET_TYPE).collect();
+        for (stack, target) in targets {
+            let name = target.label.as_str();
+            let is_in_place = relocations.may_connect && target.handling.fixed.is_empty();
+            let (true, NewEndpoint::Declared(endpoint)) = (is_in_place, endpoints.after_plan(stack, name))
+            else {
+                continue;
+            };
+            let is_there =
+                |row: &mut Row| row.current.is_some() && row.target().is_some_and(|it| it.as_str() == name);
+            let (mut rows, others): (Vec<Row>, Vec<Row>) = live.extract_if(.., is_there).partition(has_a_say);
+            let as_stored = self.observe_into(p, project, (others.clone(), all), Share::Whole, fresh).await?;
+            rows.extend(others.into_iter().filter(|row| has_failed(as_stored.get(&row.id))));
+            seen.extend(as_stored);
+            if !rows.is_empty() {
+                let request = self.locator.observing(p, project, rows, &[], Share::Whole);
+                let reading = self.engine.observe_at(request, &endpoint, Some(Arc::clone(fresh)));
+                seen.extend(self.handler_limits.enter(&p.owner)?.look(reading).await);
+            }
+        }
+        seen.extend(self.observe_into(p, project, (live, all), Share::Whole, fresh).await?);
+        unproven.mark(&mut seen);
+        Ok(seen)
+    }
+}
+
+fn has_failed(seen: Option<&Observation>) -> bool {
+    matches!(seen, Some(Observation::Failed { .. }))
+}

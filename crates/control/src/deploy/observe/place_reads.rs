@@ -1,0 +1,144 @@
+//! Reads and scans that are made only at the place that has a target's resources. An object anywhere else is another
+//! object, so the result is "could not be read", and never "deleted" or "unchanged".
+
+use crate::ControlError;
+use crate::deploy::guards::place::demand_none_redirected;
+use crate::deploy::locate::places::{Finding, Places};
+use crate::deploy::{Clearance, Importer, Locator, Observer};
+use formwork_core_model::{Failure, Observation, ProjectId, Row, RowId};
+use formwork_engine::{
+    DiscoverRequest, Discoveries, ImportAnswers, ImportQuestion, Misplaced, ObserveRequest, Reachability,
+    ScopeRecord, Undiscovered,
+};
+use formwork_plugin::Scope;
+use formwork_rules::Law;
+use std::collections::BTreeMap;
+
+/// The rows whose reads prove nothing, each with the reason.
+#[derive(Debug, Default)]
+pub(super) struct Unproven {
+    /// Their target leads elsewhere, so they are not read.
+    skipped: Vec<(RowId, String)>,
+    /// The scope of their target could not be fetched. They are read, because the failure of a read says whether the
+    /// target is unreachable.
+    unverified: Vec<(RowId, String)>,
+}
+
+impl Unproven {
+    /// Replaces the observations of these rows with failures.
+    pub(in crate::deploy) fn mark(self, seen: &mut BTreeMap<RowId, Observation>) {
+        let was_read = |(row, _): &(RowId, String)| {
+            seen.get(row).is_some_and(|seen| !matches!(seen, Observation::Failed { .. }))
+        };
+        let unverified: Vec<_> = self.unverified.into_iter().filter(was_read).collect();
+        for (row, message) in unverified.into_iter().chain(self.skipped) {
+            seen.insert(row.clone(), Observation::Failed { row, message, unreachable: false });
+        }
+    }
+}
+
+impl Places {
+    /// Those of the rows whose target could not be verified.
+    pub(super) fn unproven(&self, rows: &[Row]) -> Unproven {
+        let unverified = rows.iter().filter_map(|row| {
+            let name = row.target()?.as_str();
+            let Finding::Unverified(failure) = self.found.get(name)? else { return None };
+            Some((row.id.clone(), unverified_message(name, failure)))
+        });
+        Unproven { unverified: unverified.collect(), skipped: Vec::new() }
+    }
+}
+
+impl Observer {
+    /// Checks the targets of a request, and takes out the rows whose target leads elsewhere.
+    pub(super) async fn keep_in_place(&self, request: &mut ObserveRequest) -> Unproven {
+        let misplaced = self.engine.misplaced(request).await;
+        let mut unproven = Unproven::default();
+        request.rows.retain(|row| {
+            let found = row.current.as_ref().and_then(|it| misplaced.get_key_value(&it.target.name));
+            match found.filter(|_| self.locator.can_be_read(row)) {
+                None => true,
+                Some((name, Misplaced::Unverified(failure))) => {
+                    unproven.unverified.push((row.id.clone(), unverified_message(name.as_str(), failure)));
+                    true
+                }
+                Some((_, Misplaced::Elsewhere(failure))) => {
+                    unproven.skipped.push((row.id.clone(), failure.message.clone()));
+                    false
+                }
+            }
+        });
+        unproven
+    }
+
+    /// Finds the unmanaged objects at a target. If it is not known to lead to its resources, the type `*` is left out.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub(crate) async fn discover(
+        &self,
+        _: &Clearance,
+        request: DiscoverRequest,
+    ) -> Result<Discoveries, ControlError> {
+        let Some(target) = request.target.clone() else { return Ok(self.engine.discover(request).await) };
+        let name = target.label.as_str();
+        let (failure, reachability) = match self.locator.find_recorded(&request.project, &target).await? {
+            Finding::Same => return Ok(self.engine.discover(request).await),
+            Finding::Arrived(arrival) => {
+                // The target has no resources. Lists of unmanaged objects take their place from its record.
+                let record = ScopeRecord::new(arrival.to.map(Scope::new));
+                self.locator.store_scopes(&request.project, vec![(target.id.clone(), record)]).await?;
+                return Ok(self.engine.discover(request).await);
+            }
+            Finding::Redirected { now, .. } => {
+                (Misplaced::elsewhere(name, &now).into_failure(), Reachability::Unknown)
+            }
+            // The lists still say whether the target is unreachable.
+            Finding::Unverified(failure) => {
+                let failure = Failure { message: unverified_message(name, &failure), ..failure };
+                (failure, self.engine.discover(request).await.reachability)
+            }
+        };
+        let left_out = vec![Undiscovered { type_name: "*".into(), failure }];
+        Ok(Discoveries { found: Vec::new(), left_out, reachability })
+    }
+}
+
+impl Importer {
+    /// Imports objects outside a plan, which would have checked their targets. `targets` has the rows of those.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` if a target leads elsewhere; `RATE_LIMITED`.
+    pub(crate) async fn import_in_place(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        asked: Vec<(Row, ImportQuestion)>,
+        targets: &[Row],
+    ) -> Result<ImportAnswers, ControlError> {
+        let mut places = Places::default();
+        for target in targets {
+            let name = target.label.as_str();
+            if asked.iter().any(|(row, _)| row.target().is_some_and(|it| it.as_str() == name)) {
+                places.found.insert(name.to_owned(), self.locator.find_recorded(project, target).await?);
+            }
+        }
+        demand_none_redirected(&places)?;
+        self.import(p, project, asked, targets).await
+    }
+}
+
+impl Locator {
+    /// Checks a stored target, if it has a record to compare with.
+    async fn find_recorded(&self, project: &ProjectId, target: &Row) -> Result<Finding, ControlError> {
+        let record = ScopeRecord::of(&*self.reader, target).await?;
+        if record.scope.is_none() || !Law::Place.is_enforced() {
+            return Ok(Finding::Same);
+        }
+        self.find(project, target, &record, None).await
+    }
+}
+
+fn unverified_message(target: &str, failure: &Failure) -> String {
+    format!("cannot tell which cluster or server the target `{target}` leads to: {}", failure.message)
+}
