@@ -115,7 +115,9 @@ impl HostAccess {
         if path.as_deref().is_some_and(|path| self.lists(setting.kind, path)) {
             return Verdict::Allowed;
         }
-        let kept: Vec<&String> = std::iter::once(&setting.key).chain(&setting.kept_with).collect();
+        // A path that was stored in a mode which does not use it was never allowed, so the mode must be kept too.
+        let kept: Vec<&String> =
+            std::iter::once(&setting.key).chain(&setting.mode_key).chain(&setting.kept_with).collect();
         change.unless_kept(&kept, self.not_listed_path(setting, case, path.is_some()))
     }
 
@@ -434,6 +436,12 @@ mod tests {
             ("K8S", context("dev"), context("prod"), KUBECONFIGS),
             ("POSTGRES", json!({ "Host": "/s" }), json!({ "Host": "/s", "Database": "d" }), "allowed"),
             ("POSTGRES", json!({ "Host": "/s" }), json!({ "Host": "/s", "User": "root" }), POSTGRES_SOCKETS),
+            (
+                "POSTGRES",
+                json!({ "Host": "/s", "SslMode": "require" }),
+                json!({ "Host": "/s", "SslMode": "disable" }),
+                POSTGRES_SOCKETS,
+            ),
             ("CLOUD", json!({ "Token": "old" }), json!({ "Token": "new" }), "allowed"),
             ("CLOUD", json!({ "Token": "old" }), json!({ "Token": "old", "exec": "program" }), PROVIDERS),
             ("CLOUD", json!({ "region": "a" }), json!({ "region": "?" }), "later"),
