@@ -26,7 +26,7 @@ mod work;
 pub(super) use extract::Destination;
 pub(crate) use extract::extract;
 pub(crate) use inventory::{discover, inventory, sync};
-pub(super) use options::RequestOptions;
+
 pub(crate) use output::output;
 pub(crate) use rollback::rollback;
 #[cfg(feature = "mcp")]
@@ -37,7 +37,7 @@ pub(crate) use terraform::import_terraform;
 #[cfg(feature = "mcp")]
 pub(super) use validate::check;
 pub(crate) use validate::validate;
-use work::{answers_yes, is_attended};
+pub(super) use work::{answers_yes, is_attended};
 
 use super::answer::{query_source, request_error, send_request};
 use super::language::{self, Language};
@@ -59,6 +59,7 @@ use formwork_client::lookups::Lookups;
 use formwork_client::project::id::Source;
 use formwork_client::session::Planned;
 use formwork_forma::wire::{self, Places};
+use options::RequestOptions;
 use serde_json::Value;
 use std::path::Path;
 use std::sync::Arc;

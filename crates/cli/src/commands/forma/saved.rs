@@ -1,5 +1,6 @@
 //! Checks or starts a saved plan, without showing it or following its operation.
 
+use super::options::RequestOptions;
 use super::template::FormationChange;
 use super::{plan_scope, template_plan};
 use crate::args::FormaDecisions;
@@ -8,6 +9,7 @@ use crate::error::CommandError;
 use crate::session::Session;
 use formwork_api::{FormaCommand, FormaCommandKind, HttpMethod};
 use formwork_client::forma::request;
+use formwork_client::project::id::Source;
 use serde_json::{Value, json};
 use std::path::Path;
 use std::sync::Arc;
@@ -23,7 +25,12 @@ pub(in crate::commands) async fn send(
         (FormaCommand { simulate, ..request(FormaCommandKind::Apply, None) }, Arc::default());
     if let Some(saved) = template_plan::SavedPlan::parse(&text, Path::new("the plan"))? {
         let change = FormationChange::of_saved(saved);
-        return Box::pin(change.submit(session, &request, &FormaDecisions::default(), &drawn)).await;
+        let options = RequestOptions {
+            decisions: &FormaDecisions::default(),
+            source: Source::default(),
+            take_over: false,
+        };
+        return Box::pin(change.submit(session, &request, &options, &drawn)).await;
     }
     let body = json!(FormaCommand { plan: Some(text), ..request });
     send_request(session, HttpMethod::Post, "/commands", &session.in_environment(&[]), Some(&body), &drawn)
