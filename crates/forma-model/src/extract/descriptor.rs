@@ -3,7 +3,7 @@
 
 use formwork_core_model::ContentHint;
 use indexmap::IndexMap;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 /// A resource type.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -30,7 +30,7 @@ pub struct ResourceDescriptor {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_secret: Vec<String>,
     /// The values that have several spellings, or attributes that reveal them.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "empty_if_null")]
     pub contents: Vec<ContentHint>,
     /// The name in Pkl of each key that isn't nested.
     pub names: IndexMap<String, String>,
@@ -150,4 +150,11 @@ pub struct ConfigSchema {
 pub struct ConfigHint {
     /// Changing the value replaces the target.
     pub create_only: bool,
+}
+
+/// The extractor writes null for a list that it leaves out of its JSON.
+fn empty_if_null<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    deserializer: D,
+) -> Result<Vec<T>, D::Error> {
+    Ok(Option::deserialize(deserializer)?.unwrap_or_default())
 }
