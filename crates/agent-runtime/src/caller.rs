@@ -154,8 +154,9 @@ impl Caller {
         let srn_type = Platform::srn_type(&type_name).unwrap_or(&record.type_name);
         let context = if self.principal.subject.asks_for_tags() {
             match shown_properties(record) {
-                // A damaged object must not escape a denial that names one of its tags.
-                Json::Null => Context::unknown(),
+                // A damaged resource must not escape a denial that names one of its tags. Other records, such as
+                // exceptions, have no properties and so no tags.
+                Json::Null if Platform::srn_type(&type_name).is_some() => Context::unknown(),
                 shown => Context::of_properties(&shown),
             }
         } else {

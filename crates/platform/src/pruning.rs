@@ -43,9 +43,10 @@ pub(crate) fn prunable(tx: &mut dyn DomainTx, old: Vec<StoredObject>) -> Result<
         let age = now.since(object.created_at);
         let is_needed = if object.type_name == USAGE_EVENT {
             let is_summed = object.project.as_ref().is_some_and(|project| guarded.contains(project));
-            (is_summed && age <= GUARDRAIL_WINDOW) || is_of_open_run(tx, &object)?
+            (is_summed && age <= GUARDRAIL_WINDOW) || may_be_of_open_run(tx, &object)?
         } else {
-            let properties = Document::of(&object)?.properties;
+            // A damaged delivery or firing can never finish, so only its place in the queue keeps it.
+            let properties = Document::of(&object).map(|document| document.properties).unwrap_or_default();
             queue::get(tx, &object.id)?.is_some()
                 || matches!(properties["status"].as_str(), Some("pending" | "running"))
                 || (properties["source"] == "webhook" && age <= REPLAY_WINDOW)
@@ -61,17 +62,22 @@ pub(crate) fn prunable(tx: &mut dyn DomainTx, old: Vec<StoredObject>) -> Result<
 fn guarded_by_usage(tx: &mut dyn DomainTx) -> Result<BTreeSet<ProjectId>, DomainError> {
     let mut projects = BTreeSet::new();
     for guardrail in tx.list(&ListQuery::of_type("guardrail"))?.items {
-        let document = Document::of(&guardrail)?;
-        // Pruning has no key, so an encrypted expression may read anything.
-        if !document.sealed.is_empty() || document.properties.to_string().contains(USAGE_VARIABLES) {
+        // Pruning has no key, so an encrypted expression may read anything. So may one that is damaged.
+        let reads_no_usage = Document::of(&guardrail).is_ok_and(|document| {
+            document.sealed.is_empty() && !document.properties.to_string().contains(USAGE_VARIABLES)
+        });
+        if !reads_no_usage {
             projects.extend(guardrail.project);
         }
     }
     Ok(projects)
 }
 
-fn is_of_open_run(tx: &mut dyn DomainTx, event: &StoredObject) -> Result<bool, DomainError> {
-    let Some(id) = event.decode::<UsageEvent>()?.orchestration_run_id else { return Ok(false) };
+/// An event is kept if it or its run is damaged: one such record must not stop the pruning of all others.
+fn may_be_of_open_run(tx: &mut dyn DomainTx, event: &StoredObject) -> Result<bool, DomainError> {
+    let Ok(event) = event.decode::<UsageEvent>() else { return Ok(true) };
+    let Some(id) = event.orchestration_run_id else { return Ok(false) };
     let Some(run) = tx.get(&id)? else { return Ok(false) };
-    Ok(Document::of(&run)?.system.get("completed_at").is_none_or(serde_json::Value::is_null))
+    let Ok(run) = Document::of(&run) else { return Ok(true) };
+    Ok(run.system.get("completed_at").is_none_or(serde_json::Value::is_null))
 }

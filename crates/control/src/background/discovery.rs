@@ -287,7 +287,10 @@ impl Discovery {
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             for record in tx.list(&query)?.items {
                 if let Some((doc, object)) = new.get_mut(&record.id) {
-                    object.doc = encode_over(doc, &record.doc);
+                    // Most records are unchanged, and this runs while the store is locked.
+                    if object.doc != record.doc {
+                        object.doc = encode_over(doc, &record.doc);
+                    }
                     if object.doc == record.doc {
                         new.remove(&record.id);
                         continue;

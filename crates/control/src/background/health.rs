@@ -199,7 +199,9 @@ impl HealthMonitor {
         target: &Row,
         seen: Reachability,
     ) -> Result<(), ControlError> {
-        let Some(sample) = Samples::one(target.generation, seen, self.clock.now()) else { return Ok(()) };
+        let Some(sample) = Samples::one(target.generation, seen, self.clock.now()) else {
+            return self.delete_if_damaged(target).await;
+        };
         if seen == Reachability::Reachable {
             self.pipeline.locator.record_missing_scope(project, target).await?;
         }
@@ -214,6 +216,22 @@ impl HealthMonitor {
         });
         self.store.domain(None, None, job).await?;
         Ok(())
+    }
+
+    /// A sync replaces a damaged record, and so must get rid of it also when it has no sample for the target.
+    async fn delete_if_damaged(&self, target: &Row) -> Result<(), ControlError> {
+        if self.is_damaged(target).await? {
+            let id = record_id(&target.id);
+            let job = Box::new(move |tx: &mut dyn DomainTx| tx.delete(&id).map(|_| Json::Null));
+            self.store.domain(None, None, job).await?;
+        }
+        Ok(())
+    }
+
+    /// Whether a target's record is damaged, which is logged.
+    pub(super) async fn is_damaged(&self, target: &Row) -> Result<bool, ControlError> {
+        let record = self.reader.object(&record_id(&target.id)).await?;
+        Ok(record.is_some_and(|record| reported(Samples::from_document(&record.id, &record.doc)).is_none()))
     }
 }
 

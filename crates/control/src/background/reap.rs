@@ -139,6 +139,10 @@ impl Reaper {
         project: &ProjectId,
         target: &Row,
     ) -> Result<bool, ControlError> {
+        // Such a target is not known to be unreachable, and must not keep the others from being reaped.
+        if self.health.is_damaged(target).await? {
+            return Ok(false);
+        }
         if !matches!(
             self.health.of_target(target).await?.state,
             HealthState::Unreachable | HealthState::ReapPending

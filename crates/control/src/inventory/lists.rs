@@ -298,6 +298,9 @@ impl Inventory {
             let mut targets = Vec::new();
             for row in self.reader.rows(&target_stack(&project)).await? {
                 let Some(object) = &row.current else { continue };
+                if closed.contains(row.label.as_str()) {
+                    continue;
+                }
                 let at =
                     |key| object.sent.at(&Path::of([key])).map(|value| value.masked()).unwrap_or_default();
                 targets.push(InventoryTarget {
@@ -309,7 +312,7 @@ impl Inventory {
                     health: self.health.of_target(&row).await?,
                 });
             }
-            targets.retain(|target| !closed.contains(&target.label) && query.passes(target));
+            targets.retain(|target| query.passes(target));
             targets.sort_by(|left, right| left.label.cmp(&right.label));
             Ok(targets)
         })

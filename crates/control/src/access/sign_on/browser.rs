@@ -124,8 +124,24 @@ impl SignIn {
     /// The providers that sign in people: at least one.
     pub(super) async fn providers_of_people(&self) -> Result<Vec<Provider>, ControlError> {
         let query = ProviderDoc::query().page(MOST_PROVIDERS, 0);
-        let mut providers = ProviderDoc::list(&*self.reader, &query).await?.items;
-        providers.retain(|provider| provider.doc.client().is_some());
+        let mut providers = Vec::new();
+        let mut damaged = None;
+        // One damaged provider must not lock out the admin who would delete it.
+        for object in self.reader.objects(&query).await?.items {
+            match ProviderDoc::decode(object) {
+                Ok(provider) if provider.doc.client().is_some() => providers.push(provider),
+                Ok(_) => {}
+                Err(error) => {
+                    tracing::warn!("{error}");
+                    damaged = Some(error);
+                }
+            }
+        }
+        if providers.is_empty()
+            && let Some(error) = damaged
+        {
+            return Err(error.into());
+        }
         if providers.is_empty() {
             return Err(ControlError::new(
                 WireCode::ResourceNotFound,

@@ -68,6 +68,21 @@ impl Ingestion {
         Self::deserialize(system.get(STATE)?).ok()
     }
 
+    /// Whether a document's system part has a state, even one that cannot be decoded.
+    pub(super) fn is_within(system: &Map<String, Json>) -> bool {
+        system.get(STATE).is_some_and(|state| !state.is_null())
+    }
+
+    /// The error for a document whose state cannot be decoded.
+    pub(super) fn damaged(document: &str) -> UnreadableRecord {
+        UnreadableRecord {
+            id: document.to_owned(),
+            type_name: "document".to_owned(),
+            member: Some("system.ingestion".to_owned()),
+            remedy: "delete the document, and ingest its file again",
+        }
+    }
+
     /// The same state after its attempt has ended.
     #[must_use]
     pub fn ended(self, failure: Option<(String, String)>) -> Self {

@@ -158,6 +158,8 @@ impl PlatformType for Document {
     fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
         match Ingestion::within(scene.system) {
             Some(state) => follow_edit(tx, scene, state)?,
+            // Such a document was not created from a text, so its file must not be overwritten with one.
+            None if Ingestion::is_within(scene.system) => return Err(Ingestion::damaged(scene.id).into()),
             None => write_file(tx, scene)?,
         }
         if ["content", "chunk_strategy", "chunk_size", "chunk_overlap"].iter().any(|name| scene.changes(name))
