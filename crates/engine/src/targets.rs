@@ -6,7 +6,7 @@ use crate::secrets::inject::fill;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::renew::Renewed;
 use crate::slots::open_row_slots;
-use formwork_core_model::group::is_group;
+use formwork_core_model::group::may_borrow_target;
 use formwork_core_model::{
     Failure, Json, Path, Ref, Row, RowId, Secret, SecretSlots, SlotId, StackId, Stored, StoredLeaf,
     TARGET_TYPE, TargetName, TargetRev, WireCode, is_target_stack,
@@ -163,9 +163,9 @@ impl Config {
         for secret in self.secrets.values() {
             plugin.conceal(secret);
         }
-        // A group may be on a provider's own target. It gets that in the form of a target with several providers.
+        // A module call may be on a provider's own target. It gets that in the form of a target with several providers.
         let is_borrowed = !self.namespace.eq_ignore_ascii_case(plugin.namespace())
-            && plugin.types().iter().any(|served| is_group(&served.name, plugin.abilities(&served.name)));
+            && plugin.types().iter().any(|served| may_borrow_target(&served.name));
         if is_borrowed {
             let target = serde_json::json!({ "Namespace": &*self.namespace, "Config": self.value.expose() });
             return Secret::new(serde_json::json!({ "Targets": { "": target } }));

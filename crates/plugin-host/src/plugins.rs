@@ -332,8 +332,11 @@ async fn load(found: installed::Located, options: Arc<HostOptions>) -> Option<Pl
     let plugin_options = options.plugins.get(&name).cloned().unwrap_or_default();
     if plugin_options.disabled {
         let host_settings = match &result {
-            Ok(installed) => ManifestSettings::of_unusable(installed).await,
-            Err(_) => ManifestSettings::default(),
+            // A provider's plugin has an index, and declares no host settings.
+            Ok(installed) if !matches!(PluginIndex::read(&installed.directory), Ok(Some(_))) => {
+                ManifestSettings::of_unusable(installed).await
+            }
+            _ => ManifestSettings::default(),
         };
         return Some(Plugin { disabled: true, host_settings, ..Plugin::unknown(name) });
     }

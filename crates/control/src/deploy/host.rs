@@ -110,10 +110,13 @@ impl HostChecker {
         project: &ProjectId,
         resources: Vec<(&TypeName, &TargetName)>,
     ) -> Result<(), ControlError> {
-        let host = self.host.as_ref().filter(|_| is_limited(p));
-        let module = resources.into_iter().find(|(type_name, _)| self.catalog.is_group(type_name));
+        let Some(host) = &self.host else { return Ok(()) };
+        if !is_limited(p) {
+            return Ok(());
+        }
+        let mut groups = resources.into_iter().filter(|(type_name, _)| self.catalog.is_group(type_name));
         let refused =
-            module.and_then(|(type_name, target)| Some((target.as_str(), host?.modules(type_name)?)));
+            groups.find_map(|(type_name, target)| Some((target.as_str(), host.modules(type_name)?)));
         self.refuse_host(p, Some(project), refused).await
     }
 

@@ -5,7 +5,7 @@ use super::{FormaPlanner, Formae};
 use crate::deploy::Purpose;
 use crate::target_config::{TargetConfig, misconfigured};
 use crate::{ControlError, Principal, access};
-use formwork_core_model::group::is_group;
+use formwork_core_model::group::may_borrow_target;
 use formwork_core_model::{
     Action, Catalog, CheckContext, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Expr, Json,
     LookupRule, Mode, OnFailure, Path, Plan, ProjectId, ResourceDesired, Row, Step, TypeRules,
@@ -170,8 +170,8 @@ fn misplaced(
     };
     let but = match target {
         None => "it has none".to_owned(),
-        // A group uses a provider's own target. Its plugin says if that is not one.
-        Some(_) if is_group(type_name, rules.abilities()) => return None,
+        // A module call uses a provider's own target. Its plugin says if that is not one.
+        Some(_) if may_borrow_target(type_name) => return None,
         Some(target) => {
             // The planner reports a target that does not exist.
             let has = namespaces.get(target.as_str()).filter(|has| !has.eq_ignore_ascii_case(needs))?;

@@ -10,7 +10,7 @@ mod tests;
 
 pub use changes::{ApprovedChange, AttributeChange, GroupChanges, ObjectChange, is_inner_change};
 pub(crate) use released::pinned_abilities;
-pub use released::secret_marks_property;
+pub use released::{may_borrow_target, secret_marks_property};
 
 // The part of the contract with plugins that is read outside a step's patch.
 pub use formwork_model::module_call::{

@@ -13,6 +13,12 @@ pub(super) fn is_implied_group(type_name: &TypeName) -> bool {
     type_name.as_str() == MODULE_TYPE
 }
 
+/// Whether a type may be on the target of another plugin, whose credentials its own plugin then gets. No plugin can
+/// declare that for itself.
+pub fn may_borrow_target(type_name: &TypeName) -> bool {
+    is_implied_group(type_name)
+}
+
 /// The abilities that a plan pins for a type: all but the one that its name implies.
 pub(crate) fn pinned_abilities(type_name: &TypeName, mut abilities: TypeAbilities) -> TypeAbilities {
     if is_implied_group(type_name) {

@@ -6,7 +6,7 @@ use crate::ControlError;
 use crate::deploy::locate::scopes::{Location, ScopeSource, Scopes, is_target_named};
 use crate::deploy::{Assessor, Clearance, HIDDEN_RESOURCE, PreparedPlan};
 use formwork_core_model::group::GroupChanges;
-use formwork_core_model::{
+use formwork_core_model::{Catalog as _, 
     Action, ActorId, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Json, Path, Plan,
     ProjectId, Row, RowRef, StackId, Step, TARGET_TYPE, TypeName, is_target_stack, target_stack,
 };
@@ -73,17 +73,23 @@ impl Assessor {
         let mut reported = BTreeSet::new();
         for plugin in plugins {
             // Each plugin spells identities in its own way, so the groups of two plugins are not compared.
+            // Of the other resources, the plugin gets only those that may have an object of one of its groups.
             let is_comparable = |type_name: &TypeName| {
-                !group_types.contains(type_name)
-                    || self.registry.plugin(type_name).is_some_and(|other| Arc::ptr_eq(&other, &plugin))
+                if group_types.contains(type_name) {
+                    return self.registry.plugin(type_name).is_some_and(|other| Arc::ptr_eq(&other, &plugin));
+                }
+                self.catalog.get(type_name).is_none_or(|rules| rules.abilities().plans)
             };
-            let stored = rows.iter().filter_map(|row| {
-                let is_group = group_types.contains(&row.current.as_ref()?.type_name);
+let stored = rows.iter().filter_map(|row| {
+                let type_name = &row.current.as_ref()?.type_name;
+                if !is_comparable(type_name) {
+                    return None;
+                }
+                let is_group = group_types.contains(type_name);
                 existing(row, prepared.observed.get(&row.id), is_group)
             });
             let (owners, resources): (Vec<_>, Vec<_>) = stored
-                .chain(plan.steps.iter().filter_map(|step| created(plan, step)))
-                .filter(|(_, resource)| is_comparable(&resource.resource_type))
+                .chain(plan.steps.iter().filter(|step| is_comparable(&step.type_name)).filter_map(|step| created(plan, step)))
                 .unzip();
             let identities =
                 match self.engine.identities(project, &ActorId::from(ACTOR), &*plugin, resources).await {
@@ -134,7 +140,7 @@ fn unidentified(step: &Step, reason: &str) -> Diagnostic {
     let message =
         format!("Cannot find out whether another resource has an object that `{label}` would lose: {reason}");
     Diagnostic::error(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
-        .refined(ErrorCode::ContentsUnknown)
+        .refined(ErrorCode::ContentsUnknown).hint("run `formwork plugin list`, and repair or upgrade the plugin that runs this project's modules")
         .at(step.place.clone())
 }
 
