@@ -4,7 +4,7 @@
 
 use crate::detail_of;
 use formwork_core_model::{Diagnostic, DiagnosticDetail, Diagnostics, Path};
-use pkl_core::DetailedError;
+use pkl_core::{Detail, DetailedError};
 use std::collections::HashSet;
 
 const MASK: &str = "(secret)";
@@ -62,7 +62,8 @@ impl<'s> Masks<'s> {
         );
         // A detail repeats the names in the first line, and hints are made from it.
         if first_line(&message) != first_line(&error.message) {
-            error.detail = None;
+            error.detail =
+                if other.is_some() { error.detail().and_then(masked_detail).map(Box::new) } else { None };
         }
         error.message = message;
         error.hint = self.hint(error.hint.as_deref(), other.and_then(|other| other.hint.as_deref()));
@@ -84,7 +85,13 @@ impl<'s> Masks<'s> {
         let message =
             self.message(&found.message, found.detail.as_ref(), other.map(|other| other.message.as_str()));
         Diagnostic {
-            detail: if message == found.message { found.detail.clone() } else { None },
+            detail: if message == found.message {
+                found.detail.clone()
+            } else if other.is_some() {
+                found.detail.as_ref().map(without_names)
+            } else {
+                None
+            },
             message,
             notes: notes.map(|(note, other)| self.text(note, other)).collect(),
             precise_code: other
@@ -110,6 +117,37 @@ impl<'s> Masks<'s> {
             }
         }
         masked
+    }
+}
+
+/// The kind of an error without its names. `validate` needs the kind to know that no lookup can have caused the error.
+fn masked_detail(detail: &Detail) -> Option<Detail> {
+    let is_null = |name: &str| name == "Null";
+    Some(match detail {
+        Detail::UnknownMember { owner: Some(owner), .. } if is_null(&owner.name) => return None,
+        Detail::WrongType { expected, actual } if is_null(expected) || is_null(actual) => return None,
+        Detail::UnknownMember { .. }
+        | Detail::UnknownType { .. }
+        | Detail::UnknownImport { .. }
+        | Detail::UnknownModule { .. } => Detail::UnknownType { name: MASK.into() },
+        Detail::WrongType { .. } => Detail::WrongType { expected: MASK.into(), actual: MASK.into() },
+        Detail::DuplicateMember { .. } => Detail::DuplicateMember { name: MASK.into() },
+        Detail::UndefinedProperty { .. } => Detail::UndefinedProperty { name: MASK.into() },
+        _ => return None,
+    })
+}
+
+/// The same for the detail of a diagnostic.
+fn without_names(detail: &DiagnosticDetail) -> DiagnosticDetail {
+    match *detail {
+        DiagnosticDetail::UndefinedProperty { .. } => {
+            DiagnosticDetail::UndefinedProperty { name: MASK.into() }
+        }
+        DiagnosticDetail::Variable { is_given, is_missing, .. } => {
+            DiagnosticDetail::Variable { name: MASK.into(), is_given, is_missing }
+        }
+        DiagnosticDetail::MissingInStack { .. } => DiagnosticDetail::MissingInStack { stack: MASK.into() },
+        _ => detail.clone(),
     }
 }
 
