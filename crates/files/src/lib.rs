@@ -8,6 +8,9 @@ use std::io::{self, Write};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
+/// The most threads that flush the files of one tree.
+const FLUSHING_THREADS: usize = 32;
+
 /// The prefix of a draft's name, for code that lists a directory while another process writes to it.
 pub const DRAFT_PREFIX: &str = ".tmp";
 
@@ -52,6 +55,18 @@ pub fn rewrite(path: &Path, contents: &[u8]) -> io::Result<()> {
     flush_name_if_possible(&target)
 }
 
+/// Writes a generated file where the user asks, and flushes it. Unlike [`rewrite`] it is not atomic, and so also works for a
+/// pipe, a mounted file, and a file whose directory is read-only.
+pub fn overwrite(path: &Path, contents: &[u8]) -> io::Result<()> {
+    let mut file = File::create(path)?;
+    file.write_all(contents)?;
+    if !file.metadata()?.is_file() {
+        return Ok(());
+    }
+    flush_file(&file)?;
+    flush_name_if_possible(path)
+}
+
 /// Flushes the directory that contains the path, so that its name survives a power failure.
 pub fn flush_name(path: &Path) -> io::Result<()> {
     flush_file(&File::open(directory_of(path))?)
@@ -66,16 +81,38 @@ pub fn flush_name_if_possible(path: &Path) -> io::Result<()> {
 /// Flushes a directory with all files and directories below it. Call it before the directory is renamed into place,
 /// or a power failure may leave empty files there. Links are not followed.
 pub fn flush_tree(directory: &Path) -> io::Result<()> {
+    let mut files = Vec::new();
+    let mut directories = Vec::new();
+    list_tree(directory, &mut files, &mut directories)?;
+    let flush_all = |files: &[PathBuf]| files.iter().try_for_each(|path| flush_file(&File::open(path)?));
+    if files.len() <= FLUSHING_THREADS {
+        flush_all(&files)?;
+    } else {
+        // A provider's package has thousands of files, and a file system commits concurrent flushes together.
+        std::thread::scope(|scope| {
+            let shares = files.chunks(files.len().div_ceil(FLUSHING_THREADS));
+            let threads: Vec<_> = shares.map(|share| scope.spawn(move || flush_all(share))).collect();
+            threads
+                .into_iter()
+                .try_for_each(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+        })?;
+    }
+    directories.iter().try_for_each(|path| unless_impossible(flush_file(&File::open(path)?)))
+}
+
+/// Each directory comes after those that it contains.
+fn list_tree(directory: &Path, files: &mut Vec<PathBuf>, directories: &mut Vec<PathBuf>) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         let kind = entry.file_type()?;
         if kind.is_dir() {
-            flush_tree(&entry.path())?;
+            list_tree(&entry.path(), files, directories)?;
         } else if kind.is_file() {
-            flush_file(&File::open(entry.path())?)?;
+            files.push(entry.path());
         }
     }
-    unless_impossible(flush_file(&File::open(directory)?))
+    directories.push(directory.to_owned());
+    Ok(())
 }
 
 fn unless_impossible(flushed_directory: io::Result<()>) -> io::Result<()> {

@@ -166,7 +166,7 @@ impl<'a> Destination<'a> {
         for (path, file) in paths.iter().zip(&written.files) {
             let failed = |source| CommandError::Write { path: path.clone(), source };
             fs::create_dir_all(path.parent().unwrap_or(self.directory)).map_err(failed)?;
-            formwork_files::rewrite(path, file.text.as_bytes()).map_err(failed)?;
+            formwork_files::overwrite(path, file.text.as_bytes()).map_err(failed)?;
         }
         let files = if paths.len() == 1 { "1 file".to_owned() } else { format!("{} files", paths.len()) };
         let next: Vec<String> =

@@ -37,7 +37,7 @@ pub(crate) fn from_crd(arguments: &SchemaFromCrd) -> Result<Exit, CommandError> 
     for (path, module) in &modules {
         let failed = |source| CommandError::Write { path: path.clone(), source };
         fs::create_dir_all(path.parent().unwrap_or(&arguments.output)).map_err(failed)?;
-        formwork_files::rewrite(path, module.as_bytes()).map_err(failed)?;
+        formwork_files::overwrite(path, module.as_bytes()).map_err(failed)?;
         _ = writeln!(message, "wrote {}", path.display());
     }
     json::print_text(&text::lines(&message))?;
