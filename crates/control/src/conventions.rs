@@ -7,7 +7,7 @@ use crate::formation::live_formations;
 use crate::services::Services;
 use crate::{ControlError, Principal, SettingChange, access};
 use async_trait::async_trait;
-use formwork_core_model::{Json, Plan, ProjectId, StackId};
+use formwork_core_model::{Json, Plan, PlannedStack, ProjectId, StackId};
 use formwork_forma_model::{Annotations, is_forma_stack, stack_id};
 use formwork_store_core::Reader;
 use std::collections::BTreeMap;
@@ -22,8 +22,9 @@ impl StackConventions for FrontEndConventions {
         is_forma_stack(stack)
     }
 
-    fn is_unnamed(&self, stack: &StackId) -> bool {
-        stack.as_str() == crate::formation::PLACEHOLDER_ID
+    fn is_unnamed(&self, stack: &PlannedStack) -> bool {
+        // The plan of a review has the name already.
+        stack.id.as_str() == crate::formation::PLACEHOLDER_ID && &*stack.key.name == crate::formation::UNNAMED
     }
 
     async fn stacks_sharing_targets(

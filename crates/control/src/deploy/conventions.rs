@@ -2,7 +2,7 @@
 
 use crate::ControlError;
 use async_trait::async_trait;
-use formwork_core_model::{Json, Plan, ProjectId, StackId};
+use formwork_core_model::{Json, Plan, PlannedStack, ProjectId, StackId};
 use formwork_store_core::Reader;
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ pub(crate) trait StackConventions: Sync {
     fn shares_targets(&self, stack: &StackId) -> bool;
 
     /// Whether a planned stack gets its name only when its plan is applied.
-    fn is_unnamed(&self, stack: &StackId) -> bool;
+    fn is_unnamed(&self, stack: &PlannedStack) -> bool;
 
     /// The stacks of a project that use its shared targets.
     async fn stacks_sharing_targets(

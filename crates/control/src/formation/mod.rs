@@ -27,8 +27,8 @@ pub use graph::{GraphEdgeView, GraphNodeView, GraphView};
 pub use history::RevisionView;
 pub(crate) use history::{RevisionSource, forget_revisions, keep_revision};
 pub(crate) use masked::MaskedTemplates;
-pub(crate) use plan::PLACEHOLDER_ID;
 pub use plan::{ObservePolicy, PlanFormation, PlannedFormation};
+pub(crate) use plan::{PLACEHOLDER_ID, UNNAMED};
 pub use purge::{Purge, PurgedFormation};
 pub use record::FormationStatus;
 pub(crate) use record::{

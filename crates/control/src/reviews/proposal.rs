@@ -203,7 +203,11 @@ impl Reviews {
         let project = &record.project;
         let hash = record.doc.plan_hash;
         let project_id = Some(project.clone());
-        let options = RequestOptions { plan_hash: Some(hash), ..options };
+        let mut options = RequestOptions { plan_hash: Some(hash), ..options };
+        // These commands take no decisions when they are run directly either.
+        if matches!(request, Request::Move { .. } | Request::Forget { .. } | Request::SavedPlan { .. }) {
+            options.decisions.clear();
+        }
         match request {
             Request::PlanFile(text) => {
                 self.formae

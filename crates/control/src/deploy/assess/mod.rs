@@ -1,7 +1,7 @@
 //! Judges a prepared plan, once, whatever its request then does with it.
 //!
 //! **Architecture invariant:** only [`Assessor::assess`] creates an [`AssessedPlan`], and only an `AssessedPlan` can be
-//! shown or started. No front end, saved plan, state edit or stack policy can therefore bypass a guard.
+//! previewed or started. No front end, saved plan, state edit or stack policy can therefore bypass a guard.
 
 pub(super) mod assessment;
 pub(super) mod attempts;

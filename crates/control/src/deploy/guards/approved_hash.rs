@@ -21,8 +21,12 @@ pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Res
 
 /// Describes the first step in which two plans differ.
 fn first_difference(approved: &Plan, planned: &Plan) -> Option<String> {
-    let differs = |index: &usize| {
-        approved.steps.get(*index).map(Step::whole) != planned.steps.get(*index).map(Step::whole)
+    let differs = |index: &usize| match (approved.steps.get(*index), planned.steps.get(*index)) {
+        // A new formation has its id by now, and had a placeholder when its plan was saved.
+        (Some(old), Some(new)) => {
+            Step { stack: new.stack.clone(), ..old.whole().into_owned() } != *new.whole()
+        }
+        _ => true,
     };
     let position = (0..approved.steps.len().max(planned.steps.len())).find(differs)?;
     let describe = |plan: &Plan| match plan.steps.get(position) {

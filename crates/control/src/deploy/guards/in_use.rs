@@ -5,7 +5,7 @@
 //! any of its steps has changed something.
 
 use crate::ControlError;
-use crate::deploy::{Assessment, GuardContext, RefusalKind};
+use crate::deploy::{Assessment, GuardContext, Intent, RefusalKind};
 use formwork_core_model::{Action, Condition, DeletionPolicy, NativeId, RowId, RowRef, Step, WireCode};
 use formwork_store_core::KeptByHistory;
 use serde_json::json;
@@ -24,6 +24,10 @@ pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
+    // The preview of a locked stack would judge deletes that its operation has yet to record. A run may get the lock.
+    if assessment.facts.is_locked && context.intent != Intent::Run {
+        return Ok(());
+    }
     let Touched { deletes, deleted, updated } = Touched::of(context);
     if deleted.is_empty() {
         return Ok(());

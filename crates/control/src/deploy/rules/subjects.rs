@@ -51,7 +51,7 @@ fn judges_action(rule: &RuleSettings, action: &str) -> bool {
 
 /// The changes of a plan, numbered from 0.
 pub(super) fn subjects<'a>(conventions: &dyn StackConventions, plan: &'a Plan) -> Vec<Subject<'a>> {
-    let named = plan.stacks.iter().filter(|stack| !conventions.is_unnamed(&stack.id));
+    let named = plan.stacks.iter().filter(|stack| !conventions.is_unnamed(stack));
     let names: HashMap<_, _> = named.map(|stack| (&stack.id, &*stack.key.name)).collect();
     let mut all = Vec::new();
     // A fallback step for a name collision is part of the change of the step that collided.
