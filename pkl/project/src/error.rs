@@ -26,6 +26,19 @@ pub(crate) fn read_error(error: &PackageError) -> ReadError {
     }
 }
 
+/// A failed request for a module or a resource, for a reader. `action` is such as "loading module".
+pub(crate) fn web_error(action: &str, uri: &str, error: &FetchError) -> ReadError {
+    let reason = format!("IOException: {error}");
+    match error {
+        FetchError::Refused { .. } => ReadError::Detailed {
+            code: ErrorCode::Unreadable,
+            message: format!("I/O error {action} `{uri}`.\n{reason}"),
+            detail: Box::new(Detail::Refused { uri: uri.into() }),
+        },
+        _ => ReadError::Failed(reason),
+    }
+}
+
 /// Errors about `PklProject.deps.json`.
 pub(crate) mod lockfile_error {
     use super::{ErrorCode, LockfileError, PackageId, ReadError, told};

@@ -7,6 +7,7 @@ use pkl_core::reader::FileReader;
 
 use crate::contents::Contents;
 use crate::dependencies::{Place, ProjectDependencies};
+use crate::error::web_error;
 use crate::packages::Packages;
 use crate::uri::{AssetUri, PACKAGE, PROJECT_PACKAGE};
 
@@ -193,7 +194,7 @@ impl ModuleReader for WebReader {
 
     fn read(&self, uri: &str) -> Result<String, ReadError> {
         let fetched = self.packages.fetch(uri, LONGEST_DOCUMENT);
-        text(fetched.map_err(|error| ReadError::Failed(format!("IOException: {error}")))?)
+        text(fetched.map_err(|error| web_error("loading module", uri, &error))?)
     }
 }
 
@@ -206,7 +207,7 @@ impl ResourceReader for WebReader {
         match self.packages.fetch(uri, LONGEST_DOCUMENT) {
             Ok(bytes) => Ok(Some(Resource::Bytes(bytes.into()))),
             Err(error) if error.is_not_found() => Ok(None),
-            Err(error) => Err(ReadError::Failed(format!("IOException: {error}"))),
+            Err(error) => Err(web_error("reading resource", uri, &error)),
         }
     }
 }
