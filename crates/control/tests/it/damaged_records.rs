@@ -249,7 +249,10 @@ async fn a_sync_or_a_scan_replaces_its_damaged_records() {
     let query = InventoryQuery { project_id: None, query: None };
     assert_names(control.inventory().targets(admin, &query).await, &health);
     bench.damage("known_drift", "/findings").await;
-    world.put("a0", "declared");
+    world
+        .cloud()
+        .objects
+        .insert("a0".into(), json!({ "name": "a0", "value": "declared", "uses": "nothing" }));
     world.sync().await;
     control.inventory().targets(admin, &query).await.unwrap();
     assert_eq!(bench.all("known_drift").await[0].doc, json!({ "findings": {} }));

@@ -159,7 +159,7 @@ fn stack(label: &str, directory: impl AsRef<Path>, blobs: &[Json]) -> Json {
 
 /// The blob `pin`, with a secret under a key.
 fn pin(key: &str) -> Json {
-    json!({ "name": "pin", key: { "$value": PIN, "$visibility": "Opaque" } })
+    json!({ "name": "pin", key: { "$value": PIN, "$visibility": "Opaque", "$strategy": "Update" } })
 }
 
 fn seal_of_pin() -> Json {
