@@ -130,6 +130,18 @@ fn a_tree_is_flushed_from_its_files_upwards() {
 }
 
 #[test]
+fn an_overwrite_keeps_the_file_and_flushes_it() {
+    let (directory, path) = scratch();
+    fs::write(&path, "the old text").expect("written");
+    let before = inode(&path);
+    FLUSHED.take();
+    overwrite(&path, b"new").expect("written");
+    assert_eq!((read(&path).as_str(), inode(&path)), ("new", before));
+    assert_eq!(FLUSHED.take(), [before, inode(directory.path())]);
+    overwrite(Path::new("/dev/null"), b"new").expect("a device needs no flush");
+}
+
+#[test]
 fn a_bare_name_is_in_the_current_directory() {
     assert_eq!(directory_of(Path::new("file")), Path::new("."));
 }

@@ -29,10 +29,11 @@ use std::sync::{Arc, Mutex, MutexGuard};
 const BUCKET: &str = "cloud_bucket.this";
 const DECLARED_GROUP: &str = "TERRAFORM::Kit::Bundle";
 const GROUP_TYPES: [&str; 2] = [MODULE_TYPE, DECLARED_GROUP];
+const FOREIGN_GROUP: &str = "ACME::Kit::Bundle";
 
 fn abilities(type_name: &TypeName) -> TypeAbilities {
     let plans = TypeAbilities::default().with_plans();
-    if type_name.as_str() == DECLARED_GROUP { plans.with_groups_objects() } else { plans }
+    if type_name.as_str() == MODULE_TYPE { plans } else { plans.with_groups_objects() }
 }
 
 #[derive(Default)]
@@ -171,11 +172,11 @@ impl Catalog for Types {
         let properties = [("name".into(), PropertySchema::new(Kind::Any, ""))].into();
         let schema = Schema { type_name: name.clone(), doc: "".into(), properties };
         let rules = Rules(Arc::new(schema), TypeCapabilities::of_plugin());
-        GROUP_TYPES.contains(&name.as_str()).then(|| Arc::new(rules) as Arc<dyn TypeRules>)
+        self.names().contains(name).then(|| Arc::new(rules) as Arc<dyn TypeRules>)
     }
 
     fn names(&self) -> Vec<TypeName> {
-        GROUP_TYPES.map(TypeName::from).into()
+        GROUP_TYPES.into_iter().chain([FOREIGN_GROUP]).map(TypeName::from).collect()
     }
 }
 
@@ -210,7 +211,15 @@ impl Server {
     }
 
     /// A stack with one call of the same label, whose bucket has this name.
-    fn request(&self, (stack, name): (&str, &str)) -> ApplyForma {
+    fn request(&self, call: (&str, &str)) -> ApplyForma {
+        self.request_of(self.forma(call))
+    }
+
+    fn request_of(&self, forma: Json) -> ApplyForma {
+        World::reconciling(formwork_forma_model::wire::from_json(forma, &self.project).unwrap())
+    }
+
+    fn forma(&self, (stack, name): (&str, &str)) -> Json {
         let schema = json!({
             "Identifier": "id", "Fields": ["name"], "Hints": {}, "Discoverable": false, "Extractable": false,
             "Portable": false, "Parent": "", "ParentMappings": [],
@@ -218,13 +227,12 @@ impl Server {
         let call = json!({
             "Label": stack, "Type": self.type_name, "Stack": stack, "Target": "here", "Properties": { "name": name },
         });
-        let forma = json!({
+        json!({
             "Stacks": [{ "Label": stack }],
             "Targets": [{ "Label": "here", "Namespace": NAMESPACE, "Config": {} }],
             "Schemas": { self.type_name: schema },
             "Resources": [call],
-        });
-        World::reconciling(formwork_forma_model::wire::from_json(forma, &self.project).unwrap())
+        })
     }
 
     async fn apply(
@@ -311,6 +319,22 @@ async fn a_limited_caller_runs_no_module_unless_the_operator_allows_it() {
         let server = Server::allowing(type_name, &["terraform"]).await;
         server.apply(&server.developer(), ("a", "other"), &[]).await.unwrap();
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_group_of_a_request_needs_the_operators_permission() {
+    let server = Server::allowing(MODULE_TYPE, &["terraform"]).await;
+    let mut forma = server.forma(("a", "logs"));
+    let mut second = forma["Resources"][0].clone();
+    second["Label"] = "second".into();
+    second["Type"] = FOREIGN_GROUP.into();
+    forma["Resources"].as_array_mut().unwrap().push(second);
+    forma["Schemas"][FOREIGN_GROUP] = forma["Schemas"][MODULE_TYPE].clone();
+
+    let request = server.request_of(forma);
+    let error = server.control.formae().plan(&server.developer(), &request).await.map(drop).unwrap_err();
+    assert_eq!(error.code, WireCode::Forbidden, "{error}");
+    assert!(error.message.contains("add `ACME` to"), "{error}");
 }
 
 #[tokio::test(start_paused = true)]

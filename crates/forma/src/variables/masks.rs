@@ -186,6 +186,19 @@ mod tests {
     }
 
     #[test]
+    fn a_masked_error_keeps_its_kind() {
+        let module = pkl_core::ModuleSource::text("a = new Dynamic {}.password");
+        let evaluator = pkl_core::Evaluator::builder().build();
+        let plain =
+            evaluator.detailed_session(&module, |session| session.export(session.module())).unwrap_err();
+        let secrets = ["my-password-1".to_owned()];
+        let mut masked = plain.clone();
+        Masks::new(&secrets).mask_error(&mut masked, Some(&plain));
+        assert!(masked.message.starts_with("Cannot find property `(secret)`"), "{}", masked.message);
+        assert_eq!(masked.detail(), Some(&Detail::UnknownType { name: MASK.into() }));
+    }
+
+    #[test]
     fn a_part_of_a_secret_that_its_stand_in_kept_is_masked() {
         let secrets = ["correct horse battery stäple".to_owned()];
         let cut = "Value: \"correct horse battery stä...";
