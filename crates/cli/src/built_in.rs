@@ -179,6 +179,7 @@ mod tests {
         let built_in = BuiltInPlugins {
             plugins: PLUGINS.iter().map(|(plugin, _)| *plugin).collect(),
             directories: vec![home.path().to_owned()],
+            program: program(),
             ..BuiltInPlugins::default()
         };
         let options = HostOptions { built_in, is_inert: true, ..HostOptions::new(home.path().to_owned()) };

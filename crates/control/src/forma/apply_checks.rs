@@ -9,7 +9,7 @@ use crate::{ApplyForma, ControlError};
 use async_trait::async_trait;
 use formwork_core_model::Diagnostic;
 
-/// What planning a forma leaves to be checked once its plan has passed the safety laws.
+/// The checks of a forma that wait until its plan has passed the safety laws.
 pub(super) struct ApplyChecks<'a> {
     pub(super) planner: &'a FormaPlanner,
     pub(super) request: &'a ApplyForma,

@@ -185,7 +185,7 @@ fn would_cascade(dependents: usize) -> Diagnostic {
         .hint("destroy them too with `--on-dependents cascade`")
 }
 
-/// What planning a destroy leaves to be checked once its plan has passed the safety laws.
+/// The checks of a destroy that wait until its plan has passed the safety laws.
 struct DestroyChecks<'a> {
     what: &'a DestroySelector,
     warnings: Vec<Diagnostic>,

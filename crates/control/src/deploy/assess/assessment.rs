@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The member of a listed refusal's `meta` that has its diagnostics.
 pub const REFUSAL_DIAGNOSTICS: &str = "diagnostics";
 
-/// What a request does with its plan.
+/// The use that a request makes of its plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Intent {
     /// Shows it.
@@ -31,7 +31,7 @@ impl Intent {
     }
 }
 
-/// What would have to change for a refused plan to run. That decides which requests a refusal stops.
+/// The thing that must change for a refused plan to run. That decides which requests a refusal stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RefusalKind {
     /// The plan itself. It stops a run and a review, and a preview lists it.
@@ -100,7 +100,7 @@ pub(crate) struct Assessment {
     pub(crate) facts: Facts,
 }
 
-/// What guards have found out for later guards and for the start.
+/// The findings of guards, for later guards and for the start.
 #[derive(Default)]
 pub(crate) struct Facts {
     /// Where the plan's targets lead.

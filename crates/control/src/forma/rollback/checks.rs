@@ -14,7 +14,7 @@ use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, StackId, 
 use formwork_forma_model::Forma;
 use std::collections::BTreeSet;
 
-/// What planning a rollback leaves to be checked once its plan has passed the safety laws.
+/// The checks of a rollback that wait until its plan has passed the safety laws.
 pub(super) struct RollBackChecks<'a> {
     pub(super) planner: &'a FormaPlanner,
     pub(super) request: &'a RollBack,
