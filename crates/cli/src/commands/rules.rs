@@ -1,7 +1,7 @@
 //! `rules`, and the project's rules that other commands send with their requests.
 
 use super::answer::{print_output, send_request};
-use crate::args::{Command, Review, Rules, StateScope, Static};
+use crate::args::{Command, Review, Rules, State, StateScope, Static};
 use crate::context::context;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -27,8 +27,8 @@ pub(super) fn to_send(command: &Command) -> Result<BTreeMap<String, String>, Com
         Static::PlanFormation(it) => it.template.file().map(PathBuf::as_path),
         Static::CreateFormation(it) => it.template.file().map(PathBuf::as_path),
         Static::UpdateFormation(it) => it.template.file().map(PathBuf::as_path),
-        Static::State(it) if !it.only_reads() => None,
-        Static::Rollback(_)
+        Static::State(State::Mv { .. } | State::Rm { .. })
+        | Static::Rollback(_)
         | Static::DeleteFormation(_)
         | Static::ApplyPlan(_)
         | Static::Review(Review::Apply { .. }) => None,

@@ -47,6 +47,20 @@ fn a_rule_is_tested_on_the_past_and_then_stops_plans_from_the_project_and_from_t
 }
 
 #[test]
+fn the_dry_run_of_a_state_edit_checks_the_projects_rules_as_its_run_does() {
+    let (home, _cloud) = project();
+    home.write("main.pkl", forma(&bucket("one", "size = 9")));
+    run(&home, "apply main.pkl --mode reconcile --yes").ok();
+    home.write("rules/kept.pkl", rule("actions { \"forget\"; \"move\" }\ncheck = (it) -> \"it stays\""));
+    for command in ["state rm one", "state mv one two"] {
+        for flag in ["--dry-run", "--yes"] {
+            let stderr = run(&home, &format!("{command} {flag}")).exits(1).stderr;
+            assert!(stderr.contains("`kept` rejects"), "{command} {flag}: {stderr}");
+        }
+    }
+}
+
+#[test]
 fn a_formation_is_judged_with_its_name_and_an_unknown_value_does_not_pass() {
     let home = Home::new();
     home.write("PklProject", "amends \"pkl:Project\"\n");
