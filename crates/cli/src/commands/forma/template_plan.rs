@@ -132,6 +132,7 @@ fn answer(mut plan: Value, name: &str, mut settings: Vec<Value>) -> Value {
                 "physical_resource_id": change["physical_resource_id"].as_str().unwrap_or_default(),
                 "status": status,
             }));
+            change["overwrites_drift"] = true.into();
         }
     }
     let changes_required = changes_resources(&plan) || !settings.is_empty();
@@ -206,6 +207,15 @@ fn items<'v>(value: &'v mut Value, key: &str) -> impl Iterator<Item = &'v mut Va
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_change_of_a_drifted_resource_overwrites_its_drift() {
+        let changes =
+            json!([{ "logical_id": "A", "drift": { "status": "modified" } }, { "logical_id": "B" }]);
+        let answer = answer(json!({ "changes": changes }), "site", Vec::new());
+        let marks = [0, 1].map(|index| answer["plan"]["changes"][index]["overwrites_drift"].as_bool());
+        assert_eq!((marks, &answer["drift"][0]["logical_id"]), ([Some(true), None], &json!("A")));
+    }
 
     #[test]
     fn a_plan_file_is_read_back_unless_it_was_changed() {
