@@ -75,7 +75,6 @@ impl StateEdit {
 }
 
 /// The options for planning, confirming and running one request.
-#[expect(clippy::struct_excessive_bools, reason = "flags of a command line")]
 pub(super) struct Work<'a> {
     pub(super) verb: &'static str,
     pub(super) question: &'static str,
