@@ -99,7 +99,8 @@ pub(super) fn read(context: &Context, path: &Path) -> Result<VarFile, LoadError>
 fn with_hint(problem: String, text: &str, extension: &str) -> String {
     let is_named = extension == "json" && files::json_error_names_pasted_text(text, REQUEST_DEPTH);
     match pasted_text_hint(text) {
-        Some(hint) if !is_named => format!("{problem}; {hint}"),
+        // The other readers may have added the same hint.
+        Some(hint) if !is_named && !problem.contains(&hint) => format!("{problem}; {hint}"),
         _ => problem,
     }
 }
