@@ -134,6 +134,11 @@ impl Api<'_> {
         {
             body["project_id"] = project.as_str().into();
         }
+        // A review names its project in the command that it submits.
+        let command = body.as_mut().and_then(|body| body.get_mut("command")).filter(|it| it.is_object());
+        if let (Some(command), Some(project)) = (command, &self.project) {
+            command["project_id"] = project.as_str().into();
+        }
         let body = body.as_ref().map(Value::to_string).unwrap_or_default();
         exchange(&self.address, &self.line(call)?, token, "", &body)
     }
