@@ -12,7 +12,7 @@ pub(crate) use safeguards::check_declared_protection;
 pub(crate) use unsaved::ModuleDecisions;
 
 use crate::ControlError;
-use crate::deploy::{Assessment, Assessor, GuardContext, Clearance, PreparedPlan};
+use crate::deploy::{Assessment, Assessor, Clearance, GuardContext, PreparedPlan};
 use formwork_core_model::{Action, Certainty, Diagnostics, Row, RowRef, Step};
 
 /// # Errors
@@ -26,7 +26,11 @@ pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Res
 
 impl Assessor {
     /// Adds the observations that these laws need, and that planning has not made.
-    pub(in crate::deploy) async fn observe_unsettled(&self, p: &Clearance, prepared: &mut PreparedPlan) -> Result<(), ControlError> {
+    pub(in crate::deploy) async fn observe_unsettled(
+        &self,
+        p: &Clearance,
+        prepared: &mut PreparedPlan,
+    ) -> Result<(), ControlError> {
         let unsettled = unsettled(prepared);
         if unsettled.is_empty() {
             return Ok(());
@@ -42,7 +46,9 @@ impl Assessor {
 /// The calls that a plan deletes without having read them, although their last runs did not succeed. Their rows do not
 /// list the objects of those runs.
 fn unsettled(prepared: &PreparedPlan) -> Vec<Row> {
-    let deletes = |step: &&Step| prepared.plan.is_group(&step.type_name) && matches!(step.action, Action::Delete { .. });
+    let deletes = |step: &&Step| {
+        prepared.plan.is_group(&step.type_name) && matches!(step.action, Action::Delete { .. })
+    };
     let rows = prepared.plan.steps.iter().filter(deletes).filter_map(|step| match &step.row {
         RowRef::Existing(id) if !prepared.observed.contains_key(id) => {
             prepared.rows.iter().find(|it| it.id == *id)

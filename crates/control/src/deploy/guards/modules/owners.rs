@@ -6,9 +6,9 @@ use crate::ControlError;
 use crate::deploy::locate::scopes::{Location, ScopeSource, Scopes, is_target_named};
 use crate::deploy::{Assessor, Clearance, HIDDEN_RESOURCE, PreparedPlan};
 use formwork_core_model::group::GroupChanges;
-use formwork_core_model::{Catalog as _, 
-    Action, ActorId, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Json, Path, Plan,
-    ProjectId, Row, RowRef, StackId, Step, TARGET_TYPE, TypeName, is_target_stack, target_stack,
+use formwork_core_model::{
+    Action, ActorId, Catalog as _, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Json,
+    Path, Plan, ProjectId, Row, RowRef, StackId, Step, TARGET_TYPE, TypeName, is_target_stack, target_stack,
 };
 use formwork_engine::{Registry, addresses_differ};
 use formwork_plugin::ResourcePlugin;
@@ -80,7 +80,7 @@ impl Assessor {
                 }
                 self.catalog.get(type_name).is_none_or(|rules| rules.abilities().plans)
             };
-let stored = rows.iter().filter_map(|row| {
+            let stored = rows.iter().filter_map(|row| {
                 let type_name = &row.current.as_ref()?.type_name;
                 if !is_comparable(type_name) {
                     return None;
@@ -89,7 +89,12 @@ let stored = rows.iter().filter_map(|row| {
                 existing(row, prepared.observed.get(&row.id), is_group)
             });
             let (owners, resources): (Vec<_>, Vec<_>) = stored
-                .chain(plan.steps.iter().filter(|step| is_comparable(&step.type_name)).filter_map(|step| created(plan, step)))
+                .chain(
+                    plan.steps
+                        .iter()
+                        .filter(|step| is_comparable(&step.type_name))
+                        .filter_map(|step| created(plan, step)),
+                )
                 .unzip();
             let identities =
                 match self.engine.identities(project, &ActorId::from(ACTOR), &*plugin, resources).await {
@@ -140,7 +145,8 @@ fn unidentified(step: &Step, reason: &str) -> Diagnostic {
     let message =
         format!("Cannot find out whether another resource has an object that `{label}` would lose: {reason}");
     Diagnostic::error(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
-        .refined(ErrorCode::ContentsUnknown).hint("run `formwork plugin list`, and repair or upgrade the plugin that runs this project's modules")
+        .refined(ErrorCode::ContentsUnknown)
+        .hint("run `formwork plugin list`, and repair or upgrade the plugin that runs this project's modules")
         .at(step.place.clone())
 }
 
