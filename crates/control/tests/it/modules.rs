@@ -24,16 +24,19 @@ use formwork_plugin::{
 use formwork_store::{MemOptions, MemStore};
 use serde_json::json;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 const BUCKET: &str = "cloud_bucket.this";
 const DECLARED_GROUP: &str = "TERRAFORM::Kit::Bundle";
 const GROUP_TYPES: [&str; 2] = [MODULE_TYPE, DECLARED_GROUP];
 const FOREIGN_GROUP: &str = "ACME::Kit::Bundle";
+/// A provider's type, whose resource is one object.
+const SINGLE: &str = "TERRAFORM::Cloud::Bucket";
 
 fn abilities(type_name: &TypeName) -> TypeAbilities {
     let plans = TypeAbilities::default().with_plans();
-    if type_name.as_str() == MODULE_TYPE { plans } else { plans.with_groups_objects() }
+    if [MODULE_TYPE, SINGLE].contains(&type_name.as_str()) { plans } else { plans.with_groups_objects() }
 }
 
 #[derive(Default)]
@@ -145,19 +148,27 @@ impl ResourcePlugin for Runner {
     }
 }
 
-struct Rules(Arc<Schema>, TypeCapabilities);
+struct Rules {
+    schema: Arc<Schema>,
+    capabilities: TypeCapabilities,
+    is_broken: bool,
+}
 
 impl TypeRules for Rules {
     fn schema(&self) -> &Arc<Schema> {
-        &self.0
+        &self.schema
     }
 
     fn capabilities(&self) -> &TypeCapabilities {
-        &self.1
+        &self.capabilities
     }
 
     fn abilities(&self) -> TypeAbilities {
-        abilities(&self.0.type_name)
+        if self.is_broken { TypeAbilities::default() } else { abilities(&self.schema.type_name) }
+    }
+
+    fn unavailable(&self) -> Option<&str> {
+        self.is_broken.then_some("its index is damaged")
     }
 
     fn target_namespace(&self) -> Option<&str> {
@@ -165,18 +176,23 @@ impl TypeRules for Rules {
     }
 }
 
-struct Types;
+#[derive(Default)]
+struct Types {
+    single_is_broken: AtomicBool,
+}
 
 impl Catalog for Types {
     fn get(&self, name: &TypeName) -> Option<Arc<dyn TypeRules>> {
         let properties = [("name".into(), PropertySchema::new(Kind::Any, ""))].into();
         let schema = Schema { type_name: name.clone(), doc: "".into(), properties };
-        let rules = Rules(Arc::new(schema), TypeCapabilities::of_plugin());
+        let is_broken = name.as_str() == SINGLE && self.single_is_broken.load(Ordering::Relaxed);
+        let rules =
+            Rules { schema: Arc::new(schema), capabilities: TypeCapabilities::of_plugin(), is_broken };
         self.names().contains(name).then(|| Arc::new(rules) as Arc<dyn TypeRules>)
     }
 
     fn names(&self) -> Vec<TypeName> {
-        GROUP_TYPES.into_iter().chain([FOREIGN_GROUP]).map(TypeName::from).collect()
+        GROUP_TYPES.into_iter().chain([FOREIGN_GROUP, SINGLE]).map(TypeName::from).collect()
     }
 }
 
@@ -185,6 +201,7 @@ struct Server {
     admin: Principal,
     project: ProjectId,
     runner: Arc<Runner>,
+    types: Arc<Types>,
     /// The type of its calls.
     type_name: &'static str,
 }
@@ -195,16 +212,17 @@ impl Server {
         let clock = Arc::new(Paused(tokio::time::Instant::now()));
         let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
         let runner = Arc::new(Runner::default());
+        let types = Arc::new(Types::default());
         let plugins = PluginTypes {
-            catalog: Some(Arc::new(Types)),
-            served: vec![(runner.clone(), Types.names())],
+            catalog: Some(types.clone()),
+            served: vec![(runner.clone(), types.names())],
             ..PluginTypes::default()
         };
         let providers = providers.iter().map(|it| (*it).to_owned()).collect();
         let host = Some(HostAccess { providers, ..HostAccess::default() });
         let outside = OutsideTypes { plugins, host, ..OutsideTypes::default() };
         let (control, admin, project) = open_over("things", store, clock, outside).await;
-        let server = Self { control, admin, project, runner, type_name };
+        let server = Self { control, admin, project, runner, types, type_name };
         server.apply(&server.admin, ("a", "logs"), &[]).await.unwrap();
         server.runner.calls().runs.clear();
         server
@@ -351,6 +369,16 @@ async fn an_object_that_a_call_of_another_stack_has_is_neither_replaced_nor_dest
             );
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_object_that_a_resource_of_a_broken_plugin_has_is_not_destroyed() {
+    let mut server = Server::allowing(MODULE_TYPE, &[]).await;
+    server.type_name = SINGLE;
+    server.apply(&server.admin, ("b", "logs"), &[]).await.unwrap();
+    server.types.single_is_broken.store(true, Ordering::Relaxed);
+    let error = server.destroy(&server.admin, &[]).await.unwrap_err();
+    assert!(error.diagnostics[0].message.contains("also has the same object"), "{error}");
 }
 
 #[tokio::test(start_paused = true)]

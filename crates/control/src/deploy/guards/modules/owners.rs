@@ -78,7 +78,9 @@ impl Assessor {
                 if group_types.contains(type_name) {
                     return self.registry.plugin(type_name).is_some_and(|other| Arc::ptr_eq(&other, &plugin));
                 }
-                self.catalog.get(type_name).is_none_or(|rules| rules.abilities().plans)
+                // The abilities of a broken or missing plugin are unknown.
+                let rules = self.catalog.get(type_name);
+                rules.is_none_or(|rules| rules.unavailable().is_some() || rules.abilities().plans)
             };
             let stored = rows.iter().filter_map(|row| {
                 let type_name = &row.current.as_ref()?.type_name;
