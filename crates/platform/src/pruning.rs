@@ -45,8 +45,8 @@ pub(crate) fn prunable(tx: &mut dyn DomainTx, old: Vec<StoredObject>) -> Result<
             let is_summed = object.project.as_ref().is_some_and(|project| guarded.contains(project));
             (is_summed && age <= GUARDRAIL_WINDOW) || may_be_of_open_run(tx, &object)?
         } else {
-            // A damaged delivery or firing can never finish, so only its place in the queue keeps it.
-            let properties = Document::of(&object).map(|document| document.properties).unwrap_or_default();
+            // Not decoded as a whole, so that damage to another member does not cost a record its protection.
+            let properties = &object.doc["properties"];
             queue::get(tx, &object.id)?.is_some()
                 || matches!(properties["status"].as_str(), Some("pending" | "running"))
                 || (properties["source"] == "webhook" && age <= REPLAY_WINDOW)

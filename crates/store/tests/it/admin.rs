@@ -387,6 +387,12 @@ fn pruning_usage_and_deliveries_keeps_what_is_pending_or_still_read() {
         ("gone_firing", "trigger_firing", "p", json!({ "properties": { "status": "succeeded" } })),
         ("pending_firing", "trigger_firing", "p", json!({ "properties": { "status": "pending" } })),
         (
+            "damaged_firing",
+            "trigger_firing",
+            "p",
+            json!({ "properties": { "status": "pending" }, "sealed": 1 }),
+        ),
+        (
             "replayable",
             "trigger_firing",
             "p",
