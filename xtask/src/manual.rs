@@ -6,8 +6,16 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 const MOST_PAGES: usize = 120;
-/// Words are counted as `wc -w` counts them, in the generated pages too.
+/// Words are counted as `wc -w` counts them, outside code blocks and generated pages.
 const MOST_WORDS: usize = 100_000;
+const GENERATED: [&str; 6] = [
+    "docs/reference/cli.md",
+    "docs/reference/environment.md",
+    "docs/reference/errors.md",
+    "docs/reference/formae-modules.md",
+    "docs/reference/plugin-protocol.md",
+    "docs/reference/types/README.md",
+];
 
 /// The text of each page, by its path from the repository's root.
 type Pages<'a> = BTreeMap<&'a str, String>;
@@ -27,7 +35,9 @@ pub(crate) fn violations(files: &[&str]) -> Result<Vec<String>, TaskError> {
 fn excess(pages: &Pages<'_>) -> Option<String> {
     let manual = || pages.iter().filter(|(path, _)| path.starts_with("docs/"));
     let count = manual().count();
-    let words: usize = manual().map(|(_, text)| text.split_whitespace().count()).sum();
+    let written = manual().filter(|(path, _)| !GENERATED.contains(path));
+    let lines = written.flat_map(|(_, text)| prose(text)).filter(|(_, line)| !is_fence(line));
+    let words: usize = lines.map(|(_, line)| line.split_whitespace().count()).sum();
     (count > MOST_PAGES || words > MOST_WORDS).then(|| {
         format!("docs/ has {count} pages and {words} words: shorten it to {MOST_PAGES} and {MOST_WORDS}")
     })
@@ -59,9 +69,13 @@ fn broken_links(pages: &Pages<'_>, exists: impl Fn(&str) -> bool) -> Vec<String>
 fn prose(text: &str) -> impl Iterator<Item = (usize, &str)> {
     let mut is_code = false;
     (1..).zip(text.lines()).filter(move |(_, line)| {
-        is_code ^= line.trim_start().starts_with("```");
+        is_code ^= is_fence(line);
         !is_code
     })
+}
+
+fn is_fence(line: &str) -> bool {
+    line.trim_start().starts_with("```")
 }
 
 /// The anchors that GitHub gives to a page's headings.
@@ -92,8 +106,10 @@ mod tests {
     fn only_the_manual_counts_towards_the_limits() {
         let words = |count| "word ".repeat(count);
         let mut pages = Pages::from([("docs/a.md", words(MOST_WORDS)), ("README.md", words(1))]);
+        pages.insert(GENERATED[0], words(1));
+        pages.insert("docs/example.md", "```sh\nformwork apply\n```\n".to_owned());
         assert_eq!(excess(&pages), None);
         pages.insert("docs/b.md", words(1));
-        assert!(excess(&pages).is_some_and(|message| message.contains("2 pages and 100001 words")));
+        assert!(excess(&pages).is_some_and(|message| message.contains("4 pages and 100001 words")));
     }
 }
