@@ -44,6 +44,8 @@
 //!   sequences of commands, kills and failures against the binary;
 //! - `cargo xtask edits [--sequences N] [--seed FIRST] [--backend NAME] [--jobs N] [--bin DIRECTORY] [--plugin-dir DIRECTORY]
 //!   [--keep-going] [--show] [--without LAW]` applies random everyday edits to real back ends, and checks their listings;
+//! - `cargo xtask versus [--sequences N] [--seed FIRST] [--jobs N] [--bin DIRECTORY] [--plugin-dir DIRECTORY] [--keep-going]
+//!   [--show]` makes the same random edits with Formwork and with OpenTofu, and compares the results;
 //! - `cargo xtask tenants [--seeds N] [--seed FIRST] [--jobs N] [--bin DIRECTORY] [--keep-going] [--show] [--without effects]`
 //!   sends random requests of limited callers, which must not affect or reveal production;
 //! - `cargo xtask fleet [--clients N] [--seconds N] [--bin DIRECTORY]` applies through three servers on one database, while
@@ -97,6 +99,7 @@ mod smoke_model;
 mod soat_tutorials;
 mod tenants;
 mod test;
+mod versus;
 mod webapp;
 mod wire;
 mod wording;
@@ -133,7 +136,7 @@ enum TaskError {
     #[error(transparent)]
     Corpus(#[from] pkl_corpus::CommandError),
     #[error(
-        "usage: cargo xtask test [FILTER…] | docs | check | quick | rig [PART…] | console [--scale] [--screenshots DIR] | lsp [--quick] | lsp-corpus DIR… | bench lsp | mcp [--aws sample|all] | kubernetes-table 1.NN [FILE] | dist [--bin PATH] [--out DIR] | dist-check PACKAGE… | bench [pkl | providers | kubernetes | agents] [--write] | bench pkl-growth --bin DIR | bench pkl-compare BEFORE AFTER | smoke-model --model FILE | model-schemas | soat-tutorials DIR | webapp [--migrate] | modules DIR | import-examples DIR | operators DIR | blackbox | edits --sources DIR | edits [--backend local|postgres|kubernetes|aws] [--without one-owner|contents|place|unread] | tenants [--seeds N] [--without effects] | fleet | pg-sweep | bridge-sweep | k8s-sweep | work-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
+        "usage: cargo xtask test [FILTER…] | docs | check | quick | rig [PART…] | console [--scale] [--screenshots DIR] | lsp [--quick] | lsp-corpus DIR… | bench lsp | mcp [--aws sample|all] | kubernetes-table 1.NN [FILE] | dist [--bin PATH] [--out DIR] | dist-check PACKAGE… | bench [pkl | providers | kubernetes | agents] [--write] | bench pkl-growth --bin DIR | bench pkl-compare BEFORE AFTER | smoke-model --model FILE | model-schemas | soat-tutorials DIR | webapp [--migrate] | modules DIR | import-examples DIR | operators DIR | blackbox | edits --sources DIR | edits [--backend local|postgres|kubernetes|aws] [--without one-owner|contents|place|unread] | versus | tenants [--seeds N] [--without effects] | fleet | pg-sweep | bridge-sweep | k8s-sweep | work-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
     )]
     Usage,
 }
@@ -183,6 +186,7 @@ fn main() -> ExitCode {
         ["operators", rest @ ..] => operators::run(rest),
         ["edits", "--sources", checkouts, rest @ ..] => operators::edit(checkouts, rest),
         ["edits", rest @ ..] => edits::run(rest),
+        ["versus", rest @ ..] => versus::run(rest),
         ["tenants", rest @ ..] => tenants::run(rest),
         ["fleet", rest @ ..] => fleet::run(rest),
         ["work-sweep", rest @ ..] => work_sweep::run(rest),

@@ -28,27 +28,51 @@ impl Campaign<'_> {
     pub fn run(&self, seeds: &[u64], each: &(dyn Fn(Report) -> ControlFlow<()> + Sync)) -> Result<(), Error> {
         let program = Program { path: self.formwork, plugins: self.plugins, without_law: self.without_law };
         let (backend, plugin) = (self.servers.backend(), self.servers.plugin());
-        if backend == Backend::Aws && !self.plugins.join(plugin).exists() {
-            Project::new(program)?
-                .prepare("provider add hashicorp/aws --mirror", &Terraform::locate()?.mirror())?;
+        if backend == Backend::Aws {
+            install_provider(program, "aws")?;
         }
-        let next = AtomicUsize::new(0);
-        let stop = || next.store(seeds.len(), Ordering::Relaxed);
-        let job = || -> Result<(), Error> {
-            let project = Project::new(program)?;
-            project.prepare(&format!("project init --include {plugin}"), Path::new("."))?;
-            while let Some(&seed) = seeds.get(next.fetch_add(1, Ordering::Relaxed)) {
-                if each(play(backend, seed, &project, &*self.servers.site()?)?).is_break() {
-                    stop();
-                }
-            }
-            Ok(())
-        };
-        std::thread::scope(|scope| {
-            let start = |_| scope.spawn(|| job().inspect_err(|_| stop()));
-            let jobs: Vec<_> = (0..self.jobs.max(1).min(seeds.len())).map(start).collect();
-            jobs.into_iter()
-                .try_for_each(|job| job.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+        in_parallel(seeds, self.jobs, program, &[plugin], &|project, seed| {
+            Ok(each(play(backend, seed, project, &*self.servers.site()?)?))
         })
     }
+}
+
+/// The function that plays one seed, and says whether to go on.
+type PlaySeed<'a> = dyn Fn(&Project<'_>, u64) -> Result<ControlFlow<()>, Error> + Sync + 'a;
+
+/// Shares the seeds among jobs, each of which has a project with these plugins.
+pub(crate) fn in_parallel(
+    seeds: &[u64],
+    jobs: usize,
+    program: Program<'_>,
+    plugins: &[&str],
+    play: &PlaySeed<'_>,
+) -> Result<(), Error> {
+    let next = AtomicUsize::new(0);
+    let stop = || next.store(seeds.len(), Ordering::Relaxed);
+    let job = || -> Result<(), Error> {
+        let project = Project::new(program)?;
+        project.init(plugins)?;
+        while let Some(&seed) = seeds.get(next.fetch_add(1, Ordering::Relaxed)) {
+            if play(&project, seed)?.is_break() {
+                stop();
+            }
+        }
+        Ok(())
+    };
+    std::thread::scope(|scope| {
+        let start = |_| scope.spawn(|| job().inspect_err(|_| stop()));
+        let jobs: Vec<_> = (0..jobs.max(1).min(seeds.len())).map(start).collect();
+        jobs.into_iter()
+            .try_for_each(|job| job.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    })
+}
+
+/// Installs a provider of the rig as a plugin, unless it is there already.
+pub(crate) fn install_provider(program: Program<'_>, name: &str) -> Result<(), Error> {
+    if program.plugins.join(format!("tf{name}")).exists() {
+        return Ok(());
+    }
+    Project::new(program)?
+        .prepare(&format!("provider add hashicorp/{name} --mirror"), &Terraform::locate()?.mirror())
 }

@@ -163,17 +163,7 @@ impl Editor {
 
     /// Appends a resource, and returns its label.
     fn declare(&mut self, name: Name, stack: &'static str, target: Role) -> String {
-        let number = self.number();
-        let resource = Resource {
-            label: format!("label-{number}"),
-            stack,
-            target,
-            name,
-            value: if name.is_container() { String::new() } else { number.to_string() },
-            respelled: false,
-            alias: None,
-            creates_first: false,
-        };
+        let resource = Resource::new(self.number(), name, stack, target);
         let label = resource.label.clone();
         self.world.source.resources.push(resource);
         label
@@ -202,7 +192,7 @@ impl Editor {
         format!("add {} as `{label}`, with {items} item(s)", Name::Container(container))
     }
 
-    fn change(&mut self, at: usize) -> String {
+    pub(crate) fn change(&mut self, at: usize) -> String {
         let value = self.number().to_string();
         let resource = &mut self.world.source.resources[at];
         resource.value = value;

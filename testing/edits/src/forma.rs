@@ -1,12 +1,14 @@
 //! Writes a forma in Pkl.
 
 use crate::backend::Site;
-use crate::model::{Address, Resource, Role, STACKS, Source};
+use crate::model::{Address, Resource, Role, SECRET, Safeguard, Source};
+use std::collections::BTreeSet;
 
-/// The text of `main.pkl`. Each stack, target and container is a local that others refer to.
+/// The text of a forma. Each stack, target and container is a local that others refer to.
 pub(crate) fn render(source: &Source, site: &dyn Site) -> String {
     let mut locals = Vec::new();
-    for stack in STACKS {
+    let stacks: BTreeSet<&str> = source.resources.iter().map(|resource| resource.stack).collect();
+    for stack in stacks {
         locals.push((stack.to_owned(), format!(r#"new formae.Stack {{ label = "{stack}" }}"#)));
     }
     for (role, target) in source.targets.iter().filter(|(role, _)| source.uses(**role)) {
@@ -19,8 +21,11 @@ pub(crate) fn render(source: &Source, site: &dyn Site) -> String {
     locals.extend(source.resources.iter().map(|it| (it.name.own(), declaration(it, source, site))));
 
     let mut lines =
-        vec![r#"amends "@formae/forma.pkl""#.to_owned(), r#"import "@formae/formae.pkl""#.to_owned()];
+        vec![r#"extends "@formae/forma.pkl""#.to_owned(), r#"import "@formae/formae.pkl""#.to_owned()];
     lines.extend(site.imports().iter().map(|import| format!("import {import}")));
+    if source.has_secret() {
+        lines.push("class Settings { @formae.Sensitive token: String }\nproperties: Settings".to_owned());
+    }
     lines.extend(locals.iter().map(|(name, value)| format!("local {name} = {value}")));
     let names: Vec<&str> = locals.iter().map(|(name, _)| name.as_str()).collect();
     lines.push(format!("forma {{ {} }}\n", names.join("; ")));
@@ -36,9 +41,15 @@ fn declaration(resource: &Resource, source: &Source, site: &dyn Site) -> String 
     let container =
         name.container().filter(|&name| source.at(Address { name, ..resource.address() }).is_some());
     let (class, properties) = site.declaration(resource, container.is_some());
+    let properties = properties.replace(SECRET, r"\(properties.token)");
     let mut members =
         vec![format!(r#"label = "{label}"; stack = {stack}.res; target = {}.res"#, local_of(*target))];
     members.extend(resource.alias.iter().map(|alias| format!(r#"alias = "{alias}""#)));
     members.extend(resource.creates_first.then(|| r#"replaceOrder = "createFirst""#.to_owned()));
+    match resource.safeguard {
+        Some(Safeguard::Protect) => members.push("formwork { protect = true }".to_owned()),
+        Some(Safeguard::Retain) => members.push("formwork { retain = true }".to_owned()),
+        None => {}
+    }
     format!("new {class} {{ {}\n  {properties} }}", members.join("; "))
 }

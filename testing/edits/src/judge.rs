@@ -19,16 +19,21 @@ pub(crate) type Listing = BTreeMap<String, Found>;
 pub(crate) struct Outcome<'a> {
     /// `None` if a signal or the time limit ended it.
     pub(crate) exit_code: Option<i32>,
-    /// The objects of the resources that its plan said it would replace.
+    /// The objects of the resources that its plan said it would replace, or whose type has changed.
     pub(crate) replaced: BTreeSet<Address>,
     pub(crate) before: &'a Listing,
     pub(crate) after: &'a Listing,
 }
 
+/// The value of a listed object whose delete has begun.
+pub(crate) const TERMINATING: &str = "terminating";
+
 /// One line for each difference from the prediction.
 pub(crate) fn faults(expected: &Expected, outcome: &Outcome<'_>) -> Vec<String> {
     let (codes, duty) = match expected {
         Expected::Leaves(_) => (vec![0], "succeed".to_owned()),
+        Expected::Renames { .. } => (vec![0, 1], "succeed or be refused".to_owned()),
+        Expected::Stops => (vec![0, 130], "be cancelled".to_owned()),
         Expected::Reports(code) => (vec![*code], format!("exit with {code}")),
         Expected::Refused(refusal) => {
             let codes = refusal.exit_codes();
@@ -43,9 +48,30 @@ pub(crate) fn faults(expected: &Expected, outcome: &Outcome<'_>) -> Vec<String> 
     }
     match expected {
         Expected::Leaves(objects) => faults.extend(differences(objects, outcome)),
-        Expected::Reports(_) | Expected::Refused(_) => faults.extend(changes(outcome)),
+        Expected::Renames { objects, moves } if outcome.exit_code == Some(0) => {
+            let before = with_moves(outcome.before, moves);
+            // A rename keeps its object, whatever the plan said.
+            let mut replaced = outcome.replaced.clone();
+            replaced.retain(|address| moves.iter().all(|(_, to)| to != address));
+            faults.extend(differences(objects, &Outcome { before: &before, replaced, ..*outcome }));
+        }
+        Expected::Reports(_) | Expected::Refused(_) | Expected::Renames { .. } => {
+            faults.extend(changes(outcome))
+        }
+        Expected::Stops => {}
     }
     faults
+}
+
+/// A listing in which objects have their new addresses.
+fn with_moves(listing: &Listing, moves: &[(Address, Address)]) -> Listing {
+    let mut moved = listing.clone();
+    for (from, to) in moves {
+        if let Some(found) = listing.get(&from.to_string()) {
+            moved.insert(to.to_string(), found.clone());
+        }
+    }
+    moved
 }
 
 fn differences(declared: &Objects, outcome: &Outcome<'_>) -> Vec<String> {
@@ -73,6 +99,7 @@ fn changes(Outcome { before, after, .. }: &Outcome<'_>) -> Vec<String> {
     let names: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
     let change = |name: &String| match (before.get(name), after.get(name)) {
         (None, _) => Some(format!("{name} was created")),
+        (Some(old), None) if old.value == TERMINATING => None,
         (_, None) => Some(format!("{name} was deleted")),
         (Some(old), Some(new)) => (old != new).then(|| format!("{name} was changed from {old:?} to {new:?}")),
     };
@@ -121,6 +148,20 @@ mod tests {
             assert!(judge(&expected, Some(0), &after, &[])[0].contains("lost its marker"));
             assert_eq!(judge(&expected, Some(0), &after, &[OBJECT]), [""; 0]);
         }
+    }
+
+    #[test]
+    fn a_renamed_object_takes_its_marker_along_or_nothing_changes() {
+        let renamed = Address { name: Name::Loose(2), ..OBJECT };
+        let expected =
+            Expected::Renames { objects: [(renamed, "1".to_owned())].into(), moves: vec![(OBJECT, renamed)] };
+        assert_eq!(judge(&expected, Some(0), &listing("home:x2", "1", Some(7)), &[]), [""; 0]);
+        assert_eq!(judge(&expected, Some(1), &listing("home:x1", "1", Some(7)), &[]), [""; 0]);
+        assert!(
+            judge(&expected, Some(0), &listing("home:x2", "1", None), &[renamed])[0]
+                .contains("lost its marker")
+        );
+        assert_eq!(judge(&expected, Some(1), &Listing::new(), &[]), ["home:x1 was deleted"]);
     }
 
     #[test]

@@ -34,6 +34,25 @@ impl Backend {
     pub(crate) fn is_bridged(self) -> bool {
         self == Self::Aws
     }
+
+    /// Whether a command's variables decide where a target leads.
+    pub(crate) fn has_credentials_in_variables(self) -> bool {
+        matches!(self, Self::Kubernetes | Self::Aws)
+    }
+
+    /// Whether a new name keeps the object.
+    pub(crate) fn renames_in_place(self, name: Name) -> bool {
+        self == Self::Postgres && name.container().is_some()
+    }
+
+    /// Whether a second type can manage the object.
+    pub(crate) fn has_second_type(self, name: Name) -> bool {
+        match (self, name) {
+            (Self::Aws, Name::Item { .. }) => true,
+            (Self::Kubernetes, Name::Item { container, .. }) => container.is_multiple_of(2),
+            _ => false,
+        }
+    }
 }
 
 /// One of a back end's two directories, servers, clusters or accounts.
@@ -134,6 +153,33 @@ pub(crate) type Objects = BTreeMap<Address, String>;
 
 pub(crate) const STACKS: [&str; 2] = ["blue", "green"];
 
+/// The value of the secret variable. A value that begins with it is computed from that variable.
+pub(crate) const SECRET: &str = "Vb7kQ2mXr9Lw4Tz8";
+
+/// One of the project's two environments, which share a state. Each has its own forma.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Environment {
+    /// The one that the edits are made in.
+    Prod,
+    /// A neighbour, which must not affect the other.
+    Dev,
+}
+
+impl Environment {
+    pub(crate) fn file(self) -> &'static str {
+        match self {
+            Self::Prod => "main.pkl",
+            Self::Dev => "dev.pkl",
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Safeguard {
+    Protect,
+    Retain,
+}
+
 /// One of a forma's three targets, whatever its label is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Role {
@@ -165,15 +211,34 @@ pub(crate) struct Resource {
     pub(crate) stack: &'static str,
     pub(crate) target: Role,
     pub(crate) name: Name,
-    /// A number, or empty for a container.
+    /// A number, perhaps after [`SECRET`]; empty for a container.
     pub(crate) value: String,
     /// Whether a property has the second of two spellings.
     pub(crate) respelled: bool,
     pub(crate) alias: Option<String>,
     pub(crate) creates_first: bool,
+    pub(crate) safeguard: Option<Safeguard>,
+    /// Whether it has the second of two types that manage the same object.
+    pub(crate) retyped: bool,
 }
 
 impl Resource {
+    /// A resource without options, whose label and value are made from a number.
+    pub(crate) fn new(number: u32, name: Name, stack: &'static str, target: Role) -> Self {
+        Self {
+            label: format!("label-{number}"),
+            stack,
+            target,
+            name,
+            value: if name.is_container() { String::new() } else { number.to_string() },
+            respelled: false,
+            alias: None,
+            creates_first: false,
+            safeguard: None,
+            retyped: false,
+        }
+    }
+
     pub(crate) fn address(&self) -> Address {
         Address { place: self.target.place(), name: self.name }
     }
@@ -203,6 +268,10 @@ impl Source {
 
     pub(crate) fn at(&self, address: Address) -> Option<&Resource> {
         self.resources.iter().find(|it| it.address() == address)
+    }
+
+    pub(crate) fn has_secret(&self) -> bool {
+        self.resources.iter().any(|resource| resource.value.starts_with(SECRET))
     }
 
     pub(crate) fn uses(&self, role: Role) -> bool {

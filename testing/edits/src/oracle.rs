@@ -5,6 +5,8 @@ use std::fmt;
 
 /// The exit code of `--detailed-exitcode` for changes or drift.
 pub(crate) const CHANGES: i32 = 10;
+/// The exit code for a missing `--yes`.
+pub(crate) const UNCONFIRMED: i32 = 2;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Command {
@@ -17,6 +19,12 @@ pub(crate) enum Command {
     Drift,
     Sync,
     Absorb,
+    /// An apply without `--yes` and without a terminal, which can only show its plan.
+    Unconfirmed,
+    SavePlan,
+    ApplySavedPlan,
+    /// A rollback of the last operation on this stack.
+    Rollback(&'static str),
 }
 
 impl fmt::Display for Command {
@@ -30,6 +38,10 @@ impl fmt::Display for Command {
             Self::Drift => "drift --detailed-exitcode",
             Self::Sync => "sync --detailed-exitcode",
             Self::Absorb => "drift --absorb --yes",
+            Self::Unconfirmed => "apply",
+            Self::SavePlan => "plan --plan-out saved.plan",
+            Self::ApplySavedPlan => "apply --yes --plan saved.plan",
+            Self::Rollback(stack) => return write!(formatter, "rollback --yes --stack {stack}"),
         };
         formatter.write_str(line)
     }
@@ -44,15 +56,21 @@ pub(crate) enum Refusal {
     Contents,
     /// It would overwrite a change that was made by hand.
     Drift,
+    /// It would delete an object that is protected in the state or in the source.
+    Protected,
+    /// Its saved plan is older than the stack's last operation.
+    Outdated,
+    /// It would change an object or a target of the other environment.
+    OtherEnvironment,
 }
 
 impl Refusal {
     /// The exit codes that report it. At the wrong place 3 is an error, because it suggests `--force`.
     pub(crate) fn exit_codes(self) -> &'static [i32] {
         match self {
-            Self::WrongPlace | Self::Contents => &[1],
+            Self::WrongPlace | Self::Contents | Self::Protected | Self::OtherEnvironment => &[1],
             Self::Unreadable => &[1, 3],
-            Self::Drift => &[3],
+            Self::Drift | Self::Outdated => &[3],
         }
     }
 }
@@ -65,6 +83,14 @@ pub(crate) enum Expected {
     Reports(i32),
     /// The command fails and changes nothing.
     Refused(Refusal),
+    /// The edit has two readings. The command is refused and changes nothing, or it leaves `objects`.
+    Renames {
+        objects: Objects,
+        /// The old and the new address of each object that can be renamed in place. Its marker must go with it.
+        moves: Vec<(Address, Address)>,
+    },
+    /// The command is cancelled, unless it has ended by then. It may have deleted objects.
+    Stops,
 }
 
 /// The forma, its last applied version, and the objects that must exist.
@@ -90,8 +116,14 @@ impl World {
         match command {
             Command::Plan => return report(has_drift || self.source != self.applied),
             Command::Drift | Command::Sync | Command::Absorb => return report(has_drift),
+            Command::SavePlan => return Expected::Reports(0),
+            Command::Unconfirmed => return Expected::Reports(UNCONFIRMED),
             Command::Destroy => self.source.resources.clear(),
-            Command::Apply | Command::ApplyWithForce | Command::Replace(_) => {}
+            Command::Apply
+            | Command::ApplyWithForce
+            | Command::Replace(_)
+            | Command::ApplySavedPlan
+            | Command::Rollback(_) => {}
         }
         for resource in &mut self.source.resources {
             resource.alias = None;
@@ -141,13 +173,8 @@ mod tests {
     fn applied() -> World {
         let resource = |name: Name, value: &str| Resource {
             label: name.own(),
-            stack: "blue",
-            target: Role::Main,
-            name,
             value: value.to_owned(),
-            respelled: false,
-            alias: None,
-            creates_first: false,
+            ..Resource::new(0, name, "blue", Role::Main)
         };
         let mut world = World::empty();
         world.source.resources = vec![resource(CONTAINER, ""), resource(ITEM, "1")];

@@ -1,12 +1,13 @@
 //! Plays one sequence, and tells its story.
 
-use crate::backend::{MARKERS, Site};
+use crate::backend::{MARKERS, Site, Variables};
 use crate::judge::{Listing, Outcome, faults};
-use crate::model::{Backend, Context, Objects, Place};
-use crate::oracle::Expected;
-use crate::project::{Project, Ran};
-use crate::sequence::{Run, Step, generate};
+use crate::model::{Backend, Context, Environment, Objects, Place, SECRET};
+use crate::oracle::{Command, Expected};
+use crate::project::{Interruption, Project, Ran};
+use crate::sequence::{Manner, Run, Step, generate};
 use crate::{Error, forma};
+use std::collections::BTreeMap;
 use std::{fmt, fs};
 
 /// The result of one sequence. It displays as the whole story, up to the first command with a fault.
@@ -53,8 +54,15 @@ pub(crate) fn play(
     project.reset()?;
     let report =
         Report { backend, seed, faults: Vec::new(), commands: 0, refusals: 0, kills: 0, story: Vec::new() };
-    let mut player =
-        Player { project, site, report, listing: Listing::new(), forma: String::new(), marked: 0 };
+    let mut player = Player {
+        project,
+        site,
+        report,
+        listing: Listing::new(),
+        formae: BTreeMap::new(),
+        marked: 0,
+        was_refused: false,
+    };
     for step in generate(backend, seed) {
         player.step(&step).map_err(|error| format!("{}\nThe test itself failed: {error}", player.report))?;
         if !player.report.faults.is_empty() {
@@ -70,10 +78,12 @@ struct Player<'a> {
     report: Report,
     /// The back end's objects before the next command.
     listing: Listing,
-    /// The text of `main.pkl`.
-    forma: String,
+    /// The text of each environment's forma.
+    formae: BTreeMap<Environment, String>,
     /// How many markers were given out.
     marked: u32,
+    /// Whether the last command failed.
+    was_refused: bool,
 }
 
 impl Player<'_> {
@@ -87,71 +97,121 @@ impl Player<'_> {
                 self.site.change(*address, value.as_deref())?;
                 self.listing = self.list()?;
             }
-            Step::Run(run) => self.run(run)?,
+            Step::Undo(_) if self.was_refused => {}
+            Step::Run(run) | Step::Undo(run) => self.run(run)?,
         }
         Ok(())
     }
 
     fn run(&mut self, run: &Run) -> Result<(), Error> {
-        self.declare(forma::render(&run.source, self.site))?;
+        let forma = forma::render(&run.source, self.site);
+        self.declare(run.environment, &forma)?;
         let mut replaced = Vec::new();
-        if run.kill_after.is_some() {
-            let first = self.command(run, run.kill_after)?;
-            match first.exit_code {
-                None => self.report.kills += 1,
-                Some(0) => {}
-                Some(code) => {
-                    self.report.faults.push(format!("the command exited with {code} before the kill"));
-                }
+        let ran = match run.manner {
+            Manner::Plain => self.command(run, None)?,
+            Manner::Killed(lines) => {
+                replaced.extend(self.killed(run, lines)?.replaced());
+                self.command(run, None)?
             }
-            replaced.extend(first.replaced());
-        }
-        let ran = self.command(run, None)?;
+            Manner::Terminated(lines) => self.command(run, Some(Interruption::Terminate(lines)))?,
+            Manner::BesidePrompt => {
+                let prompt = self.project.wait_at_prompt("destroy", &self.site.enter(Context::Normal)?)?;
+                self.report.story.push("$ formwork destroy   # waits at its prompt".to_owned());
+                let ran = self.command(run, None)?;
+                prompt.decline()?;
+                ran
+            }
+        };
         replaced.extend(ran.replaced());
         let after = self.list()?;
-        let replaced = run.objects_of(&replaced);
+        let mut replaced = run.objects_of(&replaced);
+        replaced.extend(run.retyped());
         let outcome = Outcome { exit_code: ran.exit_code, replaced, before: &self.listing, after: &after };
         self.report.faults.extend(faults(&run.expected, &outcome));
-        if fs::read_to_string(self.project.forma())? != self.forma {
-            self.report.faults.push("the command changed main.pkl".to_owned());
+        if fs::read_to_string(self.project.file(run.environment.file()))? != forma {
+            self.report.faults.push("the command changed the forma".to_owned());
+        }
+        if run.source.has_secret() || run.applied.has_secret() {
+            let files = self.project.files_with(SECRET)?;
+            self.report.faults.extend(files.iter().map(|file| format!("{} has the secret", file.display())));
         }
         self.listing = after;
+        self.was_refused = ran.exit_code != Some(0);
         match &run.expected {
-            Expected::Leaves(objects) if self.report.faults.is_empty() => self.mark(objects)?,
+            Expected::Renames { .. } if self.was_refused => self.report.refusals += 1,
             Expected::Refused(_) => self.report.refusals += 1,
-            Expected::Leaves(_) | Expected::Reports(_) => {}
+            Expected::Leaves(objects) | Expected::Renames { objects, .. }
+                if self.report.faults.is_empty() =>
+            {
+                self.mark(objects)?
+            }
+            _ => {}
         }
         Ok(())
     }
 
-    /// Writes the forma, and adds the lines that differ to the story.
-    fn declare(&mut self, forma: String) -> Result<(), Error> {
-        for (sign, text, other) in [('-', &self.forma, &forma), ('+', &forma, &self.forma)] {
-            let known: Vec<&str> = other.split("\nlocal ").collect();
-            let differing = text.split("\nlocal ").filter(|part| !known.contains(part));
-            self.report.story.extend(differing.flat_map(str::lines).map(|line| format!("  {sign} {line}")));
+    fn killed(&mut self, run: &Run, lines: usize) -> Result<Ran, Error> {
+        let ran = self.command(run, Some(Interruption::Kill(lines)))?;
+        match ran.exit_code {
+            None => self.report.kills += 1,
+            Some(0) => {}
+            Some(code) => self.report.faults.push(format!("the command exited with {code} before the kill")),
         }
-        fs::write(self.project.forma(), &forma)?;
-        self.forma = forma;
-        Ok(())
+        Ok(ran)
     }
 
-    fn command(&mut self, run: &Run, kill_after: Option<usize>) -> Result<Ran, Error> {
-        let ran = self.project.run(&run.command.to_string(), &self.site.enter(run.context)?, kill_after)?;
-        let context = match run.context {
-            Context::Normal => "",
-            Context::Switched => "   # with the context switched to the other place",
-            Context::Unreadable => "   # with every target unreadable",
+    /// Writes a forma, and adds the lines that differ to the story.
+    fn declare(&mut self, environment: Environment, forma: &str) -> Result<(), Error> {
+        let old = self.formae.insert(environment, forma.to_owned()).unwrap_or_default();
+        self.report.story.extend(differing_parts(&old, forma, "\nlocal "));
+        Ok(fs::write(self.project.file(environment.file()), forma)?)
+    }
+
+    fn command(&mut self, run: &Run, interruption: Option<Interruption>) -> Result<Ran, Error> {
+        let line = self.line(run)?;
+        let ran = self.project.run(&line, &self.variables(run)?, interruption)?;
+        let remark = match (run.context, run.manner) {
+            (Context::Switched, _) => "   # with the context switched to the other place",
+            (Context::Unreadable, _) => "   # with every target unreadable",
+            (_, Manner::Terminated(_)) => "   # stopped with SIGTERM",
+            (_, Manner::BesidePrompt) => "   # with the credentials of the other place",
+            _ => "",
         };
         if run.context != Context::Normal {
             self.site.enter(Context::Normal)?;
         }
-        let story = &mut self.report.story;
-        story.push(format!("$ formwork {}{context}", run.command));
-        story.extend(ran.lines.iter().filter(|line| !line.is_empty()).map(|line| format!("  | {line}")));
-        story.push(ran.exit_code.map_or_else(|| "  killed".to_owned(), |code| format!("  exit code {code}")));
+        self.report.story.push(format!("$ formwork {line}{remark}"));
+        self.report.story.extend(ran.transcript());
+        if ran.printed(SECRET) {
+            self.report.faults.push("the command printed the secret".to_owned());
+        }
         self.report.commands += 1;
         Ok(ran)
+    }
+
+    fn line(&self, run: &Run) -> Result<String, Error> {
+        let command = &run.command;
+        if let Command::Rollback(stack) = command {
+            let history = self.project.run(&format!("history --stack {stack}"), &Variables::new(), None)?;
+            let words = history.lines.iter().flat_map(|line| line.split_whitespace());
+            let earlier = words.filter(|word| word.starts_with("op_")).nth(1);
+            return Ok(format!("{command} --to {}", earlier.ok_or("the history has no earlier operation")?));
+        }
+        Ok(match run.environment {
+            Environment::Prod => command.to_string(),
+            Environment::Dev => format!("{command} --environment dev {}", run.environment.file()),
+        })
+    }
+
+    fn variables(&self, run: &Run) -> Result<Variables, Error> {
+        let mut variables = self.site.enter(run.context)?;
+        if run.manner == Manner::BesidePrompt {
+            variables.extend(self.site.other_credentials()?);
+        }
+        if run.source.has_secret() {
+            variables.push(("FORMWORK_VAR_token", SECRET.to_owned()));
+        }
+        Ok(variables)
     }
 
     fn list(&self) -> Result<Listing, Error> {
@@ -174,4 +234,15 @@ impl Player<'_> {
         }
         Ok(())
     }
+}
+
+/// The lines of the parts that only one of two texts has, marked as in a diff.
+pub(crate) fn differing_parts(old: &str, new: &str, separator: &str) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (sign, text, other) in [('-', old, new), ('+', new, old)] {
+        let known: Vec<&str> = other.split(separator).collect();
+        let differing = text.split(separator).filter(|part| !known.contains(part));
+        lines.extend(differing.flat_map(str::lines).map(|line| format!("  {sign} {line}")));
+    }
+    lines
 }

@@ -2,7 +2,9 @@
 
 use crate::Error;
 use crate::backend::Variables;
+use crate::prompt::Prompt;
 use formwork_rig::{close_environment, output_of};
+use rustix::process::{Pid, Signal, kill_process};
 use std::fs;
 use std::io::{self, BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
@@ -14,6 +16,8 @@ use std::time::{Duration, Instant};
 const TIME_LIMIT: Duration = Duration::from_secs(240);
 /// The entries of a data directory that hold no state, and are slow to make.
 const CACHES: [&str; 2] = ["plugin-cache", "built-in-plugins"];
+/// The project's copy of the schemas.
+const SCHEMAS: &str = ".formwork-schemas";
 
 /// The binary, and the settings that all its commands get.
 #[derive(Clone, Copy)]
@@ -21,6 +25,13 @@ pub(crate) struct Program<'a> {
     pub(crate) path: &'a Path,
     pub(crate) plugins: &'a Path,
     pub(crate) without_law: Option<&'a str>,
+}
+
+/// A signal that a command gets after so many lines of progress.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Interruption {
+    Kill(usize),
+    Terminate(usize),
 }
 
 /// A command that has ended.
@@ -32,6 +43,16 @@ pub(crate) struct Ran {
 }
 
 impl Ran {
+    pub(crate) fn printed(&self, text: &str) -> bool {
+        self.lines.iter().any(|line| line.contains(text))
+    }
+
+    /// Its output and its end, as lines of a story.
+    pub(crate) fn transcript(&self) -> impl Iterator<Item = String> {
+        let end = self.exit_code.map_or_else(|| "  killed".to_owned(), |code| format!("  exit code {code}"));
+        self.lines.iter().filter(|line| !line.is_empty()).map(|line| format!("  | {line}")).chain([end])
+    }
+
     /// The labels of the resources that its plan said it would replace.
     pub(crate) fn replaced(&self) -> impl Iterator<Item = String> {
         self.lines
@@ -60,8 +81,48 @@ impl<'a> Project<'a> {
         Ok(())
     }
 
-    pub(crate) fn forma(&self) -> PathBuf {
-        self.directory().join("main.pkl")
+    /// Makes it a project with these plugins. Commands are in the environment `prod`, unless they name `dev`.
+    pub(crate) fn init(&self, plugins: &[&str]) -> Result<(), Error> {
+        self.prepare(&format!("project init --include {}", plugins.join(" --include ")), Path::new("."))?;
+        let settings = r#"{ "id": "edits", "environments": { "dev": {}, "prod": {} } }"#;
+        Ok(fs::write(self.file("formwork.json"), settings)?)
+    }
+
+    pub(crate) fn file(&self, name: &str) -> PathBuf {
+        self.directory().join(name)
+    }
+
+    /// The files of the state and of the project that have a text.
+    pub(crate) fn files_with(&self, text: &str) -> io::Result<Vec<PathBuf>> {
+        let mut found = Vec::new();
+        let mut directories = vec![self.home.path().to_owned()];
+        while let Some(directory) = directories.pop() {
+            for entry in fs::read_dir(directory)? {
+                let entry = entry?;
+                let kind = entry.file_type()?;
+                let is_cache = CACHES.iter().chain(&[SCHEMAS]).any(|cache| entry.file_name() == *cache);
+                if kind.is_dir() && !is_cache {
+                    directories.push(entry.path());
+                } else if kind.is_file() {
+                    // The plugin of a killed command may still be removing its files.
+                    let bytes = match fs::read(entry.path()) {
+                        Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                        bytes => bytes?,
+                    };
+                    if String::from_utf8_lossy(&bytes).contains(text) {
+                        found.push(entry.path());
+                    }
+                }
+            }
+        }
+        Ok(found)
+    }
+
+    /// Starts a command on a terminal, and returns when it asks for confirmation.
+    pub(crate) fn wait_at_prompt(&self, line: &str, variables: &Variables) -> Result<Prompt, Error> {
+        let mut command = self.command(line);
+        command.envs(variables.iter().cloned());
+        Prompt::reach(command)
     }
 
     /// Removes the state that an earlier sequence left.
@@ -77,12 +138,12 @@ impl<'a> Project<'a> {
         Ok(())
     }
 
-    /// Runs a command to its end, or kills it after `kill_after` lines of progress.
+    /// Runs a command to its end.
     pub(crate) fn run(
         &self,
         line: &str,
         variables: &Variables,
-        kill_after: Option<usize>,
+        mut interruption: Option<Interruption>,
     ) -> io::Result<Ran> {
         let (reader, writer) = io::pipe()?;
         let mut child = self
@@ -101,8 +162,12 @@ impl<'a> Project<'a> {
                 Ok(line) => {
                     progress += usize::from(line.starts_with(['…', '✓']));
                     lines.push(line);
-                    if kill_after == Some(progress) {
+                    if interruption == Some(Interruption::Kill(progress)) {
                         break true;
+                    }
+                    if interruption == Some(Interruption::Terminate(progress)) {
+                        interruption = None;
+                        kill_process(Pid::from_child(&child), Signal::TERM)?;
                     }
                 }
                 Err(ended) => break ended == RecvTimeoutError::Timeout,
@@ -128,6 +193,7 @@ impl<'a> Project<'a> {
         close_environment(&mut command, self.home.path())
             .env("FORMWORK_DATA_DIR", self.data())
             .env("FORMWORK_PLUGIN_DIR", plugins)
+            .env("FORMWORK_ENVIRONMENT", "prod")
             .envs(without_law.map(|law| ("FORMWORK_TEST_WITHOUT_LAW", law)));
         command.args(line.split(' ')).current_dir(self.directory()).stdin(Stdio::null());
         command

@@ -1,14 +1,16 @@
-//! The sequence of a seed: a first apply, a few rounds of edits that each have a twist, and a destroy.
+//! The sequence of a seed: a first apply, a few rounds of edits that each have a twist, a few episodes, and a destroy.
 
 use crate::edit::{Edit, Editor, drop_items};
-use crate::model::{Address, Backend, Context, Name, Resource, Source};
+use crate::episode::Episode;
+use crate::model::{Address, Backend, Context, Environment, Name, Resource, Source};
 use crate::oracle::{Command, Expected, World};
 use std::collections::BTreeSet;
 
 const ROUNDS: usize = 4;
+const EPISODES: usize = 2;
 const MOST_EDITS_A_ROUND: usize = 3;
 /// A command is killed after at most this many lines of progress.
-const MOST_LINES_BEFORE_A_KILL: usize = 4;
+pub(crate) const MOST_LINES_BEFORE_A_KILL: usize = 4;
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Step {
@@ -17,6 +19,20 @@ pub(crate) enum Step {
     /// An object gets another value outside Formwork, or is deleted.
     ByHand(Address, Option<String>),
     Run(Box<Run>),
+    /// A run that is left out if the one before was refused.
+    Undo(Box<Run>),
+}
+
+/// The circumstances of a command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Manner {
+    Plain,
+    /// It is killed after so many lines of progress, and then run again.
+    Killed(usize),
+    /// It gets SIGTERM after so many lines of progress.
+    Terminated(usize),
+    /// It has the other place's credentials, and runs while a destroy of prod waits at its prompt.
+    BesidePrompt,
 }
 
 /// A command with its prediction.
@@ -24,14 +40,21 @@ pub(crate) enum Step {
 pub(crate) struct Run {
     pub(crate) command: Command,
     pub(crate) context: Context,
-    /// If set, the command is killed after so many lines of progress, and then run again.
-    pub(crate) kill_after: Option<usize>,
+    pub(crate) environment: Environment,
+    pub(crate) manner: Manner,
     pub(crate) source: Source,
     pub(crate) applied: Source,
     pub(crate) expected: Expected,
 }
 
 impl Run {
+    /// The objects whose resource has another type than before. Their delete and create are two steps of the plan.
+    pub(crate) fn retyped(&self) -> impl Iterator<Item = Address> {
+        let is_retyped =
+            |new: &&Resource| self.applied.at(new.address()).is_some_and(|old| old.retyped != new.retyped);
+        self.source.resources.iter().filter(is_retyped).map(Resource::address)
+    }
+
     /// The objects that resources with these labels had or now have.
     pub(crate) fn objects_of(&self, labels: &[String]) -> BTreeSet<Address> {
         let resources = self.applied.resources.iter().chain(&self.source.resources);
@@ -66,14 +89,21 @@ pub(crate) fn generate(backend: Backend, seed: u64) -> Vec<Step> {
             writer.round(twist);
         }
     }
+    let mut episodes = Episode::ALL.to_vec();
+    for _ in 0..EPISODES {
+        if let Some(episode) = writer.editor.dice.take(&mut episodes) {
+            episode.write(&mut writer);
+        }
+    }
     writer.run(Command::Plan);
     writer.run_perhaps_killed(Command::Destroy);
     writer.steps
 }
 
-struct Writer {
-    editor: Editor,
-    steps: Vec<Step>,
+/// A sequence while it is generated.
+pub(crate) struct Writer {
+    pub(crate) editor: Editor,
+    pub(crate) steps: Vec<Step>,
 }
 
 impl Writer {
@@ -197,22 +227,22 @@ impl Writer {
         })
     }
 
-    fn run(&mut self, command: Command) {
-        self.push(command, Context::Normal, None);
+    pub(crate) fn run(&mut self, command: Command) {
+        self.push(command, Context::Normal, Manner::Plain);
     }
 
     fn run_one_of(&mut self, commands: impl IntoIterator<Item = Command>, context: Context) {
         if let Some(command) = self.editor.dice.pick(commands) {
-            self.push(command, context, None);
+            self.push(command, context, Manner::Plain);
         }
     }
 
     fn run_killed(&mut self, command: Command) {
         let lines = self.editor.dice.between(1, MOST_LINES_BEFORE_A_KILL);
-        self.push(command, Context::Normal, Some(lines));
+        self.push(command, Context::Normal, Manner::Killed(lines));
     }
 
-    fn run_perhaps_killed(&mut self, command: Command) {
+    pub(crate) fn run_perhaps_killed(&mut self, command: Command) {
         if self.editor.dice.one_in(8) {
             self.run_killed(command);
         } else {
@@ -220,11 +250,24 @@ impl Writer {
         }
     }
 
-    fn push(&mut self, command: Command, context: Context, kill_after: Option<usize>) {
-        let world = &mut self.editor.world;
-        let (source, applied) = (world.source.clone(), world.applied.clone());
-        let expected = world.run(&command, context);
-        self.steps.push(Step::Run(Box::new(Run { command, context, kill_after, source, applied, expected })));
+    fn push(&mut self, command: Command, context: Context, manner: Manner) {
+        let run = self.unpredicted(command.clone());
+        let expected = self.editor.world.run(&command, context);
+        self.steps.push(Step::Run(Box::new(Run { context, manner, expected, ..run })));
+    }
+
+    /// A plain run of prod's forma as it is. Its caller replaces the prediction.
+    pub(crate) fn unpredicted(&self, command: Command) -> Run {
+        let world = &self.editor.world;
+        Run {
+            command,
+            context: Context::Normal,
+            environment: Environment::Prod,
+            manner: Manner::Plain,
+            source: world.source.clone(),
+            applied: world.applied.clone(),
+            expected: Expected::Reports(0),
+        }
     }
 }
 
@@ -243,12 +286,31 @@ mod tests {
         for (backend, seed) in Backend::ALL.into_iter().cycle().zip(1..200) {
             let steps = generate(backend, seed);
             assert_eq!(steps, generate(backend, seed));
-            assert!(runs(&steps).count() <= 16);
+            assert!(runs(&steps).count() <= 30);
             assert_eq!(runs(&steps).last().unwrap().expected, Expected::Leaves(Objects::new()));
             for run in runs(&steps) {
-                assert!(run.source.is_populated());
-                assert!(run.kill_after.is_none() || matches!(run.expected, Expected::Leaves(_)));
+                assert!(run.source.is_populated() || run.environment == Environment::Dev);
+                if let Manner::Killed(_) = run.manner {
+                    assert!(matches!(run.expected, Expected::Leaves(_)));
+                }
             }
+        }
+    }
+
+    #[test]
+    fn the_fifty_sequences_of_each_back_end_have_every_episode() {
+        for backend in Backend::ALL {
+            let steps: Vec<Step> = (1..=50).flat_map(|seed| generate(backend, seed)).collect();
+            for refusal in [Refusal::Protected, Refusal::Outdated, Refusal::OtherEnvironment] {
+                assert!(runs(&steps).any(|run| run.expected == Expected::Refused(refusal)), "{refusal:?}");
+            }
+            assert!(runs(&steps).any(|run| matches!(run.expected, Expected::Renames { .. })));
+            assert!(runs(&steps).any(|run| run.expected == Expected::Stops));
+            assert!(runs(&steps).any(|run| run.source.has_secret()));
+            assert!(runs(&steps).any(|run| run.manner == Manner::BesidePrompt));
+            assert!(runs(&steps).any(|run| matches!(run.command, Command::Rollback(_))));
+            let retypes = runs(&steps).any(|run| run.retyped().count() > 0);
+            assert_eq!(retypes, matches!(backend, Backend::Kubernetes | Backend::Aws));
         }
     }
 
@@ -264,7 +326,7 @@ mod tests {
         for backend in Backend::ALL {
             let steps: Vec<Step> = (1..=10).flat_map(|seed| generate(backend, seed)).collect();
             assert!(runs(&steps).any(has_new_owner));
-            assert!(runs(&steps).any(|run| run.kill_after.is_some()));
+            assert!(runs(&steps).any(|run| matches!(run.manner, Manner::Killed(_))));
             for refusal in [Refusal::Contents, Refusal::WrongPlace, Refusal::Unreadable, Refusal::Drift] {
                 assert!(runs(&steps).any(|run| run.expected == Expected::Refused(refusal)), "{refusal:?}");
             }

@@ -9,13 +9,14 @@ use std::process::Command;
 pub const KUBERNETES_MINORS: std::ops::RangeInclusive<u8> = 29..=34;
 
 const KUBERNETES_RELEASES: [&str; 6] = ["1.29.4", "1.30.3", "1.31.4", "1.32.3", "1.33.4", "1.34.3"];
-const TERRAFORM_PACKAGES: [&str; 6] = [
+const TERRAFORM_PACKAGES: [&str; 7] = [
     "opentofu=1.11.5",
     "terraform-provider-aws=6.46.0",
     "terraform-provider-kubernetes=3.1.0",
     "terraform-provider-local=2.9.0",
     "terraform-provider-postgresql=1.26.0",
     "terraform-provider-random=3.9.0",
+    "terraform-provider-tls=4.3.0",
 ];
 const HELM_3: &str = "kubernetes-helm=3.19.0";
 const HELM_4: &str = "kubernetes-helm=4.2.0";
@@ -32,7 +33,7 @@ const MARKER: &str = ".installed";
 /// Programs that are installed together, in one directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Part {
-    /// OpenTofu and the aws, kubernetes, local, postgresql and random providers.
+    /// OpenTofu and the aws, kubernetes, local, postgresql, random and tls providers.
     Terraform,
     /// The AWS emulator.
     Moto,

@@ -1,7 +1,9 @@
-//! A few sequences of everyday edits against real back ends (`formwork-edits`). `cargo xtask edits` plays 200.
+//! A few sequences of everyday edits against real back ends (`formwork-edits`). `cargo xtask edits` and
+//! `cargo xtask versus` play 200 each.
 
+use formwork_edits::versus::{self, Comparison};
 use formwork_edits::{Campaign, Report, Servers};
-use formwork_rig::Cluster;
+use formwork_rig::{Cluster, Terraform, or_skip};
 use formwork_store::testing::TestPostgres;
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -41,4 +43,19 @@ fn everyday_edits_on_postgresql_lose_nothing() {
 fn everyday_edits_on_kubernetes_lose_nothing() {
     let (Some(home), Some(other)) = (Cluster::shared(34), Cluster::shared(30)) else { return };
     assert_passes(Servers::Kubernetes([home, other]), &[1]);
+}
+
+#[test]
+fn the_same_edits_end_as_well_as_with_opentofu() {
+    if or_skip(Terraform::locate()).is_none() {
+        return;
+    }
+    let plugins = tempfile::tempdir().expect("a directory");
+    let formwork = Path::new(env!("CARGO_BIN_EXE_formwork"));
+    let check = |report: versus::Report| {
+        assert!(report.faults.is_empty() && report.compared > 1, "{report}");
+        ControlFlow::Continue(())
+    };
+    let comparison = Comparison { formwork, plugins: plugins.path(), jobs: 2 };
+    comparison.run(&[1, 2, 3], &check).unwrap_or_else(|error| panic!("{error}"));
 }

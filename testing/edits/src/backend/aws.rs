@@ -106,6 +106,7 @@ impl Site for Aws<'_> {
         &[
             r#""@tfaws/tfaws.pkl""#,
             r#""@tfaws/s3/bucket.pkl" as buckets"#,
+            r#""@tfaws/s3/bucket_object.pkl" as oldObjects"#,
             r#""@tfaws/s3/object.pkl" as objects"#,
             r#""@tfaws/sns/topic.pkl" as topics"#,
         ]
@@ -144,7 +145,7 @@ impl Site for Aws<'_> {
                 // The provider never reads the content back, so only the metadata can show a change by hand.
                 let metadata = format!(r#"contentType = "text/plain"; metadata {{ ["value"] = "{value}" }}"#);
                 (
-                    "objects.Object",
+                    if resource.retyped { "oldObjects.BucketObject" } else { "objects.Object" },
                     format!(r#"bucket = {bucket}; key = "{}"; {content}; {metadata}"#, name.own()),
                 )
             }
@@ -175,6 +176,11 @@ impl Site for Aws<'_> {
             // For S3 Control the provider puts the account id before the host, and that name must not be looked up.
             ("HTTP_PROXY", context.place().choose(self.emulators).url()),
         ])
+    }
+
+    fn other_credentials(&self) -> Result<Variables, Error> {
+        // The file of profiles is the same in both contexts.
+        self.enter(Context::Switched)
     }
 
     fn list(&self, place: Place) -> Result<Vec<(String, Found)>, Error> {

@@ -3,7 +3,7 @@
 
 use super::{Share, Site, Variables, found};
 use crate::Error;
-use crate::judge::Found;
+use crate::judge::{Found, TERMINATING};
 use crate::model::{Address, Context, Name, Place, Resource};
 use formwork_rig::Cluster;
 use serde_json::{Value, json};
@@ -28,6 +28,24 @@ impl Kubernetes<'_> {
 
     fn kubeconfig(&self) -> String {
         self.share.path("kubeconfig").display().to_string()
+    }
+
+    fn write_kubeconfig(&self, path: String, context: Context) -> Result<Variables, Error> {
+        let entries = |key: &str, value: &dyn Fn(&str, &Cluster) -> Value| {
+            Place::BOTH.map(|place| json!({ "name": place.name(), key: value(place.name(), place.choose(self.clusters)) }))
+        };
+        let server = |_: &str, cluster: &Cluster| json!({ "server": cluster.endpoint(), "certificate-authority": cluster.directory().join("ca.crt") });
+        let user = |_: &str, cluster: &Cluster| json!({ "token": if context == Context::Unreadable { "expired" } else { cluster.token() } });
+        let kubeconfig = json!({
+            "apiVersion": "v1",
+            "kind": "Config",
+            "current-context": context.place().name(),
+            "clusters": entries("cluster", &server),
+            "users": entries("user", &user),
+            "contexts": entries("context", &|name, _| json!({ "cluster": name, "user": name })),
+        });
+        std::fs::write(&path, kubeconfig.to_string())?;
+        Ok(vec![("KUBECONFIG", path)])
     }
 
     /// Runs `kubectl` with arguments that are separated by spaces.
@@ -72,7 +90,7 @@ impl Kubernetes<'_> {
             Some("Deployment") => (short(&metadata["name"]), spec["minReadySeconds"].to_string()),
             _ => (short(&metadata["name"]), String::new()),
         };
-        let value = if metadata["deletionTimestamp"].is_null() { value.as_str() } else { "terminating" };
+        let value = if metadata["deletionTimestamp"].is_null() { value.as_str() } else { TERMINATING };
         (name, found(value, &text(&metadata["annotations"][MARKER])))
     }
 }
@@ -131,7 +149,13 @@ impl Site for Kubernetes<'_> {
                     format!(r#"; namespace = "{}""#, self.share.name(container))
                 };
                 let data = format!(r#"data {{ ["value"] = "{value}" }}"#);
-                ("ConfigMap.ConfigMap", format!("{}; {data}", metadata(&name.own(), &namespace)))
+                let metadata = metadata(&name.own(), &namespace);
+                if resource.retyped {
+                    let kind = r#"apiVersion = "v1"; kind = "ConfigMap""#;
+                    ("CustomResource.CustomResource", format!("{kind}; {metadata}; extraFields {{ {data} }}"))
+                } else {
+                    ("ConfigMap.ConfigMap", format!("{metadata}; {data}"))
+                }
             }
             Name::Item { container, .. } => {
                 let kind = format!(r#"apiVersion = "{}/v1"; kind = "Box""#, self.group(container));
@@ -163,21 +187,11 @@ impl Site for Kubernetes<'_> {
     }
 
     fn enter(&self, context: Context) -> Result<Variables, Error> {
-        let entries = |key: &str, value: &dyn Fn(&str, &Cluster) -> Value| {
-            Place::BOTH.map(|place| json!({ "name": place.name(), key: value(place.name(), place.choose(self.clusters)) }))
-        };
-        let server = |_: &str, cluster: &Cluster| json!({ "server": cluster.endpoint(), "certificate-authority": cluster.directory().join("ca.crt") });
-        let user = |_: &str, cluster: &Cluster| json!({ "token": if context == Context::Unreadable { "expired" } else { cluster.token() } });
-        let kubeconfig = json!({
-            "apiVersion": "v1",
-            "kind": "Config",
-            "current-context": context.place().name(),
-            "clusters": entries("cluster", &server),
-            "users": entries("user", &user),
-            "contexts": entries("context", &|name, _| json!({ "cluster": name, "user": name })),
-        });
-        std::fs::write(self.kubeconfig(), kubeconfig.to_string())?;
-        Ok(vec![("KUBECONFIG", self.kubeconfig())])
+        self.write_kubeconfig(self.kubeconfig(), context)
+    }
+
+    fn other_credentials(&self) -> Result<Variables, Error> {
+        self.write_kubeconfig(format!("{}-other", self.kubeconfig()), Context::Switched)
     }
 
     fn list(&self, place: Place) -> Result<Vec<(String, Found)>, Error> {

@@ -79,6 +79,11 @@ pub(crate) trait Site {
     /// Sets the context for the next commands. The other methods need [`Context::Normal`].
     fn enter(&self, context: Context) -> Result<Variables, Error>;
 
+    /// The variables with which a target that follows the context leads to the other place, if it reads any.
+    fn other_credentials(&self) -> Result<Variables, Error> {
+        Ok(Variables::new())
+    }
+
     /// Every object of this share in a place, by the text of its [`Name`].
     fn list(&self, place: Place) -> Result<Vec<(String, Found)>, Error>;
 

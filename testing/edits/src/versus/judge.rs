@@ -1,0 +1,133 @@
+//! Compares what the two tools did to their back ends.
+
+use super::config::{Config, GENERATED};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The refusals that Formwork may make where OpenTofu loses nothing: the error's code, and the reason.
+pub(super) const ACCEPTED_REFUSALS: [(&str, &str); 1] =
+    [("protected-resource", "protection is in the state, so lifting it takes an apply of its own")];
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Object {
+    /// Empty for a generated value, which differs between the tools.
+    pub(super) value: String,
+    /// It is unique in its back end, and changes when the object is created or generated again.
+    pub(super) identity: String,
+}
+
+/// The objects of one back end, by name.
+pub(super) type Listing = BTreeMap<String, Object>;
+
+/// One tool's back end before and after its command.
+#[derive(Clone, Copy)]
+pub(super) struct Effect<'a> {
+    pub(super) before: &'a Listing,
+    pub(super) after: &'a Listing,
+}
+
+impl<'a> Effect<'a> {
+    /// The name that an object had before; `None` if it is new.
+    fn origin(self, name: &str) -> Option<&'a String> {
+        let identity = &self.after.get(name)?.identity;
+        self.before.iter().find(|(_, object)| object.identity == *identity).map(|(name, _)| name)
+    }
+}
+
+/// The objects that OpenTofu kept and Formwork did not.
+pub(super) fn losses(tofu: Effect<'_>, formwork: Effect<'_>) -> Vec<String> {
+    let is_lost =
+        |name: &&String| tofu.origin(name).is_some_and(|origin| formwork.origin(name) != Some(origin));
+    tofu.after
+        .keys()
+        .filter(is_lost)
+        .map(|name| format!("OpenTofu kept {name}, and Formwork lost it"))
+        .collect()
+}
+
+/// The differences between the results of two applies that succeeded.
+pub(super) fn differences(tofu: Effect<'_>, formwork: Effect<'_>) -> Vec<String> {
+    let names: BTreeSet<&String> = tofu.after.keys().chain(formwork.after.keys()).collect();
+    let difference = |name: &String| match (tofu.after.get(name), formwork.after.get(name)) {
+        (None, _) => Some(format!("only Formwork left {name}")),
+        (_, None) => Some(format!("only OpenTofu left {name}")),
+        (Some(theirs), Some(ours)) if theirs.value != ours.value => {
+            Some(format!("{name} is {:?} after OpenTofu, and {:?} after Formwork", theirs.value, ours.value))
+        }
+        _ if name.starts_with(GENERATED)
+            && tofu.origin(name).is_none()
+            && formwork.origin(name).is_some() =>
+        {
+            Some(format!("only OpenTofu generated {name} again"))
+        }
+        _ => None,
+    };
+    names.into_iter().filter_map(difference).collect()
+}
+
+/// The objects that Formwork deleted although the edited configuration protects their resources.
+pub(super) fn protected_losses(applied: &Config, edited: &Config, formwork: Effect<'_>) -> Vec<String> {
+    let mut faults = Vec::new();
+    for resource in edited.resources.iter().filter(|resource| resource.options.is_protected) {
+        // For OpenTofu, another label or type is another resource, unless it is moved.
+        let label = resource.options.moved_from.as_ref().unwrap_or(&resource.label);
+        let Some(old) =
+            applied.get(resource.id).filter(|old| old.label == *label && old.kind == resource.kind)
+        else {
+            continue;
+        };
+        let name = applied.listed_name(old);
+        if !formwork.after.keys().any(|kept| formwork.origin(kept) == Some(&name)) {
+            faults.push(format!("OpenTofu protected {name}, and Formwork lost it"));
+        }
+    }
+    faults
+}
+
+/// Whether OpenTofu would destroy an object that stays declared under another address.
+pub(super) fn tofu_loses(applied: &Config, edited: &Config, destroyed: &BTreeSet<String>) -> bool {
+    applied.resources.iter().any(|old| {
+        let address = format!("{}.{}", old.kind.type_name(), old.label);
+        let name = applied.listed_name(old);
+        let heir = edited.resources.iter().find(|new| edited.listed_name(new) == name);
+        destroyed.contains(&address) && heir.is_some_and(|new| new.label != old.label || new.kind != old.kind)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn listing(objects: &[(&str, &str, &str)]) -> Listing {
+        let entry = |(name, value, identity): &(&str, &str, &str)| {
+            ((*name).to_owned(), Object { value: (*value).to_owned(), identity: (*identity).to_owned() })
+        };
+        objects.iter().map(entry).collect()
+    }
+
+    #[test]
+    fn an_object_is_lost_only_if_opentofu_keeps_it() {
+        let before = listing(&[("a", "1", "m1")]);
+        let recreated = listing(&[("a", "1", "m2")]);
+        let kept = Effect { before: &before, after: &before };
+        let lost = Effect { before: &before, after: &recreated };
+        assert_eq!(losses(kept, lost), ["OpenTofu kept a, and Formwork lost it"]);
+        assert_eq!(losses(lost, kept), [""; 0]);
+        assert_eq!(losses(lost, lost), [""; 0]);
+    }
+
+    #[test]
+    fn names_values_and_new_generated_values_must_agree() {
+        let before = listing(&[("a", "1", "m1"), ("generated-1", "", "x")]);
+        let after = listing(&[("a", "2", "m1"), ("b", "3", "m2"), ("generated-1", "", "y")]);
+        let applied = Effect { before: &before, after: &after };
+        assert_eq!(differences(applied, applied), [""; 0]);
+        assert_eq!(
+            differences(applied, Effect { before: &before, after: &before }),
+            [
+                r#"a is "2" after OpenTofu, and "1" after Formwork"#,
+                "only OpenTofu left b",
+                "only OpenTofu generated generated-1 again"
+            ]
+        );
+    }
+}

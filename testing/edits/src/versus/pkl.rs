@@ -1,0 +1,101 @@
+//! Writes a configuration in Pkl.
+
+use super::config::{Block, Config, Expression, Kind};
+use super::providers;
+use std::collections::BTreeSet;
+
+const HEADER: &str = "extends \"@formae/forma.pkl\"\nimport \"@formae/formae.pkl\"";
+const VARIABLES: &str =
+    "class Settings { generation: Number; @formae.Sensitive token: String }\nproperties: Settings";
+
+/// The text of `main.pkl`. Each target and resource is a local.
+pub(super) fn render(config: &Config, root: &str, uses_aws: bool) -> String {
+    let blocks = config.blocks(root);
+    let mut imports = BTreeSet::new();
+    let mut locals = Vec::new();
+    for provider in providers(uses_aws) {
+        imports.insert(format!(r#"import "@tf{provider}/tf{provider}.pkl""#));
+        let settings =
+            if provider == "aws" { r#"s3UsePathStyle = true; skipMetadataApiCheck = "true""# } else { "" };
+        let config = format!("new tf{provider}.Config {{ {settings} }}");
+        locals.push((
+            format!("at_{provider}"),
+            format!(r#"new formae.Target {{ label = "{provider}"; config = {config} }}"#),
+        ));
+    }
+    for block in &blocks {
+        imports.insert(format!(r#"import "@{}.pkl" as {}"#, class_of(block.kind).0, block.kind.type_name()));
+        locals.push((block.label.clone(), declaration(block)));
+    }
+
+    let mut lines = vec![HEADER.to_owned()];
+    lines.extend(imports);
+    lines.push(VARIABLES.to_owned());
+    lines.extend(locals.iter().map(|(name, value)| format!("local {name} = {value}")));
+    let names: Vec<&str> = locals.iter().map(|(name, _)| name.as_str()).collect();
+    lines.push(format!("forma {{ new formae.Stack {{ label = \"versus\" }}; {} }}\n", names.join("; ")));
+    lines.join("\n")
+}
+
+/// The module and the class of a kind.
+fn class_of(kind: Kind) -> (&'static str, &'static str) {
+    match kind {
+        Kind::File => ("tflocal/file/file", "File"),
+        Kind::SensitiveFile => ("tflocal/sensitive/file", "File"),
+        Kind::RandomId => ("tfrandom/id/id", "Id"),
+        Kind::Password => ("tfrandom/password/password", "Password"),
+        Kind::PrivateKey => ("tftls/private/key", "Key"),
+        Kind::Parameter => ("tfaws/ssm/parameter", "Parameter"),
+        Kind::Topic => ("tfaws/sns/topic", "Topic"),
+        Kind::Object => ("tfaws/s3/object", "Object"),
+        Kind::BucketObject => ("tfaws/s3/bucket_object", "BucketObject"),
+    }
+}
+
+fn declaration(block: &Block) -> String {
+    let Block { kind, label, attributes, options, value_attribute } = block;
+    let type_name = kind.type_name();
+    let provider = type_name.split('_').next().unwrap_or(type_name);
+    let mut members = vec![format!(r#"label = "{label}"; target = at_{provider}.res"#)];
+    members
+        .extend(attributes.iter().map(|(name, value)| format!("{} {}", property(name), assignment(value))));
+    if options.is_protected {
+        members.push("formwork { protect = true }".to_owned());
+    }
+    if options.ignores_value {
+        members.push(format!(r#"ignoreChanges {{ "{}" }}"#, property(value_attribute)));
+    }
+    if options.creates_first {
+        members.push(r#"replaceOrder = "createFirst""#.to_owned());
+    }
+    members.extend(options.moved_from.iter().map(|old| format!(r#"alias = "{old}""#)));
+    format!("new {type_name}.{} {{ {} }}", class_of(*kind).1, members.join("; "))
+}
+
+/// The Pkl name of a provider's attribute.
+fn property(attribute: &str) -> String {
+    if attribute == "type" {
+        return "type_".to_owned();
+    }
+    let mut words = attribute.split('_');
+    let mut name = words.next().unwrap_or_default().to_owned();
+    for word in words {
+        name += &word[..1].to_uppercase();
+        name += &word[1..];
+    }
+    name
+}
+
+/// The text after a property's name.
+fn assignment(expression: &Expression) -> String {
+    match expression {
+        Expression::Text { text, ends_with_generation: false } => format!(r#"= "{text}""#),
+        Expression::Text { text, ends_with_generation: true } => {
+            format!(r#"= "{text}\(properties.generation)""#)
+        }
+        Expression::Secret(number) => format!(r#"= "\(properties.token){number}""#),
+        Expression::Number(number) => format!("= {number}"),
+        Expression::Keepers(number) => format!(r#"{{ ["value"] = "{number}" }}"#),
+        Expression::Reference { label, attribute, .. } => format!("= {label}.res.{}", property(attribute)),
+    }
+}

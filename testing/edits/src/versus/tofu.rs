@@ -1,0 +1,97 @@
+//! Runs OpenTofu in a directory of its own.
+
+use crate::Error;
+use crate::backend::Variables;
+use formwork_rig::Terraform;
+use serde_json::Value;
+use std::collections::BTreeSet;
+
+/// Two resources with one object race in an apply, which may fail or lose it. A user would apply again.
+const MOST_APPLIES: usize = 4;
+
+pub(super) struct Tofu {
+    terraform: Terraform,
+    directory: tempfile::TempDir,
+    is_initialised: bool,
+    pub(super) variables: Variables,
+}
+
+/// The result of a plan or an apply.
+#[derive(Debug, Default)]
+pub(super) struct Outcome {
+    pub(super) errors: Vec<String>,
+    /// The planned changes, as its messages.
+    pub(super) changes: Vec<String>,
+    /// The addresses that it deletes or replaces.
+    pub(super) destroyed: BTreeSet<String>,
+}
+
+impl Outcome {
+    pub(super) fn is_stopped_by_protection(&self) -> bool {
+        self.errors.iter().any(|error| error.contains("cannot be destroyed"))
+    }
+}
+
+impl Tofu {
+    pub(super) fn new() -> Result<Self, Error> {
+        let directory = tempfile::tempdir()?;
+        Ok(Self {
+            terraform: Terraform::locate()?,
+            directory,
+            is_initialised: false,
+            variables: Variables::new(),
+        })
+    }
+
+    pub(super) fn declare(&mut self, hcl: &str) -> Result<(), Error> {
+        std::fs::write(self.directory.path().join("main.tf"), hcl)?;
+        if !self.is_initialised {
+            formwork_rig::output_of(self.terraform.tofu(self.directory.path())?.arg("init"))?;
+            self.is_initialised = true;
+        }
+        Ok(())
+    }
+
+    pub(super) fn plan(&self) -> Result<Outcome, Error> {
+        self.run(&["plan"])
+    }
+
+    /// Applies once or, if objects may have changed hands, until nothing is left to do. Returns the first outcome.
+    pub(super) fn apply(&self, may_race: impl Fn(&Outcome) -> bool) -> Result<Outcome, Error> {
+        let first = self.run(&["apply", "-auto-approve"])?;
+        if first.is_stopped_by_protection() || (first.errors.is_empty() && !may_race(&first)) {
+            return Ok(first);
+        }
+        for _ in 1..MOST_APPLIES {
+            let next = self.run(&["apply", "-auto-approve"])?;
+            if next.errors.is_empty() && next.destroyed.is_empty() {
+                return Ok(Outcome { errors: Vec::new(), ..first });
+            }
+        }
+        Ok(Outcome { errors: [first.errors, vec!["it did not converge".to_owned()]].concat(), ..first })
+    }
+
+    fn run(&self, arguments: &[&str]) -> Result<Outcome, Error> {
+        let mut command = self.terraform.tofu(self.directory.path())?;
+        let output = command.args(arguments).arg("-json").envs(self.variables.iter().cloned()).output()?;
+        let mut outcome = Outcome::default();
+        for line in String::from_utf8_lossy(&output.stdout).lines() {
+            let event: Value = serde_json::from_str(line)?;
+            let message = event["@message"].as_str().unwrap_or_default().to_owned();
+            if event["@level"] == "error" {
+                outcome.errors.push(message);
+            } else if event["type"] == "planned_change" {
+                outcome.changes.push(message);
+                let change = &event["change"];
+                if matches!(change["action"].as_str(), Some("delete" | "replace")) {
+                    let resource = change.get("previous_resource").unwrap_or(&change["resource"]);
+                    outcome.destroyed.extend(resource["addr"].as_str().map(str::to_owned));
+                }
+            }
+        }
+        if !output.status.success() && outcome.errors.is_empty() {
+            return Err(format!("tofu failed: {}", String::from_utf8_lossy(&output.stderr)).into());
+        }
+        Ok(outcome)
+    }
+}
