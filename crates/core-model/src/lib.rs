@@ -18,6 +18,7 @@ mod journal;
 mod lifecycle;
 mod metadata;
 mod moves;
+mod omitted_secrets;
 mod pinned_type;
 mod plan;
 mod row;
@@ -36,6 +37,7 @@ pub use journal::{Attempt, Entry, IntentKind, JOURNAL_VERSION, JournalEntry, Out
 pub use lifecycle::Lifecycle;
 pub use metadata::{Metadata, RowMetadata};
 pub use moves::MoveSource;
+pub use omitted_secrets::{omits_secret, omitted_secrets, secret_digest_at, secret_paths_of};
 pub use pinned_type::PinnedType;
 pub use plan::{
     Action, BaseRow, Cause, CauseKind, CauseLink, Condition, Guard, PLAN_FORMAT, Patch, PatchOp, Plan,
@@ -52,14 +54,14 @@ pub use formwork_model::{
     EventAction, EventStatus, EventSubject, Failure, Fence, FieldHint, FormationName, FormulaError, Function,
     Generation, INPUT_DEPTH, IamActions, ImmutableRule, IndexBy, InstanceKey, Json, Kind, Label, Leaf,
     ListParameter, LookupRule, Matching, Members, Mode, NameProblem, NativeId, NestedHints, NestedKey,
-    NotAPath, NotHex, Observation, OnFailure, Operand, OperationErrorCode, OperationId, OperationKind,
-    OperationRecord, OperationStatus, OwnerId, Ownership, Parent, Path, PathPattern, Place, PlanHash,
-    Planned, PlannedLeaf, ProjectId, PropertySchema, REAPED, Ref, RefPath, RefTarget, Related, ReleasedCode,
-    ReplaceOrder, Replacement, RetryRule, RowId, RowStatus, STORED_DEPTH, Schema, Sealed, Secret,
-    SecretKeeping, SecretSlots, Segment, Selector, Severity, SlotId, SourceFile, SourceMap, SourceNode, Span,
-    StackId, StackKey, StepId, Stored, StoredLeaf, Suggest, TARGET_STACK, TARGET_TYPE, TargetName, Term,
-    TextAt, TextPiece, Tier, Timestamp, Tree, TypeAbilities, TypeCapabilities, TypeName, Unabsorbed,
-    Unreadable, UpdateMethod, Visibility, WireCode, WriteOnlyRule, amend, as_text, canonical,
+    NotAPath, NotHex, OMITTED_SECRETS, Observation, OnFailure, Operand, OperationErrorCode, OperationId,
+    OperationKind, OperationRecord, OperationStatus, OwnerId, Ownership, Parent, Path, PathPattern, Place,
+    PlanHash, Planned, PlannedLeaf, ProjectId, PropertySchema, REAPED, Ref, RefPath, RefTarget, Related,
+    ReleasedCode, ReplaceOrder, Replacement, RetryRule, RowId, RowStatus, STORED_DEPTH, Schema, Sealed,
+    Secret, SecretKeeping, SecretSlots, Segment, Selector, Severity, SlotId, SourceFile, SourceMap,
+    SourceNode, Span, StackId, StackKey, StepId, Stored, StoredLeaf, Suggest, TARGET_STACK, TARGET_TYPE,
+    TargetName, Term, TextAt, TextPiece, Tier, Timestamp, Tree, TypeAbilities, TypeCapabilities, TypeName,
+    Unabsorbed, Unreadable, UpdateMethod, Visibility, WireCode, WriteOnlyRule, amend, as_text, canonical,
     canonical_bytes, depth, digest_of, digest_of_part, digest_of_text, is_storable, is_target_stack, mask,
     name_problem, read_stored, same, sha256_hex, string_bytes, target_stack, with_error_codes,
 };

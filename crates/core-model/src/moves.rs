@@ -103,6 +103,7 @@ mod tests {
             echo: Stored::empty_object(),
             observed: None,
             drifted_since: None,
+            kept_marks: std::collections::BTreeMap::new(),
             certainty: Certainty::Certain,
         };
         let (key, path) = (InstanceKey::from_bytes([7; 32]), Path::of(["secret"]));

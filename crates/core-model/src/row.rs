@@ -7,6 +7,7 @@ use crate::{
 };
 use formwork_rules::Law;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The ledger's record of one resource. Its identity is the opaque id: label, type and native id
 /// are attributes.
@@ -70,6 +71,9 @@ pub struct Object {
     pub drifted_since: Option<Timestamp>,
     /// How sure we are.
     pub certainty: Certainty,
+    /// The [marks](Self::secret_mark) of its secrets, by JSON pointer, from before a sent value became secret or ceased to be.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub kept_marks: BTreeMap<String, Digest>,
 }
 
 impl Object {
@@ -86,6 +90,9 @@ impl Object {
             }
             _ => None,
         };
+        if let (None, Some(kept)) = (&version, self.kept_marks.get(&path.pointer())) {
+            return *kept;
+        }
         let mark = serde_json::json!({
             "secret_of": self.native_id.as_str(),
             "type": self.type_name.as_str(),

@@ -424,6 +424,7 @@ pub(crate) fn object_of(
         echo: properties.unwrap_or_else(|| intent.sent.clone()),
         observed: None,
         drifted_since: None,
+        kept_marks: std::collections::BTreeMap::new(),
         certainty,
     }
 }

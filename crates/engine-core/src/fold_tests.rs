@@ -55,6 +55,7 @@ fn object(native_id: &str) -> Object {
         echo: Stored::empty_object(),
         observed: None,
         drifted_since: None,
+        kept_marks: BTreeMap::new(),
         certainty: Certainty::Certain,
     }
 }

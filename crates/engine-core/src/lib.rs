@@ -24,6 +24,7 @@ mod input;
 mod interrupted;
 mod limits;
 mod live;
+mod marking;
 mod one_owner;
 mod operation;
 mod outputs;

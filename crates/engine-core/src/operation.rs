@@ -10,8 +10,8 @@ use crate::schedule::{Consequence, Layout, Schedule, StepState};
 use crate::{Act, Batch, Input, Limits, Opening, OperationSpec, ReplayError, Timer, TimerKey, TypeLimits};
 use formwork_core_model::{
     ActorId, Entry, EventStatus, Failure, InstanceKey, IntentKind, JOURNAL_VERSION, JournalEntry, NativeId,
-    OpenIntent, OperationId, OperationStatus, Outcome, PinnedType, Plan, PluginHints, Row, RowId, RowRef,
-    StackId, Step, StepId, Stored, Timestamp, TypeName,
+    OpenIntent, OperationId, OperationStatus, Outcome, PinnedType, Plan, Row, RowId, RowRef, StackId, Step,
+    StepId, Stored, Timestamp, TypeName,
 };
 use indexmap::IndexMap;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -32,7 +32,6 @@ pub struct Operation {
     pub(crate) limits: Limits,
     pub(crate) type_limits: BTreeMap<TypeName, TypeLimits>,
     pub(crate) token_scopes: BTreeMap<TypeName, String>,
-    pub(crate) hints: Arc<PluginHints>,
     /// The provider's last progress note for each unfinished call.
     pub(crate) notes: BTreeMap<Key, String>,
     /// Whether the process that ran the operation before this one is known to be dead.
@@ -105,7 +104,6 @@ impl Operation {
             limits: spec.limits,
             type_limits: BTreeMap::new(),
             token_scopes: BTreeMap::new(),
-            hints: Arc::default(),
             notes: BTreeMap::new(),
             caller_died: false,
             caller_may_live: false,
@@ -143,12 +141,6 @@ impl Operation {
             });
         }
         rows
-    }
-
-    /// Sets the plugins' hints, before [`start`](Self::start) or [`resume`](Self::resume). Without them, a reference to a
-    /// secret checksum fails unless it is opaque.
-    pub fn set_hints(&mut self, hints: Arc<PluginHints>) {
-        self.hints = hints;
     }
 
     /// Notes the user's decision for a `Resolve` step: the object to adopt, or `None` if there is none. Call
@@ -410,8 +402,9 @@ impl Operation {
     }
 
     /// Ends a step, or its undo.
-    pub(crate) fn settle(&mut self, now: Timestamp, key: Key, outcome: Outcome) {
+    pub(crate) fn settle(&mut self, now: Timestamp, key: Key, mut outcome: Outcome) {
         let Some(step) = self.plan.step(key.step) else { return };
+        self.follow_marking(step, &mut outcome);
         let row = self.row_id(&step.row);
         let called = self.facts.track(key).is_some_and(|track| track.calls > 0);
         let kind = (called || key.undo).then(|| self.kind(key));

@@ -35,6 +35,8 @@ pub struct AskCall {
     pub properties: Stored,
     /// The secrets to insert into the properties.
     pub secrets: Vec<SecretFill>,
+    /// The rows that the step refers to. A data source may return their secrets.
+    pub dependencies: Vec<RowId>,
     /// The time at which to stop waiting.
     pub deadline: Timestamp,
 }
@@ -182,6 +184,7 @@ impl Operation {
             object,
             properties: sending.sent,
             secrets: sending.fills,
+            dependencies: step.references.iter().map(|row| self.row_id(row)).collect(),
             deadline: now.plus(timeout),
         };
         self.set_live(now, Key::forward(step.id), State::Asking(Box::new(prepared)));

@@ -8,10 +8,10 @@ use crate::step_properties::{Prepared, Resolver, as_planned, references_changed}
 use crate::{Act, ReadCall};
 use formwork_core_model::{
     Action, Certainty, Condition, DeletionPolicy, Failure, Guard, NativeId, Object, OpenIntent,
-    OperationKind, Outcome, Ownership, Patch, Plan, Row, Step, StepId, Stored, Timestamp, TypeCapabilities,
-    WireCode, same,
+    OperationKind, Outcome, Ownership, Patch, Plan, Row, SecretKeeping, Step, StepId, Stored, Timestamp,
+    TypeCapabilities, WireCode, same,
 };
-use formwork_planner::{Comparison, IgnoredChanges, Verdict, diff, until_ready};
+use formwork_planner::{Comparison, IgnoredChanges, Verdict, diff, until_ready, with_fixed_secrecy};
 use std::sync::Arc;
 
 impl Operation {
@@ -171,7 +171,8 @@ impl Operation {
         let capabilities = self.capabilities(step).ok_or_else(|| failed(not_pinned(step)))?;
         let prepared = self.prepare(step).map_err(failed)?;
         if !self.references_differ(step, row, &prepared) {
-            let object = to_confirm(step, row, capabilities).ok_or(Outcome::NoOp)?;
+            let object =
+                to_confirm(step, row, capabilities).ok_or_else(|| self.idle_outcome(step, row, &prepared))?;
             return Ok((prepared, Some(object)));
         }
         let object = self.object_of(step, row)?;
@@ -264,7 +265,6 @@ impl Operation {
             rows: &|row| self.row_for(row),
             key: &self.key,
             schema: &pinned.schema,
-            hints: &self.hints,
             keeping: pinned.capabilities.secrets,
             previous: row.and_then(|row| row.current.as_ref()).map(|object| &object.sent),
             after: step.after.as_ref(),
@@ -282,7 +282,11 @@ impl Operation {
         let ignored = IgnoredChanges::of(&step.metadata).zip(self.pinned(&step.type_name));
         let compared =
             ignored.map(|(it, pinned)| it.stored_as_sent(&pinned.schema, &prepared.sent, &object.sent));
-        references_changed(inputs, compared.as_ref().unwrap_or(&prepared.sent), &object.sent, |bound| {
+        let now = compared.as_ref().unwrap_or(&prepared.sent);
+        // Nor is a value that has only become secret.
+        let remarked =
+            if step.action == Action::Update { None } else { self.remarked(step, &object.sent, now) };
+        references_changed(inputs, now, remarked.as_ref().unwrap_or(&object.sent), |bound| {
             listed.iter().any(|(on, path)| {
                 let named = self.plan.step(*on).is_some_and(|other| other.row == bound.row);
                 named && bound.reference.path == *path
@@ -400,13 +404,18 @@ impl Operation {
         let failed = |failure| Outcome::Failed { failure };
         let pinned = self.pinned(&step.type_name).ok_or_else(|| failed(not_pinned(step)))?;
         let stack = plan.stacks.iter().find(|stack| stack.id == step.stack);
+        let desired = as_planned(&prepared);
+        let remarked = with_fixed_secrecy(&pinned.schema, &object.sent, &desired, &self.key)
+            .filter(|_| pinned.capabilities.secrets == SecretKeeping::Ledger)
+            .map(|sent| Object { sent, ..object.clone() });
+        let object = remarked.as_ref().unwrap_or(object);
         let unready = row.is_unready().then(|| Object { certainty: Certainty::Uncertain, ..object.clone() });
         let quiet = prepared.observed.as_ref().and_then(|seen| self.quietly(step, seen));
         let verdict = diff(&Comparison {
             schema: &pinned.schema,
             capabilities: &pinned.capabilities,
             ownership: stack.map_or(Ownership::default(), |stack| stack.ownership),
-            desired: &as_planned(&prepared),
+            desired: &desired,
             object: unready.as_ref().or(Some(object)),
             observed: quiet.as_ref().or(prepared.observed.as_ref()),
         });
@@ -416,7 +425,7 @@ impl Operation {
             (Verdict::NoOp, Action::Create) | (Verdict::Record, _) => {
                 Err(Outcome::Recorded { object: recorded(step, row, &prepared) })
             }
-            (Verdict::NoOp, _) => Err(Outcome::NoOp),
+            (Verdict::NoOp, _) => Err(self.idle_outcome(step, row, &prepared)),
             (Verdict::Update { .. }, Action::Update)
             | (Verdict::Replace { .. }, Action::Replace)
             | (Verdict::Undetermined { .. }, Action::Update | Action::Replace) => {
@@ -489,6 +498,7 @@ pub(crate) fn adopted(step: &Step, native_id: &NativeId, properties: Stored) -> 
         echo: properties,
         observed: None,
         drifted_since: None,
+        kept_marks: std::collections::BTreeMap::new(),
         certainty: formwork_planner::adopted_certainty(step),
     }
 }

@@ -6,9 +6,9 @@ mod computed;
 use crate::{SecretFill, SecretOutput, SecretPiece};
 use formwork_core_model::{
     BoundRef, Digest, Failure, INPUT_DEPTH, InputLeaf, InputPart, Inputs, InstanceKey, Json, Object, Path,
-    Planned, PlannedLeaf, PluginHints, Ref, RefPath, Row, RowRef, Schema, SecretKeeping, Segment, Stored,
-    StoredLeaf, TargetRev, TextPiece, Visibility, WireCode, as_text, depth, digest_of, digest_of_part,
-    digest_of_text, group, same,
+    Planned, PlannedLeaf, Ref, RefPath, Row, RowRef, Schema, SecretKeeping, Segment, Stored, StoredLeaf,
+    TargetRev, TextPiece, Visibility, WireCode, as_text, depth, digest_of, digest_of_part, digest_of_text,
+    group, omits_secret, same, secret_digest_at,
 };
 use std::convert::Infallible;
 
@@ -65,8 +65,6 @@ pub(crate) struct Resolver<'a, 'r> {
     pub(crate) key: &'a InstanceKey,
     /// The schema, which makes some properties secret regardless of the declaration.
     pub(crate) schema: &'a Schema,
-    /// The hints of the types that the references lead to, which the plan need not pin.
-    pub(crate) hints: &'a PluginHints,
     pub(crate) keeping: SecretKeeping,
     /// The last sent properties. A reference to a value that the ledger lacks resolves to its value in these.
     pub(crate) previous: Option<&'a Stored>,
@@ -255,13 +253,13 @@ impl Resolver<'_, '_> {
             }
             _ => None,
         };
-        // A reference to a declared secret, such as a write-only string, need not be marked opaque. Nor need one to
-        // the checksum of secret content.
-        let is_checksum = self.hints.secret_checksums(object).contains(&path);
-        if *visibility != Visibility::Opaque && sealed.is_none() && !is_checksum {
-            return None;
-        }
-        let whole = digest_part(&object.echo, &path).or_else(|| row.secret_mark(self.key, &path))?;
+        // Only an opaque reference, or one to a declared secret, may name a value of which the response says nothing.
+        let is_marked = *visibility == Visibility::Opaque || sealed.is_some();
+        let whole = if is_marked && part(&object.echo, path.segments()).is_none() {
+            row.secret_mark(self.key, &path)?
+        } else {
+            digest_part(&object.echo, &path).or_else(|| secret_digest_at(&object.echo, &path, self.key))?
+        };
         let digest = json.as_ref().map_or(whole, |part| digest_of_part(self.key, whole, part));
         let output = SecretOutput {
             label: row.label.clone(),
@@ -318,7 +316,9 @@ impl Resolver<'_, '_> {
 pub(crate) fn value_of(rows: Rows<'_, '_>, bound: &BoundRef) -> Result<Json, Unresolved> {
     let missing = || Unresolved::Missing(Ref::clone(&bound.reference));
     let object = rows(&bound.row).and_then(|row| row.current.as_ref()).ok_or_else(missing)?;
-    let found = look_up(object, &bound.reference.path).or_else(|| as_written(object, &bound.reference));
+    let found = look_up(object, &bound.reference.path)
+        .or_else(|| as_written(object, &bound.reference))
+        .or_else(|| is_omitted(object, &bound.reference.path).then_some(Plaintext::Hidden));
     match found.ok_or_else(missing)? {
         Plaintext::Clear(value) => select(value, bound.reference.json.as_ref()).ok_or_else(missing),
         Plaintext::Hidden => Err(Unresolved::Unavailable(Ref::clone(&bound.reference))),
@@ -386,7 +386,16 @@ fn look_up(object: &Object, path: &RefPath) -> Option<Plaintext> {
     };
     let observed = object.observed.as_ref().map(|(seen, _)| seen);
     let found = part(&object.echo, segments).or_else(|| part(observed?, segments))?;
-    Some(plaintext(&found))
+    Some(if is_omitted(object, path) { Plaintext::Hidden } else { plaintext(&found) })
+}
+
+/// Whether the provider's response leaves out a value, or a part of it, as a secret.
+fn is_omitted(object: &Object, path: &RefPath) -> bool {
+    match path {
+        RefPath::NativeId => false,
+        RefPath::Property(path) => omits_secret(&object.echo, path),
+        RefPath::Output(name) => omits_secret(&object.echo, &Path::of([name])),
+    }
 }
 
 /// The sent value of a write-only property that is not secret, because no response includes it.

@@ -4,9 +4,9 @@ use crate::step_properties::{Prepared, Resolver, Unresolved, as_planned, referen
 use crate::{SecretPiece, resolve_outputs};
 use formwork_core_model::{
     BoundRef, Certainty, DeletionPolicy, Digest, InputLeaf, InputPart, Inputs, InstanceKey, Json, Kind,
-    Object, OnFailure, Ownership, Path, Planned, PlannedLeaf, PlannedStack, PluginHints, PropertySchema, Ref,
-    RefPath, Row, RowRef, Schema, SecretKeeping, StackKey, Stored, StoredLeaf, TargetRev, TextPiece,
-    Visibility, digest_of, digest_of_part, digest_of_text,
+    Object, OnFailure, Ownership, Path, Planned, PlannedLeaf, PlannedStack, PropertySchema, Ref, RefPath,
+    Row, RowRef, Schema, SecretKeeping, StackKey, Stored, StoredLeaf, TargetRev, TextPiece, Visibility,
+    digest_of, digest_of_part, digest_of_text,
 };
 use indexmap::IndexMap;
 use serde_json::json;
@@ -31,6 +31,7 @@ fn row(echo: Stored) -> Row {
         echo,
         observed: Some((json!({"late": "seen"}).into(), formwork_core_model::Timestamp(1))),
         drifted_since: None,
+        kept_marks: std::collections::BTreeMap::new(),
         certainty: Certainty::Certain,
     });
     row
@@ -69,15 +70,7 @@ fn object(name: &str, leaf: InputLeaf) -> Inputs {
 fn resolve(inputs: &Inputs, keeping: SecretKeeping) -> Result<Prepared, Unresolved> {
     let (row, schema, key) = (row(echo()), schema(), key());
     let rows = |_: &RowRef| Some(&row);
-    let resolver = Resolver {
-        hints: &PluginHints::default(),
-        rows: &rows,
-        key: &key,
-        schema: &schema,
-        keeping,
-        previous: None,
-        after: None,
-    };
+    let resolver = Resolver { rows: &rows, key: &key, schema: &schema, keeping, previous: None, after: None };
     resolver.resolve(inputs)
 }
 
@@ -145,7 +138,6 @@ fn a_secret_that_a_provider_holds_is_asked_for_and_compares_as_whose_it_is() {
     let resolve = |row: &Row| {
         let (schema, key) = (schema(), key());
         let resolver = Resolver {
-            hints: &PluginHints::default(),
             rows: &|_: &RowRef| Some(row),
             key: &key,
             schema: &schema,
@@ -178,7 +170,6 @@ fn a_secret_that_a_provider_holds_may_stand_in_a_text_and_a_part_of_it_alone() {
     row.current.as_mut().expect("it has one").target = TargetRev { name: "Here".into(), revision: 0 };
     let (schema, key) = (schema(), key());
     let resolver = Resolver {
-        hints: &PluginHints::default(),
         rows: &|_: &RowRef| Some(&row),
         key: &key,
         schema: &schema,
@@ -264,7 +255,6 @@ fn a_text_is_joined_and_a_secret_in_it_hides_all_of_it() {
         Planned::Leaf(PlannedLeaf::Secret(secret("db-1/pw"))),
     )]));
     let resolver = Resolver {
-        hints: &PluginHints::default(),
         rows: &|_: &RowRef| Some(&row),
         key: &key,
         schema: &schema,
@@ -297,7 +287,6 @@ fn a_property_that_no_ledger_holds_resolves_to_what_it_was_when_it_was_sent() {
         Stored::Leaf(StoredLeaf::Resolved { reference: reference.reference.clone(), sent: json!("then") }),
     )]));
     let resolver = Resolver {
-        hints: &PluginHints::default(),
         rows: &|_: &RowRef| Some(&row),
         key: &key,
         schema: &schema,
@@ -322,7 +311,6 @@ fn an_element_that_an_earlier_step_removed_does_not_keep_its_old_value() {
     let unknown = PlannedLeaf::Unknown { from: vec![Ref::clone(&bound.reference)], secret: false };
     let after = Planned::object(IndexMap::from_iter([("open".into(), Planned::Leaf(unknown))]));
     let resolver = Resolver {
-        hints: &PluginHints::default(),
         rows: &|_: &RowRef| Some(&row),
         key: &key,
         schema: &schema,

@@ -98,7 +98,8 @@ pub(crate) fn read(
     match read_result(raw) {
         Ok(None) => ReadAnswer::Gone,
         Ok(Some(shown)) => {
-            let observed = shown.clone().concealed(Secrecy { redactor: observing, ..*secrecy });
+            let observed =
+                shown.clone().concealed(Secrecy { redactor: observing, declared: None, ..*secrecy });
             let mark = match (sent, ignored) {
                 (Some(sent), Some(ignored)) => ignored.baseline(&observed, sent),
                 (Some(sent), None) => formwork_planner::declared_fingerprint(&observed, sent),

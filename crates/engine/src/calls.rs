@@ -21,8 +21,8 @@ use crate::targets::{Config, ConfigCache, TargetLocation};
 use crate::type_limits::FetchedLimits;
 use crate::{Clock, Registry};
 use formwork_core_model::{
-    ActorId, Failure, Fence, InstanceKey, Json, NativeId, OperationId, Path, ProjectId, RowId, Secret,
-    SecretSlots, SlotId, StepId, Stored, Timestamp, TypeName, WireCode,
+    ActorId, Failure, Fence, InstanceKey, Json, NativeId, OperationId, Path, Plan, Planned, ProjectId, RowId,
+    Secret, SecretSlots, SlotId, StepId, Stored, Timestamp, TypeName, WireCode,
 };
 use formwork_engine_core::{
     Answer, Call, CallId, CallKind, ReadAnswer, ReadCall, SecretFill, SecretPiece, is_in_scope,
@@ -47,6 +47,7 @@ pub(crate) struct Calls {
     pub(crate) actor: ActorId,
     pub(crate) trace: Option<String>,
     pub(crate) key: InstanceKey,
+    pub(crate) plan: Arc<Plan>,
     pub(crate) slots: SecretSlots,
     pub(crate) secrets: KnownSecrets,
     pub(crate) private: PendingPrivate,
@@ -280,7 +281,8 @@ impl Calls {
         {
             self.rates.of(&*plugin).throttled(Instant::now());
         }
-        let secrecy = Secrecy { places: &places, redactor: &redactor, key: &self.key };
+        let declared = context.step.and_then(|step| self.declared(step));
+        let secrecy = Secrecy { places: &places, redactor: &redactor, declared, key: &self.key };
         let mut answer = answer::progress(raw, creates, &secrecy);
         match (&mut answer, read_back) {
             (Answer::Success { native_id, properties: properties @ None }, Some(read_back)) => {
@@ -350,7 +352,8 @@ impl Calls {
         let marks_only_sent = plugin.abilities(&read.type_name).plans || ignored.is_some();
         let sent = marks_only_sent.then(|| sent.unwrap_or_else(Stored::empty_object));
         let redactor = self.secrets.of_step(Some(read.step));
-        let secrecy = Secrecy { places: &places, redactor: &redactor, key: &self.key };
+        let declared = self.declared(read.step);
+        let secrecy = Secrecy { places: &places, redactor: &redactor, declared, key: &self.key };
         answer::read(raw, &secrecy, &config.redactor, (sent.as_ref(), ignored.as_ref()))
     }
 
@@ -385,6 +388,11 @@ impl Calls {
     /// The plugin that serves a type, or a failure that names the type (INV-17).
     pub(crate) fn plugin(&self, type_name: &TypeName) -> Result<Arc<dyn ResourcePlugin>, Failure> {
         self.registry.plugin(type_name).ok_or_else(|| missing_plugin(type_name))
+    }
+
+    /// The properties that a step declares.
+    pub(crate) fn declared(&self, step: StepId) -> Option<&Planned> {
+        self.plan.step(step)?.after.as_ref()
     }
 
     /// The context of a call that has no token.

@@ -9,7 +9,7 @@ use crate::observe::Observer;
 use crate::rate::Share;
 use crate::reads::{Listing, PAGE_SIZE, PARALLEL, QueryClient};
 use crate::secrets::inject::without_secrets;
-use crate::secrets::to_digests::{Secrecy, conceal};
+use crate::secrets::to_digests::{Secrecy, SecretPlaces, conceal};
 use crate::targets::Config;
 use formwork_core_model::{
     ActorId, Catalog, Failure, Json, NativeId, Observation, Parent, Path, ProjectId, Row, Stored, Timestamp,
@@ -47,6 +47,29 @@ pub struct DiscoverRequest {
     pub managed: BTreeSet<(TypeName, NativeId)>,
     /// The labels of managed and previously discovered objects. Each object keeps its label.
     pub labels: BTreeMap<(TypeName, NativeId), String>,
+    /// The values that were secret while their objects were managed.
+    pub secret_paths: FormerSecrets,
+}
+
+/// The paths of the secrets of objects that are not managed any longer.
+#[derive(Clone, Debug, Default)]
+pub struct FormerSecrets(BTreeMap<(TypeName, String), BTreeSet<Path>>);
+
+impl FormerSecrets {
+    /// Adds the paths of an object's secrets.
+    pub fn add(&mut self, type_name: &TypeName, native_id: &NativeId, paths: Vec<Path>) {
+        self.0.entry(Self::key(type_name, native_id)).or_default().extend(paths);
+    }
+
+    fn of(&self, type_name: &TypeName, native_id: &NativeId) -> impl Iterator<Item = &Path> {
+        self.0.get(&Self::key(type_name, native_id)).into_iter().flatten()
+    }
+
+    /// The suffix of an id belongs to one create or import, so a list does not have it.
+    fn key(type_name: &TypeName, native_id: &NativeId) -> (TypeName, String) {
+        let id = native_id.as_str();
+        (type_name.clone(), formwork_rules::without_id_suffix(id).unwrap_or(id).to_owned())
+    }
 }
 
 /// The result of a discovery.
@@ -257,10 +280,15 @@ impl Search<'_> {
             if self.request.managed.contains(&object) || queries.excludes(type_name, &one.properties) {
                 continue;
             }
-            let places =
+            let mut places: SecretPlaces =
                 formwork_planner::secret_paths(rules, &Path::root(), &one.properties).into_iter().collect();
-            let secrecy =
-                Secrecy { places: &places, redactor: &self.config.redactor, key: &self.observer.key };
+            places.extend(self.request.secret_paths.of(type_name, &one.native_id).cloned());
+            let secrecy = Secrecy {
+                places: &places,
+                redactor: &self.config.redactor,
+                declared: None,
+                key: &self.observer.key,
+            };
             let properties = conceal(one.properties.clone(), &[], secrecy);
             // Labels are visible to everyone, so the label query must not see secrets.
             let label = self

@@ -140,6 +140,7 @@ impl Driver {
             actor,
             trace,
             key: shared.key.clone(),
+            plan: Arc::clone(&plan),
             secrets: KnownSecrets::new(&slots, Recogniser::of(operation.rows(), &shared.key)),
             private: PendingPrivate::from_slots(&plan, &slots, |step| operation.row_for(&step.row)),
             targets: ConfigCache::default(),
@@ -190,7 +191,6 @@ impl Driver {
     async fn run_turns(&mut self, channels: &mut TaskChannels) -> Result<std::convert::Infallible, Stop> {
         self.fetch_limits_of_open_calls().await;
         self.pass_on_token_scopes();
-        self.operation.set_hints(Arc::clone(self.calls.registry.hints()));
         let now = self.shared.clock.now();
         let mut batch = match self.start_mode {
             StartMode::Start => self.operation.start(now),

@@ -96,8 +96,12 @@ impl Observer {
             known.extend(places.iter().filter_map(|place| {
                 Some((format!("import:{place}").into(), Secret::new(place.get(&answer.properties)?.clone())))
             }));
-            let secrecy =
-                Secrecy { places: &places, redactor: &OperationRedactor::new(&known), key: &self.key };
+            let secrecy = Secrecy {
+                places: &places,
+                redactor: &OperationRedactor::new(&known),
+                declared: None,
+                key: &self.key,
+            };
             let stored = conceal(answer.properties.clone(), &[], secrecy);
             ImportedObject { answer, stored, at: self.clock.now() }
         }))

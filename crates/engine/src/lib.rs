@@ -55,7 +55,7 @@ mod type_limits;
 mod work;
 
 pub use contents::Transition;
-pub use discover::{DiscoverRequest, Discovered, Discoveries, Reachability, Undiscovered};
+pub use discover::{DiscoverRequest, Discovered, Discoveries, FormerSecrets, Reachability, Undiscovered};
 pub use engine::Engine;
 pub use formwork_engine_core::{Limits, Waiting, WaitsFor};
 pub use formwork_store_core::{Clock, SystemClock};

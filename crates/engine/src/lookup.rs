@@ -214,7 +214,9 @@ impl Search<'_> {
             prior_properties: Some(without_secrets(&self.call.sent)),
         };
         let shown = self.client().read(&request).await.map_err(|found| found.failure(&self.redactor))?;
-        let secrecy = Secrecy { places: self.places, redactor: &self.redactor, key: &self.calls.key };
+        let declared = self.calls.declared(self.call.step);
+        let secrecy =
+            Secrecy { places: self.places, redactor: &self.redactor, declared, key: &self.calls.key };
         Ok(shown.map(|shown| shown.concealed(secrecy)))
     }
 

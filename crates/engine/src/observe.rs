@@ -306,7 +306,7 @@ impl Observer {
 
     /// Outside an operation, only the target's plaintexts and the paths of secrets are known.
     fn secrecy<'a>(&'a self, places: &'a SecretPlaces, redactor: &'a OperationRedactor) -> Secrecy<'a> {
-        Secrecy { places, redactor, key: &self.key }
+        Secrecy { places, redactor, declared: None, key: &self.key }
     }
 
     /// Converts a read's error to a failure, with the secrets of the row and its target redacted.

@@ -3,8 +3,8 @@
 
 use crate::answer::{CallNotMade, QueryError, RawResponse};
 use crate::calls::Calls;
-use crate::opinions::data_values;
 use crate::receipts::OpenCall;
+use crate::secrets::data::DataSecrecy;
 use crate::secrets::inject::without_secrets;
 use crate::secrets::provider_held::SecretSources;
 use crate::secrets::redact::OperationRedactor;
@@ -34,7 +34,7 @@ impl Calls {
         location: &TargetLocation,
         sources: &SecretSources,
     ) -> Result<AskAnswer, Failure> {
-        let AskCall { step, row, type_name, object, properties, secrets, deadline, .. } = call;
+        let AskCall { step, row, type_name, object, properties, secrets, dependencies, deadline, .. } = call;
         let plugin = self.plugin(&type_name)?;
         let config = self.target_config(&*plugin, location).await?;
         let filled = self.filled((&*plugin, step, &row), &properties, secrets, sources, deadline).await;
@@ -50,8 +50,15 @@ impl Calls {
                 &redactor,
             )?;
             rejection(&result.problems, &redactor)?;
-            let (values, private) =
-                data_values(&result, &redactor, &self.key).map_err(|it| it.failure(&redactor))?;
+            let secrecy = DataSecrecy {
+                store: &*self.store,
+                key: &self.key,
+                redactor: OperationRedactor::clone(&redactor),
+                declared: self.declared(step),
+                row: Some(&row),
+                dependencies: &dependencies,
+            };
+            let (values, private) = secrecy.conceal(&result).await?;
             self.private.put(&row, (&type_name, &data_id(&values)), private);
             return Ok(AskAnswer::Data(values));
         };

@@ -226,6 +226,7 @@ mod tests {
             echo: Stored::default(),
             observed: None,
             drifted_since: None,
+            kept_marks: BTreeMap::new(),
             certainty: Certainty::Certain,
         });
         row

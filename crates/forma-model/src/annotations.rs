@@ -87,6 +87,22 @@ impl Annotations {
         patch.metadata = Self { group, replace_order, values: self.values }.into_metadata();
     }
 
+    /// Removes the text of each string with references that a declaration, rebuilt from a row, has made secret since.
+    pub fn drop_secret_texts(resource: &mut ResourceDesired) {
+        let mut public = Vec::new();
+        resource.properties.for_each_leaf(&mut |_, leaf| match leaf {
+            ExprLeaf::Template(parts) if parts.iter().all(is_clear) => public.push(frames::template(parts)),
+            ExprLeaf::Formula(formula, operands) if operands.iter().all(is_clear) => {
+                public.push(frames::formula(formula, operands));
+            }
+            _ => {}
+        });
+        let mut annotations = Self::of(&resource.metadata);
+        annotations.values.retain(|(_, form)| !matches!(form, Form::Embed(text) if !public.contains(text)));
+        let lifecycle = resource.metadata.lifecycle().clone();
+        resource.metadata = Metadata::new(annotations.into_metadata().annotations().cloned(), lifecycle);
+    }
+
     /// As a row keeps them.
     pub(crate) fn into_metadata(self) -> Metadata {
         let annotations = (self != Self::default()).then(|| serde_json::json!(self));

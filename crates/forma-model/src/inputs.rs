@@ -67,7 +67,7 @@ pub(crate) fn is_sensitive(property: &Json) -> bool {
 }
 
 /// Adds the strings, numbers and Booleans of a value, at any depth.
-fn add_scalars(value: &Json, found: &mut Vec<String>) {
+pub(crate) fn add_scalars(value: &Json, found: &mut Vec<String>) {
     match value {
         Json::Null => {}
         Json::Array(items) => items.iter().for_each(|item| add_scalars(item, found)),

@@ -26,6 +26,7 @@ pub mod platform;
 pub mod references;
 mod safeguards;
 mod schemas;
+mod secret_variables;
 mod shown;
 pub mod versions;
 pub mod wire;

@@ -94,9 +94,9 @@ pub use tier::{TextAt, Tier};
 pub use tree::{Leaf, Tree};
 pub use types::{
     CHANGED_SECRETS, Catalog, CheckContext, Concurrency, ConfigKey, ConfigShape, Discovery, IamActions,
-    ImmutableRule, ListParameter, LookupRule, Observation, Parent, REAPED, Replacement, RetryRule,
-    SecretKeeping, TARGET_STACK, TARGET_TYPE, TypeCapabilities, TypeRules, WriteOnlyRule, is_target_stack,
-    target_stack,
+    ImmutableRule, ListParameter, LookupRule, OMITTED_SECRETS, Observation, Parent, REAPED, Replacement,
+    RetryRule, SecretKeeping, TARGET_STACK, TARGET_TYPE, TypeCapabilities, TypeRules, WriteOnlyRule,
+    is_target_stack, target_stack,
 };
 pub use unknown_type::UnknownType;
 pub use value::{

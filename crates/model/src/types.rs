@@ -163,6 +163,10 @@ pub const REAPED: &str = "reaped";
 /// the shape of the properties, with `true` for a secret that has another value and `false` for one that was removed.
 pub const CHANGED_SECRETS: &str = "$changedSecrets";
 
+/// The output in which a response stands in for the secrets that it leaves out. It has the shape of the properties, with
+/// the SHA-256 of each secret's canonical JSON, in hexadecimal. Formwork keeps only keyed digests of those.
+pub const OMITTED_SECRETS: &str = "$omittedSecrets";
+
 /// The name of the stack that a project's targets are in, which resources of all its stacks may live at.
 /// No author's stack begins with a dollar sign.
 pub const TARGET_STACK: &str = "$targets";

@@ -174,6 +174,7 @@ fn row(at: usize) -> Row {
         sent,
         observed: None,
         drifted_since: None,
+        kept_marks: BTreeMap::new(),
         certainty: Certainty::Certain,
     });
     row

@@ -25,7 +25,8 @@ mod secrecy;
 
 pub use change::{
     Comparison, IgnoredChanges, UndeclaredChanges, Verdict, changed_secrets, declared_fingerprint, diff,
-    drift, is_same, is_seen_as, moved_only_as_declared, observed_as_declared, unabsorbed, until_ready,
+    drift, is_same, is_seen_as, moved_only_as_declared, newly_secret, observed_as_declared, unabsorbed,
+    until_ready, with_declared_secrecy, with_fixed_secrecy,
 };
 pub use check::{PlanFault, check};
 pub use graph::{GraphEdge, GraphNode, Order, order};
@@ -37,7 +38,8 @@ pub use opinion::{
 };
 pub use partial_text::{PartialText, TextPart};
 pub use planning::{
-    RowMove, adopted_certainty, can_rename, conceal_like, plan_move, renames_object, request_replacement,
+    RowMove, adopted_certainty, can_rename, conceal_in_step, conceal_like, plan_move, renames_object,
+    request_replacement,
 };
 #[doc(hidden)]
 pub use request::PlanOutput as Planning;

@@ -3,7 +3,7 @@
 use crate::PlanRequest;
 use formwork_core_model::{
     Json, Label, Operand, Path, Ref, RefPath, Row, RowId, Segment, StackId, StackKey, Stored, TargetName,
-    Visibility,
+    Visibility, omits_secret,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,7 +43,10 @@ pub fn possible_moves(request: &PlanRequest<'_>) -> Vec<Move> {
 /// Resolves a reference to a row from the ledger alone; `None` if the value is secret or not stored.
 pub fn referred_value(row: &Row, reference: &Ref) -> Option<Json> {
     let object = row.current.as_ref().filter(|_| reference.visibility == Visibility::Clear)?;
-    let property = |path: &Path| in_clear(object.echo.at(path).or_else(|| object.sent.at(path))?);
+    let property = |path: &Path| {
+        let answered = object.echo.at(path).filter(|_| !omits_secret(&object.echo, path));
+        in_clear(answered.or_else(|| object.sent.at(path))?)
+    };
     let value = match &reference.path {
         RefPath::NativeId => object.native_id.as_str().into(),
         RefPath::Property(path) => property(path)?,
@@ -58,6 +61,9 @@ pub fn referred_operand(row: &Row, reference: &Ref) -> Operand {
     let (Some(object), RefPath::Property(path)) = (clear, &reference.path) else {
         return referred_value(row, reference).map_or(Operand::Pending, Operand::Known);
     };
+    if omits_secret(&object.echo, path) {
+        return referred_value(row, reference).map_or(Operand::Pending, Operand::Known);
+    }
     let observed = object.observed.as_ref().map(|(seen, _)| seen);
     let mut places = std::iter::once(&object.echo).chain(observed).chain([&object.sent]);
     match places.find_map(|stored| part_in_clear(stored, path.segments())) {

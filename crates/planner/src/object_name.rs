@@ -198,6 +198,7 @@ mod tests {
             echo: Json::Object(echo).into(),
             observed: None,
             drifted_since: None,
+            kept_marks: std::collections::BTreeMap::new(),
             certainty: Certainty::Certain,
         };
         let paths = ObjectName::of(&rules, &object)?.paths;

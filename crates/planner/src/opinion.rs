@@ -5,6 +5,7 @@ use crate::change::{View, hint, is_private};
 use formwork_core_model::{
     Digest, Json, Label, NativeId, Path, Planned, Ref, RefPath, RowId, Schema, Secret, Segment, SlotId,
     StackId, Stored, TargetName, TypeAbilities, TypeCapabilities, TypeName, Visibility, fingerprint,
+    omits_secret, omitted_secrets, secret_paths_of,
 };
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
@@ -42,6 +43,8 @@ pub struct Question {
     pub object: Option<(NativeId, Stored)>,
     /// Whether the plan first changes something that the resource depends on.
     pub pending_dependencies: bool,
+    /// The stored rows that the resource depends on. A data source may return their secrets.
+    pub dependencies: Vec<RowId>,
 }
 
 /// The target of a [`Question`].
@@ -155,8 +158,7 @@ pub(crate) fn overlap(left: &Path, right: &Path) -> bool {
 }
 
 /// Whether a reference names an output that the provider omitted from its response because it is null.
-/// Secrets are omitted too, as may be any value that repeats one, so this is never true for an object that
-/// was sent a secret.
+/// Secrets may be omitted too, with any value that repeats one, so a response that lacks a sent secret must say which.
 pub fn is_null_output(
     (schema, capabilities, abilities): (&Schema, &TypeCapabilities, TypeAbilities),
     (sent, answered): (&Stored, &Stored),
@@ -175,6 +177,13 @@ pub fn is_null_output(
         && reference.json.is_none()
         && !capabilities.credential_outputs.contains(name)
         && !is_private(hint(schema, name))
-        && !View::of(sent).has_secret()
+        && names_its_secrets(sent, answered)
+        && !omits_secret(answered, &Path::of([name]))
         && [sent, answered].iter().all(|it| View::of(*it).member(name).is_none())
+}
+
+/// Whether a response shows where all of its secrets are.
+fn names_its_secrets(sent: &Stored, answered: &Stored) -> bool {
+    omitted_secrets(answered).is_some()
+        || secret_paths_of(sent).iter().all(|path| answered.at(path).is_some())
 }

@@ -106,6 +106,7 @@ impl Import {
             echo: properties.clone(),
             observed: Some((properties, at)),
             drifted_since: None,
+            kept_marks: BTreeMap::new(),
             certainty: Certainty::Certain,
         };
         let row = row.cloned().unwrap_or_else(new);

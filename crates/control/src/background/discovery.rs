@@ -266,6 +266,8 @@ impl Discovery {
             catalog: self.catalog.clone(),
             managed,
             labels,
+            // After the rows: an object that they lack has its record by then.
+            secret_paths: crate::deploy::former_secrets::load(&*self.reader, project).await?,
         })
     }
 

@@ -128,6 +128,7 @@ pub(crate) struct Starter {
     pub(super) locator: Arc<Locator>,
     pub(super) reader: Arc<dyn Reader>,
     pub(super) engine: Arc<Engine>,
+    pub(super) catalog: Arc<TypeCatalog>,
     pub(super) conventions: &'static dyn StackConventions,
 }
 
@@ -246,6 +247,7 @@ impl Pipeline {
             locator: locator.clone(),
             reader: services.reader.clone(),
             engine: engine.clone(),
+            catalog: services.catalog.clone(),
             conventions,
         });
         Self {

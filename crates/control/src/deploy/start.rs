@@ -104,6 +104,7 @@ impl Starter {
             records.extend(review.mark_applied(&operation.id));
         }
         records.extend(keeper_writes(&plan, clearance));
+        records.extend(super::former_secrets::writes(&plan, &rows, self.catalog.hints()));
         records.extend(clearance.guest_writes(&plan, &rows).await?);
         records.extend(clearance.reach_write(&operation.id, &plan).await?);
         records.extend(facts.unchecked_targets.write(&operation.id));

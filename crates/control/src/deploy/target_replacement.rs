@@ -90,6 +90,8 @@ fn differs(now: &Expr, before: &Stored, key: &InstanceKey) -> bool {
         (Expr::Leaf(ExprLeaf::Secret(now)), Stored::Leaf(leaf)) => {
             leaf.digest().is_none_or(|before| before != digest_of(key, now.expose()))
         }
+        // Marking a value as secret does not change it.
+        (Expr::Leaf(ExprLeaf::Secret(now)), Stored::Plain(before)) => !same(now.expose(), before),
         // Compare the references themselves: the declaration does not control the values that they resolve to.
         (
             Expr::Leaf(ExprLeaf::Ref(now)),

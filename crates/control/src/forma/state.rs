@@ -110,6 +110,7 @@ fn retained(mut row: Row) -> Row {
             sent: intent.sent,
             observed: None,
             drifted_since: None,
+            kept_marks: std::collections::BTreeMap::new(),
             certainty: Certainty::Uncertain,
         });
     }
@@ -124,6 +125,9 @@ fn retained(mut row: Row) -> Row {
 pub(crate) fn shown_attributes(object: &Object, hints: &PluginHints) -> Json {
     let properties = object.sent.masked();
     let mut attributes = object.echo.masked();
+    if let Some(members) = attributes.as_object_mut() {
+        members.shift_remove(formwork_core_model::OMITTED_SECRETS);
+    }
     let guessed = hints.guessed_contents(&member_names(&properties), &member_names(&attributes));
     for content in hints.contents(&object.type_name).iter().chain(&guessed) {
         if !content.spelling_paths().iter().any(|path| path.get(&properties) == Some(&mask())) {
@@ -142,7 +146,7 @@ fn member_names(value: &Json) -> Vec<&str> {
     value.as_object().into_iter().flatten().map(|(name, _)| name.as_str()).collect()
 }
 
-/// The warning for a content that only the state knows to be secret, and which discovery would therefore read.
+/// The warning for a content that only the state knows to be secret, and which the discovery of others would therefore read.
 fn exposed_content(row: &Row, hints: &PluginHints) -> Option<Diagnostic> {
     let object = row.current.as_ref()?;
     let is_secret =
@@ -152,7 +156,7 @@ fn exposed_content(row: &Row, hints: &PluginHints) -> Option<Diagnostic> {
     })?;
     let noun = object.type_name.as_str().rsplit("::").next().unwrap_or_default().to_lowercase();
     let message = format!(
-        "`{}` has secret content, which discovery can show and store once the {noun} is unmanaged",
+        "`{}` has secret content, which discovery can show and store in any other project or state that reaches the {noun}",
         row.label
     );
     let mut remedies = Vec::new();

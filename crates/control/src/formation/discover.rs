@@ -1,7 +1,7 @@
 //! Discovers the objects on a formation's targets. Nothing is changed or stored.
 
 use super::Formations;
-use crate::deploy::Purpose;
+use crate::deploy::{Purpose, former_secrets};
 use crate::{ControlError, Principal};
 use formwork_core_model::{Row, StackId, TARGET_TYPE};
 use formwork_engine::{DiscoverRequest, Discoveries};
@@ -40,6 +40,11 @@ impl Formations {
                 }
                 DiscoveryScope::All => BTreeSet::new(),
             };
+            let mut secret_paths = former_secrets::load(&*self.reader, &record.project).await?;
+            for object in rows.iter().filter_map(|row| row.current.as_ref()) {
+                let paths = former_secrets::secret_paths(object, self.catalog.hints());
+                secret_paths.add(&object.type_name, &object.native_id, paths);
+            }
             let mut all = Discoveries::default();
             for target in
                 rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE && row.current.is_some())
@@ -48,6 +53,7 @@ impl Formations {
                     project: record.project.clone(),
                     actor: p.actor.clone(),
                     trace: p.trace.clone(),
+                    secret_paths: secret_paths.clone(),
                     target: Some(target.clone()),
                     types: self.catalog.discovered_at(target),
                     catalog: self.catalog.clone(),

@@ -112,11 +112,12 @@ impl FormationViews {
             access::demand(p, &record.question("formations:GetFormation"))?;
             let numbers = kept(&record.doc);
             let total = numbers.clone().count();
+            let secret = self.formation_records.secret_parameters(&record)?;
             let mut items = Vec::new();
             for number in numbers.rev().skip(offset).take(limit) {
                 // A deploy may have pruned this revision since the record was read.
                 if let Some(revision) = RevisionDoc::load(&*self.reader, &object_id(id, number)).await? {
-                    items.push(view(id, revision.doc));
+                    items.push(view(id, revision.doc, &secret));
                 }
             }
             Ok(Page { items, total })
@@ -138,7 +139,8 @@ impl FormationViews {
             access::demand(p, &record.question("formations:GetFormation"))?;
             let doc = self.formation_records.revision(&record, number).await?;
             let template = self.masked(open_template(&self.key, id, &doc.template)?);
-            Ok(RevisionView { template: Some(template), ..view(id, doc) })
+            let secret = self.formation_records.secret_parameters(&record)?;
+            Ok(RevisionView { template: Some(template), ..view(id, doc, &secret) })
         })
     }
 }
@@ -159,7 +161,26 @@ impl FormationRecords {
             return Err(ControlError::validation("`revision` needs a `formation_id`"));
         };
         let doc = self.revision(record, number).await?;
-        Ok(TemplateInput::Json(open_template(&self.key, &record.id, &doc.template)?))
+        let mut template = open_template(&self.key, &record.id, &doc.template)?;
+        // Only a template that is sent can make a secret parameter public.
+        for name in self.secret_parameters(record)? {
+            let parameter = template.get_mut("parameters").and_then(|all| all.get_mut(&name));
+            if let Some(parameter) = parameter.and_then(Json::as_object_mut) {
+                parameter.insert("no_echo".to_owned(), true.into());
+            }
+        }
+        Ok(TemplateInput::Json(template))
+    }
+
+    /// The parameters that are secret in a formation's present template.
+    fn secret_parameters(&self, record: &FormationRecord) -> Result<Vec<String>, ControlError> {
+        let Some(sealed) = &record.doc.template else { return Ok(Vec::new()) };
+        let template = open_template(&self.key, &record.id, sealed)?;
+        let parameters = template["parameters"].as_object().into_iter().flatten();
+        Ok(parameters
+            .filter(|(_, parameter)| parameter["no_echo"] == true)
+            .map(|(name, _)| name.clone())
+            .collect())
     }
 
     async fn revision(&self, record: &FormationRecord, number: u64) -> Result<RevisionDoc, ControlError> {
@@ -172,7 +193,13 @@ impl FormationRecords {
     }
 }
 
-fn view(id: &StackId, doc: RevisionDoc) -> RevisionView {
+/// `secret` has the parameters that are secret now, which may have been public in the revision.
+fn view(id: &StackId, mut doc: RevisionDoc, secret: &[String]) -> RevisionView {
+    for name in secret {
+        if let Some(value) = doc.resolved_parameters.as_mut().and_then(|all| all.get_mut(name)) {
+            *value = "***".into();
+        }
+    }
     RevisionView {
         formation: id.clone(),
         number: doc.number,

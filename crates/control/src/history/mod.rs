@@ -3,6 +3,7 @@
 mod announce;
 mod blame;
 mod filter;
+mod later_secrets;
 mod unindexed;
 
 pub(crate) use announce::announce_end;
@@ -17,7 +18,7 @@ use crate::formation::FormationRecords;
 use crate::operations::Operations;
 use crate::services::Services;
 use crate::{ControlError, PlannedForma, Principal, Provenance};
-use formwork_core_model::{OperationId, OperationRecord, WireCode};
+use formwork_core_model::{InstanceKey, OperationId, OperationRecord, WireCode};
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
@@ -29,6 +30,7 @@ pub struct History {
     stacks: Arc<FormaStacks>,
     formation_records: Arc<FormationRecords>,
     pipeline: Arc<Pipeline>,
+    key: InstanceKey,
 }
 
 impl History {
@@ -44,6 +46,7 @@ impl History {
             stacks: stacks.clone(),
             formation_records: formation_records.clone(),
             pipeline: pipeline.clone(),
+            key: services.key.clone(),
         }
     }
 
@@ -60,8 +63,12 @@ impl History {
         Box::pin(async move {
             let body = self.reader.history_of(&record.id, &Subject::About(&record.project).key()).await?;
             let mut found: Option<Provenance> = body.map(read_entry).transpose()?;
-            if let Some(found) = found.as_mut().filter(|_| !may_see_values(p, record)) {
-                found.variables.clear();
+            match &mut found {
+                Some(found) if may_see_values(p, record) => {
+                    self.mask_later_secrets(record, &mut found.variables).await?
+                }
+                Some(found) => found.variables.clear(),
+                None => {}
             }
             Ok(found)
         })
@@ -85,6 +92,7 @@ impl History {
             }
             let plan =
                 self.reader.plan(id).await?.ok_or_else(|| ControlError::not_found("Plan", id.as_str()))?;
+            let plan = self.without_later_secrets(plan).await?;
             let settings = self.reader.history_of(id, &Subject::Settings(&record.project).key()).await?;
             let settings: StoredSettings = settings.map(read_entry).transpose()?.unwrap_or_default();
             let mut changes = self.pipeline.describer.past_changes(&plan, &settings);

@@ -74,12 +74,6 @@ impl PluginHints {
         self.content_names.iter().map(|names| names.guess(properties, attributes)).collect()
     }
 
-    /// The paths of an object's checksums of which the state has only digests.
-    pub fn secret_checksums(&self, object: &Object) -> Vec<Path> {
-        let checksums = self.contents(&object.type_name).iter().flat_map(ContentHint::checksum_paths);
-        checksums.filter(|path| matches!(object.echo.at(path), Some(Stored::Leaf(_)))).collect()
-    }
-
     /// The settings of a namespace's targets that name a part of the server's machine.
     pub fn host_settings(&self, namespace: &str) -> &[HostSetting] {
         self.host_settings.get(&namespace.to_ascii_uppercase()).map_or(&[], Vec::as_slice)

@@ -9,17 +9,16 @@ use crate::observe::Observer;
 use crate::private::FreshPrivate;
 use crate::rate::Share;
 use crate::reads::PARALLEL;
+use crate::secrets::data::{DataSecrecy, add_declared};
 use crate::secrets::inject::without_secrets;
 use crate::secrets::redact::OperationRedactor;
-use crate::secrets::to_digests::{Secrecy, SecretPlaces, conceal, secret_places};
+use crate::secrets::to_digests::{SecretPlaces, secret_places};
 use formwork_core_model::{
-    ActorId, Catalog, Failure, INPUT_DEPTH, InstanceKey, Json, Path, ProjectId, Row, Segment, Stored,
-    WireCode, depth, group,
+    ActorId, Catalog, Desired, Failure, INPUT_DEPTH, Json, Path, ProjectId, Row, Segment, WireCode, depth,
+    group,
 };
 use formwork_planner::{Opinion, ProviderChange, Question, QuestionKey, data_id};
-use formwork_plugin::{
-    CallContext, DataRequest, DataResult, PlanChangeRequest, Private, PropertyChange, PropertyProblem,
-};
+use formwork_plugin::{CallContext, DataRequest, PlanChangeRequest, PropertyChange, PropertyProblem};
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use secrets::Opener;
 use std::collections::HashMap;
@@ -39,6 +38,8 @@ pub struct AskRequest<'a> {
     pub trace: Option<&'a str>,
     /// The questions.
     pub questions: &'a [Question],
+    /// The source that is planned, if there is one. A data source may return its secrets.
+    pub desired: Option<&'a Desired>,
     /// The rows that the questions name, and the rows of their targets.
     pub rows: &'a [Row],
     /// The types' schemas and capabilities.
@@ -111,8 +112,19 @@ impl Observer {
                 client.call_with_retries(ask, answered).await.map_err(|it| query_failure(&it, &redactor))?;
             let mut opinion = messages(&result.problems, &result.warnings, &redactor);
             if result.problems.is_empty() {
-                let (values, private) =
-                    data_values(&result, &redactor, &self.key).map_err(|it| it.failure(&redactor))?;
+                let mut redactor = redactor;
+                if let Some(desired) = opener.request.desired {
+                    add_declared(desired, &mut redactor);
+                }
+                let secrecy = DataSecrecy {
+                    store: &*self.store,
+                    key: &self.key,
+                    redactor,
+                    declared: Some(&question.properties.planned),
+                    row,
+                    dependencies: &question.dependencies,
+                };
+                let (values, private) = secrecy.conceal(&result).await?;
                 opener.request.fresh.insert(type_name, &target.name, &data_id(&values), private);
                 opinion.values = Some(values);
             }
@@ -202,24 +214,6 @@ fn may_overlap(left: &Path, right: &Path) -> bool {
         .filter(is_key)
         .zip(right.segments().iter().filter(is_key))
         .all(|(left, right)| left == right)
-}
-
-/// Returns a data source's values in stored form, and the complete values as its private bytes.
-///
-/// # Errors
-/// They are nested too deeply.
-pub(crate) fn data_values(
-    result: &DataResult,
-    redactor: &OperationRedactor,
-    key: &InstanceKey,
-) -> Result<(Stored, Private), QueryError> {
-    let values = result.properties.expose();
-    if depth(values) > INPUT_DEPTH {
-        return Err(QueryError::Malformed(crate::answer::too_deep_message()));
-    }
-    let places = result.secret_paths.iter().cloned().collect();
-    let stored = conceal(values.clone(), &[], Secrecy { places: &places, redactor, key });
-    Ok((stored, Private::new(values.to_string().into_bytes())))
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use crate::targets::{Config, TargetLocation, target_row};
 use crate::{Clock, Misplaced, Registry, ScopeRecord, Standing};
 use formwork_core_model::{
     ActorId, Failure, InstanceKey, Json, Object, Path, ProjectId, Ref, RefPath, Row, RowId, Secret, Stored,
-    StoredLeaf, TargetRev, WireCode, target_stack,
+    StoredLeaf, TargetRev, WireCode, omits_secret, target_stack,
 };
 use formwork_plugin::{CallContext, OperationErrorCode, ReadRequest, ResourcePlugin};
 use formwork_rules::Law;
@@ -162,6 +162,9 @@ pub(super) fn path_of(reference: &Ref) -> Option<Path> {
 
 /// A property as the provider last returned it, if the ledger has its plaintext.
 fn held_in_clear(object: &Object, path: &Path) -> Option<Json> {
+    if omits_secret(&object.echo, path) {
+        return None;
+    }
     let observed = object.observed.as_ref().map(|(seen, _)| seen);
     let mut answered = std::iter::once(&object.echo).chain(observed);
     answered.find_map(|stored| match stored.at(path)? {

@@ -86,7 +86,7 @@ fn candidates(text: &str) -> Vec<Range<usize>> {
     if text.len() > MAX_TEXT_BYTES {
         return Vec::new();
     }
-    let mut parts = vec![trimmed(text, 0..text.len(), char::is_whitespace)];
+    let mut parts = vec![0..text.len(), trimmed(text, 0..text.len(), char::is_whitespace)];
     for quote in ['"', '\'', '`'] {
         let marks: Vec<usize> = text.match_indices(quote).map(|(at, _)| at).collect();
         parts.extend(marks.windows(2).map(|pair| pair[0] + 1..pair[1]));

@@ -1,6 +1,7 @@
 //! Secrets on their way to and from a provider. Plaintext exists only in a call; the ledger stores digests.
 
 pub(crate) mod computed;
+pub(crate) mod data;
 pub(crate) mod fetch;
 pub(crate) mod find_by_digest;
 pub(crate) mod inject;

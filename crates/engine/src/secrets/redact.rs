@@ -18,6 +18,8 @@ const MAX_ENCODING_FACTOR: usize = 8;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct OperationRedactor {
     redactor: Redactor,
+    /// The secrets of targets, which `redactor` has too.
+    of_targets: Redactor,
     /// An upper bound on the length of any encoding of a secret, in bytes.
     longest_secret: usize,
     /// The secrets of earlier operations, of which only digests are known.
@@ -34,7 +36,8 @@ impl OperationRedactor {
         redactor
     }
 
-    fn add(&mut self, secret: &Json) {
+    /// Adds the strings of a secret.
+    pub(crate) fn add(&mut self, secret: &Json) {
         self.redactor.add_json(secret);
         self.longest_secret = self.longest_secret.max(MAX_ENCODING_FACTOR * longest_text(secret));
     }
@@ -44,6 +47,11 @@ impl OperationRedactor {
         let is_changed = |shown: Cow<'_, str>| matches!(shown, Cow::Owned(_));
         is_changed(self.redactor.redact(text))
             || self.earlier.as_ref().is_some_and(|earlier| is_changed(earlier.redact(text)))
+    }
+
+    /// Whether a string contains a secret of a target that the operation has used.
+    pub(crate) fn finds_of_target(&self, text: &str) -> bool {
+        matches!(self.of_targets.redact(text), Cow::Owned(_))
     }
 
     /// Whether no secret is known.
@@ -110,7 +118,7 @@ impl KnownSecrets {
         Arc::clone(&self.common.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Adds secrets that apply to all steps. For a step with secrets of its own, call this before
+    /// Adds a target's secrets, which apply to all steps. For a step with secrets of its own, call this before
     /// [`learn`](Self::learn), which copies the common secrets.
     pub(crate) fn learn_all(&self, secrets: &SecretSlots) {
         if secrets.is_empty() {
@@ -120,6 +128,7 @@ impl KnownSecrets {
         let redactor = Arc::make_mut(&mut common);
         for secret in secrets.values() {
             redactor.add(secret.expose());
+            redactor.of_targets.add_json(secret.expose());
         }
     }
 

@@ -2,11 +2,12 @@
 
 use crate::secrets::redact::OperationRedactor;
 use formwork_core_model::{
-    Certainty, Digest, InputLeaf, InputPart, Inputs, InstanceKey, Json, Path, PluginHints, Row, Segment,
-    Stored, StoredLeaf, digest_of,
+    Certainty, Digest, InputLeaf, InputPart, Inputs, InstanceKey, Json, OMITTED_SECRETS, Path, Planned,
+    PluginHints, Row, Segment, Stored, StoredLeaf, Tree, digest_of,
 };
 use indexmap::IndexMap;
 use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
 
 /// The paths in a row's properties that are known to hold secrets.
 pub(crate) type SecretPlaces = BTreeSet<Path>;
@@ -76,8 +77,10 @@ pub(crate) fn with_contents(row: &Row, hints: &PluginHints, mut places: SecretPl
 /// The paths of the secrets in a stored value.
 pub(crate) fn digest_places(stored: &Stored) -> SecretPlaces {
     let mut places = SecretPlaces::new();
+    // Stand-ins are concealed wherever they are, and their shape changes with the object.
+    let stand_ins = Path::of([OMITTED_SECRETS]);
     stored.for_each_leaf(&mut |path, leaf| {
-        if leaf.digest().is_some() {
+        if leaf.digest().is_some() && !stand_ins.contains(path) {
             places.insert(path.clone());
         }
     });
@@ -109,8 +112,37 @@ pub(crate) struct Secrecy<'a> {
     pub(crate) places: &'a SecretPlaces,
     /// Detects secrets inside strings.
     pub(crate) redactor: &'a OperationRedactor,
+    /// The object's declaration. A string that it has in the clear is public, even if a secret occurs in it.
+    pub(crate) declared: Option<&'a Planned>,
     /// The key for digests.
     pub(crate) key: &'a InstanceKey,
+}
+
+impl Secrecy<'_> {
+    /// Whether a string has a secret outside the public strings that it repeats. The ARN of `/orders/queue` does not reveal
+    /// that its value is `orders`.
+    pub(crate) fn has_secret(&self, text: &str) -> bool {
+        if !self.redactor.finds(text) {
+            return false;
+        }
+        // A read outside an operation conceals every secret of a target, and the two must agree.
+        let Some(declared) = self.declared.filter(|_| !self.redactor.finds_of_target(text)) else {
+            return true;
+        };
+        let mut rest = text.to_owned();
+        formwork_secret::for_each_text(&public_part(declared), &mut |public| {
+            if rest.contains(public) && self.redactor.finds(public) {
+                rest = rest.replacen(public, " ", 1);
+            }
+        });
+        self.redactor.finds(&rest)
+    }
+}
+
+/// A declaration without its secret and unknown values.
+fn public_part(declared: &Planned) -> Json {
+    let Ok(public) = declared.try_map::<Infallible, Infallible>(&mut |_, _| Ok(None));
+    public.and_then(Tree::into_plain).unwrap_or_default()
 }
 
 /// Converts a provider's properties to their stored form.
@@ -119,15 +151,18 @@ pub(crate) struct Secrecy<'a> {
 /// path, and a string that contains one of the operation's secrets, therefore become digests. `digests` has those
 /// of the secrets that the provider omitted.
 pub(crate) fn conceal(properties: Json, digests: &[(Path, Digest)], secrecy: Secrecy<'_>) -> Stored {
-    let Secrecy { places, redactor, key } = secrecy;
+    let Secrecy { places, redactor, key, .. } = secrecy;
     let mut leaves: BTreeMap<Path, Digest> = digests.iter().cloned().collect();
     for place in places {
         if let Some(value) = place.get(&properties).filter(|value| !value.is_null()) {
             leaves.entry(place.clone()).or_insert_with(|| digest_of(key, value));
         }
     }
+    if let Some(stand_ins) = properties.get(OMITTED_SECRETS) {
+        find_secrets(stand_ins, &mut Path::of([OMITTED_SECRETS]), &|_| true, key, &mut leaves);
+    }
     if !redactor.is_empty() {
-        find_secrets(&properties, &mut Path::root(), redactor, key, &mut leaves);
+        find_secrets(&properties, &mut Path::root(), &|text| secrecy.has_secret(text), key, &mut leaves);
     }
     if leaves.is_empty() {
         return Stored::Plain(properties);
@@ -139,25 +174,25 @@ pub(crate) fn conceal(properties: Json, digests: &[(Path, Digest)], secrecy: Sec
 fn find_secrets(
     value: &Json,
     path: &mut Path,
-    redactor: &OperationRedactor,
+    has_secret: &dyn Fn(&str) -> bool,
     key: &InstanceKey,
     leaves: &mut BTreeMap<Path, Digest>,
 ) {
     match value {
-        Json::String(text) if redactor.finds(text) => {
+        Json::String(text) if has_secret(text) => {
             leaves.entry(path.clone()).or_insert_with(|| digest_of(key, value));
         }
         Json::Array(items) => {
             for (index, item) in items.iter().enumerate() {
                 path.push(Segment::Index(index));
-                find_secrets(item, path, redactor, key, leaves);
+                find_secrets(item, path, has_secret, key, leaves);
                 path.pop();
             }
         }
         Json::Object(members) => {
             for (name, member) in members {
                 path.push(Segment::Key(name.as_str().into()));
-                find_secrets(member, path, redactor, key, leaves);
+                find_secrets(member, path, has_secret, key, leaves);
                 path.pop();
             }
         }
@@ -230,7 +265,11 @@ mod tests {
         let places = places.iter().cloned().collect();
         let redactor = OperationRedactor::new(&slots);
         let key = key();
-        conceal(properties, digests, Secrecy { places: &places, redactor: &redactor, key: &key })
+        conceal(
+            properties,
+            digests,
+            Secrecy { places: &places, redactor: &redactor, declared: None, key: &key },
+        )
     }
 
     #[test]
@@ -291,6 +330,7 @@ mod tests {
             echo: Stored::Plain(json!({ "sha256": "abc" })),
             observed: None,
             drifted_since: None,
+            kept_marks: BTreeMap::new(),
             certainty: Certainty::Certain,
         });
         let checksum = Path::of(["sha256"]);
@@ -314,6 +354,21 @@ mod tests {
             });
             assert_eq!(secret_places(&row, &hints).contains(&checksum), is_secret, "{content}");
         }
+    }
+
+    #[test]
+    fn a_public_name_that_contains_a_secret_stays_public_where_it_is_repeated() {
+        let redactor = OperationRedactor::new(&[("s".into(), Secret::new(json!("orders")))].into());
+        let declared = Planned::Plain(json!({ "name": "/orders/queue" }));
+        let properties = json!({
+            "name": "/orders/queue", "arn": "arn:ssm/orders/queue", "url": "ssm://me:orders@/orders/queue",
+            OMITTED_SECRETS: { "value": "ab12" },
+        });
+        let places = SecretPlaces::new();
+        let secrecy =
+            Secrecy { places: &places, redactor: &redactor, declared: Some(&declared), key: &key() };
+        let secret = formwork_core_model::secret_paths_of(&conceal(properties, &[], secrecy));
+        assert_eq!(secret, [Path::of(["url"]), Path::of(["value"])]);
     }
 
     #[test]

@@ -134,6 +134,7 @@ async fn discover(cloud: Arc<ScriptedPlugin>, types: &[&str], managed: &[(&str, 
         types: types.iter().map(|name| (*name).into()).collect(),
         catalog: Arc::new(Types),
         labels: BTreeMap::new(),
+        secret_paths: formwork_engine::FormerSecrets::default(),
         managed: managed.iter().map(|(kind, id)| ((*kind).into(), (*id).into())).collect::<BTreeSet<_>>(),
     };
     let found = engine(&world, cloud.clone()).discover(request).await;

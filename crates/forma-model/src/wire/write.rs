@@ -58,13 +58,17 @@ fn written(forma: &Forma, secrets: Secrets) -> Json {
         schemas
             .insert("$requires".to_owned(), json!("a newer Formwork, for `dependsOn` and `ignoreChanges`"));
     }
+    let variables = match secrets {
+        Secrets::Clear => json!(forma.properties),
+        Secrets::Masked => json!(forma.shown_variables()),
+    };
     let known = |list: &[crate::Named]| list.iter().map(|named| json!(named.label)).collect::<Vec<_>>();
     present([
         (
             "Description",
             json!(forma.description.as_ref().map(|it| json!({ "Text": it.text, "Confirm": it.confirm }))),
         ),
-        ("Properties", json!(forma.properties)),
+        ("Properties", variables),
         ("Stacks", stacks.collect()),
         ("Targets", forma.targets.iter().map(|it| target(it, secrets)).collect()),
         ("Policies", forma.policies.iter().map(|policy| policy.config.clone()).collect()),

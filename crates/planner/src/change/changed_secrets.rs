@@ -1,41 +1,164 @@
-//! Drift of secrets. No read returns their values, so the provider names those that changed, in [`CHANGED_SECRETS`].
+//! Drift of secrets that the comparison of properties cannot see.
+//!
+//! That comparison skips opaque properties, and takes a missing secret for one that the read left out. A provider that
+//! leaves secrets out names those that changed in [`CHANGED_SECRETS`], or stands in for them in [`OMITTED_SECRETS`].
 
+use super::ignored::IgnoredChanges;
+use super::rule::hint;
 use super::view::View;
-use formwork_core_model::{CHANGED_SECRETS, Json, Object, PatchOp, Path, Planned, Stored, StoredLeaf, mask};
+use formwork_core_model::{
+    CHANGED_SECRETS, Json, Lifecycle, OMITTED_SECRETS, Object, PatchOp, Path, Planned, Schema, Segment,
+    Stored, StoredLeaf, mask, omits_secret, omitted_secrets,
+};
+use std::collections::BTreeMap;
+
+/// Whether each changed secret still exists, by its path.
+type Changes = BTreeMap<Path, bool>;
 
 /// The secrets that were sent to an object and have been changed or removed since. Both values of each are masks.
-pub fn changed_secrets(object: &Object, observed: &Stored) -> Vec<PatchOp> {
-    let mut found = Vec::new();
-    if let Some(reported) = View::of(observed).member(CHANGED_SECRETS) {
-        collect(reported, View::of(&object.sent), &Path::root(), &mut found);
+pub fn changed_secrets(schema: &Schema, object: &Object, observed: &Stored) -> Vec<PatchOp> {
+    let report = View::of(observed).member(CHANGED_SECRETS);
+    if report.is_none() && (object.echo.as_plain().is_some() || *observed == object.echo) {
+        return Vec::new();
     }
-    found
+    let lifecycle = object.sent.at(&Path::of([Lifecycle::PROPERTY]));
+    let ignored = lifecycle.and_then(|paths| IgnoredChanges::of_provider(&paths.comparable()));
+    let watched = |value: Option<Stored>| {
+        let value = value.unwrap_or_else(Stored::empty_object);
+        ignored.as_ref().map(|ignored| ignored.removed_from(&value)).unwrap_or(value)
+    };
+
+    let mut changes = Changes::new();
+    let report = watched(observed.at(&Path::of([CHANGED_SECRETS])));
+    add_reported(View::of(&report), View::of(&object.sent), &Path::root(), &mut changes);
+    let omitted = [&object.echo, observed].map(|response| watched(omitted_secrets(response)));
+    add_omitted(&omitted, &object.sent, &mut changes);
+    add_returned(schema, &watched(Some(object.echo.clone())), observed, &object.sent, &mut changes);
+
+    let change = |(path, exists): (Path, bool)| PatchOp {
+        path,
+        before: Some(Stored::Plain(mask())),
+        after: exists.then(|| Planned::Plain(mask())),
+        drift: true,
+        immutable: false,
+        place: None,
+    };
+    changes.into_iter().map(change).collect()
 }
 
-fn collect(
-    reported: View<'_, StoredLeaf>,
+/// Adds the secrets that the provider names.
+fn add_reported(
+    report: View<'_, StoredLeaf>,
     sent: View<'_, StoredLeaf>,
     path: &Path,
-    found: &mut Vec<PatchOp>,
+    changes: &mut Changes,
 ) {
-    if let View::Json(Json::Bool(exists)) = reported
+    if let View::Json(Json::Bool(exists)) = report
         && !path.is_root()
         && sent.has_secret()
     {
-        found.push(PatchOp {
-            path: path.clone(),
-            before: Some(Stored::Plain(mask())),
-            after: exists.then(|| Planned::Plain(mask())),
-            drift: true,
-            immutable: false,
-            place: None,
-        });
+        changes.insert(path.clone(), *exists);
     }
-    for (name, member) in reported.members() {
+    for (name, member) in report.members() {
         // A value that is secret as a whole does not show its keys.
         let sent = if matches!(sent, View::Digest(_)) { Some(sent) } else { sent.member(name) };
         if let Some(sent) = sent {
-            collect(member, sent, &path.key(name), found);
+            add_reported(member, sent, &path.key(name), changes);
         }
     }
+}
+
+/// Adds the declared secrets whose stand-ins differ between the last write and the read.
+fn add_omitted([before, live]: &[Stored; 2], sent: &Stored, changes: &mut Changes) {
+    before.for_each_leaf(&mut |path, leaf| {
+        let now = live.at(path);
+        if now != Some(Stored::Leaf(leaf.clone())) && is_declared(View::of(sent), path.segments()) {
+            let outer = outside_lists(path);
+            let exists = now.is_some() || outer != *path;
+            changes.insert(outer, exists);
+        }
+    });
+}
+
+/// Adds the secrets that the last write returned, if the read lacks them or, in an opaque property, has others.
+fn add_returned(schema: &Schema, echo: &Stored, observed: &Stored, sent: &Stored, changes: &mut Changes) {
+    echo.for_each_leaf(&mut |path, leaf| {
+        let StoredLeaf::Digest(before) = leaf else { return };
+        let is_stand_in = Path::of([OMITTED_SECRETS]).contains(path);
+        if is_stand_in || !is_declared(View::of(sent), path.segments()) {
+            return;
+        }
+        let outer = outside_lists(path);
+        match (visibility(schema, path), observed.at(path)) {
+            // Digests under different keys say nothing, and the elements of a list may have moved.
+            (Visibility::Opaque, Some(Stored::Leaf(StoredLeaf::Digest(now))))
+                if now.key_id == before.key_id && !has_digest(observed.at(&outer), leaf) =>
+            {
+                changes.insert(outer, true);
+            }
+            (Visibility::Returned, None | Some(Stored::Plain(Json::Null)))
+                if outer == *path && !omits_secret(observed, path) =>
+            {
+                changes.insert(outer, false);
+            }
+            _ => {}
+        }
+    });
+}
+
+fn has_digest(value: Option<Stored>, wanted: &StoredLeaf) -> bool {
+    let mut found = false;
+    value.unwrap_or_default().for_each_leaf(&mut |_, leaf| found |= leaf == wanted);
+    found
+}
+
+/// The schema's statement on whether a read returns a value.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Visibility {
+    /// It does.
+    Returned,
+    /// It may leave the value out.
+    Opaque,
+    /// It never does.
+    WriteOnly,
+}
+
+fn visibility(schema: &Schema, path: &Path) -> Visibility {
+    let mut keys = path.segments().iter().filter_map(|segment| match segment {
+        Segment::Key(name) => Some(&**name),
+        Segment::Index(_) => None,
+    });
+    let name = keys.next().unwrap_or_default();
+    let mut hints = vec![hint(schema, name)];
+    if let Some(mut within) = schema.property(name).and_then(|property| property.within.as_deref()) {
+        for name in keys {
+            let key = within.key(name);
+            hints.push(&key.hint);
+            within = &key.within;
+        }
+    }
+    let each = hints.into_iter().map(|hint| match (hint.write_only, hint.opaque) {
+        (true, _) => Visibility::WriteOnly,
+        (false, true) => Visibility::Opaque,
+        (false, false) => Visibility::Returned,
+    });
+    each.max().unwrap_or(Visibility::Returned)
+}
+
+/// Whether a value was sent at a path, in any element of the lists on its way.
+fn is_declared(sent: View<'_, StoredLeaf>, path: &[Segment]) -> bool {
+    match (sent, path) {
+        (View::Json(Json::Null), _) => false,
+        (_, []) | (View::Digest(_), _) => true,
+        (_, [Segment::Index(_), rest @ ..]) => is_declared(sent, rest),
+        (_, [Segment::Key(name), rest @ ..]) => {
+            sent.member(name).is_some_and(|member| is_declared(member, rest))
+                || sent.items().any(|item| is_declared(item, path))
+        }
+    }
+}
+
+/// A path up to its first list. A provider's order of elements need not be the declared one.
+fn outside_lists(path: &Path) -> Path {
+    path.segments().iter().take_while(|segment| matches!(segment, Segment::Key(_))).cloned().collect()
 }

@@ -6,7 +6,7 @@ use super::grow::property_of;
 use super::ignored::IgnoredChanges;
 use super::view::View;
 use formwork_core_model::{
-    Json, Lifecycle, Object, Segment, Stored, StoredLeaf, canonical_bytes, same, sha256_hex,
+    Json, Lifecycle, OMITTED_SECRETS, Object, Segment, Stored, StoredLeaf, canonical_bytes, same, sha256_hex,
 };
 
 /// The fingerprint for such an object's guard. It covers the observed values of the properties that were
@@ -27,6 +27,10 @@ pub fn moved_only_as_declared(sent: &Stored, planned: &Stored, observed: &Stored
 /// change them: renaming a role renames the owner of its databases.
 fn guarded(observed: &Stored, sent: &Stored) -> Json {
     let mut literal = sent.comparable();
+    // An adopted object counts its first read as sent, and its import had no stand-ins for secrets.
+    if let Some(members) = literal.as_object_mut() {
+        members.shift_remove(OMITTED_SECRETS);
+    }
     let observed = without_ignored(observed.comparable(), &literal);
     sent.for_each_leaf(&mut |path, leaf| {
         if let (StoredLeaf::Resolved { .. }, Some(Segment::Key(name)), Some(members)) =
@@ -168,6 +172,7 @@ mod tests {
             echo: echo.into(),
             observed: None,
             drifted_since: None,
+            kept_marks: std::collections::BTreeMap::new(),
             certainty: Certainty::Certain,
         };
         observed_as_declared(&object, &seen.into()).comparable()

@@ -12,7 +12,7 @@ use rustc_hash::FxHashSet;
 ///
 /// With `declared_only`, only its properties are compared; otherwise all that are in the response or the
 /// observation. Write-only and opaque properties, secrets that the observation omits, and types that cannot
-/// be read never drift.
+/// be read are not compared here; see [`changed_secrets`](super::changed_secrets()).
 pub fn drift(
     schema: &Schema,
     capabilities: &TypeCapabilities,

@@ -12,6 +12,7 @@ mod drift;
 mod grow;
 mod ignored;
 mod kept;
+mod marking;
 pub(crate) mod provider;
 mod reverted;
 mod rule;
@@ -24,6 +25,7 @@ pub use compare_hinted::{is_same, is_seen_as};
 pub use declared::{declared_fingerprint, moved_only_as_declared, observed_as_declared};
 pub use drift::drift;
 pub use ignored::IgnoredChanges;
+pub use marking::{newly_secret, with_declared_secrecy, with_fixed_secrecy};
 pub use reverted::UndeclaredChanges;
 pub use unready::until_ready;
 

@@ -2,6 +2,7 @@
 
 use super::Verdict;
 use super::bag::Bag;
+use super::changed_secrets::changed_secrets;
 use super::declared::observed_as_declared;
 use super::drift::drift;
 use super::grow::property_of;
@@ -116,7 +117,8 @@ fn drifted(subject: &Subject<'_>) -> Vec<Path> {
     };
     let changes =
         drift(schema, capabilities, object, &observed_as_declared(object, observed), Some(&object.sent));
-    changes.into_iter().map(|change| change.path).collect()
+    let secrets = changed_secrets(schema, object, observed);
+    changes.into_iter().chain(secrets).map(|change| change.path).collect()
 }
 
 /// The old and the new value of a change. Secrets and unknown values are shown as they are declared.

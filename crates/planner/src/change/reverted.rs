@@ -81,6 +81,7 @@ impl<'a> UndeclaredChanges<'a> {
             properties: QuestionValue { planned, secrets: Vec::new(), row: Some(row.id.clone()) },
             object: Some((self.object.native_id.clone(), observed.clone())),
             pending_dependencies: false,
+            dependencies: row.references.clone(),
         }
     }
 
@@ -198,6 +199,7 @@ mod tests {
             echo: echo.into(),
             observed: None,
             drifted_since: None,
+            kept_marks: std::collections::BTreeMap::new(),
             certainty: Certainty::Certain,
         };
         let computed = Planned::Leaf(PlannedLeaf::Unknown { from: Vec::new(), secret: false });

@@ -52,7 +52,7 @@ pub(crate) fn hint<'a>(schema: &'a Schema, name: &str) -> &'a FieldHint {
     schema.property(name).map_or_else(|| &*PLAIN, |property| &property.hint)
 }
 
-/// Whether a property is write-only or opaque, so that its drift cannot be detected.
+/// Whether a property is write-only or opaque, so that a read may leave it out.
 pub(crate) fn is_private(hint: &FieldHint) -> bool {
     hint.write_only || hint.opaque
 }
@@ -230,7 +230,7 @@ impl Findings {
     /// Sends the properties again whose secrets were changed outside.
     fn restore_secrets(&mut self, subject: &Subject<'_>, bag: &Bag<'_>) {
         let Some(observed) = subject.observed else { return };
-        for changed in changed_secrets(subject.object, observed) {
+        for changed in changed_secrets(subject.schema, subject.object, observed) {
             for (name, member) in &bag.0 {
                 let property = Path::of([&**name]);
                 if property.contains(&changed.path) && self.patch.iter().all(|it| it.path != property) {

@@ -39,6 +39,7 @@ mod tests {
             echo: json!({ "zone": "A" }).into(),
             observed: None,
             drifted_since: None,
+            kept_marks: std::collections::BTreeMap::new(),
             certainty: Certainty::Uncertain,
         };
         let replace = |drift| {

@@ -13,7 +13,8 @@ use crate::change::{Bag, Subject, Verdict, grown, provider};
 use crate::opinion::{Opinion, Opinions, Piece, Question, QuestionKey, QuestionTarget, QuestionValue};
 use formwork_core_model::{
     Action, Certainty, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, NativeId, Ownership, PatchOp,
-    Path, Planned, PlannedLeaf, RefPath, Row, Segment, StackId, Stored, TargetName, TypeName,
+    Path, Planned, PlannedLeaf, RefPath, Row, Segment, StackId, Stored, StoredLeaf, TargetName, TypeName,
+    omitted_secrets,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::sync::Arc;
@@ -28,6 +29,8 @@ pub(crate) struct Consultation<'w> {
     pub(crate) questions: Vec<Question>,
     /// By declared resource: the opinion on its update, or the values of its data source.
     pub(crate) foreseen: FxHashMap<u32, &'w Opinion>,
+    /// By declared resource: the paths that its declaration makes secret, and that its row has in the clear.
+    pub(crate) marked: FxHashMap<u32, Vec<Path>>,
     /// The answers that the plan relies on, by declared resource.
     relied_on: Vec<(u32, &'w Opinion)>,
     /// A cache of the targets that the plan changes; `None` for one whose provider cannot be asked.
@@ -40,7 +43,16 @@ impl<'w> Consultation<'w> {
     pub(crate) fn new(opinions: &'w Opinions) -> Self {
         let foreseen = FxHashMap::default();
         let targets = FxHashMap::default();
-        Self { opinions, questions: Vec::new(), foreseen, relied_on: Vec::new(), targets, referred: None }
+        let marked = FxHashMap::default();
+        Self {
+            opinions,
+            questions: Vec::new(),
+            foreseen,
+            marked,
+            relied_on: Vec::new(),
+            targets,
+            referred: None,
+        }
     }
 }
 
@@ -202,10 +214,20 @@ impl<'w, 'a> Draft<'w, 'a> {
             }
             referred
         });
-        observed.members().unwrap_or_default().into_iter().any(|(name, value)| {
+        let is_new = |before: &Stored, name: Arc<str>, value: Stored| {
             referred.contains(&(case.index, Arc::clone(&name)))
-                && echo.child(&Segment::Key(name)) != Some(value)
-        })
+                && before.child(&Segment::Key(name)) != Some(value)
+        };
+        // A reference to a secret that the row keeps does not depend on the response.
+        let is_kept = |name: &str| {
+            matches!(subject.object.sent.at(&Path::of([name])), Some(Stored::Leaf(StoredLeaf::Sealed { .. })))
+        };
+        let [omitted_before, omitted] =
+            [echo, observed].map(|state| omitted_secrets(state).unwrap_or_default());
+        let mut shown = observed.members().unwrap_or_default().into_iter();
+        let mut omitted = omitted.members().unwrap_or_default().into_iter();
+        shown.any(|(name, value)| is_new(echo, name, value))
+            || omitted.any(|(name, value)| !is_kept(&name) && is_new(&omitted_before, name, value))
     }
 
     /// Looks up the answer to a question, and notes the question if there is none.
@@ -248,6 +270,11 @@ impl<'w, 'a> Draft<'w, 'a> {
             properties,
             object: object.map(|(native_id, properties)| (native_id.clone(), properties.clone())),
             pending_dependencies,
+            dependencies: self
+                .references(case.index)
+                .iter()
+                .filter_map(|row| row.existing().cloned())
+                .collect(),
         };
         self.consultation.questions.push(question);
         QuestionState::Open
@@ -314,7 +341,7 @@ impl<'w, 'a> Draft<'w, 'a> {
 
     /// Resolves a declaration once more, for the sources of its secrets or with other values. Its errors were reported
     /// the first time.
-    fn resolve_quietly(
+    pub(super) fn resolve_quietly(
         &self,
         index: u32,
         previous: Option<&'a Stored>,
@@ -333,6 +360,7 @@ impl<'w, 'a> Draft<'w, 'a> {
             world: self.world,
             planned_outcomes: &self.planned_outcomes,
             foreseen: &self.consultation.foreseen,
+            marked: &self.consultation.marked,
             values,
             sources: Some(&sources),
             stack: node.stack,

@@ -150,6 +150,7 @@ impl<'a> Draft<'_, 'a> {
             (bag, plain) = owned(self.bag(case, Some(&object.sent), SecretSource::MustSend));
             verdict = case.judge(&subject, &bag);
         }
+        let verdict = self.apart_from_marking(case, &subject, &bag, verdict);
         let declared = case.as_sent(&bag, object).map(|compared| std::mem::replace(&mut bag, compared));
         let verdict = case.until_ready(self.consult(case, &subject, &bag, verdict), object);
         let amendments = if case.adopts { Vec::new() } else { self.amendments(case, row, object) };
@@ -417,6 +418,7 @@ impl<'a> Draft<'_, 'a> {
             world: self.world,
             planned_outcomes: &self.planned_outcomes,
             foreseen: &self.consultation.foreseen,
+            marked: &self.consultation.marked,
             values: Values::Planned,
             sources: None,
             stack: case.node.stack,

@@ -2,7 +2,7 @@
 
 use super::draft::Slots;
 use super::request_index::{Referent, RequestIndex};
-use super::resolve::{SecretSource, subtree};
+use super::resolve::{SecretSource, marked_once, subtree};
 use crate::change::Lifted;
 use crate::secrecy::Secrecy;
 use formwork_core_model::{
@@ -87,7 +87,12 @@ impl Binder<'_, '_> {
             }
             ExprLeaf::KeepPrevious => self.previous_at(path).map(|previous| crate::change::lift(&previous)),
             ExprLeaf::Once(value) => match self.previous_at(path) {
-                Some(previous) if !self.keeping.is_lost(&previous) => Some(crate::change::lift(&previous)),
+                Some(previous) if !self.keeping.is_lost(&previous) => {
+                    Some(match marked_once(value, &previous) {
+                        Some(plain) => Inputs::Leaf(self.secret(plain)),
+                        None => crate::change::lift(&previous),
+                    })
+                }
                 _ => self.value(value, path),
             },
         }

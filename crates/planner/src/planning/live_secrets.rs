@@ -6,10 +6,13 @@
 use super::request_index::RequestIndex;
 use crate::{Import, ImportKey, Imports, PlanRequest, secret_paths};
 use formwork_core_model::{
-    Action, ContentHint, Diagnostics, Digest, Expr, ExprLeaf, InstanceKey, Json, Part, Patch, Path, Planned,
-    PlannedLeaf, Ref, RowRef, Segment, Step, Stored, StoredLeaf, digest_of,
+    Action, ContentHint, Diagnostics, Digest, Expr, ExprLeaf, InputLeaf, Inputs, InstanceKey, Json, Part,
+    Patch, Path, Planned, PlannedLeaf, Ref, RowRef, Segment, Step, Stored, StoredLeaf, digest_of,
 };
 use std::collections::BTreeMap;
+
+/// The shortest secret that is searched for in other values, in bytes. Shorter ones occur by chance.
+const SHORTEST_TRACED: usize = 6;
 
 /// The secrets of one declaration.
 #[derive(Default)]
@@ -47,6 +50,23 @@ impl Declared {
         }
     }
 
+    /// The paths at which a response repeats a value that becomes secret, apart from those that `declared` has in the clear.
+    fn copies_in(&self, response: &Stored, declared: Option<&Planned>) -> Vec<Path> {
+        let values = self.places.iter().filter_map(|place| response.at(place)?.into_plain());
+        let texts: Vec<String> = values.filter_map(|value| value.as_str().map(str::to_owned)).collect();
+        let mut copies = Vec::new();
+        if !texts.is_empty() {
+            let is_copy = |text: &str| {
+                texts.iter().any(|secret| secret.len() >= SHORTEST_TRACED && text.contains(secret.as_str()))
+            };
+            find_texts(&response.masked(), &Path::root(), &is_copy, &mut copies);
+        }
+        copies.retain(|path| {
+            !matches!(declared.and_then(|declared| declared.at(path)), Some(Planned::Plain(_)))
+        });
+        copies
+    }
+
     fn find_listed(&self, value: &Json, at: &Path, key: &InstanceKey, found: &mut Vec<Path>) {
         let mut candidates = self.listed.iter().filter(|(path, _)| keys(path).eq(keys(at))).peekable();
         if candidates.peek().is_some() {
@@ -61,6 +81,18 @@ impl Declared {
         for (name, member) in value.as_object().into_iter().flatten() {
             self.find_listed(member, &at.key(name.as_str()), key, found);
         }
+    }
+}
+
+fn find_texts(value: &Json, at: &Path, is_wanted: &dyn Fn(&str) -> bool, found: &mut Vec<Path>) {
+    if value.as_str().is_some_and(is_wanted) {
+        found.push(at.clone());
+    }
+    for (index, item) in value.as_array().into_iter().flatten().enumerate() {
+        find_texts(item, &at.index(index), is_wanted, found);
+    }
+    for (name, member) in value.as_object().into_iter().flatten() {
+        find_texts(member, &at.key(name.as_str()), is_wanted, found);
     }
 }
 
@@ -156,7 +188,12 @@ fn is_secret(world: &RequestIndex<'_>, stack: usize, leaf: &ExprLeaf) -> bool {
 
 /// Conceals the old values of the properties that the steps make secret.
 pub(super) fn conceal_old_values(world: &RequestIndex<'_>, steps: &mut [Step]) {
-    let writes = |step: &Step| matches!(step.action, Action::Create | Action::Update | Action::Replace);
+    let writes = |step: &Step| match step.action {
+        Action::Create | Action::Update | Action::Replace => true,
+        // The old values in the record of a data source are those that it stores.
+        Action::Record => !world.abilities(&step.type_name).data_source,
+        _ => false,
+    };
     let mut by_row: BTreeMap<RowRef, Declared> = BTreeMap::new();
     for step in steps.iter().filter(|step| writes(step) && step.before.is_some()) {
         let Some(after) = &step.after else { continue };
@@ -186,7 +223,11 @@ pub(super) fn conceal_old_values(world: &RequestIndex<'_>, steps: &mut [Step]) {
         }
         let Some(declared) = by_row.get(&step.row) else { continue };
         if let Some(before) = &mut step.before {
+            let copies = declared.copies_in(before, step.after.as_ref());
             declared.conceal(before, &Path::root(), world.request.key);
+            for copy in &copies {
+                conceal_at(before, copy, &|plain| digest_of(world.request.key, plain));
+            }
         }
         let Patch::Final(patch) = &mut step.patch else { continue };
         for operation in patch {
@@ -207,4 +248,39 @@ pub fn conceal_like(step: &Step, value: &mut Stored, key: Option<&InstanceKey>) 
             conceal_at(value, path, &|plain| key.map_or(digest, |key| digest_of(key, plain)));
         }
     });
+}
+
+/// Conceals the values at some paths in all that a step shows. The step is then fit to be shown, not to be run.
+pub fn conceal_in_step(step: &mut Step, places: Vec<Path>, key: &InstanceKey) {
+    let declared = Declared { places, listed: Vec::new() };
+    let conceal_planned = |value: &mut Planned, at: &Path| {
+        for place in declared.places.iter().filter(|place| at.contains(place) || place.contains(at)) {
+            let below: Path = place.segments().iter().skip(at.segments().len()).cloned().collect();
+            if matches!(value.at(&below), Some(Planned::Plain(plain)) if !plain.is_null()) {
+                value.replace_plain(&below, |plain| PlannedLeaf::Secret(digest_of(key, &plain)));
+            }
+        }
+    };
+    if let Some(before) = &mut step.before {
+        declared.conceal(before, &Path::root(), key);
+    }
+    if let Some(after) = &mut step.after {
+        conceal_planned(after, &Path::root());
+    }
+    if let Some(inputs) = &mut step.inputs {
+        for place in &declared.places {
+            if matches!(inputs.at(place), Some(Inputs::Plain(_))) {
+                inputs.replace_plain(place, |plain| InputLeaf::Kept(digest_of(key, &plain)));
+            }
+        }
+    }
+    let Patch::Final(patch) = &mut step.patch else { return };
+    for operation in patch {
+        if let Some(before) = &mut operation.before {
+            declared.conceal(before, &operation.path, key);
+        }
+        if let Some(after) = &mut operation.after {
+            conceal_planned(after, &operation.path);
+        }
+    }
 }

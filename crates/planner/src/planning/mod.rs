@@ -22,6 +22,7 @@ mod inputs;
 mod links;
 mod live_secrets;
 mod make;
+mod marking;
 mod matching;
 mod move_step;
 mod previous;
@@ -36,7 +37,7 @@ mod tiers;
 
 pub use adopt::adopted_certainty;
 pub use in_place::{can_rename, renames_object};
-pub use live_secrets::conceal_like;
+pub use live_secrets::{conceal_in_step, conceal_like};
 pub(crate) use make::make;
 pub(crate) use matching::possible_moves;
 pub use requested::request_replacement;

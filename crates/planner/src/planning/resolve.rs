@@ -12,12 +12,12 @@ use super::draft::{Identity, PlannedOutcome};
 use super::in_place::name_paths;
 use super::request_index::{Referent, RequestIndex};
 use crate::change::{Bag, Member, View, hint};
-use crate::opinion::{Opinion, Piece};
+use crate::opinion::{Opinion, Piece, overlap};
 use crate::secrecy::Secrecy;
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, Diagnostics, Digest, Expr, ExprLeaf, INPUT_DEPTH, Json, Object, Part, Path,
     Planned, PlannedLeaf, Ref, RefPath, ResourceDesired, Secret, Segment, Stored, StoredLeaf, TargetRev,
-    TextPiece, Visibility, as_text, depth, digest_of, digest_of_part, digest_of_text,
+    TextPiece, Visibility, as_text, depth, digest_of, digest_of_part, digest_of_text, secret_digest_at,
 };
 use indexmap::IndexMap;
 use rustc_hash::FxHashMap;
@@ -66,6 +66,8 @@ pub(crate) struct Resolver<'r, 'a> {
     pub(crate) planned_outcomes: &'r [Option<PlannedOutcome>],
     /// Providers' opinions on the resources that were planned before this one.
     pub(crate) foreseen: &'r FxHashMap<u32, &'r Opinion>,
+    /// The paths that become secret in those resources.
+    pub(crate) marked: &'r FxHashMap<u32, Vec<Path>>,
     pub(crate) values: Values,
     /// If set, collects the pieces of each secret, for a question to the provider.
     pub(crate) sources: Option<&'r Sources>,
@@ -177,7 +179,10 @@ impl<'a> Resolver<'_, 'a> {
                 Some(previous)
                     if self.keeping != SecretSource::MustSend || !self.keeping.is_lost(&previous) =>
                 {
-                    Some(kept(&previous))
+                    Some(
+                        marked_once(value, &previous)
+                            .map_or_else(|| kept(&previous), |plain| self.secret(plain)),
+                    )
                 }
                 _ => self.value(value, path),
             },
@@ -274,7 +279,8 @@ impl<'a> Resolver<'_, 'a> {
 
     /// Resolves a reference as far as is possible at plan time.
     fn known(&self, reference: &Ref) -> RefValue {
-        let (there, identity, settled) = match self.world.find(self.stack, &reference.to) {
+        let referent = self.world.find(self.stack, &reference.to);
+        let (there, identity, settled) = match referent {
             Referent::Node(node) => match self.outcome(node) {
                 Some(mut planned_outcome) => {
                     match self.foresee(node, reference) {
@@ -307,14 +313,41 @@ impl<'a> Resolver<'_, 'a> {
             _ => None,
         };
         match part {
-            Some(View::Json(value)) => select(value.clone(), reference.json.as_ref()),
             Some(View::Digest(digest)) => match self.sent_in_plaintext(reference, object, digest) {
                 Some(given) => select(given, reference.json.as_ref()),
                 None => RefValue::Secret(self.part(digest, reference)),
             },
-            None if settled => self.held_by_provider(reference, object),
-            _ => RefValue::Unknown,
+            Some(View::Json(value)) if self.becomes_secret(referent, reference) && !value.is_null() => {
+                RefValue::Secret(self.part(digest_of(self.world.request.key, value), reference))
+            }
+            Some(View::Json(value)) => self
+                .with_secret_part(reference, answered)
+                .or_else(|| select(value.clone(), reference.json.as_ref())),
+            // An object without a target has no provider to fetch a secret from.
+            Some(_) if object.target == TargetRev::default() => RefValue::Unknown,
+            Some(_) => self.with_secret_part(reference, answered),
+            None if settled => self.held_by_provider(reference, object, answered),
+            None => RefValue::Unknown,
         }
+    }
+
+    /// Whether this plan makes the referenced value, or a part of it, secret.
+    fn becomes_secret(&self, referent: Referent, reference: &Ref) -> bool {
+        let Referent::Node(node) = referent else { return false };
+        self.marked.get(&node).is_some_and(|marked| {
+            foreseen::property(reference)
+                .is_some_and(|path| marked.iter().any(|secret| overlap(secret, &path)))
+        })
+    }
+
+    /// Resolves a value that contains a secret or lies in one, or that a response leaves out as a secret.
+    fn with_secret_part(&self, reference: &Ref, answered: &Stored) -> RefValue {
+        if answered.as_plain().is_some() {
+            return RefValue::Unknown;
+        }
+        let digest = foreseen::property(reference)
+            .and_then(|path| secret_digest_at(answered, &path, self.world.request.key));
+        digest.map_or(RefValue::Unknown, |digest| RefValue::Secret(self.part(digest, reference)))
     }
 
     /// The sent plaintext of a value that the response shows only as a digest, because it equals a secret
@@ -375,7 +408,7 @@ impl<'a> Resolver<'_, 'a> {
 
     /// Resolves a property that the response lacks: a write-only one to its sent value, and a secret that
     /// only the provider holds to a marker digest.
-    fn held_by_provider(&self, reference: &Ref, object: &Object) -> RefValue {
+    fn held_by_provider(&self, reference: &Ref, object: &Object, answered: &Stored) -> RefValue {
         if object.target == TargetRev::default() {
             return RefValue::Unknown;
         }
@@ -390,7 +423,7 @@ impl<'a> Resolver<'_, 'a> {
                 Some(Stored::Plain(sent) | Stored::Leaf(StoredLeaf::Resolved { sent, .. })) => {
                     return select(sent, reference.json.as_ref());
                 }
-                _ => return RefValue::Unknown,
+                _ => return self.with_secret_part(reference, answered),
             }
         }
         let request = self.world.request;
@@ -428,6 +461,11 @@ impl<'a> Resolver<'_, 'a> {
     fn previous_at(&self, path: &Path) -> Option<Stored> {
         subtree(self.previous?, path.segments())
     }
+}
+
+/// The first value of a `setOnce`, if it was stored in the clear and is now declared as a secret.
+pub(super) fn marked_once<'p>(declared: &Expr, previous: &'p Stored) -> Option<&'p Json> {
+    if matches!(declared, Expr::Leaf(ExprLeaf::Secret(_))) { previous.as_plain() } else { None }
 }
 
 /// A previous value that is reused.

@@ -129,6 +129,7 @@ pub fn live(id: &str, stack: &str, references: &[&str]) -> Row {
         echo: Stored::empty_object(),
         observed: None,
         drifted_since: None,
+        kept_marks: BTreeMap::new(),
         certainty: Certainty::Certain,
     });
     Row { status: RowStatus::Created, current, references, ..row(id, stack) }

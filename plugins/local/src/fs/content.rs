@@ -6,7 +6,7 @@ use crate::fields::{Fields, text};
 use crate::records::{Record, Shelf};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use formwork_model::{Json, Secret, sha256_hex};
+use formwork_model::{CHANGED_SECRETS, Json, Secret, sha256_hex};
 use serde_json::{Map, json};
 use sha2::{Digest as _, Sha256};
 use std::fs::File;
@@ -103,6 +103,22 @@ fn bytes_of(spelling: Spelling, value: &Json) -> Result<Secret<Vec<u8>>, String>
     Ok(bytes)
 }
 
+/// The record of one file.
+pub(super) struct Note {
+    spelling: Spelling,
+    /// The SHA-256 digests that a secret content may have. Null if they are not known.
+    digests: Secret<Json>,
+}
+
+impl Note {
+    /// Whether a secret file has another content than the one that was written.
+    fn is_changed(&self, found: Found) -> Result<bool, Fault> {
+        let Some(digests) = self.digests.expose().as_array() else { return Ok(false) };
+        let Found { mut file, status } = found;
+        Ok(status.size > MOST || !digests.contains(&digest_of(&mut file)?.into()))
+    }
+}
+
 /// What must be remembered of files: which are secret, and which texts were declared as bytes. Anything
 /// else is seen from the file.
 pub(super) struct Spellings<'a>(Shelf<'a>);
@@ -113,9 +129,10 @@ impl<'a> Spellings<'a> {
     }
 
     /// What is remembered of a file.
-    pub(super) fn get(&self, path: &FilePath) -> Result<Option<Spelling>, Fault> {
-        let record = self.0.get(&id_of(path))?;
-        Ok(record.and_then(|record| Spelling::known_to(Some(&record.outputs))))
+    pub(super) fn get(&self, path: &FilePath) -> Result<Option<Note>, Fault> {
+        let Some(record) = self.0.get(&id_of(path))? else { return Ok(None) };
+        Ok(Spelling::known_to(Some(&record.outputs))
+            .map(|spelling| Note { spelling, digests: record.secrets }))
     }
 
     /// Writes a file, and remembers what is needed of it: before, so that a secret is never shown as
@@ -127,24 +144,36 @@ impl<'a> Spellings<'a> {
         content: &Content,
         write: impl FnOnce() -> Result<(), Fault>,
     ) -> Result<(), Fault> {
-        let discloses = content.spelling != Spelling::Secret && self.get(path)? == Some(Spelling::Secret);
+        let before = self.get(path)?;
+        let is_secret = content.spelling == Spelling::Secret;
+        let discloses = !is_secret && before.as_ref().is_some_and(|note| note.spelling == Spelling::Secret);
+        let digest = if is_secret { json!([sha256_hex(content.bytes.expose())]) } else { Json::Null };
+        // Until the write has succeeded, the file may have either content.
+        let either = match before.as_ref().map(|note| note.digests.expose()) {
+            None => digest.clone(),
+            Some(Json::Array(earlier)) if is_secret => {
+                earlier.iter().filter(|earlier| **earlier != digest[0]).chain([&digest[0]]).cloned().collect()
+            }
+            Some(_) => Json::Null,
+        };
+        let is_final = !discloses && either == digest;
         if !discloses && content.needs_note() {
-            self.note(path, content.spelling)?;
+            self.note(path, content.spelling, either)?;
         }
         write()?;
         if !content.needs_note() {
             return self.forget(path).map_err(Fault::after_effect);
         }
-        if discloses { self.note(path, content.spelling).map_err(Fault::after_effect) } else { Ok(()) }
+        if is_final { Ok(()) } else { self.note(path, content.spelling, digest).map_err(Fault::after_effect) }
     }
 
-    fn note(&self, path: &FilePath, spelling: Spelling) -> Result<(), Fault> {
+    fn note(&self, path: &FilePath, spelling: Spelling, digests: Json) -> Result<(), Fault> {
         self.0.put(
             &id_of(path),
             &Record {
                 declared: json!({ "path": path.as_str() }),
                 outputs: json!({ spelling.property(): true }),
-                secrets: Secret::new(Json::Null),
+                secrets: Secret::new(digests),
             },
         )
     }
@@ -160,16 +189,23 @@ fn id_of(path: &FilePath) -> String {
 }
 
 /// Adds what is shown of a file's content. Of a secret nothing is, not even a digest or a length, which
-/// tell much of a short one.
+/// tell much of a short one: only whether it has changed.
 pub(super) fn show(
     found: Found,
-    noted: Option<Spelling>,
+    note: Option<&Note>,
     prior: Option<&Json>,
     shown: &mut Map<String, Json>,
 ) -> Result<(), Fault> {
-    if noted == Some(Spelling::Secret) || prior.is_some_and(was_secret) {
+    if let Some(note) = note.filter(|note| note.spelling == Spelling::Secret) {
+        if note.is_changed(found)? {
+            shown.insert(CHANGED_SECRETS.to_owned(), json!({ Spelling::Secret.property(): true }));
+        }
         return Ok(());
     }
+    if prior.is_some_and(was_secret) {
+        return Ok(());
+    }
+    let noted = note.map(|note| note.spelling);
     let Found { mut file, status } = found;
     let size = status.size;
     shown.insert("size".to_owned(), size.into());

@@ -50,7 +50,7 @@ impl FileType {
         let mut shown = Map::new();
         show_location(path, &mut shown);
         show_attributes(found.status, &mut shown);
-        show(found, Spellings::new(&site.root).get(path)?, prior, &mut shown)?;
+        show(found, Spellings::new(&site.root).get(path)?.as_ref(), prior, &mut shown)?;
         Ok(Json::Object(shown))
     }
 

@@ -129,6 +129,20 @@ async fn secret_content_is_in_the_file_and_in_no_answer() {
 }
 
 #[tokio::test]
+async fn a_read_says_that_secret_content_has_changed_and_nothing_else_about_it() {
+    let site = Site::new();
+    let declared = |text: &str| json!({ "path": "s", "secretContent": text });
+    let (id, made) = site.made(FILE, declared("one")).await;
+    succeeded(site.update(FILE, &id, declared("two")).await);
+    let mut changed = made.clone();
+    changed[formwork_model::CHANGED_SECRETS] = json!({ "secretContent": true });
+    for (content, expected) in [("", &changed), ("one", &changed), ("two", &made)] {
+        fs::write(site.path("s"), content).unwrap();
+        assert_eq!(shown(site.read(FILE, "s").await), *expected, "{content}");
+    }
+}
+
+#[tokio::test]
 async fn a_refusal_of_a_secret_file_holds_no_secret() {
     let site = Site::new();
     let properties = json!({ "path": "../s", "secretContent": "hunter2hunter2", "mode": 1, "hunter": 2 });

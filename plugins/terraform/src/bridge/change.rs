@@ -10,8 +10,7 @@ use crate::failure::Failure;
 use crate::object::{ImportKey, Notes, Object};
 use crate::receipts::{Outcome, Start};
 use crate::value::changes::same;
-use crate::value::properties::View;
-use crate::value::{Value, state_json};
+use crate::value::{Value, omitted, state_json};
 use formwork_model::{Json, NativeId, OperationErrorCode as Code, Secret, TypeName};
 use formwork_plugin::{CreateRequest, DeleteRequest, Operation, Private, ProgressResult, UpdateRequest};
 
@@ -221,9 +220,12 @@ pub(super) async fn claim_leftover(
     }))
 }
 
+fn response(session: &Session, object: &Object) -> Json {
+    omitted::redacted(&session.kind.schema.block, &object.state, &object.notes.hidden)
+}
+
 fn succeeded(session: &Session, operation: Operation, native_id: NativeId, object: &Object) -> Outcome {
-    let mut result =
-        ProgressResult::success(operation, native_id, session.properties(object, View::Redacted).json);
+    let mut result = ProgressResult::success(operation, native_id, response(session, object));
     result.status_message = Some(session.warnings.join("; ")).filter(|warnings| !warnings.is_empty());
     Outcome { result, stored: Some(session.stored(object)) }
 }
@@ -231,7 +233,7 @@ fn succeeded(session: &Session, operation: Operation, native_id: NativeId, objec
 fn tainted(session: &Session, native_id: NativeId, object: &Object, message: String) -> Outcome {
     let mut result = ProgressResult::failure(Operation::Create, Code::NotStabilized, message);
     result.native_id = Some(native_id);
-    result.resource_properties = Some(session.properties(object, View::Redacted).json);
+    result.resource_properties = Some(response(session, object));
     Outcome { result, stored: Some(session.stored(object)) }
 }
 

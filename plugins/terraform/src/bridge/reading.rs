@@ -6,8 +6,9 @@ use crate::declared::Declared;
 use crate::failure::Failure;
 use crate::object::{Object, Stored};
 use crate::value::changes::{respelled_as, tagged_as};
+use crate::value::omitted;
 use crate::value::properties::{View, render};
-use formwork_model::{Json, Secret};
+use formwork_model::{Json, OMITTED_SECRETS, Secret};
 use formwork_plugin::{DataRequest, DataResult, Private, ReadRequest};
 
 impl Bridge {
@@ -33,9 +34,20 @@ impl Bridge {
             (Object::default(), session.find(&request.native_id, None).await?)
         };
         let Some(fresh) = fresh else { return Ok(None) };
-        let view = if request.redact_sensitive { View::Redacted } else { View::Unredacted };
         let shown = tagged_as(&earlier.state, respelled_as(&earlier.state, &fresh.state));
-        let properties = render(&session.kind.schema.block, &shown, &fresh.notes.hidden, view).json;
+        let block = &session.kind.schema.block;
+        let hidden = &fresh.notes.hidden;
+        let properties = if !request.redact_sensitive {
+            render(block, &shown, hidden, View::Unredacted).json
+        } else if private.is_none() {
+            render(block, &shown, hidden, View::Redacted).json
+        } else {
+            let mut properties = omitted::redacted(block, &shown, hidden);
+            if request.prior_properties.as_ref().is_some_and(|prior| prior.get(OMITTED_SECRETS).is_none()) {
+                omitted::report_changes(block, &earlier.state, hidden, &mut properties);
+            }
+            properties
+        };
         Ok(Some((properties, session.private(&fresh))))
     }
 

@@ -110,7 +110,16 @@ impl Session {
         let mut secrets = Secrets::default();
         secrets.add_sensitive(&self.kind.schema.block, &object.state);
         object.notes.hidden.for_each(&object.state, &mut |value| secrets.add_value(value));
-        object.native_id(&self.kind.schema, unique, &|text| secrets.occur_in(text))
+        // An id that repeats a public name, such as `/orders/queue`, does not reveal that a secret is `orders`.
+        let names = self.kind.schema.block.attributes.iter().filter(|(name, attribute)| {
+            attribute.required && !attribute.is_secret() && !object.notes.hidden.covers(&Path::of([name]))
+        });
+        let names = names.filter_map(|(name, _)| object.state.get(name).as_str());
+        let names: Vec<&str> = names.filter(|name| secrets.occur_in(name)).collect();
+        let is_secret = |text: &str| {
+            secrets.occur_in(&names.iter().fold(text.to_owned(), |rest, name| rest.replacen(name, " ", 1)))
+        };
+        object.native_id(&self.kind.schema, unique, &is_secret)
     }
 
     /// Remembers the secrets of a declaration.

@@ -6,6 +6,7 @@ pub(crate) mod config;
 pub(crate) mod ignore;
 pub(crate) mod msgpack;
 mod number;
+pub(crate) mod omitted;
 pub(crate) mod paths;
 pub(crate) mod properties;
 pub(crate) mod proposed;

@@ -97,6 +97,10 @@ impl Hidden {
         Self(paths.iter().map(pattern).filter(|pattern| !pattern.is_empty()).collect())
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(crate) fn extend(&mut self, other: &Self) {
         self.0.extend(other.0.iter().cloned());
     }

@@ -167,13 +167,14 @@ fn a_rollback_has_the_guards_of_an_apply_and_guesses_nothing() {
     apply(&home, "");
 
     let rollback = format!("rollback site --to {first} --yes");
-    for reason in ["its secret `secretContent`", "was adopted since", "removed from the state since"] {
+    for reason in ["was adopted since", "removed from the state since"] {
         fails(&home, &rollback, 1, reason);
     }
-    let rollback = rollback + " --exclude k --exclude old --exclude kept";
+    let rollback = rollback + " --exclude old --exclude kept";
     home.write("out/a", "by hand");
     fails(&home, &rollback, 3, "--force");
-    assert!(run(&home, &format!("{rollback} --force")).ok().stderr.contains("source-differs"));
+    let warnings = run(&home, &format!("{rollback} --force")).ok().stderr;
+    assert!(warnings.contains("source-differs") && warnings.contains("`k.secretContent` is not rolled back"));
     let contents = ["a", "k", "old", "kept"].map(|name| content(&home, name).expect(name));
     assert_eq!(contents, ["one", "second", "older than the stack", "x"]);
     assert_eq!(blamed(&home, "site/a", "content")["before"], "by hand");

@@ -28,7 +28,7 @@ fn declare(home: &Home, resources: &str) {
         r#"extends "@formae/forma.pkl"
 import "@formae/formae.pkl"
 import "@local/fs.pkl"
-import "@local/target.pkl"
+import "@local/random.pkl"; import "@local/target.pkl"
 class Settings {{ @formae.Sensitive word: String = "{NEW}" }}
 properties: Settings
 local secret = properties.word
@@ -147,4 +147,72 @@ new fs.File {{ label = "b"; path = "b"; content = {value} }}"#
             "{shown}"
         );
     }
+}
+
+#[test]
+fn marking_replaces_nothing_and_a_rollback_does_not_undo_it() {
+    let home = project(&[]);
+    let resources = |word: &str| {
+        format!(
+            r#"local a = new fs.File {{ label = "a"; path = "a"; content = {word} }}
+local own = new random.Password {{ label = "own"; length = 20; keepers {{ ["word"] = {word} }} }}
+local next = new random.Password {{ label = "next"; length = 20; keepers {{ ["sum"] = a.res.sha256 }} }}
+a; own; next
+new fs.File {{ label = "b"; path = "b"; secretContent = own.res.secretValue }}
+new fs.File {{ label = "c"; path = "c"; secretContent = next.res.secretValue }}"#
+        )
+    };
+    declare(&home, &resources(&format!("\"{NEW}\"")));
+    let first = run(&home, "apply --yes --json").ok().json();
+    let first = crate::common::text(&first, "id");
+    let passwords = ["b", "c"].map(|name| read(&home, name));
+
+    declare(&home, &resources("secret"));
+    let mut shown = run(&home, "apply --yes").ok().shown();
+    shown += &run(&home, "plan --detailed-exitcode").ok().shown();
+    shown += &run(&home, &format!("rollback --stack s --to {first} --yes")).ok().shown();
+    shown += &run(&home, &format!("history {first}")).ok().shown();
+    for label in ["a", "own", "next"] {
+        shown += &run(&home, &format!("state show {label} --json")).ok().shown();
+    }
+    assert_hidden(&shown, None);
+    assert_eq!(["b", "c"].map(|name| read(&home, name)), passwords);
+
+    home.write("files/b", "");
+    assert!(run(&home, "apply --yes").exits(3).shown().contains("secretContent"));
+    run(&home, "apply --yes --force=b").ok();
+    assert_eq!(read(&home, "b"), passwords[0]);
+}
+
+#[test]
+fn an_old_revision_does_not_make_a_secret_parameter_public() {
+    let home = project(&[]);
+    let template = |no_echo: bool| {
+        format!(
+            "parameters:\n  Word: {{ type: string, no_echo: {no_echo} }}\nresources:\n  \
+             Here: {{ type: target, properties: {{ namespace: LOCAL, config: {{ Root: {}/files }} }} }}\n  \
+             Sec: {{ type: LOCAL::FS::File, target: Here, properties: {{ path: sec, content: {{ param: Word }} }} }}\n",
+            home.path().display()
+        )
+    };
+    for no_echo in [false, true] {
+        home.write("t.yaml", template(no_echo));
+        run(&home, &format!("apply t.yaml --stack f -p Word={NEW} --yes")).ok();
+    }
+    let mut shown =
+        run(&home, &format!("update-formation --formation-id f --revision 1 --parameter Word={NEW}"))
+            .ok()
+            .shown();
+    shown += &run(&home, "list-formation-revisions --formation-id f --json").ok().shown();
+    shown += &run(&home, "state show f/Sec --json").ok().shown();
+    assert_hidden(&shown, None);
+}
+
+#[test]
+fn eval_masks_a_variable_that_only_a_secret_uses() {
+    let home = project(&[]);
+    declare(&home, r#"new fs.File { label = "a"; path = "a"; secretContent = "key=\(properties.word)" }"#);
+    let source = fs::read_to_string(home.path().join("main.pkl")).expect("it is there");
+    home.write("main.pkl", source.replace("@formae.Sensitive", ""));
+    assert_hidden(&run(&home, &format!("eval main.pkl -p word={OLD}")).ok().shown().replace(NEW, ""), None);
 }

@@ -120,9 +120,12 @@ impl Assessor {
             return false;
         };
         if let (Some(object), Observation::Present { properties, .. }) = (&row.current, seen)
-            && let Some(secret) = changed_secrets(object, properties).iter().find(|it| it.path == change.path)
+            && let Some(rules) = self.catalog.get(&object.type_name)
+            && let Some(secret) = changed_secrets(rules.schema(), object, properties)
+                .iter()
+                .find(|secret| secret.path == change.path)
         {
-            return crate::deploy::describe::drift::is_declared_away(secret, after);
+            return crate::deploy::describe::drift::keeps_secret(step, properties, secret);
         }
         let Some(declared) = after.at(&change.path) else {
             return change.is.as_ref().is_none_or(Json::is_null) || leaves_to_provider(step, &change.path);

@@ -52,6 +52,7 @@ impl Consultant {
                 actor: &p.actor,
                 trace: p.trace.as_deref(),
                 questions: &questions,
+                desired: Some(request.desired),
                 rows: request.rows,
                 types: request.catalog,
                 fresh: &consultation.fresh,

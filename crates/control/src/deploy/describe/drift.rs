@@ -4,7 +4,8 @@ use crate::deploy::Describer;
 use formwork_core_model::group::{RESOURCES, is_group};
 use formwork_core_model::{
     Action, Amend, Amendment, Catalog as _, DriftedProperty, Json, Lifecycle, NativeId, Observation, Patch,
-    PatchOp, Path, Place, Planned, Row, RowId, Segment, Step, Stored, Timestamp, TypeName, Unabsorbed, mask,
+    PatchOp, Path, Place, Planned, PlannedLeaf, Row, RowId, Segment, Step, Stored, Timestamp, TypeName,
+    Unabsorbed, mask,
 };
 use formwork_planner::{IgnoredChanges, changed_secrets, drift, observed_as_declared, unabsorbed};
 use std::borrow::Cow;
@@ -122,10 +123,10 @@ impl Describer {
                     open.retain(|it| patch.iter().any(|change| Path::of([&it.name]).contains(&change.path)));
                 }
                 open.extend(self.reverted(step, row, observation));
-                for change in
-                    changed_secrets(object, properties).iter().filter(|it| !is_declared_away(it, declared))
-                {
-                    add_secret(&mut open, &change.path);
+                for change in changed_secrets(rules.schema(), object, properties) {
+                    if !keeps_secret(step, properties, &change) {
+                        add_secret(&mut open, &change.path);
+                    }
                 }
                 (!open.is_empty()).then_some(Unabsorbed::Changed(open))
             }
@@ -207,14 +208,34 @@ impl Describer {
             let [was, is] = [&object.echo, live].map(|it| it.at(&path).map(|it| it.masked()));
             (was != is).then_some(DriftChange { path, was, is })
         });
-        let secrets = changed_secrets(object, live);
+        let secrets = changed_secrets(rules.schema(), object, live);
         let changes: Vec<_> = declared.into_iter().chain(secrets).map(shown).chain(undeclared).collect();
         (!changes.is_empty()).then_some(DriftFound::Changed(changes))
     }
 }
 
+/// Whether a step certainly leaves a secret as it was changed outside.
+pub(in crate::deploy) fn keeps_secret(step: &Step, live: &Stored, change: &PatchOp) -> bool {
+    let Some(declared) = &step.after else { return false };
+    let path = &change.path;
+    let is_untouched = match (&step.action, &step.patch) {
+        (Action::Update, Patch::Final(patch)) => {
+            !patch.is_empty()
+                && patch.iter().all(|other| !other.path.contains(path) && !path.contains(&other.path))
+        }
+        _ => false,
+    };
+    let is_declared = match (declared.at(path), live.at(path)) {
+        (Some(Planned::Leaf(PlannedLeaf::Secret(digest))), Some(Stored::Leaf(live))) => {
+            live.digest() == Some(digest)
+        }
+        _ => false,
+    };
+    is_untouched || is_declared || is_declared_away(change, declared)
+}
+
 /// Whether a secret that was removed outside is certainly no longer declared. A value that is secret as a whole hides its keys.
-pub(in crate::deploy) fn is_declared_away(change: &PatchOp, declared: &Planned) -> bool {
+fn is_declared_away(change: &PatchOp, declared: &Planned) -> bool {
     let segments = change.path.segments();
     let mut outer = (1..segments.len()).map(|length| segments[..length].iter().cloned().collect::<Path>());
     change.after.is_none()

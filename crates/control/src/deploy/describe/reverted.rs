@@ -60,6 +60,7 @@ impl Observer {
             actor: &p.actor,
             trace: p.trace.as_deref(),
             questions: &questions,
+            desired: None,
             rows: &known,
             types: &*self.catalog,
             fresh: &fresh,

@@ -3,15 +3,14 @@
 use super::address::{Address, has_leaf};
 use super::list::{Effect, Effects, each_ref};
 use super::targets::configures;
-use crate::TypeCatalog;
 use crate::deploy::EffectAuthoriser;
 use crate::deploy::import::is_stand_in;
 use crate::deploy::locate::scopes::is_target_named;
 use crate::deploy::target_replacement::{changed_keys, is_target};
 use formwork_core_model::{
-    Action, BoundRef, Catalog as _, Desired, Expr, ExprLeaf, InputLeaf, InputPart, Label, Object, Path, Plan,
-    ProjectId, Ref, RefPath, RefTarget, ResourceDesired, Row, RowId, RowRef, StackId, Step, Stored,
-    StoredLeaf, TARGET_STACK, TARGET_TYPE, Visibility, is_target_stack, target_stack,
+    Action, BoundRef, Desired, Expr, ExprLeaf, InputLeaf, InputPart, Label, Object, Path, Plan, ProjectId,
+    Ref, RefPath, RefTarget, ResourceDesired, Row, RowId, RowRef, StackId, Step, Stored, StoredLeaf,
+    TARGET_STACK, TARGET_TYPE, Visibility, is_target_stack, secret_paths_of, target_stack,
 };
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +19,7 @@ impl EffectAuthoriser {
     /// The effects of planning a desired state. `rows` has the stored targets, and the rows that references may name.
     pub(super) fn declared_effects(&self, desired: &Desired, rows: &[Row]) -> Effects {
         let mut effects = Effects::default();
-        let sealed = LazyCell::new(|| SealedPaths::of(rows, &self.catalog));
+        let sealed = LazyCell::new(|| SealedPaths::of(rows));
         for stack in &desired.stacks {
             let (name, is_shared) = (&*stack.key.name, self.conventions.shares_targets(&stack.id));
             if is_shared && !is_target_stack(&stack.id) {
@@ -61,7 +60,7 @@ impl EffectAuthoriser {
         rows: &[Row],
     ) -> Effects {
         let mut effects = Effects::default();
-        let sealed = LazyCell::new(|| SealedPaths::of(rows, &self.catalog));
+        let sealed = LazyCell::new(|| SealedPaths::of(rows));
         for (stack, value) in outputs {
             let within = self.conventions.stack_id(project, stack);
             value.for_each_leaf(&mut |_, leaf| {
@@ -152,7 +151,7 @@ impl EffectAuthoriser {
         let names: BTreeMap<&StackId, &str> = plan.stacks.iter().map(|it| (&it.id, &*it.key.name)).collect();
         let stacks = names.iter().filter(|(id, _)| is_shared(id) && !is_target_stack(id));
         let mut effects: Effects = stacks.map(|(_, name)| Effect::Stack((*name).to_owned())).collect();
-        let sealed = LazyCell::new(|| SealedPaths::of(rows, &self.catalog));
+        let sealed = LazyCell::new(|| SealedPaths::of(rows));
         let mut used = BTreeSet::new();
         for step in plan.steps.iter().filter(|step| step.action != Action::NoOp) {
             if step.type_name.as_str() == TARGET_TYPE {
@@ -203,7 +202,7 @@ impl EffectAuthoriser {
         }
     }
 
-    /// Whether a reference yields a secret. One to a secret that a row keeps need not be marked as opaque.
+    /// Whether a reference yields a secret. One to a secret that a row keeps or reports need not be marked as opaque.
     fn is_secret(
         &self,
         project: &ProjectId,
@@ -225,22 +224,11 @@ impl EffectAuthoriser {
     }
 }
 
-/// The paths of an object's secret checksums. The hints of a plugin that is broken or missing may be unknown, so any secret
-/// that only its provider reported then counts as one: the operation may be resumed by a server that has the plugin.
-fn secret_checksums(object: &Object, catalog: &TypeCatalog) -> Vec<Path> {
-    let mut checksums = catalog.hints().secret_checksums(object);
-    let mut reported = Vec::new();
-    object.echo.for_each_leaf(&mut |path, _| {
-        if object.sent.at(path).is_none() {
-            reported.push(path.clone());
-        }
-    });
-    if !reported.is_empty()
-        && catalog.get(&object.type_name).is_none_or(|rules| rules.unavailable().is_some())
-    {
-        checksums.extend(reported);
-    }
-    checksums
+/// The paths of the secrets in a provider's response. A value that was sent in the clear is not among them.
+fn reported_secrets(object: &Object) -> Vec<Path> {
+    let mut paths = secret_paths_of(&object.echo);
+    paths.retain(|path| object.sent.at(path).is_none_or(|sent| !secret_paths_of(&sent).is_empty()));
+    paths
 }
 
 /// The rows that keep secrets, and where in their properties.
@@ -250,11 +238,11 @@ struct SealedPaths<'r> {
 }
 
 impl<'r> SealedPaths<'r> {
-    fn of(rows: &'r [Row], catalog: &TypeCatalog) -> Self {
+    fn of(rows: &'r [Row]) -> Self {
         let mut all = Self { by_label: BTreeMap::new(), paths: BTreeMap::new() };
         for row in rows {
             let Some(object) = &row.current else { continue };
-            let mut paths = secret_checksums(object, catalog);
+            let mut paths = reported_secrets(object);
             object.sent.for_each_leaf(&mut |path, leaf| {
                 paths.extend(matches!(leaf, StoredLeaf::Sealed { .. }).then(|| path.clone()));
             });

@@ -282,6 +282,7 @@ pub(crate) fn stand_in(
         echo: Stored::empty_object(),
         observed: None,
         drifted_since: None,
+        kept_marks: BTreeMap::new(),
         certainty: Certainty::Certain,
     };
     Row { current: Some(object), ..Row::new(id, stack.clone(), label.clone(), type_name.clone(), 0) }

@@ -80,6 +80,7 @@ impl<'a> Endpoints<'a> {
             echo: Stored::empty_object(),
             observed: None,
             drifted_since: None,
+            kept_marks: std::collections::BTreeMap::new(),
             certainty: Certainty::Certain,
         });
         NewEndpoint::Declared(Endpoint { row, secrets: builder.secrets })

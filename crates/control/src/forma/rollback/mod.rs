@@ -4,6 +4,7 @@
 
 mod checks;
 mod past;
+mod secrets;
 
 use super::address::{Address, find};
 use super::from_rows::by_id;
@@ -89,10 +90,13 @@ impl Formae {
         let origin = Origin::of(&request.options);
         let stack = self.stacks.known_stack(project, &request.stack).await?;
         let docs = NamedStack::docs(std::slice::from_ref(&stack));
-        let warnings = origin.check(Mode::Reconcile, &docs, None)?;
+        let mut warnings = origin.check(Mode::Reconcile, &docs, None)?;
         let now = self.reader.rows(&stack.id).await?;
-        let undone = past::undone(&*self.reader, project, &stack, (&now, &request.to)).await?;
-        let resources = self.earlier_declarations(project, &now, without_excluded(undone, request)?).await?;
+        let undone = past::undone(&*self.reader, project, &stack, (&now, &request.to), &self.key).await?;
+        let secrets = secrets::PresentSecrets::of(&undone, &now);
+        let mut resources =
+            self.earlier_declarations(project, &now, without_excluded(undone, request)?).await?;
+        warnings.extend(secrets.keep(&mut resources, &*self.catalog, &self.key));
         let targets: Vec<_> = resources.iter().filter_map(|it| it.target.clone()).collect();
         self.stacks.reaped(project).await?.demand_none_of(&targets)?;
         let mut records = Vec::new();

@@ -1,9 +1,10 @@
 //! Finds the resources of a stack that have changed since an operation, and what they were then.
 
+use super::secrets::lost_secret;
 use crate::ControlError;
 use crate::deploy::history::{EarlierRows, Subject, read_entry};
 use crate::forma::stacks::NamedStack;
-use formwork_core_model::{OperationId, ProjectId, Row, RowId, Stored, StoredLeaf, WireCode};
+use formwork_core_model::{InstanceKey, OperationId, ProjectId, Row, RowId, Stored, WireCode};
 use formwork_store_core::{HistoryKey, Reader};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -16,6 +17,8 @@ pub(super) struct Undone {
     pub(super) then: Option<Row>,
     /// Its row now, if that is live and in the stack.
     pub(super) now: Option<Row>,
+    /// Its sent properties as the last of those operations found them.
+    pub(super) last_sent: Option<Stored>,
     /// Why it cannot be rolled back, as the end of a sentence.
     pub(super) obstacle: Option<String>,
 }
@@ -31,6 +34,8 @@ impl Undone {
 #[derive(Default)]
 struct Since {
     rows: BTreeMap<RowId, Option<Row>>,
+    /// The sent properties of each row as the latest of them found it.
+    last_sent: BTreeMap<RowId, Stored>,
     adopted: BTreeSet<RowId>,
     forgotten: BTreeSet<RowId>,
 }
@@ -44,8 +49,9 @@ pub(super) async fn undone(
     project: &ProjectId,
     stack: &NamedStack,
     (now, to): (&[Row], &OperationId),
+    instance_key: &InstanceKey,
 ) -> Result<Vec<Undone>, ControlError> {
-    let Since { rows, adopted, forgotten } = since(reader, project, stack, to).await?;
+    let Since { rows, mut last_sent, adopted, forgotten } = since(reader, project, stack, to).await?;
     let live: HashMap<&RowId, &Row> =
         now.iter().filter(|row| row.is_live()).map(|row| (&row.id, row)).collect();
     // A resource that was deleted and declared again can have another row.
@@ -73,9 +79,14 @@ pub(super) async fn undone(
             (true, now) if holders.get(&key).is_some_and(|it| Some(*it) != now.map(|row| &row.id)) => {
                 Some(format!("its earlier label `{}` now belongs to another resource", earlier.label))
             }
-            (true, now) => lost_secret(earlier, now),
+            (true, now) => lost_secret(earlier, now, instance_key),
         };
-        all.push(Undone { then: was_here.then(|| earlier.clone()), now: now.cloned(), obstacle });
+        all.push(Undone {
+            then: was_here.then(|| earlier.clone()),
+            now: now.cloned(),
+            last_sent: last_sent.remove(id),
+            obstacle,
+        });
     }
     let paired: BTreeSet<RowId> = all.iter().filter_map(|it| Some(it.now.as_ref()?.id.clone())).collect();
     for row in
@@ -83,23 +94,9 @@ pub(super) async fn undone(
     {
         let obstacle = "it was adopted since, and a rollback would delete an object that may be older";
         let obstacle = adopted.contains(&row.id).then(|| obstacle.to_owned());
-        all.push(Undone { then: None, now: Some(row.clone()), obstacle });
+        all.push(Undone { then: None, now: Some(row.clone()), last_sent: None, obstacle });
     }
     Ok(all)
-}
-
-/// Why a secret of the earlier row cannot be sent again. The history keeps only the digests of secrets.
-fn lost_secret(then: &Row, now: Option<&Row>) -> Option<String> {
-    let sent_now = now.and_then(|row| row.current.as_ref()).map(|object| &object.sent);
-    let mut lost = None;
-    then.current.as_ref()?.sent.for_each_leaf(&mut |path, leaf| {
-        let is_own = matches!(leaf, StoredLeaf::Sealed { .. } | StoredLeaf::Digest(_));
-        let is_kept = matches!(sent_now.and_then(|it| it.at(path)), Some(Stored::Leaf(it)) if it.digest() == leaf.digest());
-        if is_own && !is_kept {
-            lost.get_or_insert_with(|| format!("the earlier value of its secret `{path}` is not stored"));
-        }
-    });
-    lost
 }
 
 async fn since(
@@ -133,6 +130,10 @@ async fn since(
             }
             let body = reader.history_of(&record.id, &Subject::Earlier(&stack.id).key()).await?;
             let earlier: EarlierRows = read_entry(body.ok_or_else(|| unrecorded(to))?)?;
+            for row in &earlier.rows {
+                let Some(object) = &row.current else { continue };
+                since.last_sent.entry(row.id.clone()).or_insert_with(|| object.sent.clone());
+            }
             since.rows.extend(earlier.rows.into_iter().map(|row| (row.id.clone(), Some(row))));
             since.rows.extend(earlier.absent.into_iter().map(|id| (id, None)));
             since.adopted.extend(earlier.adopted);

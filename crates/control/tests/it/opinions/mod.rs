@@ -2,6 +2,7 @@
 
 mod lookups;
 mod provider;
+mod secrets;
 
 use crate::Paused;
 use crate::world::{World, open};

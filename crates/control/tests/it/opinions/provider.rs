@@ -3,8 +3,8 @@
 
 use async_trait::async_trait;
 use formwork_core_model::{
-    Catalog, ClientToken, Json, Kind, LookupRule, NativeId, Path, PropertySchema, RetryRule, Schema, Secret,
-    TypeAbilities, TypeCapabilities, TypeName, TypeRules,
+    Catalog, ClientToken, Json, Kind, LookupRule, NativeId, OMITTED_SECRETS, Path, PropertySchema, RetryRule,
+    Schema, Secret, TypeAbilities, TypeCapabilities, TypeName, TypeRules, canonical_bytes, sha256_hex,
 };
 use formwork_plugin::{
     CallContext, CancelRequest, CreateRequest, DataRequest, DataResult, DeleteRequest, Operation,
@@ -70,6 +70,9 @@ fn state(cloud: &Cloud, id: &NativeId, private: Option<Private>) -> Json {
 fn redacted(state: &Json) -> Json {
     let mut shown = state.clone();
     shown.as_object_mut().unwrap().retain(|name, _| !["key", "token", "writes"].contains(&name.as_str()));
+    if !state["key"].is_null() {
+        shown[OMITTED_SECRETS] = json!({ "key": sha256_hex(&canonical_bytes(&state["key"])) });
+    }
     shown
 }
 

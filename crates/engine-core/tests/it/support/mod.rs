@@ -58,6 +58,7 @@ pub fn object(native_id: &str, type_name: &str, properties: Json) -> Object {
         echo: properties.into(),
         observed: None,
         drifted_since: None,
+        kept_marks: BTreeMap::new(),
         certainty: Certainty::Certain,
     }
 }

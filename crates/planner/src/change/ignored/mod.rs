@@ -74,8 +74,9 @@ impl IgnoredChanges {
     pub fn as_answered(&self, schema: Option<&Schema>, observed: &Stored, echo: &Stored) -> Stored {
         let mut edits = self.differences(schema, observed, echo);
         if let Some(schema) = schema.filter(|_| !edits.is_empty()) {
-            let outputs =
-                echo.members().into_iter().flatten().filter(|(name, _)| schema.property(name).is_none());
+            let is_output =
+                |name: &str| schema.property(name).is_none() && name != formwork_core_model::OMITTED_SECRETS;
+            let outputs = echo.members().into_iter().flatten().filter(|(name, _)| is_output(name));
             edits.extend(outputs.map(|(name, value)| (Path::root().key(name), Some(value))));
         }
         let report = Path::of([formwork_core_model::CHANGED_SECRETS]);

@@ -116,6 +116,7 @@ fn absorbing_a_property_edits_none_of_its_ignored_paths() {
         echo: stored(json!({ "owner": "answered", "x": 1 })),
         observed: None,
         drifted_since: None,
+        kept_marks: std::collections::BTreeMap::new(),
         certainty: formwork_core_model::Certainty::Certain,
     };
     let declared = json!({ "a": { "owner": "edited", "x": 1 } }).into();

@@ -10,6 +10,7 @@ use crate::planning::request_index::{Referent, RequestIndex};
 use formwork_core_model::group::secret_marks_property;
 use formwork_core_model::{
     ContentHint, Diagnostic, DiagnosticCode, Json, Object, Path, Ref, Segment, Stored, TypeName, Visibility,
+    omits_secret,
 };
 
 /// Why a reference has no value.
@@ -144,7 +145,7 @@ impl Resolver<'_, '_> {
 /// The gap in the properties of an object that stays as it is.
 fn gap_in(object: &Object, answered: &Stored, path: &Path) -> Option<Gap> {
     let segments = path.segments();
-    let found = gap(answered, segments, 1)?;
+    let found = gap(answered, segments, 1).filter(|_| !omits_secret(answered, path))?;
     let mark = [Segment::Key(secret_marks_property(&object.type_name).into()), segments.get(1)?.clone()];
     if subtree(answered, &mark).is_some() {
         return Some(Gap::Secret);

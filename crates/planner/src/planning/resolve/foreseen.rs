@@ -44,7 +44,8 @@ impl Resolver<'_, '_> {
                 Some(View::Json(value)) => select(value.clone(), json),
                 Some(View::Digest(digest)) => RefValue::Secret(self.part(digest, reference)),
                 None if self.is_inside_stored_secret(node, values, &path) => return Foreseen::Unchanged,
-                _ => RefValue::Unknown,
+                Some(_) => self.with_secret_part(reference, values),
+                None => RefValue::Unknown,
             });
         }
         let stays = self.planned_outcomes[node as usize].is_some_and(|it| it.identity == Identity::Stays);

@@ -151,6 +151,7 @@ impl Model<'_> {
             sent,
             observed: None,
             drifted_since: None,
+            kept_marks: BTreeMap::new(),
             certainty: Certainty::Certain,
         };
         self.change(id, |row| {

@@ -245,6 +245,7 @@ impl WrittenRow {
             sent,
             observed: None,
             drifted_since: None,
+            kept_marks: BTreeMap::new(),
             certainty: self.certainty,
         }
     }

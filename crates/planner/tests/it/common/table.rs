@@ -65,6 +65,7 @@ impl Row {
             sent,
             observed: None,
             drifted_since: None,
+            kept_marks: std::collections::BTreeMap::new(),
             certainty: self.certainty,
         }
     }

@@ -1,0 +1,100 @@
+//! A secret stays secret, and otherwise behaves like any value (INV-39).
+
+use crate::world::{Cloud, World, forma};
+use formwork_control::{ForgetResources, RequestOptions};
+use formwork_core_model::{Json, NativeId, WireCode, mask};
+use serde_json::json;
+
+const TOKEN: &str = "live-token-4711";
+
+fn secret(value: &str) -> Json {
+    json!({ "$value": value, "$visibility": "Opaque", "$strategy": "Update" })
+}
+
+/// Two resources. The first has this value, and the second uses it.
+fn with_value(value: Json) -> Json {
+    let mut declared = forma("a", 2);
+    declared["Resources"][0]["Properties"]["value"] = value;
+    declared["Resources"][1]["Properties"]["uses"]["$property"] = "value".into();
+    declared
+}
+
+impl World {
+    fn live(&self, name: &str) -> Json {
+        self.cloud().objects[&NativeId::from(name)].clone()
+    }
+
+    async fn shown_state(&self, label: &str) -> Json {
+        let entry = self.control.state().entries(&self.admin, None, Some(label)).await.unwrap().remove(0);
+        json!({ "properties": entry.properties, "attributes": entry.attributes })
+    }
+
+    async fn plans_nothing(&self, declared: Json) -> bool {
+        self.control.formae().plan(&self.admin, &self.request(declared)).await.unwrap().plan.is_no_op()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_value_with_a_secret_part_can_be_referred_to() {
+    let declared = with_value(json!({ "user": "ada", "token": secret(TOKEN) }));
+    let world = World::with(Cloud::default(), declared.clone()).await;
+    assert_eq!(world.live("a1")["uses"], json!({ "user": "ada", "token": TOKEN }));
+    assert_eq!(world.shown_state("a1").await["properties"]["uses"], mask());
+    assert!(world.plans_nothing(declared).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_secret_that_was_removed_by_hand_is_drift() {
+    let declared = with_value(json!({ "user": "ada", "token": secret(TOKEN) }));
+    let world = World::with(Cloud::default(), declared.clone()).await;
+    world.cloud().objects.get_mut(&NativeId::from("a0")).unwrap()["value"] = json!({ "user": "ada" });
+    assert_eq!(world.sync().await.changed, 1);
+    assert_eq!(world.apply(declared).await.unwrap_err().code, WireCode::Drifted);
+}
+
+#[tokio::test(start_paused = true)]
+async fn marking_conceals_a_value_in_its_users_and_in_the_history() {
+    let world = World::with(Cloud::default(), forma("a", 0)).await;
+    let first = world.control.formae().apply(&world.admin, world.request(with_value(TOKEN.into()))).await;
+    let first = first.unwrap().operation.unwrap();
+    world.succeeds(&first).await;
+    world.apply(with_value(secret(TOKEN))).await.unwrap();
+    let past = world.control.history().plan(&world.admin, &first).await.unwrap();
+    let shown = format!("{past:?}{}{}", world.shown_state("a0").await, world.shown_state("a1").await);
+    assert!(!shown.contains(TOKEN), "{shown}");
+    assert!(world.plans_nothing(with_value(secret(TOKEN))).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_value_that_is_set_once_can_be_marked_later() {
+    let once = |visibility, value| {
+        with_value(json!({ "$value": value, "$visibility": visibility, "$strategy": "SetOnce" }))
+    };
+    let world = World::with(Cloud::default(), once("Clear", TOKEN)).await;
+    world.apply(once("Opaque", "another")).await.unwrap();
+    assert_eq!(world.live("a0")["value"], TOKEN);
+    assert_eq!(world.shown_state("a0").await["properties"]["value"], mask());
+}
+
+#[tokio::test(start_paused = true)]
+async fn discovery_conceals_the_secrets_of_retained_and_forgotten_objects() {
+    let mut declared = forma("a", 3);
+    for at in [1, 2] {
+        declared["Resources"][at]["Properties"]["value"] = secret(TOKEN);
+    }
+    declared["Resources"][1]["Retain"] = true.into();
+    let world = World::with(Cloud::default(), declared).await;
+    let request = ForgetResources {
+        project_id: None,
+        resources: vec!["a2".to_owned()],
+        simulate: false,
+        options: RequestOptions::default(),
+    };
+    let forgotten = world.control.state().forget_resources(&world.admin, &request).await.unwrap();
+    world.succeeds(&forgotten.operation.unwrap()).await;
+    world.apply(forma("a", 1)).await.unwrap();
+
+    let found = world.control.discovery().discover(&world.admin, None, None).await.unwrap().found;
+    assert_eq!(found.iter().map(|object| &object.properties["value"]).collect::<Vec<_>>(), [&mask(); 2]);
+    assert!(!format!("{found:?}").contains(TOKEN), "{found:?}");
+}

@@ -1,0 +1,135 @@
+//! Variables that are not marked as secret, but reach nothing except secrets.
+
+use crate::forma::Forma;
+use crate::inputs::add_scalars;
+use crate::wire::MASK;
+use formwork_core_model::{Expr, ExprLeaf, Json, Part, Secret, Segment, as_text};
+use formwork_secret::Redactor;
+use indexmap::IndexMap;
+use std::borrow::Cow;
+use std::sync::Arc;
+
+/// The length from which a value counts as public if it is a part of a public text. Shorter ones occur by chance.
+const SHORTEST_PART: usize = 4;
+
+/// The scalars of a forma, as text.
+#[derive(Default)]
+struct Texts {
+    secret: Vec<String>,
+    public: Vec<String>,
+}
+
+impl Forma {
+    /// The variables as they may be shown. A value is masked if a secret contains it, and nothing public does.
+    pub(crate) fn shown_variables(&self) -> IndexMap<Arc<str>, Json> {
+        let mut variables = self.properties.clone();
+        if variables.is_empty() {
+            return variables;
+        }
+        let mut texts = Texts::default();
+        for resource in &self.resources {
+            texts.add(&resource.properties, &resource.shown_properties());
+            texts.public.push(resource.label.to_string());
+        }
+        for target in &self.targets {
+            texts.add(&target.config, &target.shown_config());
+            texts.public.push(target.label.to_string());
+        }
+        for output in self.all_outputs() {
+            texts.add(output.value, output.value);
+        }
+        texts.public.extend(self.stacks.iter().map(|stack| stack.label.to_string()));
+        for variable in variables.values_mut() {
+            for key in ["Value", "Default"] {
+                if let Some(value) = variable.get_mut(key) {
+                    texts.mask(value);
+                }
+            }
+        }
+        variables
+    }
+}
+
+impl Texts {
+    /// Adds a declared value. `shown` is the same with a secret wherever its type implies one.
+    fn add(&mut self, declared: &Expr, shown: &Expr) {
+        match shown {
+            Expr::Plain(value) => add_scalars(value, &mut self.public),
+            Expr::Leaf(leaf) if is_secret(leaf) => add_literals(declared, &mut self.secret),
+            Expr::Leaf(_) => add_literals(declared, &mut self.public),
+            Expr::Array(items) => {
+                for (index, item) in items.iter().enumerate() {
+                    self.add(&declared.child(&Segment::Index(index)).unwrap_or_default(), item);
+                }
+            }
+            Expr::Object(members) => {
+                for (name, member) in members {
+                    self.add(&declared.child(&Segment::Key(Arc::clone(name))).unwrap_or_default(), member);
+                }
+            }
+        }
+    }
+
+    fn mask(&self, value: &mut Json) {
+        match value {
+            Json::Null | Json::Bool(_) => {}
+            Json::Array(items) => items.iter_mut().for_each(|item| self.mask(item)),
+            Json::Object(members) => members.values_mut().for_each(|member| self.mask(member)),
+            Json::String(_) | Json::Number(_) => {
+                if self.is_only_secret(&as_text(value)) {
+                    *value = MASK.into();
+                }
+            }
+        }
+    }
+
+    fn is_only_secret(&self, text: &str) -> bool {
+        // The redactor also finds the usual encodings, such as Base64.
+        let mut redactor = Redactor::new();
+        redactor.add(&Secret::new(text.to_owned()));
+        let is_in_secret =
+            |secret: &String| secret.contains(text) || matches!(redactor.redact(secret), Cow::Owned(_));
+        let is_in_public =
+            |public: &String| public == text || text.len() >= SHORTEST_PART && public.contains(text);
+        !text.is_empty() && self.secret.iter().any(is_in_secret) && !self.public.iter().any(is_in_public)
+    }
+}
+
+/// Whether the masked form of a forma hides a leaf.
+fn is_secret(leaf: &ExprLeaf) -> bool {
+    match leaf {
+        ExprLeaf::Secret(_) => true,
+        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
+            parts.iter().any(|part| matches!(part, Part::Secret(_)))
+        }
+        ExprLeaf::Once(inner) => matches!(&**inner, Expr::Leaf(leaf) if is_secret(leaf)),
+        ExprLeaf::Ref(_) | ExprLeaf::KeepPrevious => false,
+    }
+}
+
+/// Adds all that the source spells out in a value.
+fn add_literals(value: &Expr, texts: &mut Vec<String>) {
+    match value {
+        Expr::Plain(value) => add_scalars(value, texts),
+        Expr::Array(items) => items.iter().for_each(|item| add_literals(item, texts)),
+        Expr::Object(members) => members.values().for_each(|member| add_literals(member, texts)),
+        Expr::Leaf(ExprLeaf::Secret(secret)) => add_scalars(secret.expose(), texts),
+        Expr::Leaf(ExprLeaf::Once(inner)) => add_literals(inner, texts),
+        Expr::Leaf(ExprLeaf::Template(parts)) => add_parts(parts, texts),
+        Expr::Leaf(ExprLeaf::Formula(formula, parts)) => {
+            texts.push(formula.program().to_string());
+            add_parts(parts, texts);
+        }
+        Expr::Leaf(ExprLeaf::Ref(_) | ExprLeaf::KeepPrevious) => {}
+    }
+}
+
+fn add_parts(parts: &[Part], texts: &mut Vec<String>) {
+    for part in parts {
+        match part {
+            Part::Text(text) => texts.push(text.to_string()),
+            Part::Secret(secret) => add_scalars(secret.expose(), texts),
+            Part::Ref(_) => {}
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! Values that become secret, or cease to be, and otherwise stay the same.
+//!
+//! The change rule takes a value and its digest for different values. That is wanted where an update follows, which tells
+//! the plugin and conceals the response. It must never cause a replacement.
+
+use super::compare_hinted::Hints;
+use super::create_only::is_fixed;
+use crate::moves::in_clear;
+use formwork_core_model::{
+    InstanceKey, Path, Planned, PlannedLeaf, Schema, Segment, Stored, StoredLeaf, digest_of,
+};
+
+/// Sent properties in which each unchanged value is secret exactly if it is declared so.
+pub fn with_declared_secrecy(sent: &Stored, declared: &Planned, key: &InstanceKey) -> Stored {
+    converted(sent, declared, key, &Path::root(), &|_| true)
+}
+
+/// [`with_declared_secrecy`] for the create-only values alone; `None` if that changes nothing.
+pub fn with_fixed_secrecy(
+    schema: &Schema,
+    sent: &Stored,
+    declared: &Planned,
+    key: &InstanceKey,
+) -> Option<Stored> {
+    if sent.as_plain().is_some() && declared.as_plain().is_some() {
+        return None;
+    }
+    let converted = converted(sent, declared, key, &Path::root(), &|path| is_create_only(schema, path));
+    (converted.comparable() != sent.comparable()).then_some(converted)
+}
+
+/// The paths at which a declaration has a secret, and a value was sent in the clear.
+pub fn newly_secret(sent: &Stored, declared: &Planned) -> Vec<Path> {
+    let mut paths = Vec::new();
+    declared.for_each_leaf(&mut |path, leaf| {
+        if matches!(leaf, PlannedLeaf::Secret(_)) && sent.at(path).and_then(in_clear).is_some() {
+            paths.push(path.clone());
+        }
+    });
+    paths
+}
+
+fn converted(
+    sent: &Stored,
+    declared: &Planned,
+    key: &InstanceKey,
+    path: &Path,
+    is_selected: &dyn Fn(&Path) -> bool,
+) -> Stored {
+    let child = |segment: Segment, sent: Stored| {
+        let Some(declared) = declared.child(&segment) else { return sent };
+        let mut path = path.clone();
+        path.push(segment);
+        converted(&sent, &declared, key, &path, is_selected)
+    };
+    match (sent, declared) {
+        (_, Planned::Leaf(PlannedLeaf::Secret(digest))) if is_selected(path) => {
+            let is_same = in_clear(sent.clone()).is_some_and(|value| digest_of(key, &value) == *digest);
+            if is_same { Stored::Leaf(StoredLeaf::Digest(*digest)) } else { sent.clone() }
+        }
+        (Stored::Leaf(leaf), Planned::Plain(value))
+            if leaf.digest().is_some_and(|digest| digest == digest_of(key, value)) && is_selected(path) =>
+        {
+            Stored::Plain(value.clone())
+        }
+        (Stored::Leaf(_), _) | (_, Planned::Leaf(_)) | (Stored::Plain(_), Planned::Plain(_)) => sent.clone(),
+        _ => {
+            if let Some(members) = sent.members() {
+                let members = members.into_iter();
+                return Stored::object(
+                    members.map(|(name, member)| (name.clone(), child(Segment::Key(name), member))).collect(),
+                );
+            }
+            let items =
+                (0..).map_while(|at| Some(child(Segment::Index(at), sent.child(&Segment::Index(at))?)));
+            let items: Vec<Stored> = items.collect();
+            if items.is_empty() { sent.clone() } else { Stored::array(items) }
+        }
+    }
+}
+
+/// Whether the value at a path is create-only, lies in such a value or contains one.
+fn is_create_only(schema: &Schema, path: &Path) -> bool {
+    let mut keys = path.segments().iter().filter_map(|segment| match segment {
+        Segment::Key(name) => Some(&**name),
+        Segment::Index(_) => None,
+    });
+    let Some(property) = keys.next().and_then(|name| schema.property(name)) else { return false };
+    let Some(mut hints) = Hints::of(property) else { return property.hint.create_only };
+    for name in keys {
+        if hints.hint.create_only {
+            return true;
+        }
+        hints = hints.key(name);
+    }
+    hints.hint.create_only || hints.within.has(&is_fixed)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_core_model::{FieldHint, Kind, PropertySchema};
+    use serde_json::json;
+
+    #[test]
+    fn only_an_unchanged_create_only_value_takes_its_declared_secrecy() {
+        let key = InstanceKey::from_bytes([7; 32]);
+        let open = PropertySchema::new(Kind::Any, "");
+        let fixed =
+            PropertySchema { hint: FieldHint { create_only: true, ..FieldHint::default() }, ..open.clone() };
+        let properties = [("seed".into(), fixed), ("note".into(), open)].into();
+        let schema = Schema { type_name: "T".into(), doc: "".into(), properties };
+        let values = json!({ "seed": ["a", "b"], "note": "n" });
+        let sent = Stored::Plain(values.clone());
+        let marked = |path: Path, value: &str| {
+            let mut declared = Planned::Plain(values.clone());
+            declared.replace_plain(&path, |_| PlannedLeaf::Secret(digest_of(&key, &json!(value))));
+            with_fixed_secrecy(&schema, &sent, &declared, &key)
+        };
+        assert_eq!(marked(Path::of(["note"]), "n"), None);
+        assert_eq!(marked(Path::of(["seed"]).index(1), "other"), None);
+
+        let secret = marked(Path::of(["seed"]).index(1), "b").expect("it is the same value");
+        assert_eq!(secret.masked(), json!({ "seed": ["a", { "no_echo": true }], "note": "n" }));
+        assert_eq!(with_fixed_secrecy(&schema, &secret, &Planned::Plain(values.clone()), &key), Some(sent));
+    }
+}
