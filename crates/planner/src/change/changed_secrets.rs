@@ -46,6 +46,18 @@ pub fn changed_secrets(schema: &Schema, object: &Object, observed: &Stored) -> V
     changes.into_iter().map(change).collect()
 }
 
+/// The paths of the secret attributes of a group's objects that have changed since its last write.
+pub fn changed_inner_secrets(echo: &Stored, observed: &Stored) -> Vec<Path> {
+    let [before, live] = [echo, observed].map(|response| omitted_secrets(response).unwrap_or_default());
+    let mut paths = Vec::new();
+    before.for_each_leaf(&mut |path, leaf| {
+        if live.at(path) != Some(Stored::Leaf(leaf.clone())) {
+            paths.push(path.clone());
+        }
+    });
+    paths
+}
+
 /// Adds the secrets that the provider names.
 fn add_reported(
     report: View<'_, StoredLeaf>,

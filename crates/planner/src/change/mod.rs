@@ -20,7 +20,7 @@ mod unready;
 mod view;
 
 pub use absorb::unabsorbed;
-pub use changed_secrets::changed_secrets;
+pub use changed_secrets::{changed_inner_secrets, changed_secrets};
 pub use compare_hinted::{is_same, is_seen_as};
 pub use declared::{declared_fingerprint, moved_only_as_declared, observed_as_declared};
 pub use drift::drift;

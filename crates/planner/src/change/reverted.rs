@@ -4,10 +4,11 @@
 //! resources. Its schema does not say which, so a change to such an attribute is drift exactly if the provider plans to
 //! undo it.
 
+use super::changed_secrets::changed_inner_secrets;
 use super::declared::{is_empty, observed_as_declared, without_ignored};
 use super::drift::drift;
 use super::rule::is_private;
-use crate::opinion::{Opinion, Question, QuestionKey, QuestionTarget, QuestionValue};
+use crate::opinion::{Opinion, Question, QuestionKey, QuestionTarget, QuestionValue, overlap};
 use formwork_core_model::group::{RESOURCES, inner_path};
 use formwork_core_model::{
     Amend, Amendment, Certainty, DriftedProperty, InstanceKey, Json, Object, PatchOp, Path, Planned,
@@ -26,6 +27,8 @@ pub struct UndeclaredChanges<'a> {
     /// The provider's response to the last write, and the live state, both without the ignored paths.
     before: Json,
     live: Json,
+    /// The changed attributes of a group's objects that are secret, and so in neither state.
+    secrets: Vec<Path>,
 }
 
 impl<'a> UndeclaredChanges<'a> {
@@ -48,19 +51,29 @@ impl<'a> UndeclaredChanges<'a> {
             })
             .map(|(name, _)| Arc::clone(name))
             .collect();
-        (!names.is_empty()).then_some(Self { object, is_group: false, names, before, live })
+        (!names.is_empty()).then_some(Self {
+            object,
+            is_group: false,
+            names,
+            before,
+            live,
+            secrets: Vec::new(),
+        })
     }
 
     /// The objects of a group that have changed. After a run that did not finish, such changes may be its own.
     pub fn of_group(object: &'a Object, observed: &Stored) -> Option<Self> {
         let [before, live] = states(object, observed)?;
         let objects = before[RESOURCES].as_object().filter(|_| object.certainty == Certainty::Certain)?;
+        let secrets = changed_inner_secrets(&object.echo, observed);
         let is_changed = |address: &&String| {
+            let path = Path::of([RESOURCES, address.as_str()]);
             live[RESOURCES].get(address.as_str()).is_none()
-                || differs(&before, &live, &Path::of([RESOURCES, address.as_str()]))
+                || differs(&before, &live, &path)
+                || secrets.iter().any(|secret| path.contains(secret))
         };
         let names: Vec<Arc<str>> = objects.keys().filter(is_changed).map(|it| it.as_str().into()).collect();
-        (!names.is_empty()).then_some(Self { object, is_group: true, names, before, live })
+        (!names.is_empty()).then_some(Self { object, is_group: true, names, before, live, secrets })
     }
 
     /// The question whether applying a row's last declaration again would change its object.
@@ -126,7 +139,9 @@ impl<'a> UndeclaredChanges<'a> {
         if self.is_group {
             let is_gone = self.live[RESOURCES].get(name).is_none();
             return inner_path(path).is_some_and(|(address, _)| address == name)
-                && (is_gone || differs(&self.before, &self.live, path));
+                && (is_gone
+                    || differs(&self.before, &self.live, path)
+                    || self.secrets.iter().any(|secret| overlap(secret, path)));
         }
         matches!(path.segments().first(), Some(Segment::Key(first)) if **first == *name)
             && differs(&self.before, &self.live, path)
@@ -182,7 +197,8 @@ fn without(value: &Json, is_dropped: fn(&Json) -> bool) -> Json {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_core_model::{DeletionPolicy, Kind, PropertySchema, TargetRev};
+    use crate::opinion::ProviderChange;
+    use formwork_core_model::{DeletionPolicy, Kind, OMITTED_SECRETS, PropertySchema, TargetRev, digest_of};
     use serde_json::json;
 
     /// The edits for a patch that sets `path` to `after`, where `None` stands for a computed value.
@@ -222,6 +238,36 @@ mod tests {
         assert_eq!(days(none(), none(), json!({ "days": 1 }), zero()), none(), "it was not changed");
         assert_eq!(days(none(), json!({ "days": 0 }), none(), zero()), none(), "the source asks for it");
         assert_eq!(days(json!({ "lifecycle": ["days"] }), none(), none(), zero()), none(), "it was ignored");
+    }
+
+    #[test]
+    fn a_secret_attribute_inside_a_group_can_drift() {
+        let key = InstanceKey::from_bytes([7; 32]);
+        let path = Path::of([RESOURCES, "parameter.this", "value"]);
+        let response = |value: &str| {
+            let stand_ins = json!({ RESOURCES: { "parameter.this": { "value": value } } });
+            let mut response =
+                Stored::Plain(json!({ RESOURCES: { "parameter.this": {} }, OMITTED_SECRETS: stand_ins }));
+            let stand_in = Path::of([OMITTED_SECRETS]).join(&path);
+            response.replace_plain(&stand_in, |value| StoredLeaf::Digest(digest_of(&key, &value)));
+            response
+        };
+        let object = Object {
+            native_id: "id".into(),
+            type_name: "T".into(),
+            target: TargetRev::default(),
+            deletion_policy: DeletionPolicy::Delete,
+            sent: Stored::empty_object(),
+            echo: response("applied"),
+            observed: None,
+            drifted_since: None,
+            kept_marks: std::collections::BTreeMap::new(),
+            certainty: Certainty::Certain,
+        };
+        let change = ProviderChange { path: path.clone(), secret: true, ..ProviderChange::default() };
+        let opinion = Opinion { changes: vec![change], ..Opinion::default() };
+        let found = UndeclaredChanges::of_group(&object, &response("by hand")).expect("it has changed");
+        assert_eq!(found.reverted_in(&opinion), [Arc::from("parameter.this")]);
     }
 
     #[test]

@@ -385,7 +385,7 @@ impl Runner {
                 return ProgressResult::success(
                     operation,
                     id.clone(),
-                    record.stored.properties(&self.0.providers, false),
+                    record.stored.response(&self.0.providers),
                 );
             }
             (Some(Err(message)), _) => message.as_str(),

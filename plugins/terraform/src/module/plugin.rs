@@ -192,7 +192,11 @@ impl ResourcePlugin for Runner {
         let ReadRequest { resource_type, native_id, redact_sensitive, .. } = request;
         Ok(match found {
             Ok(stored) => {
-                let mut properties = stored.properties(&self.0.providers, !redact_sensitive);
+                let mut properties = if redact_sensitive {
+                    stored.response(&self.0.providers)
+                } else {
+                    stored.properties(&self.0.providers, true)
+                };
                 // A run that still goes on will save its objects.
                 if let Some(members) = properties.as_object_mut().filter(|it| it.contains_key(UNSAVED))
                     && matches!(self.journal().and_then(|it| it.try_lock(&native_id)), Ok(None))

@@ -12,7 +12,7 @@ use crate::secrets::Secrets;
 use crate::state_file::ProviderConfig;
 use crate::value::properties::Shape;
 use formwork_model::module_call::{OUTPUTS, RESOURCES, SECRET_MARKS, UNSAVED};
-use formwork_model::{Json, canonical, sha256_hex};
+use formwork_model::{Json, OMITTED_SECRETS, canonical, canonical_bytes, sha256_hex};
 use formwork_plugin::Private;
 use formwork_secret::{for_each_text, hex, random_bytes};
 use serde::{Deserialize, Serialize};
@@ -209,18 +209,37 @@ impl Stored {
         all.collect()
     }
 
+    /// The call's redacted properties, with the stand-ins for the attributes that they leave out as secret.
+    pub(super) fn response(&self, providers: &Providers) -> Json {
+        let (mut properties, stand_ins) = self.rendered(providers, false);
+        if !stand_ins.is_null() {
+            properties[OMITTED_SECRETS] = json!({ RESOURCES: stand_ins });
+        }
+        properties
+    }
+
     /// The call's properties. With `reveals`, the secret outputs are among them; the objects' secrets never are.
     pub(super) fn properties(&self, providers: &Providers, reveals: bool) -> Json {
+        self.rendered(providers, reveals).0
+    }
+
+    /// The properties, and the stand-ins for secret attributes by address and name.
+    fn rendered(&self, providers: &Providers, reveals: bool) -> (Json, Json) {
         let (document, secrets) = (self.document(), self.secrets(providers));
         let mut resources = Map::new();
+        let mut stand_ins = Json::Null;
         for object in objects(&document) {
             let mut hidden = BTreeSet::new();
             object.for_each_secret(providers, &mut |name, _| _ = hidden.insert(name.to_owned()));
-            let shown = object.attributes().filter(|(name, value)| {
-                !(is_blank(value) || hidden.contains(*name) || repeats(&secrets, value))
-            });
-            resources
-                .insert(object.address.clone(), shown.map(|(name, value)| (name, value.clone())).collect());
+            let mut shown = Map::new();
+            for (name, value) in object.attributes().filter(|(_, value)| !is_blank(value)) {
+                if hidden.contains(name) || repeats(&secrets, value) {
+                    stand_ins[&object.address][name] = sha256_hex(&canonical_bytes(value)).into();
+                } else {
+                    shown.insert(name.to_owned(), value.clone());
+                }
+            }
+            resources.insert(object.address.clone(), Json::Object(shown));
         }
         let outputs = self.outputs.iter().filter(|(_, output)| reveals || !output.is_secret);
         let marks = self.outputs.iter().filter(|(_, output)| output.is_secret).map(|(name, output)| {
@@ -235,7 +254,7 @@ impl Stored {
         if !doubts.is_empty() {
             properties[UNSAVED] = json!(doubts);
         }
-        properties
+        (properties, stand_ins)
     }
 }
 

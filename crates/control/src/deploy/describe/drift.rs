@@ -7,7 +7,9 @@ use formwork_core_model::{
     PatchOp, Path, Place, Planned, PlannedLeaf, Row, RowId, Segment, Step, Stored, Timestamp, TypeName,
     Unabsorbed, mask,
 };
-use formwork_planner::{IgnoredChanges, changed_secrets, drift, observed_as_declared, unabsorbed};
+use formwork_planner::{
+    IgnoredChanges, changed_inner_secrets, changed_secrets, drift, observed_as_declared, unabsorbed,
+};
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -260,6 +262,7 @@ fn add_secret(open: &mut Vec<DriftedProperty>, path: &Path) {
 /// The differences of some of a group's objects: each attribute that changed, or the whole object if it is gone.
 fn inner_drift(echo: &Stored, live: &Stored, addresses: &[Arc<str>]) -> Vec<DriftChange> {
     let mut changes = Vec::new();
+    let secrets = changed_inner_secrets(echo, live);
     for address in addresses {
         let path = Path::of([RESOURCES, &**address]);
         match [echo, live].map(|it| it.at(&path).map(|it| it.masked())) {
@@ -272,6 +275,11 @@ fn inner_drift(echo: &Stored, live: &Stored, addresses: &[Arc<str>]) -> Vec<Drif
                         is: is.get(name).cloned(),
                     }
                 }));
+                for secret in secrets.iter().filter(|secret| path.contains(secret)) {
+                    // A value that has replaced a secret is treated as secret too.
+                    changes.retain(|change| change.path != *secret);
+                    changes.push(DriftChange { path: secret.clone(), was: Some(mask()), is: Some(mask()) });
+                }
             }
             [was, is] => changes.push(DriftChange { path, was, is }),
         }
