@@ -42,6 +42,7 @@ impl Draft<'_, '_> {
             world: self.world,
             planned_outcomes: &self.planned_outcomes,
             foreseen: &self.consultation.foreseen,
+            marked: &self.consultation.marked,
             values: Values::Planned,
             sources: None,
             stack: node.stack,
