@@ -17,11 +17,11 @@ pub(crate) struct Dialect {
 }
 
 /// The statements that lead from each format to the next. One that was released never changes.
-const MIGRATIONS: [&[&str]; 8] =
-    [FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8];
+const MIGRATIONS: [&[&str]; 9] =
+    [FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9];
 
 /// The newest format this program knows.
-pub(crate) const KNOWN_FORMAT: u32 = 8;
+pub(crate) const KNOWN_FORMAT: u32 = 9;
 
 const META: &str = "CREATE TABLE IF NOT EXISTS meta (key {text} PRIMARY KEY, value {text} NOT NULL)";
 
@@ -105,6 +105,10 @@ const FORMAT_8: &[&str] = &[
      PRIMARY KEY (key, number)){clustered}",
     "CREATE INDEX history_number ON history (number)",
 ];
+
+/// The tables stay as they are. An older program would resume the deletes of any project's interrupted operation, and would
+/// ignore the safeguards and the secrecy that records keep.
+const FORMAT_9: &[&str] = &[];
 
 /// The statements that make the empty tables of a format.
 pub(super) fn creation(format: u32, dialect: Dialect) -> impl Iterator<Item = String> {

@@ -233,11 +233,23 @@ fn a_ledger_of_format_3_is_backed_up_as_it_is_and_restored_whole() {
 }
 
 #[test]
-fn a_ledger_of_format_5_keeps_every_record_and_becomes_format_6() {
+fn a_ledger_of_format_8_keeps_every_record_and_becomes_format_9() {
+    let place = Place::new();
+    drop(place.filled("store"));
+    let before = contents(&place.path("store"));
+    let older = "UPDATE meta SET value = '8' WHERE key = 'format'";
+    rusqlite::Connection::open(place.path("store")).unwrap().execute_batch(older).unwrap();
+    assert_ne!(contents(&place.path("store")), before);
+    drop(place.open("store"));
+    assert_eq!(contents(&place.path("store")), before);
+}
+
+#[test]
+fn a_ledger_of_format_5_keeps_every_record_and_gets_the_newest_format() {
     let place = Place::new();
     drop(place.filled("store"));
     let mut before = contents(&place.path("store"));
-    assert!(before["meta"].contains(&vec![Value::Text("format".into()), Value::Text("8".into())]));
+    assert!(before["meta"].contains(&vec![Value::Text("format".into()), Value::Text("9".into())]));
     let older = "DROP TABLE history; UPDATE meta SET value = '5' WHERE key = 'format'";
     rusqlite::Connection::open(place.path("store")).unwrap().execute_batch(older).unwrap();
     drop(place.open("store"));

@@ -97,11 +97,11 @@ fn a_newer_format_is_refused_and_left_alone() {
     let file = File::new();
     tamper(&file.path(), "UPDATE meta SET value = '99' WHERE key = 'format'");
     let refused = SqliteStore::open(file.path(), &file.options).map(drop);
-    assert!(matches!(refused, Err(StoreError::Newer { found: 99, known: 8 })), "{refused:?}");
+    assert!(matches!(refused, Err(StoreError::Newer { found: 99, known: 9 })), "{refused:?}");
 }
 
 #[tokio::test]
-async fn a_store_of_format_3_opens_whole_and_becomes_format_6() {
+async fn a_store_of_format_3_opens_whole_and_gets_the_newest_format() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("store.db");
     tamper(&path, &migration::format_3("TEXT", " WITHOUT ROWID", "INTEGER PRIMARY KEY"));
@@ -109,7 +109,7 @@ async fn a_store_of_format_3_opens_whole_and_becomes_format_6() {
     let connection = rusqlite::Connection::open(&path).unwrap();
     let format: String =
         connection.query_row("SELECT value FROM meta WHERE key = 'format'", [], |row| row.get(0)).unwrap();
-    assert_eq!(format, "8");
+    assert_eq!(format, "9");
 }
 
 #[tokio::test]
