@@ -1,8 +1,9 @@
 //! The client library's context for this process, which runs one command.
 
+use crate::commands::RollbackPolicy;
 use crate::error::CommandError;
 use crate::{args, built_in, log, ui};
-use formwork_client::context::{Context, Notice, Observer};
+use formwork_client::context::{Context, Notice, Observer, RollbackChoice};
 use formwork_client::error::Overrun;
 use formwork_client::project::Project;
 use formwork_config::{Environment, EvalLimits, LogLevel, name};
@@ -10,7 +11,7 @@ use std::path::Path;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 static CONTEXT: LazyLock<Mutex<Context>> = LazyLock::new(|| {
-    let mut context = Context::new(Arc::new(Terminal));
+    let mut context = Context::new(Arc::new(Terminal(RollbackPolicy::UNCONFIRMED)));
     context.built_in = built_in::plugins;
     context.console = Some(|path| {
         formwork_console::file(Environment::from_process().path(name::CONSOLE_DIR).as_deref(), path)
@@ -36,6 +37,12 @@ pub(crate) fn select_project(path: Option<&Path>, flag: Option<&str>) {
     CONTEXT.lock().unwrap_or_else(PoisonError::into_inner).project = project.map(|found| found.map(Arc::new));
 }
 
+/// Records how the command decides about an interrupted rollback.
+pub(crate) fn set_rollback_policy(policy: RollbackPolicy) {
+    let mut context = CONTEXT.lock().unwrap_or_else(PoisonError::into_inner);
+    *context = context.clone().with_observer(Arc::new(Terminal(policy)));
+}
+
 /// Confines all later evaluations, and sends their events to another observer.
 #[cfg(feature = "mcp")]
 pub(crate) fn confine(confinement: formwork_client::pkl::Confinement, observer: Arc<dyn Observer>) {
@@ -50,7 +57,7 @@ pub(crate) fn context() -> Context {
 }
 
 /// The observer that writes to standard error.
-struct Terminal;
+struct Terminal(RollbackPolicy);
 
 impl Observer for Terminal {
     fn notice(&self, notice: Notice<'_>) {
@@ -59,6 +66,10 @@ impl Observer for Terminal {
 
     fn start_logging(&self, level: LogLevel) {
         log::install(level);
+    }
+
+    fn decide_rollback(&self) -> RollbackChoice {
+        self.0.decide()
     }
 
     /// Reports the error and ends the process, since nothing else can stop the evaluation.

@@ -1,44 +1,76 @@
-//! Listeners for Ctrl-C and termination signals.
+//! The listener for the signals that ask a command to stop.
 
+use std::process::{Command, Stdio};
+use std::sync::LazyLock;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// A stream of Ctrl-C presses.
-pub(crate) struct Interrupts(Option<Signal>);
-
-impl Interrupts {
-    /// Starts listening. Until then, Ctrl-C ends the process as usual.
-    pub(crate) fn new() -> Self {
-        Self(signal(SignalKind::interrupt()).ok())
+/// Whether the process was started with SIGHUP ignored, as `nohup` does. It is read before the first listener replaces
+/// that setting.
+static IGNORES_HANGUP: LazyLock<bool> = LazyLock::new(|| {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    // SIGHUP is the first signal, and so the lowest bit.
+    match mask.and_then(|mask| u128::from_str_radix(mask.trim(), 16).ok()) {
+        Some(mask) => mask & 1 == 1,
+        None => child_survives_hangup(),
     }
+});
 
-    /// Waits for the next press.
-    pub(crate) async fn next(&mut self) {
-        match &mut self.0 {
-            Some(signal) => {
-                signal.recv().await;
-            }
-            None => std::future::pending().await,
-        }
-    }
+/// Finds the setting out on a system without `/proc`: a child inherits it.
+fn child_survives_hangup() -> bool {
+    let mut shell = Command::new("/bin/sh");
+    shell.args(["-c", "kill -s HUP $$"]).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    shell.status().is_ok_and(|status| status.success())
 }
 
-/// A request to stop: SIGINT or SIGTERM.
+/// A signal that asks a command to stop.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum StopSignal {
+    /// Ctrl-C.
+    Interrupt,
+    /// SIGTERM.
+    Terminate,
+    /// SIGHUP.
+    Hangup,
+}
+
+/// A request to stop: SIGINT, SIGTERM, or SIGHUP unless that is ignored.
 pub(crate) struct StopRequest {
-    interrupt: Interrupts,
-    terminate: Interrupts,
+    interrupt: Option<Signal>,
+    terminate: Option<Signal>,
+    hangup: Option<Signal>,
 }
 
 impl StopRequest {
-    /// Begins to listen; until then either signal ends the process.
+    /// Begins to listen; until then each signal ends the process.
     pub(crate) fn listen() -> Self {
-        Self { interrupt: Interrupts::new(), terminate: Interrupts(signal(SignalKind::terminate()).ok()) }
+        Self {
+            interrupt: signal(SignalKind::interrupt()).ok(),
+            terminate: signal(SignalKind::terminate()).ok(),
+            hangup: if *IGNORES_HANGUP { None } else { signal(SignalKind::hangup()).ok() },
+        }
     }
 
-    /// Waits for it.
-    pub(crate) async fn wait(&mut self) {
+    /// Waits for the next signal.
+    pub(crate) async fn next(&mut self) -> StopSignal {
         tokio::select! {
-            () = self.interrupt.next() => {}
-            () = self.terminate.next() => {}
+            () = received(self.interrupt.as_mut()) => StopSignal::Interrupt,
+            () = received(self.terminate.as_mut()) => StopSignal::Terminate,
+            () = received(self.hangup.as_mut()) => StopSignal::Hangup,
         }
+    }
+
+    /// Waits for any of the signals.
+    pub(crate) async fn wait(&mut self) {
+        self.next().await;
+    }
+}
+
+async fn received(signal: Option<&mut Signal>) {
+    match signal {
+        Some(signal) => {
+            signal.recv().await;
+        }
+        None => std::future::pending().await,
     }
 }

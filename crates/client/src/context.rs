@@ -1,6 +1,6 @@
 //! The link between the library and the program that uses it: the program's choices, and the events that it receives.
 
-use crate::error::{Overrun, ProjectError};
+use crate::error::{Overrun, ProjectError, SessionError};
 use crate::named_state::NamedState;
 use crate::project_file::Project;
 use formwork_api::PluginSchema;
@@ -13,6 +13,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
+
+pub use formwork_control::RollbackDelete;
 
 /// The result of a large asynchronous function. The box keeps its code in this crate, so it is compiled only once.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
@@ -120,6 +122,22 @@ pub trait Observer: Send + Sync {
     /// Is called at most once for an evaluation that is far past a limit and cannot be interrupted, such as one that is
     /// blocked in a read. Only ending the process stops it. If this returns, the evaluation continues unwatched.
     fn overrun(&self, _overrun: Overrun) {}
+
+    /// Decides about the deletes of the last [`Notice::PendingRollback`]. It may block to ask the user.
+    fn decide_rollback(&self) -> RollbackChoice {
+        RollbackChoice::Postpone
+    }
+}
+
+/// The fate of the objects that an interrupted operation's rollback would delete.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RollbackChoice {
+    /// The rollback deletes them.
+    Delete,
+    /// The operation ends, and they stay in the state.
+    Keep,
+    /// The operation stays interrupted, for a later command to decide.
+    Postpone,
 }
 
 /// Information for the user that is not a call's result.
@@ -133,6 +151,22 @@ pub enum Notice<'a> {
     Waiting(&'a str),
     /// The recovered operation with this id has ended.
     Recovered(&'a str),
+    /// A recovered operation has ended without doing all that it planned.
+    RecoveredAsFailed {
+        /// Its id.
+        operation: &'a str,
+        /// The message of its failure.
+        reason: &'a str,
+    },
+    /// An interrupted operation is not resumed, for this reason.
+    LeftInterrupted(&'a SessionError),
+    /// An interrupted operation is due to roll back.
+    PendingRollback {
+        /// Its id.
+        operation: &'a str,
+        /// The objects that the rollback would delete.
+        deletes: &'a [RollbackDelete],
+    },
     /// This process has taken over the interrupted operation with this id, only to end it as canceled.
     Settling(&'a str),
     /// The session cannot end yet, because this process is still running an operation.

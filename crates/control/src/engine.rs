@@ -1,9 +1,9 @@
 //! The parts of the engine that use cases may call. Neither handle can start an operation: only
 //! [`Starter::start`](crate::deploy::Starter::start) can.
 
-use formwork_core_model::{Observation, OperationId, OwnerId, RowId};
-use formwork_engine::{CancelOutcome, Engine, ObserveRequest, OperationHandle};
-use formwork_store_core::StoreError;
+use formwork_core_model::{Observation, OperationId, OwnerId, Plan, RowId};
+use formwork_engine::{CancelOutcome, Engine, ObserveRequest, OperationHandle, PendingUndo, Resumption};
+use formwork_store_core::{OpenOperation, StoreError};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,12 +29,30 @@ impl RunningOperations {
         self.0.cancel(id, force).await
     }
 
-    pub(crate) async fn recover_among(
+    pub(crate) async fn recover(
         &self,
-        only: Option<&[OperationId]>,
         is_dead: &(dyn Fn(&OwnerId) -> bool + Send + Sync),
     ) -> Result<Vec<OperationHandle>, StoreError> {
-        self.0.recover_among(only, is_dead).await
+        self.0.recover(is_dead).await
+    }
+
+    pub(crate) async fn interrupted(&self) -> Result<Vec<OpenOperation>, StoreError> {
+        self.0.interrupted().await
+    }
+
+    pub(crate) async fn pending_undos(
+        &self,
+        id: &OperationId,
+    ) -> Result<Option<(Arc<Plan>, Vec<PendingUndo>)>, StoreError> {
+        self.0.pending_undos(id).await
+    }
+
+    pub(crate) async fn resume(
+        &self,
+        id: &OperationId,
+        resumption: Resumption,
+    ) -> Result<Option<OperationHandle>, StoreError> {
+        self.0.resume(id, resumption).await
     }
 
     pub(crate) async fn shutdown(&self, grace: Duration) {

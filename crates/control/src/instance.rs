@@ -3,8 +3,10 @@
 
 use crate::ControlError;
 use crate::engine::RunningOperations;
+use crate::interrupted::{InterruptedOperation, PendingRollback};
 use crate::services::Services;
 use formwork_core_model::{InstanceKey, Json, OperationId, OwnerId, WireCode};
+use formwork_engine::{OperationHandle, Resumption};
 use formwork_secret::KeyId;
 use formwork_store_core::{
     DomainTx, InstanceRecord, Reader, Record as _, Store, StoredObject, UnreadableRecord,
@@ -49,24 +51,57 @@ impl Instance {
         &'a self,
         is_dead: &'a (dyn Fn(&OwnerId) -> bool + Send + Sync),
     ) -> BoxFuture<'a, Result<Vec<OperationId>, ControlError>> {
-        self.recover_among(None, is_dead)
-    }
-
-    /// [`recover`](Self::recover), limited to the operations in `only` if that is given.
-    ///
-    /// # Errors
-    /// The same.
-    pub fn recover_among<'a>(
-        &'a self,
-        only: Option<&'a [OperationId]>,
-        is_dead: &'a (dyn Fn(&OwnerId) -> bool + Send + Sync),
-    ) -> BoxFuture<'a, Result<Vec<OperationId>, ControlError>> {
         Box::pin(async move {
             // A server that outlived a rotation of the key could not decrypt what it takes over.
             claim(&*self.store, &self.key).await?;
-            let handles = self.runs.recover_among(only, is_dead).await?;
+            let handles = self.runs.recover(is_dead).await?;
             Ok(handles.iter().map(|handle| handle.id().clone()).collect())
         })
+    }
+
+    /// The unfinished operations that no process runs, oldest first.
+    ///
+    /// # Errors
+    /// The store fails. An operation whose records can't be read is logged and left out.
+    pub fn interrupted(&self) -> BoxFuture<'_, Result<Vec<InterruptedOperation>, ControlError>> {
+        Box::pin(async move {
+            let mut interrupted = Vec::new();
+            for open in self.runs.interrupted().await? {
+                match open.record {
+                    Ok(record) => interrupted.push(InterruptedOperation::load(&*self.reader, record).await?),
+                    Err(error) => {
+                        tracing::error!(operation = %open.id, %error, "an operation can't be recovered")
+                    }
+                }
+            }
+            Ok(interrupted)
+        })
+    }
+
+    /// The deletes that the rollback of an interrupted operation has yet to make; none if no rollback is due.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn pending_rollback<'a>(
+        &'a self,
+        id: &'a OperationId,
+    ) -> BoxFuture<'a, Result<PendingRollback, ControlError>> {
+        Box::pin(async move {
+            let pending = self.runs.pending_undos(id).await?;
+            Ok(pending.map(|(plan, undos)| PendingRollback::of(&plan, undos)).unwrap_or_default())
+        })
+    }
+
+    /// Resumes one interrupted operation. Returns `None` if another process was first, or it can't be read.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn resume<'a>(
+        &'a self,
+        id: &'a OperationId,
+        resumption: Resumption,
+    ) -> BoxFuture<'a, Result<Option<OperationHandle>, ControlError>> {
+        Box::pin(async move { Ok(self.runs.resume(id, resumption).await?) })
     }
 
     /// Shuts the engine down. No new work starts, calls in flight have `grace` to finish, and the rest is left for

@@ -55,6 +55,7 @@ mod host_access;
 mod ids;
 mod input;
 mod instance;
+mod interrupted;
 mod inventory;
 mod objects;
 mod operations;
@@ -112,6 +113,7 @@ pub use history::{Blame, BlameQuery, BlamedProperty, History, HistoryFilter, Pro
 pub use host_access::{HostAccess, HostVariables};
 pub use input::{JsonMap, Parameters, TemplateInput};
 pub use instance::{Instance, key_of_store, with_inheritance};
+pub use interrupted::{InterruptedOperation, PendingRollback, RollbackDelete};
 pub use inventory::{
     DriftReports, ExtractForma, ExtractFormat, ExtractTerraform, ExtractedForma, Extractor, FormaEdge,
     FormaEdgeKind, FormaGraph, FormaGraphs, FormaNode, FormationDrift, Inventory, InventoryPolicy,

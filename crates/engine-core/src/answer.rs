@@ -229,7 +229,10 @@ impl Operation {
             Answer::Failure { failure, .. } if kind != IntentKind::Create && failure.code == NOT_READY => {
                 self.settle(now, key, Outcome::Uncertain { failure });
             }
-            Answer::Failure { code: Code::NotFound, failure, .. } if kind == IntentKind::Update => {
+            // After a poll by token, it may be the call that is not found, and not the object.
+            Answer::Failure { code: Code::NotFound, failure, .. }
+                if kind == IntentKind::Update || self.polls_by_token(key) =>
+            {
                 self.doubt(now, key, failure, true);
             }
             answer => self.conclude(now, key, answer),

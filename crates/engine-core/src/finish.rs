@@ -21,6 +21,7 @@ impl Operation {
             return false;
         }
         let (status, failure) = self.verdict();
+        let failure = failure.map(|failure| self.mention_kept(failure));
         self.record(now, Entry::Finished { status, failure: failure.clone() });
         let ended = match status {
             OperationStatus::Succeeded => EventStatus::Succeeded,
@@ -33,6 +34,9 @@ impl Operation {
     }
 
     fn verdict(&self) -> (OperationStatus, Option<Failure>) {
+        if let Some(failure) = self.withheld_failure() {
+            return (OperationStatus::Failed, Some(failure));
+        }
         match &self.facts.first_failure {
             Some(_) if self.restored => (OperationStatus::Failed, Some(crate::restored::not_continued())),
             Some(FirstFailure::Cancel) => (OperationStatus::Failed, Some(canceled())),

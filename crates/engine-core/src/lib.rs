@@ -43,6 +43,7 @@ mod unknown_outcome;
 mod unready;
 mod unremoved;
 mod waiting;
+mod withholding;
 
 pub use answer::NOT_READY;
 pub use batch::{
@@ -62,6 +63,7 @@ pub use provider::{AskAnswer, AskCall, is_in_scope};
 pub use spec::{Opening, OperationSpec, ReplayError};
 pub use step_properties::{select, shown_by};
 pub use waiting::{Waiting, WaitsFor};
+pub use withholding::PendingUndo;
 
 #[cfg(test)]
 mod classify_tests;

@@ -7,6 +7,7 @@ use crate::fold::fold;
 use crate::live::{Live, State};
 use crate::rollback::Rollback;
 use crate::schedule::{Consequence, Layout, Schedule, StepState};
+use crate::withholding::Withholding;
 use crate::{Act, Batch, Input, Limits, Opening, OperationSpec, ReplayError, Timer, TimerKey, TypeLimits};
 use formwork_core_model::{
     ActorId, Entry, EventStatus, Failure, InstanceKey, IntentKind, JOURNAL_VERSION, JournalEntry, NativeId,
@@ -65,6 +66,8 @@ pub struct Operation {
     refused: FxHashMap<RowId, Failure>,
     /// Whether it comes from a backup, and so may only read.
     pub(crate) restored: bool,
+    /// Set if it was resumed for a user who has not confirmed its plan.
+    pub(crate) withholding: Option<Withholding>,
     pub(crate) out: Draft,
     stacks: FxHashSet<StackId>,
 }
@@ -122,6 +125,7 @@ impl Operation {
             undoing: Rollback::default(),
             bystanders: BystanderCheck::default(),
             restored: false,
+            withholding: None,
             out: Draft::default(),
             stacks: spec.plan.stacks.iter().map(|stack| stack.id.clone()).collect(),
             plan: spec.plan,
@@ -277,6 +281,11 @@ impl Operation {
                 if self.caller_died {
                     self.cut_off(now, key);
                 }
+                if self.polls_by_token(key)
+                    && let Some(intent) = self.intent(key).cloned()
+                {
+                    return self.resume_polling(now, key, &intent, intent.token.to_string());
+                }
                 let failure = Failure::new(
                     formwork_core_model::WireCode::OutcomeUnknown,
                     "The process exited before the provider responded.",
@@ -342,7 +351,10 @@ impl Operation {
             self.begin(now, step);
             return true;
         }
-        self.advance_undo(now) || self.finish_if_done(now) || self.fail_stuck_step(now)
+        self.advance_undo(now)
+            || self.finish_if_done(now)
+            || self.cancel_if_parked(now)
+            || self.fail_stuck_step(now)
     }
 
     /// Fails a step that can never start, so that an inconsistent plan does not hang.

@@ -15,6 +15,11 @@ use std::sync::Arc;
 impl Operation {
     pub(crate) fn on_read(&mut self, now: Timestamp, step: StepId, answer: ReadAnswer) {
         let key = Key::forward(step);
+        for key in [key, Key { step, undo: true }] {
+            if matches!(self.state(key), Some(State::Reviewing)) && self.is_withheld_delete(key) {
+                return self.on_withheld_delete_read(now, key, &answer);
+            }
+        }
         if matches!(self.state(key), Some(State::Reviewing)) {
             if crate::restored::deletes(self.kind(key)) {
                 return self.on_delete_reviewed(now, key, &answer);

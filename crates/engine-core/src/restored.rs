@@ -21,12 +21,13 @@ impl Operation {
     pub(crate) fn inspect(&mut self, now: Timestamp, key: Key) {
         let Some(intent) = self.intent(key) else { return };
         let attempt = Attempt { step: key.step, kind: intent.kind, number: intent.attempt };
+        let read = if deletes(intent.kind) { self.read_of_deleted(now, key) } else { None };
         let failure = Failure::new(
             WireCode::Canceled,
             "The ledger was restored from a backup taken before this step ended.",
         );
         self.record(now, Entry::Ambiguous { attempt, resolve_at: now, failure });
-        match self.read_of_deleted(now, key) {
+        match read {
             Some(read) => {
                 self.set_live(now, key, State::Reviewing);
                 self.out.then.push(Act::Read(read));
@@ -35,9 +36,9 @@ impl Operation {
         }
     }
 
-    /// The read that shows whether a step's delete took place; `None` for any other step.
-    fn read_of_deleted(&self, now: Timestamp, key: Key) -> Option<ReadCall> {
-        let intent = self.intent(key).filter(|intent| deletes(intent.kind))?;
+    /// The read that shows whether a step's delete took place; `None` if its type cannot be read.
+    pub(crate) fn read_of_deleted(&self, now: Timestamp, key: Key) -> Option<ReadCall> {
+        let intent = self.intent(key)?;
         let capabilities = self.called_capabilities(key).filter(|capabilities| capabilities.read)?;
         let row = self.row_of(key.step)?;
         let mut objects = row.current.iter().chain(&row.deposed);

@@ -260,7 +260,7 @@ impl Operation {
             self.settle(now, key, outcome);
             return;
         }
-        if let Some(failure) = self.why_held(step) {
+        if let Some(failure) = self.withhold_undo(step).or_else(|| self.why_held(step)) {
             self.settle(now, key, Outcome::Skipped { failure });
             return;
         }

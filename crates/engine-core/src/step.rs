@@ -65,6 +65,7 @@ impl Operation {
                 self.read_data(now, step);
             }
             Action::NoOp => self.settle(now, key, Outcome::NoOp),
+            Action::Forget if self.is_withheld(key) => self.withhold(now, key),
             Action::Forget => self.settle(now, key, Outcome::Forgotten),
             Action::Rename { .. } => self.settle(now, key, Outcome::Recorded { object: None }),
             Action::Adopt { native_id } => self.adopt(now, step, native_id),
@@ -449,6 +450,9 @@ impl Operation {
     pub(crate) fn request_permit(&mut self, now: Timestamp, key: Key, pending_call: PendingCall) {
         if self.restored {
             return self.issue(now, key, pending_call);
+        }
+        if self.is_withheld(key) {
+            return self.withhold(now, key);
         }
         let Some(step) = self.step(key.step) else { return };
         let act =

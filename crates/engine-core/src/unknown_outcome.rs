@@ -32,6 +32,7 @@ impl Operation {
         let soon = self.next_attempt(now, key, &failure);
         let resolve_at = match intent.kind {
             _ if again => soon,
+            _ if !answered && self.is_withheld_delete(key) => now,
             IntentKind::Create if findable(intent) && track.doubts < self.limits.lookups => landed,
             IntentKind::Update if !answered && self.can_review(key) => landed,
             // The outcome cannot be determined. Still wait until the call can no longer take effect, so that
@@ -65,7 +66,7 @@ impl Operation {
     /// Whether to repeat the call in order to learn its outcome.
     fn repeats(&self, key: Key, intent: &OpenIntent) -> bool {
         let wanted = is_create_or_update(intent) || !self.is_stopped(key);
-        wanted && self.may_repeat(key, intent) && self.may_try_again(key)
+        wanted && !self.is_withheld(key) && self.may_repeat(key, intent) && self.may_try_again(key)
     }
 
     /// Whether a call with an unknown outcome is safe to repeat: it has a token or is idempotent, and its
@@ -124,7 +125,7 @@ impl Operation {
             self.find(now, key, State::Finding);
         } else if self.can_review(key) {
             self.review(now, key);
-        } else {
+        } else if !self.review_withheld_delete(now, key) {
             let failure = self.last_failure(key);
             self.end_in_doubt(now, key, failure);
         }
@@ -368,7 +369,13 @@ impl Operation {
         }
     }
 
-    fn resume_polling(&mut self, now: Timestamp, key: Key, intent: &OpenIntent, request_id: String) {
+    pub(crate) fn resume_polling(
+        &mut self,
+        now: Timestamp,
+        key: Key,
+        intent: &OpenIntent,
+        request_id: String,
+    ) {
         let attempt = Attempt { step: key.step, kind: intent.kind, number: intent.attempt };
         let deadline = now.plus(self.poll_limit(key));
         let native_id = intent.native_id.clone();

@@ -7,19 +7,19 @@ use crate::lease::Lease;
 use crate::observe::Observer;
 use crate::owners::{Asker, OwnerSearch, Reach};
 use crate::rate::Rates;
-use crate::recovery::{LoadError, load};
+use crate::recovery::{LoadError, load, replay};
 use crate::shared::{RunPermit, Shared};
 use crate::slots::{StoredSlots, seal_all};
 use crate::supervisor::supervise;
 use crate::{
     BeginError, BeginRequest, CancelOutcome, Clock, Endpoint, EngineOptions, Hooks, Misplaced,
-    ObserveRequest, OperationHandle, Registry, ScopeRecord, Share, Standing,
+    ObserveRequest, OperationHandle, Registry, Resumption, ScopeRecord, Share, Standing,
 };
 use formwork_core_model::{
     ActorId, Entry, Failure, InstanceKey, NativeId, Observation, OperationId, OperationRecord,
     OperationStatus, OwnerId, Plan, ProjectId, Row, RowId, StepId, TargetName, TargetRev,
 };
-use formwork_engine_core::{Input, Operation, OperationSpec};
+use formwork_engine_core::{Input, Operation, OperationSpec, PendingUndo};
 use formwork_plugin::{CallContext, Scope};
 use formwork_secret::random_bytes;
 use formwork_store_core::{
@@ -84,45 +84,94 @@ impl Engine {
         self: &'a Arc<Self>,
         is_dead: &'a (dyn Fn(&OwnerId) -> bool + Send + Sync),
     ) -> BoxFuture<'a, Result<Vec<OperationHandle>, StoreError>> {
-        self.recover_among(None, is_dead)
-    }
-
-    /// [`recover`](Self::recover), limited to the operations in `only` if that is given.
-    ///
-    /// # Errors
-    /// The same.
-    pub fn recover_among<'a>(
-        self: &'a Arc<Self>,
-        only: Option<&'a [OperationId]>,
-        is_dead: &'a (dyn Fn(&OwnerId) -> bool + Send + Sync),
-    ) -> BoxFuture<'a, Result<Vec<OperationHandle>, StoreError>> {
         Box::pin(async move {
             let mut recovered = Vec::new();
-            for OpenOperation { id, holder, .. } in self.shared.store.reader().open_operations().await? {
-                let is_wanted = only.is_none_or(|only| only.contains(&id));
-                if !is_wanted || self.shared.has_permit(&id) || self.shared.is_stopping() {
-                    continue;
+            for open in self.shared.store.reader().open_operations().await? {
+                let is_dead = open.holder.as_ref().is_some_and(|holder| is_dead(&holder.owner));
+                if self.is_interrupted(&open, is_dead) {
+                    recovered.extend(self.recover_one(&open, is_dead, Resumption::Whole).await?);
                 }
-                let dead = match &holder {
-                    Some(holder) if holder.owner == self.shared.options.owner || is_dead(&holder.owner) => {
-                        Some(&holder.owner)
-                    }
-                    Some(LeaseHolder { expires_at, .. }) if *expires_at > self.shared.clock.now() => continue,
-                    Some(_) | None => None,
-                };
-                recovered.extend(self.recover_one(&id, dead).await?);
             }
             Ok(recovered)
         })
     }
 
+    /// The unfinished operations that no process runs, oldest first.
+    ///
+    /// # Errors
+    /// The operations cannot be listed.
+    pub fn interrupted(&self) -> BoxFuture<'_, Result<Vec<OpenOperation>, StoreError>> {
+        Box::pin(async move {
+            let mut open = self.shared.store.reader().open_operations().await?;
+            open.retain(|open| self.is_interrupted(open, false));
+            Ok(open)
+        })
+    }
+
+    /// Takes over one of the [interrupted](Self::interrupted) operations. Returns `None` if it is not among them, or
+    /// cannot be read.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn resume<'a>(
+        &'a self,
+        id: &'a OperationId,
+        resumption: Resumption,
+    ) -> BoxFuture<'a, Result<Option<OperationHandle>, StoreError>> {
+        Box::pin(async move {
+            match self.interrupted().await?.iter().find(|open| open.id == *id) {
+                Some(open) => self.recover_one(open, false, resumption).await,
+                None => Ok(None),
+            }
+        })
+    }
+
+    /// The plan of an interrupted operation, and the deletes that its rollback has yet to make. `None` if the operation
+    /// cannot be read, or is canceled by force.
+    ///
+    /// # Errors
+    /// The store fails.
+    #[expect(clippy::type_complexity, reason = "a pair in a boxed future")]
+    pub fn pending_undos<'a>(
+        &'a self,
+        id: &'a OperationId,
+    ) -> BoxFuture<'a, Result<Option<(Arc<Plan>, Vec<PendingUndo>)>, StoreError>> {
+        Box::pin(async move {
+            let cancel = self.shared.store.reader().cancel_request(id).await?;
+            if cancel == Some(true) {
+                return Ok(None);
+            }
+            let operation = match replay(&self.shared, id).await {
+                Ok(replayed) => replayed.operation,
+                Err(LoadError::Store(error)) => return Err(error),
+                Err(LoadError::Unreadable { .. }) => return Ok(None),
+            };
+            Ok(Some((Arc::clone(operation.plan()), operation.pending_undos(cancel.is_some()))))
+        })
+    }
+
+    /// Whether this process may take an operation over. `is_dead` says that its holder is known to be dead.
+    fn is_interrupted(&self, open: &OpenOperation, is_dead: bool) -> bool {
+        if self.shared.has_permit(&open.id) || self.shared.is_stopping() {
+            return false;
+        }
+        let Some(holder) = &open.holder else { return true };
+        is_dead || holder.owner == self.shared.options.owner || self.is_gone(holder)
+    }
+
     async fn recover_one(
         &self,
-        id: &OperationId,
-        dead: Option<&OwnerId>,
+        open: &OpenOperation,
+        is_dead: bool,
+        resumption: Resumption,
     ) -> Result<Option<OperationHandle>, StoreError> {
         let shared = &self.shared;
         let options = &self.shared.options;
+        let id = &open.id;
+        let owner = open.holder.as_ref().map(|holder| &holder.owner);
+        let dead = owner.filter(|owner| {
+            is_dead || **owner == options.owner || self.is_neighbour_running(owner) == Some(false)
+        });
         let asked_at = shared.clock.now();
         let taken = match shared.store.take_over(id, &options.owner, dead, options.lease_millis).await {
             Err(error @ (StoreError::Unreadable { .. } | StoreError::Newer { .. })) => {
@@ -137,10 +186,10 @@ impl Engine {
             Some(_) => PreviousOwner::Dead,
             None => PreviousOwner::Expired,
         };
-        match load(shared, id, guard, asked_at, previous_owner).await {
+        match load(shared, id, guard, asked_at, previous_owner, &resumption).await {
             Ok((driver, plan)) => {
                 tracing::info!(operation = %id, "recovered");
-                Ok(Some(spawn(shared, RunPermit::force(shared, id.clone()), plan, driver)))
+                Ok(Some(spawn(shared, RunPermit::force(shared, id.clone()), plan, driver, resumption)))
             }
             Err(LoadError::Store(error)) => Err(error),
             Err(error) => {
@@ -167,17 +216,21 @@ impl Engine {
 
     /// Whether the holder of a lease still runs its operation. If not, the operation waits to be recovered.
     pub fn is_alive(&self, holder: &LeaseHolder) -> bool {
-        let runs_elsewhere = self.shared.options.shares_store && holder.expires_at > self.shared.clock.now();
-        runs_elsewhere || self.shared.has_permit(&holder.operation)
+        let is_leased = self.shared.options.shares_store && holder.expires_at > self.shared.clock.now();
+        self.shared.has_permit(&holder.operation)
+            || self.is_neighbour_running(&holder.owner).unwrap_or(is_leased)
     }
 
-    /// Whether another process held a lease and is known to be gone: the lease has expired, or this process has
-    /// succeeded it in its data directory.
+    /// Whether another process held a lease and is known to be gone: it was a neighbour and has exited, or else its lease
+    /// has expired. A neighbour that is only suspended keeps its operation.
     pub fn is_gone(&self, holder: &LeaseHolder) -> bool {
-        let own = &self.shared.options.owner;
-        let directory = |owner: &OwnerId| owner.as_str().split_once('/').map(|(it, _)| it.to_owned());
-        let is_succeeded = directory(own).is_some_and(|own| Some(own) == directory(&holder.owner));
-        holder.owner != *own && (is_succeeded || holder.expires_at <= self.shared.clock.now())
+        let is_leased = holder.expires_at > self.shared.clock.now();
+        holder.owner != self.shared.options.owner
+            && !self.is_neighbour_running(&holder.owner).unwrap_or(is_leased)
+    }
+
+    fn is_neighbour_running(&self, owner: &OwnerId) -> Option<bool> {
+        self.shared.options.neighbours.as_ref()?.is_running(owner)
     }
 
     /// Checks decisions about unknown outcomes as [`begin`](Self::begin) does. Nothing is changed or stored.
@@ -505,7 +558,7 @@ async fn begin(
         lease: Lease::keep(&shared, guard, asked_at),
         start_mode: StartMode::Start,
     };
-    Ok(spawn(&shared, run_permit, plan, Driver::new(&shared, parts)))
+    Ok(spawn(&shared, run_permit, plan, Driver::new(&shared, parts), Resumption::Whole))
 }
 
 /// The guard of an operation that the store has begun, or the reason that it has not.
@@ -525,11 +578,17 @@ fn granted(
 }
 
 /// Runs an operation in its own task, which releases the permit when it ends.
-fn spawn(shared: &Arc<Shared>, run_permit: RunPermit, plan: Arc<Plan>, driver: Driver) -> OperationHandle {
+fn spawn(
+    shared: &Arc<Shared>,
+    run_permit: RunPermit,
+    plan: Arc<Plan>,
+    driver: Driver,
+    resumption: Resumption,
+) -> OperationHandle {
     let id = run_permit.id().clone();
     let (handle, channels) = OperationHandle::new(id.clone(), plan);
     let span = tracing::info_span!("operation", operation = %id);
-    let life = supervise(Arc::clone(shared), id, driver, channels);
+    let life = supervise(Arc::clone(shared), id, driver, channels, resumption);
     let requests = crate::cancel::relay(shared.store.reader(), handle.clone());
     shared.register_task(handle.clone(), || {
         let task = async move {

@@ -1,6 +1,6 @@
 //! The engine's configuration.
 
-use crate::Monitor;
+use crate::{Monitor, Neighbours};
 use formwork_core_model::OwnerId;
 use formwork_engine_core::Limits;
 use std::sync::Arc;
@@ -23,6 +23,8 @@ pub struct EngineOptions {
     /// Whether the store is a database server that other processes use too. Leases are then never longer than
     /// `lease_millis`, so that another process can take over soon, and commits wait for a server that is restarting.
     pub shares_store: bool,
+    /// The processes of the same data directory. Without this, only a lease shows whether its holder still runs.
+    pub neighbours: Option<Arc<dyn Neighbours>>,
 }
 
 impl EngineOptions {
@@ -36,6 +38,7 @@ impl EngineOptions {
             max_operations: 256,
             monitor: None,
             shares_store: false,
+            neighbours: None,
         }
     }
 }

@@ -1,11 +1,13 @@
 //! Rebuilds an operation from its stored plan, rows and journal.
 
+use crate::Resumption;
 use crate::driver::{Driver, DriverParts, PreviousOwner, StartMode};
 use crate::lease::Lease;
 use crate::shared::Shared;
 use crate::slots::{SlotError, StoredSlots, open_all};
 use formwork_core_model::{
-    InputLeaf, InputPart, Inputs, OperationId, Plan, Row, RowId, RowRef, Timestamp, target_stack,
+    InputLeaf, InputPart, Inputs, OperationId, OperationRecord, Plan, Row, RowId, RowRef, Timestamp,
+    target_stack,
 };
 use formwork_engine_core::{Operation, OperationSpec, ReplayError};
 use formwork_store_core::{LeaseGuard, Reader, StoreError};
@@ -49,33 +51,42 @@ pub(crate) enum Unreadable {
     Journal(#[from] ReplayError),
 }
 
-/// Loads an operation that was taken over, and builds the driver that resumes it.
-pub(crate) async fn load(
-    shared: &Arc<Shared>,
-    id: &OperationId,
-    guard: LeaseGuard,
-    asked_at: Timestamp,
-    previous_owner: PreviousOwner,
-) -> Result<(Driver, Arc<Plan>), LoadError> {
-    // Start renewing first, because reading a large plan may take longer than the lease lasts.
-    let lease = Lease::keep(shared, guard, asked_at);
-    let unreadable = |source| LoadError::Unreadable { operation: id.clone(), source };
-    let stored = |error| match error {
-        StoreError::Unreadable { .. } | StoreError::Newer { .. } => unreadable(Unreadable::Record(error)),
-        other => LoadError::Store(other),
-    };
+impl LoadError {
+    fn unreadable(id: &OperationId, source: impl Into<Unreadable>) -> Self {
+        Self::Unreadable { operation: id.clone(), source: source.into() }
+    }
+
+    fn of_store(id: &OperationId, error: StoreError) -> Self {
+        match error {
+            StoreError::Unreadable { .. } | StoreError::Newer { .. } => {
+                Self::unreadable(id, Unreadable::Record(error))
+            }
+            other => Self::Store(other),
+        }
+    }
+}
+
+/// An operation as its journal describes it.
+pub(crate) struct Replayed {
+    record: OperationRecord,
+    pub(crate) operation: Operation,
+    stored_slots: StoredSlots,
+}
+
+/// Rebuilds an operation's state machine. It only reads, and so needs no lease.
+pub(crate) async fn replay(shared: &Shared, id: &OperationId) -> Result<Replayed, LoadError> {
+    let stored = |error| LoadError::of_store(id, error);
     let reader = shared.store.reader();
-    let record =
-        reader.operation(id).await.map_err(stored)?.ok_or_else(|| unreadable(Unreadable::NoRecord))?;
-    let plan = reader.plan(id).await.map_err(stored)?.ok_or_else(|| unreadable(Unreadable::NoPlan))?;
-    let sealed = reader.slots(id).await.map_err(stored)?;
-    let slots = open_all(&shared.key, id, &sealed).map_err(|error| unreadable(error.into()))?;
+    let record = reader.operation(id).await.map_err(stored)?;
+    let record = record.ok_or_else(|| LoadError::unreadable(id, Unreadable::NoRecord))?;
+    let plan = reader.plan(id).await.map_err(stored)?;
+    let plan = plan.ok_or_else(|| LoadError::unreadable(id, Unreadable::NoPlan))?;
     let journal = reader.journal(id).await.map_err(stored)?;
     let rows = rows_of(&*reader, &plan).await.map_err(stored)?;
     let stored_slots = StoredSlots::of(&rows);
     let spec = OperationSpec {
         id: id.clone(),
-        plan: Arc::clone(&plan),
+        plan,
         rows,
         actor: record.actor.clone(),
         // Both are taken from the journal.
@@ -84,10 +95,32 @@ pub(crate) async fn load(
         key: shared.key.clone(),
         limits: shared.options.limits.clone(),
     };
-    let mut operation = Operation::replay(spec, &journal).map_err(|error| unreadable(error.into()))?;
+    let mut operation =
+        Operation::replay(spec, &journal).map_err(|error| LoadError::unreadable(id, error))?;
     if formwork_store_core::is_restored(&record) {
         operation.note_restored();
     }
+    Ok(Replayed { record, operation, stored_slots })
+}
+
+/// Loads an operation that was taken over, and builds the driver that resumes it.
+pub(crate) async fn load(
+    shared: &Arc<Shared>,
+    id: &OperationId,
+    guard: LeaseGuard,
+    asked_at: Timestamp,
+    previous_owner: PreviousOwner,
+    resumption: &Resumption,
+) -> Result<(Driver, Arc<Plan>), LoadError> {
+    // Start renewing first, because reading a large plan may take longer than the lease lasts.
+    let lease = Lease::keep(shared, guard, asked_at);
+    let Replayed { record, mut operation, stored_slots } = replay(shared, id).await?;
+    let sealed = shared.store.reader().slots(id).await.map_err(|error| LoadError::of_store(id, error))?;
+    let slots = open_all(&shared.key, id, &sealed).map_err(|error| LoadError::unreadable(id, error))?;
+    if let Resumption::WithoutDeletes { confirmed_undos } = resumption {
+        operation.withhold_deletes(confirmed_undos.clone());
+    }
+    let plan = Arc::clone(operation.plan());
     let parts = DriverParts {
         id: id.clone(),
         project: record.project,

@@ -1,6 +1,7 @@
 //! Supervises an operation in this process. After a store fault, its driver is dropped and rebuilt from the
 //! journal, with exponential back-off and a limited number of attempts.
 
+use crate::Resumption;
 use crate::driver::{Driver, PreviousOwner, Stop};
 use crate::handle::{Finished, TaskChannels};
 use crate::owners::OUTSIDER;
@@ -20,12 +21,13 @@ const MAX_FAULTS: u32 = 64;
 /// The pauses after consecutive faults.
 const BACKOFF: Backoff = Backoff::from_millis(100, 10_000);
 
-/// Executes an operation until it leaves this process.
+/// Executes an operation until it leaves this process. `resumption` holds for each driver that is rebuilt.
 pub(crate) async fn supervise(
     shared: Arc<Shared>,
     id: OperationId,
     mut driver: Driver,
     mut channels: TaskChannels,
+    resumption: Resumption,
 ) {
     driver.notify_monitor();
     let mut budget = FaultBudget::default();
@@ -58,7 +60,7 @@ pub(crate) async fn supervise(
                 );
             }
         }
-        match reopen(&shared, &id, &mut budget).await {
+        match reopen(&shared, &id, &resumption, &mut budget).await {
             Ok(reopened) => driver = reopened,
             Err(finished) => break finished,
         }
@@ -76,6 +78,7 @@ pub(crate) async fn supervise(
 async fn reopen(
     shared: &Arc<Shared>,
     id: &OperationId,
+    resumption: &Resumption,
     budget: &mut FaultBudget,
 ) -> Result<Driver, Finished> {
     let options = &shared.options;
@@ -94,7 +97,7 @@ async fn reopen(
             shared.store.take_over(id, &options.owner, Some(&options.owner), options.lease_millis).await;
         match taken {
             Ok(TakenOver::Taken(guard)) => {
-                match load(shared, id, guard, asked_at, PreviousOwner::ThisProcess).await {
+                match load(shared, id, guard, asked_at, PreviousOwner::ThisProcess, resumption).await {
                     Ok((driver, _)) => return Ok(driver),
                     Err(LoadError::Store(error)) => {
                         tracing::warn!(%error, "the operation can't be loaded yet");

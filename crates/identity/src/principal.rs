@@ -69,7 +69,7 @@ pub struct Via {
     pub report: Option<Arc<ClientReport>>,
 }
 
-/// Where a request comes from, according to its client. None of it is verified, so no decision may depend on it.
+/// Where a request comes from, according to its client. None of it is verified, so no permission may depend on it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ClientReport {
@@ -88,6 +88,12 @@ pub struct ClientReport {
     /// The name of the coding assistant, if the request came through `formwork mcp`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mcp_client: Option<String>,
+    /// The id in the `formwork.json` of the client's project.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub project: Option<String>,
+    /// The selected environment of that project.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub environment: Option<String>,
 }
 
 /// A flag that all copies of one request's principal share.

@@ -11,7 +11,7 @@ use crate::{
 use async_trait::async_trait;
 use formwork_core_model::{Json, NativeId, OperationErrorCode, TypeName, WireCode};
 use formwork_plugin::{
-    CallContext, CreateRequest, DeleteBlocker, DeleteRequest, ListRequest, ListResult, Operation,
+    CallContext, CallLimits, CreateRequest, DeleteBlocker, DeleteRequest, ListRequest, ListResult, Operation,
     OperationStatus, PluginError, ProgressResult, ReadRequest, ReadResult, ResourcePlugin, UpdateRequest,
 };
 use formwork_store_core::{DomainError, DomainJob, ListQuery, StoreError};
@@ -33,6 +33,11 @@ fn removed(patch: &Json) -> Vec<String> {
 impl ResourcePlugin for Platform {
     fn namespace(&self) -> &'static str {
         NAMESPACE
+    }
+
+    /// A call runs in its caller's process, and ends with it.
+    async fn call_limits(&self, _: &TypeName) -> CallLimits {
+        CallLimits::default().with_orphan_millis(0)
     }
 
     async fn create(

@@ -5,7 +5,7 @@ use axum::http::{HeaderMap, Uri};
 use formwork_api::{MAX_SOURCE_TEXT, SOURCE_HEADER};
 use formwork_control::ClientReport;
 
-/// The report in a request's headers. A malformed one counts as none, since nothing depends on it.
+/// The report in a request's headers. A malformed one counts as none, since no permission depends on it.
 pub(crate) fn read(headers: &HeaderMap) -> Option<ClientReport> {
     let uri: Uri = format!("/?{}", headers.get(SOURCE_HEADER)?.to_str().ok()?).parse().ok()?;
     let values = Query::parse_any(&uri).ok()?;
@@ -19,6 +19,8 @@ pub(crate) fn read(headers: &HeaderMap) -> Option<ClientReport> {
         file: text("file"),
         message: text("message"),
         mcp_client: text("mcp_client"),
+        project: text("project"),
+        environment: text("environment"),
     })
 }
 

@@ -230,8 +230,9 @@ impl<'w, 's> Play<'w, 's> {
         }
         let ran = self.world.finish(started)?;
         if ran.code.is_none() {
-            // It served itself; the next that changes something finishes what was cut off.
+            // It served itself. The next command that changes something ends the operation, unless that is rolling back.
             self.world.run(&TOUCH)?;
+            self.world.run(&["cancel", "--stack", &format!("s{stack}"), "--yes"])?;
         }
         Ok(ran)
     }

@@ -8,7 +8,7 @@ use crate::interrupt::StopRequest;
 use crate::ui::server_name::SERVER;
 use crate::ui::{machine, say};
 use formwork_client::error::SessionError;
-use formwork_client::session::{Holder, Host, current, destination, restored};
+use formwork_client::session::{Holder, Host, current, destination, restored, running_command};
 use formwork_config::Settings;
 use formwork_server::Tls;
 use rustix::process::{Pid, Signal, kill_process};
@@ -82,7 +82,7 @@ pub(super) enum Started {
     Interrupted,
 }
 
-/// Makes this process the agent. If a command with an embedded server holds the data directory, it waits for that to end.
+/// Makes this process the agent. If commands are using the data directory, it waits for them to end.
 pub(super) async fn occupy(
     settings: &Settings,
     listen: Option<&(SocketAddr, Option<Tls>)>,
@@ -93,16 +93,18 @@ pub(super) async fn occupy(
         if let Some(host) = Host::resident(&context(), settings, listen.cloned()).await? {
             return Ok(Started::Here(Box::new(host)));
         }
-        match holder(settings)? {
+        let command = match holder(settings)? {
             Some(holder) if holder.resident => return Ok(Started::Already(holder.pid)),
-            Some(holder) if !has_announced_wait => {
-                has_announced_wait = true;
-                say(format_args!("{SERVER}: waiting for a command (pid {}) to end", holder.pid));
-            }
-            _ => tokio::select! {
-                () = tokio::time::sleep(POLL_INTERVAL) => {}
-                () = stop.wait() => return Ok(Started::Interrupted),
-            },
+            Some(holder) => Some(holder.pid),
+            None => running_command(settings.data_dir.path()),
+        };
+        if !has_announced_wait && let Some(pid) = command {
+            has_announced_wait = true;
+            say(format_args!("{SERVER}: waiting for a command (pid {pid}) to end"));
+        }
+        tokio::select! {
+            () = tokio::time::sleep(POLL_INTERVAL) => {}
+            () = stop.wait() => return Ok(Started::Interrupted),
         }
     }
 }

@@ -9,15 +9,15 @@ use crate::args::{
 };
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::session::Session;
 use crate::session::lock_wait::{self, NEVER, OUTDATED};
+use crate::session::{Session, Stopping};
 use crate::ui::hint;
 use crate::ui::progress::{Ending, Next, Progress};
 use crate::ui::text::{self, shell_word};
 use crate::ui::{json, say};
 use formwork_api::view::{Outcome, decode};
 use formwork_api::{ApiError, Client, DeleteResult, ErrorDetail, HttpMethod, OperationAccepted, StreamItem};
-use formwork_client::session::Planned;
+use formwork_client::session::{Involvement, Planned};
 use formwork_core_model::{OperationStatus, WireCode};
 use formwork_diagnostics::clean;
 use serde_json::{Value, json};
@@ -191,7 +191,17 @@ pub(crate) async fn delete(session: &Session, arguments: &DeleteFormation) -> Re
             .filter(|(_, list)| !list.is_empty()),
     );
     let begun =
-        start(session, (HttpMethod::Delete, &path(&arguments.formation), &query), None, OUTDATED).await?;
+        start(session, (HttpMethod::Delete, &path(&arguments.formation), &query), None, OUTDATED).await;
+    let begun = match begun {
+        // Resuming the interrupted delete has removed the formation.
+        Err(CommandError::Api { error, .. })
+            if error.status == 404 && session.has_resumed_destroy(arguments.formation.get()) =>
+        {
+            json::print(&json!(DeleteResult { success: true, error: None }))?;
+            return Ok(Exit::Done);
+        }
+        begun => begun?,
+    };
     if arguments.no_wait {
         json::print(&begun)?;
         return Ok(Exit::Done);
@@ -229,6 +239,7 @@ pub(crate) async fn watch(session: &Session, operation: &OperationId) -> Result<
 }
 
 /// Shows an operation's events until it ends. Returns an exit code only if the user interrupts and leaves earlier.
+/// `next` is given if this command has started the operation.
 pub(super) async fn follow(
     session: &Session,
     operation: &str,
@@ -255,7 +266,10 @@ async fn follow_with(
 ) -> Result<Option<Exit>, CommandError> {
     progress.set_local(session.address().is_none());
     let mut stream = session.client().follow_operation(operation, 0);
-    let mut interrupts = session.interrupts();
+    let mut stopping = session.listen();
+    // A signal may have come before this operation was followed.
+    stopping.mark_changed();
+    let involvement = if next.is_some() { Involvement::Started } else { Involvement::Found };
     // If the plan cannot be read, progress is shown without a bar.
     if progress.is_live()
         && let Ok(found) = session.client().get_operation(operation).await
@@ -264,7 +278,7 @@ async fn follow_with(
         progress.expect_steps(&plan.steps);
     }
     // Created outside the loop, so that one future watches the whole operation.
-    let mut given_up = std::pin::pin!(session.given_up(operation));
+    let mut given_up = std::pin::pin!(session.attend(operation, involvement));
     loop {
         // This future must outlive the ticks. If each tick dropped it, a connection slower than a tick would never
         // open.
@@ -273,18 +287,22 @@ async fn follow_with(
             tokio::select! {
                 item = &mut coming => break item,
                 error = &mut given_up => return Err(error.into()),
-                () = interrupts.next() => {
-                    let Some(exit) = session.interrupted(operation).await else {
-                        progress.note(CANCELING);
-                        continue;
-                    };
+                Ok(()) = stopping.changed() => {
+                    let how_far = *stopping.borrow_and_update();
                     let program = hint::program();
-                    progress.end(&if session.is_embedded() {
-                        Ending::Interrupted { operation }
-                    } else {
-                        Ending::Detached { operation, program: &program }
-                    });
-                    return Ok(Some(exit));
+                    let ending = match how_far {
+                        Stopping::No => continue,
+                        Stopping::Canceling => {
+                            progress.note(CANCELING);
+                            continue;
+                        }
+                        Stopping::Now if session.runs(operation) => Ending::Interrupted { operation },
+                        // It has just ended, and its last event is about to arrive.
+                        Stopping::Now if session.is_embedded() && involvement == Involvement::Started => continue,
+                        Stopping::Now => Ending::Detached { operation, program: &program },
+                    };
+                    progress.end(&ending);
+                    return Ok(Some(Exit::Interrupted));
                 }
                 () = progress.tick() => {}
             }

@@ -22,6 +22,7 @@ mod formation_name;
 mod graph;
 mod history;
 mod import;
+mod interrupted;
 mod kubernetes;
 mod language;
 #[cfg(feature = "agents")]
@@ -54,6 +55,7 @@ mod unread;
 mod users;
 
 pub(crate) use environment::explain as explain_project;
+pub(crate) use interrupted::RollbackPolicy;
 
 use crate::args::{Agent, Command, Commands, Invocation, Schema, Static, Status};
 use crate::context;
@@ -72,6 +74,7 @@ pub(crate) fn run(invocation: Invocation) -> Result<Exit, CommandError> {
     context::configure(invocation.global.profile.clone(), invocation.global.eval_limits);
     machine::choose(&invocation.global, &invocation.command);
     environment::select(&invocation.global, &invocation.command).inspect_err(machine::print_error)?;
+    context::set_rollback_policy(RollbackPolicy::of(&invocation.command));
     local_only::note(&invocation.command);
     if invocation.global.is_dry_run_hidden
         && matches!(invocation.global.command.as_str(), "apply" | "destroy")
@@ -139,8 +142,8 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
                 session.send_rules(&rules);
                 history::report_source(&mut session, &global, &command);
                 let outcome = Box::pin(dispatch(&session, command)).await.map_err(rules::explain_old_agent);
-                session.leave().await;
-                outcome
+                let was_canceled = session.leave().await;
+                outcome.map(|exit| if was_canceled { Exit::Interrupted } else { exit })
             }
         }
     });
@@ -245,6 +248,11 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
         Command::Routed(call) => return routed::run(session, call).await,
         Command::Static(command) => command,
     };
+    if let Static::Destroy(arguments) = &command
+        && let Some(name) = stacks::already_destroyed(session, arguments).await?
+    {
+        return forma::report_destroyed(arguments, name);
+    }
     formation_name::resolve(session, &mut command).await?;
     stacks::resolve(session, &mut command).await?;
     match command {

@@ -1,7 +1,7 @@
 //! Stacks and formations under one name: what `--stack` refers to, and the nearest name to a misspelt one.
 
 use super::formation_name::{self, StoredFormation};
-use crate::args::{Commands, Drift, Inventory, Static};
+use crate::args::{Commands, Drift, FormaDestroy, Inventory, Static};
 use crate::error::CommandError;
 use crate::session::Session;
 use crate::ui::{hint, say};
@@ -90,6 +90,23 @@ pub(super) fn query(name: &str, other: Option<&str>) -> Result<String, CommandEr
     }
     let term = format!("stack:\"{}\"", name.replace('\\', r"\\").replace('"', "\\\""));
     Ok(other.map_or_else(|| term.clone(), |other| format!("{other} {term}")))
+}
+
+/// The name of the stack or formation that a `destroy --stack` is for, if it is gone because this command has resumed
+/// its interrupted destroy.
+///
+/// # Errors
+/// A request fails.
+pub(super) async fn already_destroyed<'a>(
+    session: &Session,
+    destroy: &'a FormaDestroy,
+) -> Result<Option<&'a str>, CommandError> {
+    let name = destroy.stack.as_deref().or(destroy.template.name.as_deref());
+    let Some(name) = name.filter(|name| session.has_resumed_destroy(name)) else { return Ok(None) };
+    let project = destroy.project_id.as_deref();
+    let remains = exists(session, name, project).await?
+        || formation_name::id_of(session, name, project).await?.is_some();
+    Ok((!remains).then_some(name))
 }
 
 /// Turns `--stack` into the query or the formation that the command works on.

@@ -53,6 +53,9 @@ pub(crate) enum CommandError {
     /// The session cannot be opened.
     #[error(transparent)]
     Session(#[from] SessionError),
+    /// A signal came while the command was running another operation, before it began its own.
+    #[error("interrupted; the command's own operation was not started")]
+    Interrupted,
     /// A file can't be read.
     #[error("cannot read `{}`", path.display())]
     Read { path: PathBuf, source: io::Error },
@@ -198,6 +201,9 @@ impl CommandError {
             Self::Api { error, .. } | Self::Refused { error, .. } => Exit::for_code(&error.body.code),
             Self::Argument(_) | Self::Parameter(_) | Self::UnknownCode { .. } => Exit::Usage,
             Self::Session(SessionError::Project(error)) if error.is_usage() => Exit::Usage,
+            Self::Session(SessionError::ForeignOperation { .. }) => Exit::Conflict,
+            Self::Session(SessionError::UnconfirmedRollback { .. }) => Exit::Usage,
+            Self::Interrupted => Exit::Interrupted,
             _ => Exit::Failed,
         }
     }

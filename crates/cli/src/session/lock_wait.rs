@@ -59,6 +59,9 @@ pub(crate) async fn retry<T>(
 ) -> Result<T, CommandError> {
     let mut lost = 0;
     loop {
+        if session.was_interrupted() {
+            return Err(CommandError::Interrupted);
+        }
         let result = attempt().await;
         let Err(CommandError::Api { error, .. } | CommandError::Refused { error, .. }) = &result else {
             return result;

@@ -1,26 +1,28 @@
-//! A command's session: the library's, with the command's way of showing progress and the handling of Ctrl-C.
+//! A command's session: the library's, with the command's way of showing progress and the handling of signals.
 
 pub(crate) mod lock_wait;
+mod signals;
 pub(crate) mod supervision;
+
+pub(crate) use signals::Stopping;
 
 use crate::args::{self, Global};
 use crate::context::context;
-use crate::exit::Exit;
-use crate::interrupt::Interrupts;
 use formwork_api::Client;
 use formwork_client::error::SessionError;
-use formwork_client::session::{self, Need, Planned};
+use formwork_client::session::{self, Involvement, Need, Planned};
 use formwork_core_model::OperationId;
 use lock_wait::LockWait;
-use std::cell::Cell;
+use signals::Signals;
 use supervision::Supervision;
+use tokio::sync::watch;
 
 /// A connection for one command.
 pub(crate) struct Session {
     inner: session::Session,
     environment: Option<String>,
     progress: args::Progress,
-    interrupts: Cell<u32>,
+    signals: Signals,
     lock_wait: LockWait,
     supervision: Option<Supervision>,
 }
@@ -33,10 +35,10 @@ impl Session {
     pub(crate) async fn connect(global: &Global, need: Need) -> Result<Self, SessionError> {
         let inner = session::Session::connect(&context(), need).await?;
         Ok(Self {
+            signals: Signals::new(inner.client().clone(), inner.own_work()),
             inner,
             environment: context().environment().map(str::to_owned),
             progress: global.progress,
-            interrupts: Cell::new(0),
             lock_wait: LockWait::new(global.lock_timeout),
             supervision: None,
         })
@@ -106,7 +108,7 @@ impl Session {
         &self.lock_wait
     }
 
-    /// Resumes the operations whose process has died, if no other process would.
+    /// Resumes the project's operations whose process has died, if no server would.
     pub(crate) async fn recover(&self) -> Result<(), SessionError> {
         self.inner.recover().await
     }
@@ -130,51 +132,74 @@ impl Session {
         self.inner.is_embedded()
     }
 
-    /// Starts listening for Ctrl-C.
-    #[expect(clippy::unused_self, reason = "interrupts belong to the command that follows something")]
-    pub(crate) fn interrupts(&self) -> Interrupts {
-        Interrupts::new()
+    /// Whether an operation is running in this process.
+    pub(crate) fn runs(&self, operation: &str) -> bool {
+        self.inner.own_work().operations().iter().any(|running| running.as_str() == operation)
+    }
+
+    /// Reports Ctrl-C, SIGTERM and SIGHUP, which from then on cancel the operations of this process before it exits.
+    pub(crate) fn listen(&self) -> watch::Receiver<Stopping> {
+        self.signals.listen();
+        self.signals.stopping.clone()
+    }
+
+    fn stopping(&self) -> Stopping {
+        *self.signals.stopping.borrow()
     }
 
     pub(crate) fn was_interrupted(&self) -> bool {
-        self.interrupts.get() > 0
+        self.stopping() != Stopping::No
     }
 
-    /// Handles Ctrl-C while an operation is followed. If it runs in another process, the command detaches. If it runs
-    /// in this one, the first press cancels it and returns `None` to keep following; the second exits at once and
-    /// leaves the operation to be recovered.
-    pub(crate) async fn interrupted(&self, operation: &str) -> Option<Exit> {
-        self.interrupts.set(self.interrupts.get() + 1);
-        match (self.is_embedded(), self.interrupts.get()) {
-            (true, 1) => {
-                // This fails if the operation has already ended, in which case its last event is about to arrive.
-                let _ = self.client().cancel_operation(operation, false).await;
-                None
+    /// Resumes a followed operation if its process dies. Returns only if the operation cannot end, with the reason.
+    pub(crate) async fn attend(&self, operation: &str, involvement: Involvement) -> SessionError {
+        self.inner.attend(operation, involvement).await
+    }
+
+    /// Resumes an operation whose process has died, if it is this command's to resume.
+    #[cfg(feature = "mcp")]
+    pub(crate) async fn resume(&self, operation: &str) -> Result<(), SessionError> {
+        match self.inner.resume(operation).await {
+            Err(reason) if reason.is_operation_left() => Ok(()),
+            resumed => resumed,
+        }
+    }
+
+    /// The unfinished operations that no process runs.
+    #[cfg(feature = "mcp")]
+    pub(crate) async fn interrupted(&self) -> Result<Vec<OperationId>, SessionError> {
+        self.inner.interrupted().await
+    }
+
+    /// Whether this command has resumed a destroy of the stack or formation with this name or id.
+    pub(crate) fn has_resumed_destroy(&self, name: &str) -> bool {
+        self.inner.has_resumed_destroy(name)
+    }
+
+    /// Ends the session. A process that is its own server stays until its work is done, unless a second signal comes.
+    /// Returns whether a signal has canceled work meanwhile.
+    pub(crate) async fn leave(self) -> bool {
+        let before = self.stopping();
+        let is_busy = self.inner.own_work().is_busy();
+        if is_busy && before != Stopping::Now {
+            let mut stopping = self.listen();
+            let has_left = tokio::select! {
+                () = self.inner.leave() => true,
+                _ = stopping.wait_for(|stopping| *stopping > before) => false,
+            };
+            // The first signal waits for the running steps, so that no outcome is unknown. The second waits for nothing.
+            if !has_left {
+                tokio::select! {
+                    biased;
+                    _ = stopping.wait_for(|stopping| *stopping == Stopping::Now) => {}
+                    () = self.inner.stop() => {}
+                }
             }
-            _ => Some(Exit::Interrupted),
+        } else if !is_busy {
+            self.inner.leave().await;
         }
-    }
-
-    /// Waits until this process abandons an operation. It never returns if the operation ends, or runs elsewhere.
-    pub(crate) async fn given_up(&self, operation: &str) -> SessionError {
-        self.inner.given_up(operation).await
-    }
-
-    /// Ends the session. A process that is its own server stays until all operations in it are done, unless Ctrl-C was
-    /// pressed twice.
-    pub(crate) async fn leave(self) {
-        if !self.is_embedded() || self.interrupts.get() > 1 {
-            return;
-        }
-        let mut interrupts = Interrupts::new();
-        tokio::select! {
-            () = self.inner.leave() => return,
-            () = interrupts.next() => {}
-        }
-        // The first Ctrl-C waits only for the running steps, so that no outcome is unknown. The second waits for nothing.
-        tokio::select! {
-            () = self.inner.stop() => {}
-            () = interrupts.next() => {}
-        }
+        let was_canceled = is_busy && self.stopping() > before;
+        self.signals.close().await;
+        was_canceled
     }
 }

@@ -103,6 +103,7 @@ pub(crate) fn detail(error: &CommandError) -> ErrorDetail {
         | CommandError::Parameter(_)
         | CommandError::Pkl(PklError::Eval(EvalError::Evaluation(_) | EvalError::Project(_)))
         | CommandError::Overrun(_) => of(WireCode::ValidationFailed),
+        CommandError::Session(error) if error.is_operation_left() => of(WireCode::OperationInProgress),
         CommandError::ForPerson { code, .. } => of(*code),
         CommandError::Nothing(_) => of(WireCode::ResourceNotFound),
         CommandError::Read { source, .. }

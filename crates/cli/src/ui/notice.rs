@@ -1,8 +1,8 @@
 //! The text of the client library's notices.
 
-use super::{error, say, text};
+use super::{error, hint, say, text};
 use crate::ui::server_name::SERVER;
-use formwork_client::context::Notice;
+use formwork_client::context::{Notice, RollbackDelete};
 use formwork_config::name;
 use formwork_diagnostics::clean;
 
@@ -13,6 +13,14 @@ pub(crate) fn print(notice: Notice<'_>) {
         Notice::Recovering(operation) => format!("recovering operation {operation}, which was interrupted"),
         Notice::Waiting(line) => line.to_owned(),
         Notice::Recovered(operation) => format!("recovered operation {operation}"),
+        Notice::RecoveredAsFailed { operation, reason } => {
+            format!("recovered operation {operation}, which did not complete: {}", text::lines(reason))
+        }
+        Notice::LeftInterrupted(reason) => {
+            warn(&reason.to_string());
+            format!("hint: {}", clean(&hint::with_profile(&reason.hint().unwrap_or_default())))
+        }
+        Notice::PendingRollback { operation, deletes } => pending_rollback(operation, deletes),
         Notice::Settling(operation) => {
             format!("canceling operation {operation}, which was interrupted: no new step starts")
         }
@@ -69,6 +77,15 @@ pub(crate) fn print(notice: Notice<'_>) {
         Notice::SuspectVariable(warning) => return warn(&format!("`--var-file`, {warning}")),
     };
     say(format_args!("{line}"));
+}
+
+fn pending_rollback(operation: &str, deletes: &[RollbackDelete]) -> String {
+    let mut lines = vec![format!("operation {operation} was interrupted, and its rollback would delete:")];
+    for RollbackDelete { stack, type_name, label, native_id } in deletes {
+        let object = native_id.as_ref().map_or("if it was created", |id| id.as_str());
+        lines.push(clean(&format!("  - {type_name} {stack}/{label} ({object})")));
+    }
+    lines.join("\n")
 }
 
 /// Prints a warning of one line on stderr.

@@ -1,4 +1,4 @@
-//! SIGKILL at random moments of deploys and teardowns: the next process finishes or rolls back by
+//! SIGKILL at random moments of deploys and teardowns: the next process ends the operation by
 //! itself, and nothing is lost, doubled or orphaned (INV-1, INV-2, INV-3, INV-12).
 //!
 //! `FORMWORK_KILLS=200` kills that often; a run of the test suite kills a few times. Times of
@@ -172,10 +172,7 @@ impl Life for Embedded {
             drop(finish(child));
         }
         home.run(&TOUCH).exits(1);
-        assert!(
-            final_status(home, operation).is_some(),
-            "a command that changes something finishes it first"
-        );
+        assert!(final_status(home, operation).is_some(), "a command that changes something ends it first");
     }
 }
 

@@ -24,6 +24,13 @@ pub enum SessionError {
     Busy { path: PathBuf },
     #[error("operation {operation} is left unfinished: the store cannot be written")]
     GivenUp { operation: String },
+    #[error(
+        "operation {operation} was interrupted, and is not resumed here: it belongs to {}the project `{project}`",
+        environment.as_ref().map(|name| format!("the environment `{name}` of ")).unwrap_or_default()
+    )]
+    ForeignOperation { operation: String, project: String, environment: Option<String> },
+    #[error("operation {operation} stays interrupted: cannot ask for confirmation of its rollback")]
+    UnconfirmedRollback { operation: String },
     #[error("cannot use the instance key")]
     Key(#[from] KeyError),
     #[error("the instance key `{}` is missing, and the store is encrypted with it (key {id})", path.display())]
@@ -53,6 +60,11 @@ pub enum SessionError {
 }
 
 impl SessionError {
+    /// Whether it only says that an interrupted operation is not this command's to resume.
+    pub fn is_operation_left(&self) -> bool {
+        matches!(self, Self::ForeignOperation { .. } | Self::UnconfirmedRollback { .. })
+    }
+
     /// The next step for the user.
     pub fn hint(&self) -> Option<String> {
         match self {
@@ -78,9 +90,17 @@ impl SessionError {
                     .to_owned(),
             ),
             Self::GivenUp { .. } => Some(
-                "once the store is writable again, the next command that changes something resumes the operation"
+                "once the store is writable again, repeat the command"
                     .to_owned(),
             ),
+            Self::ForeignOperation { operation, environment, .. } => Some(format!(
+                "in that project and with its credentials, repeat the command or run `cancel {operation}{}`",
+                environment.as_ref().map(|name| format!(" --environment {name}")).unwrap_or_default()
+            )),
+            Self::UnconfirmedRollback { operation } => Some(format!(
+                "to delete the objects, run `formwork cancel {operation} --yes`; to keep them, run `formwork cancel \
+                 {operation} --force --yes`"
+            )),
             Self::Busy { .. } => {
                 Some("find the process with `formwork server status`, then stop it or wait for it".to_owned())
             }

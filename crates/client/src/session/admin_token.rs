@@ -7,7 +7,7 @@ use formwork_control::{Control, Home, Registration};
 use formwork_core_model::Secret;
 
 /// Returns the directory's admin token once the store accepts it. A revoked one is replaced, so whoever has the
-/// directory is never locked out. The caller must hold the directory's lock.
+/// directory is never locked out. The caller must have the turn to start.
 pub(super) async fn register(
     context: &Context,
     control: &Control,

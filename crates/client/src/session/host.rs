@@ -1,11 +1,12 @@
-//! A process that serves its data directory: for one command, or as the agent.
+//! The server in this process: for its own command alone, or as the data directory's agent.
 
 use super::agents::Agents;
 use super::background::{purge, run_periodic_jobs};
+use super::interrupted::Resumer;
 use super::jobs::Jobs;
 use super::lock::{DataLock, Holder};
 use super::need::Need;
-use super::recovery::WaitReporter;
+use super::neighbours::{DirectoryNeighbours, StartTurn};
 use super::schema_source::InstalledSchemas;
 use super::{plugins, restored, sign_on, stores, telemetry};
 use crate::context::{BoxFuture, Context, Notice};
@@ -13,7 +14,7 @@ use crate::error::SessionError;
 use formwork_api::Client;
 use formwork_config::{Database, Environment, Settings};
 use formwork_control::{Control, ControlOptions, CustomTypes, OutsideTypes, Surroundings};
-use formwork_core_model::{Catalog as _, InstanceKey, OperationId, OwnerId, Secret, Timestamp, WireCode};
+use formwork_core_model::{Catalog as _, InstanceKey, OperationId, OwnerId, Secret, WireCode};
 use formwork_engine::{EngineOptions, SystemClock};
 use formwork_platform::Platform;
 use formwork_plugin_host::Plugins;
@@ -31,9 +32,6 @@ const RECOVERY_INTERVAL: Duration = Duration::from_secs(5);
 /// How often an exiting process checks whether its work has finished.
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// How often the waiting steps of a recovered operation are checked and reported.
-const WAIT_REPORT_INTERVAL: Duration = Duration::from_secs(1);
-
 /// How long an exiting process waits before it reports that it is still running an operation.
 const EXIT_NOTICE_DELAY: Duration = Duration::from_secs(1);
 
@@ -47,6 +45,7 @@ pub struct Host {
     token: Secret<String>,
     server: Mutex<Option<Serving>>,
     plugins: Arc<Plugins>,
+    resumer: Resumer,
     /// The last field, so that the lock is released after everything else is dropped.
     lock: Option<DataLock>,
 }
@@ -59,10 +58,10 @@ struct Serving {
 }
 
 impl Host {
-    /// Starts serving the data directory for one command. Returns `None` if another process holds its lock.
+    /// Opens the data directory for one command, beside any others. Returns `None` if a process holds its lock alone.
     ///
     /// # Errors
-    /// The data directory, the store, the instance key, the plugins' settings or a socket cannot be used.
+    /// The data directory, the store, the instance key or the plugins' settings cannot be used.
     pub(super) async fn open(
         context: &Context,
         settings: &Settings,
@@ -72,7 +71,7 @@ impl Host {
         if need == Need::Nothing || (need != Need::Write && nothing_stored) {
             return Self::in_memory(context, settings).await.map(Some);
         }
-        Self::serve(context, settings, Holder::command(now_millis(), need.recovers()), None).await
+        Self::serve(context, settings, Holder::command(now_millis()), None).await
     }
 
     /// Starts serving the data directory as its agent. Returns `None` if another process holds its lock.
@@ -92,7 +91,7 @@ impl Host {
             else {
                 return Ok(None);
             };
-            host.recover(false).await?;
+            host.recover().await?;
             restored::announce(context, settings, &host.control).await?;
             Ok(Some(host))
         })
@@ -110,6 +109,7 @@ impl Host {
         let client = in_process(&control, &agents, token.clone());
         Ok(Self {
             context: context.clone(),
+            resumer: Resumer::new(context.clone(), control.clone()),
             control,
             agents,
             client,
@@ -129,7 +129,7 @@ impl Host {
         settings.data_dir.prepare()?;
         let key = stores::instance_key(settings, &*store).await?;
         let (plugins, types) = outside_types(context, CustomTypes::default(), settings).await?;
-        let owner = Holder::command(now_millis(), false).owner();
+        let owner = Holder::command(now_millis()).owner();
         let opened = open_with(store, key, options(owner), types).await;
         if let Ok((control, _)) = &opened {
             control.instance().shutdown(GRACE).await;
@@ -148,32 +148,44 @@ impl Host {
         let custom = custom_types(settings)?;
         let sign_on = sign_on::relying_party(settings)?;
         settings.data_dir.prepare().map_err(SessionError::Config)?;
-        let path = settings.data_dir.agent_lock();
-        let taken = DataLock::take(&path, holder).map_err(|source| SessionError::Lock { path, source })?;
-        let Ok(mut lock) = taken else { return Ok(None) };
+        let Some(mut lock) = take_lock(settings, holder).await? else { return Ok(None) };
         if is_shared(settings) {
             lock.bind_to_inode();
         }
         let (plugins, types) = outside_types(context, custom, settings).await?;
+        let turn = start_turn(settings).await?;
         let store = stores::open(context, settings).await?;
         let key = stores::instance_key(settings, &*store).await?;
         plugins.keep_receipts_in(&settings.data_dir.path().join("receipts"), &key);
         let mut options = options(lock.holder.owner());
         options.engine.shares_store = matches!(settings.database, Database::Postgres(_));
+        let neighbours =
+            DirectoryNeighbours { directory: settings.data_dir.path().to_owned(), own: lock.holder.owner() };
+        options.engine.neighbours = Some(Arc::new(neighbours));
         let (control, agents) = open_with(store, key, options, types).await?;
         let token = super::admin_token::register(context, &control, settings).await?;
+        drop(turn);
         prepare_users(&control, settings, lock.holder.resident).await?;
         let socket = settings.data_dir.agent_socket();
-        let mut listeners = Listeners::new();
-        listeners.unix(&socket).await?;
-        if let Some((address, tls)) = listen {
-            listeners.tcp_with(address, sign_on::exposure(&control, settings).await?, tls).await?;
-        }
-        let options = ServerOptions { sign_on, console: context.console, ..agents.server_options() };
-        let server = Mutex::new(Some(Serving::start(&control, &plugins, listeners, settings, options)));
+        // Plugins have the variables and the directory of this process, so a command serves no other (INV-34).
+        let server = if lock.holder.resident {
+            let mut listeners = Listeners::new();
+            listeners.unix(&socket).await?;
+            if let Some((address, tls)) = listen {
+                listeners.tcp_with(address, sign_on::exposure(&control, settings).await?, tls).await?;
+            }
+            let options = ServerOptions { sign_on, console: context.console, ..agents.server_options() };
+            Some(Serving::start(&control, &plugins, listeners, settings, options))
+        } else {
+            // A killed server leaves its socket behind, which other commands would take for a sign of life.
+            let _ = std::fs::remove_file(socket);
+            None
+        };
+        let server = Mutex::new(server);
         let client = in_process(&control, &agents, token.clone());
         Ok(Some(Self {
             context: context.clone(),
+            resumer: Resumer::new(context.clone(), control.clone()),
             control,
             agents,
             client,
@@ -184,74 +196,57 @@ impl Host {
         }))
     }
 
-    /// Recovers the operations that a dead process left unfinished, and reports them. With `wait`, it waits until they
-    /// end, as the first command that changes something does.
+    /// Resumes, as a server, every operation that a dead process left unfinished, and reports them.
     ///
     /// # Errors
     /// The store can't be read or written.
-    pub(super) async fn recover(&self, wait: bool) -> Result<(), SessionError> {
-        for operation in recover(&self.control, self.holder(), None).await? {
+    async fn recover(&self) -> Result<(), SessionError> {
+        // The engine itself knows which processes of this data directory are dead.
+        for operation in self.control.instance().recover(&|_| false).await? {
             self.context.notify(Notice::Recovering(operation.as_str()));
-            if wait {
-                self.await_end(&operation).await?;
-                self.context.notify(Notice::Recovered(operation.as_str()));
-            }
         }
         Ok(())
     }
 
-    /// Takes over those of the `canceled` operations that a dead process left unfinished, and returns them. Each finds
-    /// its stored request before it makes a call. With `wait`, it waits until they end.
-    ///
-    /// # Errors
-    /// The store can't be read or written.
-    pub(super) async fn settle(
-        &self,
-        canceled: &[OperationId],
-        wait: bool,
-    ) -> Result<Vec<OperationId>, SessionError> {
-        let resumed = recover(&self.control, self.holder(), Some(canceled)).await?;
-        for operation in &resumed {
-            self.context.notify(Notice::Settling(operation.as_str()));
-            if wait {
-                self.await_end(operation).await?;
-            }
-        }
-        Ok(resumed)
+    /// The part that resumes operations for a command.
+    pub(super) fn resumer(&self) -> &Resumer {
+        &self.resumer
     }
 
-    async fn await_end(&self, operation: &OperationId) -> Result<(), SessionError> {
-        tokio::select! {
-            waited = self.control.operations().wait(operation) => waited?,
-            () = self.control.operations().given_up(operation) => {
-                return Err(SessionError::GivenUp { operation: operation.to_string() });
-            }
-            () = self.report_waits(operation) => {}
-        }
-        Ok(())
+    /// The unfinished operations that no process runs.
+    pub(super) async fn interrupted(&self) -> Result<Vec<OperationId>, SessionError> {
+        let interrupted = self.control.instance().interrupted().await?;
+        Ok(interrupted.into_iter().map(|operation| operation.record.id).collect())
     }
 
-    /// Reports the waiting steps of an operation until it is dropped.
-    async fn report_waits(&self, operation: &OperationId) {
-        let mut reporter = WaitReporter::default();
-        loop {
-            tokio::time::sleep(WAIT_REPORT_INTERVAL).await;
-            for line in
-                reporter.new_lines(&self.control.operations().waiting(operation), Timestamp(now_millis()))
-            {
-                self.context.notify(Notice::Waiting(&line));
-            }
+    /// The operations that it runs.
+    pub(super) fn running(&self) -> Vec<OperationId> {
+        self.control.operations().running()
+    }
+
+    /// Whether it runs an operation, or work of deployed agents.
+    pub(super) fn is_busy(&self) -> bool {
+        !self.running().is_empty() || self.agents.is_busy()
+    }
+
+    /// Waits until it stores an event of an operation.
+    pub(super) async fn next_event(&self) {
+        let mut events = self.control.operations().event_signal();
+        events.mark_unchanged();
+        // It fails only if the store is closed, and this host keeps that open.
+        let _ = events.changed().await;
+    }
+
+    /// Waits until none of its operations runs.
+    pub(super) async fn finish_operations(&self) {
+        while !self.running().is_empty() {
+            tokio::time::sleep(EXIT_POLL_INTERVAL).await;
         }
     }
 
     /// Whether its store is in memory only.
     pub(super) fn keeps_nothing(&self) -> bool {
         self.lock.is_none()
-    }
-
-    /// Waits until this host abandons an operation unfinished. It never returns if the operation ends.
-    pub(super) async fn given_up(&self, operation: &str) {
-        self.control.operations().given_up(&operation.into()).await;
     }
 
     fn holder(&self) -> Option<&Holder> {
@@ -272,7 +267,7 @@ impl Host {
         self.token.clone()
     }
 
-    /// Waits until its operations, and those of clients it served meanwhile, are done; then stops.
+    /// Waits until its operations are done; then stops.
     pub(super) fn leave(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.finish_work())
     }
@@ -280,7 +275,7 @@ impl Host {
     async fn finish_work(&self) {
         let began = Instant::now();
         let mut notified = false;
-        while !self.control.operations().running().is_empty() || self.agents.is_busy() {
+        while self.is_busy() {
             if !notified && began.elapsed() > EXIT_NOTICE_DELAY {
                 notified = true;
                 self.context.notify(Notice::StillRunning);
@@ -336,7 +331,7 @@ impl Host {
             // Leases expire while the database is unreachable. Their owners get one round to renew them.
             if was_unreachable {
                 was_unreachable = !self.control.job_leases().reaches_store().await;
-            } else if let Err(error) = self.recover(false).await {
+            } else if let Err(error) = self.recover().await {
                 was_unreachable = true;
                 tracing::warn!(
                     error = &error as &dyn std::error::Error,
@@ -421,14 +416,25 @@ async fn prepare_users(control: &Control, settings: &Settings, resident: bool) -
     }
 }
 
-/// Takes over the operations whose owners are gone: all, or those in `only`.
-async fn recover(
-    control: &Control,
-    holder: Option<&Holder>,
-    only: Option<&[OperationId]>,
-) -> Result<Vec<OperationId>, SessionError> {
-    let is_dead = |owner: &OwnerId| holder.is_some_and(|holder| holder.succeeds(owner));
-    Ok(control.instance().recover_among(only, &is_dead).await?)
+/// Takes the data directory's lock: alone for an agent, and shared for a command. Returns `None` if another process is in
+/// the way.
+async fn take_lock(settings: &Settings, holder: Holder) -> Result<Option<DataLock>, SessionError> {
+    let path = settings.data_dir.agent_lock();
+    let taken = if holder.resident {
+        DataLock::take(&path, holder).map(Result::ok)
+    } else {
+        DataLock::share(&path, holder, &start_turn(settings).await?)
+    };
+    taken.map_err(|source| SessionError::Lock { path, source })
+}
+
+async fn start_turn(settings: &Settings) -> Result<StartTurn, SessionError> {
+    let path = settings.data_dir.path().to_owned();
+    match StartTurn::take(&path).await {
+        Ok(Some(turn)) => Ok(turn),
+        Ok(None) => Err(SessionError::Busy { path }),
+        Err(source) => Err(SessionError::Lock { path, source }),
+    }
 }
 
 /// Loads the types that other processes implement: those that the operator registered, and those of plugins.

@@ -30,7 +30,7 @@ pub fn configured(settings: &Settings) -> Result<Option<InstanceKey>, SessionErr
 }
 
 /// Returns the key with the id that the store records. A store that records none gets the configured key, or else a new
-/// one. The caller holds the data directory's lock.
+/// one. The caller holds the data directory's lock alone, or has the turn to start.
 ///
 /// # Errors
 /// The key cannot be read or created, or it is not the store's.

@@ -1,5 +1,5 @@
-//! Finds the process that serves the data directory. This is repeated for each request, because a command's process
-//! exits when the command ends and any process can be killed. If no process serves it, this one does.
+//! Finds the data directory's agent. This is repeated for each request, because an agent can stop or be killed. If there
+//! is none, this process serves its own command, and no other.
 
 use super::host::Host;
 use super::lock::current;
@@ -8,12 +8,11 @@ use crate::context::Context;
 use crate::error::SessionError;
 use formwork_api::{Client, Endpoint, Locate, Located, TransportError};
 use formwork_config::Settings;
-use formwork_core_model::{OperationId, Secret};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use formwork_core_model::Secret;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::UnixStream;
-use tokio::sync::SetOnce;
+use tokio::sync::{Mutex, SetOnce};
 
 /// The maximum number of attempts to find or become the server, while another process starts or exits.
 const MAX_TRIES: u32 = 500;
@@ -21,27 +20,21 @@ const MAX_TRIES: u32 = 500;
 const PAUSE: Duration = Duration::from_millis(10);
 /// How long the process that holds it may take to accept a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// The number of attempts spent waiting for a read-only server to exit. After that it is used, although it recovers no
-/// operations.
-const TRIES_TO_RECOVER: u32 = 300;
 
-/// The server of a data directory, which is another process or this one.
+/// The server of a data directory, which is its agent or this process.
 pub(super) struct LocalServer {
     context: Context,
     settings: Settings,
     need: Need,
     /// This process, once it has become the server.
     host: SetOnce<Host>,
-    /// Whether a server has been found once. Any later one replaces a process that has gone.
-    entered: AtomicBool,
-    /// The operations that this command has canceled.
-    canceled: OnceLock<Vec<OperationId>>,
+    /// Held while a request looks for the server, so that this process opens the store only once.
+    searching: Mutex<()>,
 }
 
 impl LocalServer {
     pub(super) fn new(context: Context, settings: Settings, need: Need) -> Self {
-        let (entered, canceled) = (AtomicBool::new(false), OnceLock::new());
-        Self { context, settings, need, host: SetOnce::new(), entered, canceled }
+        Self { context, settings, need, host: SetOnce::new(), searching: Mutex::new(()) }
     }
 
     /// A server that is this process, whichever other one serves the data directory.
@@ -70,85 +63,50 @@ impl LocalServer {
         }
     }
 
-    /// Finds the directory's server, or becomes it. If this process becomes the server in order to write, it first
-    /// finishes the operations that dead processes left.
+    /// Finds the directory's agent, or else opens the store. If it does that in order to write, it first resumes the
+    /// operations that dead processes of its project left.
     ///
     /// # Errors
-    /// This process cannot serve the directory, or another one holds its lock and does not respond.
+    /// This process cannot open the directory, or another one holds its lock and does not respond.
     pub(super) async fn enter(&self) -> Result<(), SessionError> {
         self.client().await?;
-        self.entered.store(true, Ordering::Relaxed);
-        let Some(host) = self.host().filter(|_| self.need == Need::Write) else { return Ok(()) };
-        host.recover(true).await?;
+        let Some(host) = self.writing_host() else { return Ok(()) };
+        host.resumer().resume_all(true).await?;
         host.purge().await;
         Ok(())
     }
 
-    /// Resumes interrupted operations, if this process is the server and may write.
-    pub(super) async fn recover(&self) -> Result<(), SessionError> {
-        match self.host().filter(|_| self.need.recovers()) {
-            Some(host) => host.recover(false).await,
-            None => Ok(()),
-        }
-    }
-
-    /// Resumes those of the canceled operations that were interrupted, if this process is the server or becomes it.
-    pub(super) async fn settle(
-        &self,
-        canceled: Vec<OperationId>,
-        wait: bool,
-    ) -> Result<Vec<OperationId>, SessionError> {
-        let canceled = self.canceled.get_or_init(|| canceled);
-        match self.host() {
-            Some(host) => host.settle(canceled, wait).await,
-            None => Ok(Vec::new()),
-        }
+    /// This process, if it is the server and its command changes something.
+    pub(super) fn writing_host(&self) -> Option<&Host> {
+        if self.need == Need::Write { self.host() } else { None }
     }
 
     async fn client(&self) -> Result<Client, SessionError> {
-        for tries in 0..MAX_TRIES {
+        let _searching = self.searching.lock().await;
+        for _ in 0..MAX_TRIES {
             if let Some(host) = self.host() {
                 return Ok(host.client().clone());
             }
-            let must_recover = self.need.awaits_recovery() && tries < TRIES_TO_RECOVER;
-            if let Some(client) = self.other_process(must_recover).await? {
+            if let Some(client) = self.agent().await? {
                 return Ok(client);
             }
             match Host::open(&self.context, &self.settings, self.need).await? {
-                Some(host) => self.become_server(host).await?,
-                // Another process is just starting or leaving.
+                // Nothing else can have set it during the search.
+                Some(host) => drop(self.host.set(host)),
+                // An agent is just starting or leaving.
                 None => tokio::time::sleep(PAUSE).await,
             }
         }
         Err(SessionError::Busy { path: self.settings.data_dir.path().to_owned() })
     }
 
-    /// Makes this process the server. If the command follows an operation, interrupted ones are resumed at once. They
-    /// are not awaited here, since the command itself follows them.
-    async fn become_server(&self, host: Host) -> Result<(), SessionError> {
-        let replaces = self.entered.load(Ordering::Relaxed);
-        let resumes = self.need == Need::Follow || self.need.recovers() && replaces;
-        let recovered = match self.canceled.get() {
-            Some(canceled) => host.settle(canceled, false).await.map(drop),
-            None if resumes => host.recover(false).await,
-            None => Ok(()),
-        };
-        if let Err(error) = recovered {
-            host.stop().await;
-            return Err(error);
-        }
-        // No other request of this command can have set it, since the lock is exclusive.
-        let _ = self.host.set(host);
-        Ok(())
-    }
-
-    /// A client of the other process that serves the data directory, if there is one. With `must_recover`, a process
-    /// that does not recover interrupted operations is ignored.
-    async fn other_process(&self, must_recover: bool) -> Result<Option<Client>, SessionError> {
+    /// A client of the data directory's agent, if there is one. The command of an older version listens on the same
+    /// socket, and is ignored.
+    async fn agent(&self) -> Result<Option<Client>, SessionError> {
         let path = self.settings.data_dir.agent_lock();
         let holder = current(&path).map_err(|source| SessionError::Lock { path, source })?;
         let socket = self.settings.data_dir.agent_socket();
-        if holder.is_none_or(|holder| must_recover && !holder.recovers) || !socket.exists() {
+        if holder.is_none_or(|holder| !holder.resident) || !socket.exists() {
             return Ok(None);
         }
         // An agent takes the lock before it listens, so only a successful connection shows that it is ready.

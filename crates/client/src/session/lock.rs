@@ -1,6 +1,7 @@
-//! The lock of a data directory, which at most one process serves. The operating system releases the lock when its
-//! process exits, so it is never stale.
+//! The lock of a data directory. A server or an operator's command holds it alone, and other commands share it. The
+//! operating system releases it when a process exits, so it is never stale.
 
+use super::neighbours::{CommandFile, StartTurn, running_command};
 use formwork_core_model::OwnerId;
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
@@ -21,7 +22,7 @@ pub struct Holder {
     pub since: i64,
     /// Whether it is a long-running agent (`agent start`).
     pub resident: bool,
-    /// Whether it recovers interrupted operations. A process that only reads does not.
+    /// Whether it recovers interrupted operations. Only older clients read this.
     pub recovers: bool,
     /// The version of Formwork.
     pub version: String,
@@ -30,17 +31,17 @@ pub struct Holder {
 impl Holder {
     /// This process, as the agent.
     pub fn resident(since: i64) -> Self {
-        Self { resident: true, ..Self::command(since, true) }
+        Self { resident: true, recovers: true, ..Self::command(since) }
     }
 
     /// This process, for the duration of one command.
-    pub fn command(since: i64, recovers: bool) -> Self {
+    pub fn command(since: i64) -> Self {
         Self {
             pid: std::process::id(),
             directory: String::new(),
             since,
             resident: false,
-            recovers,
+            recovers: false,
             version: env!("CARGO_PKG_VERSION").to_owned(),
         }
     }
@@ -55,42 +56,52 @@ impl Holder {
             &system.nodename().to_string_lossy(),
         )
     }
-
-    /// Whether an owner is an earlier holder of this data directory, and therefore dead, since this process has the
-    /// lock. Owners from other directories may be alive, so their leases must expire.
-    pub(super) fn succeeds(&self, owner: &OwnerId) -> bool {
-        let before = owner.as_str().split_once('/').map(|(directory, _)| directory);
-        before == Some(self.directory.as_str()) && *owner != self.owner()
-    }
 }
 
 /// The lock of a data directory, held by this process until it is dropped.
 #[derive(Debug)]
 pub struct DataLock {
+    /// `None` if this process holds the lock alone.
+    _command_file: Option<CommandFile>,
     file: File,
     pub(super) holder: Holder,
 }
 
 impl DataLock {
-    /// Takes the lock, or returns its holder, which is `None` if that has not written its details yet.
+    /// Takes the lock for this process alone. If it is held, returns the id of a process that holds it, if one is known.
     ///
     /// # Errors
     /// The file can't be opened or written.
-    pub fn take(path: &Path, holder: Holder) -> io::Result<Result<Self, Option<Holder>>> {
-        let mut file =
-            OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(0o600).open(path)?;
-        match flock(&file, FlockOperation::NonBlockingLockExclusive) {
-            Ok(()) => {}
-            Err(rustix::io::Errno::WOULDBLOCK) => return Ok(Err(read_holder(&mut file))),
-            Err(error) => return Err(error.into()),
+    pub fn take(path: &Path, holder: Holder) -> io::Result<Result<Self, Option<u32>>> {
+        let Some(mut file) = open_locked(path, FlockOperation::NonBlockingLockExclusive)? else {
+            let pid = current(path)?.map(|holder| holder.pid);
+            return Ok(Err(pid.or_else(|| running_command(path.parent()?))));
+        };
+        let directory = directory_id(&mut file).unwrap_or_else(new_directory_id);
+        let holder = Holder { directory, ..holder };
+        write_holder(&mut file, &holder)?;
+        Ok(Ok(Self { _command_file: None, file, holder }))
+    }
+
+    /// Shares the lock with the other commands. Returns `None` if a process holds it alone.
+    pub(super) fn share(path: &Path, mut holder: Holder, turn: &StartTurn) -> io::Result<Option<Self>> {
+        let Some(mut file) = open_locked(path, FlockOperation::NonBlockingLockShared)? else {
+            return Ok(None);
+        };
+        if let Some(directory) = directory_id(&mut file) {
+            holder.directory = directory;
+        } else {
+            holder.directory = new_directory_id();
+            write_holder(&mut file, &holder)?;
         }
-        let before = read_holder(&mut file).map(|before| before.directory);
-        let directory = before.filter(|directory| !directory.is_empty());
-        let directory =
-            directory.unwrap_or_else(|| formwork_secret::hex(&formwork_secret::random_bytes::<12>()));
-        let mut lock = Self { file, holder: Holder { directory, ..holder } };
-        lock.write_holder()?;
-        Ok(Ok(lock))
+        let command_file = loop {
+            match CommandFile::create(path.parent().unwrap_or(path), holder.pid, holder.since, turn) {
+                // Commands in two containers can have the same process id.
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => holder.since += 1,
+                created => break created?,
+            }
+        };
+        Ok(Some(Self { _command_file: Some(command_file), file, holder }))
     }
 
     /// Makes the holder's name depend on the running kernel and on the lock's inode. A copy of the directory has the same
@@ -105,17 +116,36 @@ impl DataLock {
         let place = format!("{} {machine} {inode}", self.holder.directory);
         self.holder.directory = formwork_core_model::sha256_hex(place.as_bytes()).chars().take(24).collect();
     }
+}
 
-    fn write_holder(&mut self) -> io::Result<()> {
-        let text = serde_json::to_vec(&self.holder)?;
-        self.file.set_len(0)?;
-        self.file.rewind()?;
-        self.file.write_all(&text)?;
-        self.file.flush()
+/// Opens the lock's file and locks it. Returns `None` if another process is in the way.
+fn open_locked(path: &Path, operation: FlockOperation) -> io::Result<Option<File>> {
+    let file =
+        OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(0o600).open(path)?;
+    match flock(&file, operation) {
+        Ok(()) => Ok(Some(file)),
+        Err(rustix::io::Errno::WOULDBLOCK) => Ok(None),
+        Err(error) => Err(error.into()),
     }
 }
 
-/// The current holder of a data directory's lock, if any.
+fn directory_id(file: &mut File) -> Option<String> {
+    read_holder(file).map(|holder| holder.directory).filter(|directory| !directory.is_empty())
+}
+
+fn new_directory_id() -> String {
+    formwork_secret::hex(&formwork_secret::random_bytes::<12>())
+}
+
+fn write_holder(file: &mut File, holder: &Holder) -> io::Result<()> {
+    let text = serde_json::to_vec(holder)?;
+    file.set_len(0)?;
+    file.rewind()?;
+    file.write_all(&text)?;
+    file.flush()
+}
+
+/// The process that holds a data directory's lock alone, if any.
 ///
 /// # Errors
 /// The file can't be opened.
@@ -143,18 +173,34 @@ fn read_holder(file: &mut File) -> Option<Holder> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::session::neighbours::DirectoryNeighbours;
+    use formwork_engine::Neighbours as _;
 
-    #[test]
-    fn only_an_earlier_owner_of_the_same_directory_is_known_to_be_dead() {
+    async fn share(directory: &Path, since: i64) -> Option<DataLock> {
+        let turn = StartTurn::take(directory).await.expect("it opens").expect("it is free");
+        DataLock::share(&directory.join("agent.lock"), Holder::command(since), &turn).expect("writable")
+    }
+
+    fn neighbours(directory: &Path, holder: &Holder) -> DirectoryNeighbours {
+        DirectoryNeighbours { directory: directory.to_owned(), own: holder.owner() }
+    }
+
+    #[tokio::test]
+    async fn commands_share_a_directory_and_see_which_of_them_still_run() {
         let directory = tempfile::tempdir().expect("a directory");
-        let path = directory.path().join("agent.lock");
-        let take =
-            |since| DataLock::take(&path, Holder::command(since, true)).expect("writable").expect("free");
-        let first = take(1).holder.owner();
-        let second = take(2).holder;
-        assert!(second.succeeds(&first));
-        assert!(!second.succeeds(&second.owner()));
-        assert!(!second.succeeds(&Holder { directory: "other".to_owned(), ..second.clone() }.owner()));
+        let directory = directory.path();
+        let server = DataLock::take(&directory.join("agent.lock"), Holder::resident(1));
+        let server = server.expect("writable").expect("free").holder.owner();
+        let first = share(directory, 2).await.expect("it is free");
+        let second = share(directory, 2).await.expect("it is shared");
+        let seen = neighbours(directory, &second.holder);
+        let first_owner = first.holder.owner();
+        assert_eq!(seen.is_running(&first_owner), Some(true));
+        drop(first);
+        assert_eq!(seen.is_running(&first_owner), Some(false));
+        assert_eq!(seen.is_running(&server), Some(false));
+        let elsewhere = Holder { directory: "other".to_owned(), ..second.holder.clone() };
+        assert_eq!(seen.is_running(&elsewhere.owner()), None);
     }
 
     #[test]
@@ -168,21 +214,25 @@ mod tests {
         };
         let first = take(&original, 1).owner();
         std::fs::copy(&original, &copy).expect("a copy");
-        assert!(!take(&copy, 2).succeeds(&first));
-        assert!(take(&original, 3).succeeds(&first));
+        assert_eq!(neighbours(directory.path(), &take(&copy, 2)).is_running(&first), None);
+        assert_eq!(neighbours(directory.path(), &take(&original, 3)).is_running(&first), Some(false));
     }
 
-    #[test]
-    fn one_process_holds_a_directory_and_leaves_it_with_its_life() {
+    #[tokio::test]
+    async fn a_server_and_commands_exclude_each_other() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("agent.lock");
-        assert_eq!(current(&path).expect("readable"), None);
-        let lock = DataLock::take(&path, Holder::resident(1)).expect("writable").expect("free");
-        let second = DataLock::take(&path, Holder::command(2, false)).expect("writable");
-        assert_eq!(second.map(drop), Err(Some(lock.holder.clone())));
-        assert_eq!(current(&path).expect("readable"), Some(lock.holder.clone()));
-        drop(lock);
-        assert_eq!(current(&path).expect("readable"), None);
-        assert!(DataLock::take(&path, Holder::command(2, false)).expect("writable").is_ok());
+        let take = || DataLock::take(&path, Holder::resident(1)).expect("writable");
+        let server = take().expect("free");
+        assert_eq!(take().map(drop), Err(Some(std::process::id())));
+        assert_eq!(current(&path).expect("readable"), Some(server.holder.clone()));
+        assert!(share(directory.path(), 2).await.is_none());
+        drop(server);
+
+        let command = share(directory.path(), 2).await.expect("it is free");
+        assert_eq!(current(&path).expect("readable"), None, "a command serves nobody");
+        assert_eq!(take().map(drop), Err(Some(std::process::id())));
+        drop(command);
+        assert!(take().is_ok());
     }
 }

@@ -1,5 +1,5 @@
-//! Routes a command's requests: to a remote server, to the agent of the data directory, or to this process, which
-//! serves the directory for as long as it is needed.
+//! Routes a command's requests: to a remote server, to the agent of the data directory, or to a server in
+//! this process, which answers no other command.
 
 mod admin_token;
 mod agents;
@@ -7,6 +7,7 @@ mod background;
 pub mod destination;
 mod device_sign_in;
 mod host;
+mod interrupted;
 mod job_login;
 mod jobs;
 pub mod keys;
@@ -14,6 +15,7 @@ mod left_behind;
 mod locator;
 mod lock;
 mod need;
+mod neighbours;
 pub mod plugins;
 mod recovery;
 pub mod remote;
@@ -25,9 +27,11 @@ pub mod telemetry;
 
 pub use device_sign_in::DeviceSignIn;
 pub use host::Host;
+pub use interrupted::Involvement;
 pub use left_behind::{Planned, ignore_local_state};
 pub use lock::{DataLock, Holder, current};
 pub use need::Need;
+pub use neighbours::running_command;
 
 use crate::context::{BoxFuture, Context, Notice};
 use crate::error::SessionError;
@@ -50,13 +54,50 @@ pub struct Session {
     address: Option<String>,
     /// Whether the state is the one that the project names.
     is_projects: bool,
+    /// The project and the environment, which each operation records so that only they resume it.
+    origin: Vec<(&'static str, String)>,
 }
 
+#[derive(Clone)]
 enum Server {
     /// A server at a configured address.
     Remote,
-    /// The data directory: its agent, another command's process, or this one.
+    /// The data directory: its agent, or this process.
     Local(Arc<LocalServer>),
+}
+
+impl Server {
+    /// The server in this process, if there is one.
+    fn host(&self) -> Option<&Host> {
+        match self {
+            Self::Remote => None,
+            Self::Local(server) => server.host(),
+        }
+    }
+}
+
+/// The work that a session runs in this process. It keeps the store open until it is dropped.
+#[derive(Clone)]
+pub struct OwnWork(Server);
+
+impl OwnWork {
+    /// The operations that are running.
+    pub fn operations(&self) -> Vec<OperationId> {
+        self.0.host().map(Host::running).unwrap_or_default()
+    }
+
+    /// Waits until this process stores an event of an operation. It never returns while there is a server.
+    pub async fn next_event(&self) {
+        match &self.0 {
+            Server::Remote => std::future::pending().await,
+            Server::Local(server) => server.hosting().await.next_event().await,
+        }
+    }
+
+    /// Whether an operation or the work of a deployed agent is running.
+    pub fn is_busy(&self) -> bool {
+        self.0.host().is_some_and(Host::is_busy)
+    }
 }
 
 impl Session {
@@ -109,7 +150,13 @@ impl Session {
                 }
             }
         };
-        Ok(Self { address, is_projects, ..session })
+        let mut session = Self { address, is_projects, ..session };
+        if let Some(project) = context.project()? {
+            session.origin.push(("project", project.id().to_owned()));
+            session.origin.extend(project.environment().map(|name| ("environment", name.to_owned())));
+            session.report_source(&[]);
+        }
+        Ok(session)
     }
 
     async fn of_store(
@@ -147,12 +194,13 @@ impl Session {
 
     fn new(client: Client, location: Server) -> Self {
         let client = client.with_traceparent(telemetry::traceparent());
-        Self { client, location, address: None, is_projects: false }
+        Self { client, location, address: None, is_projects: false, origin: Vec::new() }
     }
 
     /// Makes its writes report where they come from. See [`collect`](crate::source_report::collect).
     pub fn report_source(&mut self, values: &[(&str, String)]) {
-        let values: Vec<_> = values.iter().map(|(name, value)| (*name, value.as_str())).collect();
+        let values: Vec<_> =
+            values.iter().chain(&self.origin).map(|(name, value)| (*name, value.as_str())).collect();
         self.client = self.client.clone().with_source(&values);
     }
 
@@ -181,66 +229,95 @@ impl Session {
         self.host().is_some()
     }
 
-    /// The server in this process, if there is one.
     fn host(&self) -> Option<&Host> {
-        match &self.location {
-            Server::Remote => None,
-            Server::Local(server) => server.host(),
-        }
+        self.location.host()
     }
 
-    /// Waits until this process abandons an operation that it runs. It never returns if the operation ends, or runs in
-    /// another process.
-    pub async fn given_up(&self, operation: &str) -> SessionError {
-        match &self.location {
-            Server::Remote => std::future::pending().await,
-            Server::Local(server) => server.hosting().await.given_up(operation).await,
-        }
-        SessionError::GivenUp { operation: operation.to_owned() }
+    /// The work that runs in this process, now and later.
+    pub fn own_work(&self) -> OwnWork {
+        OwnWork(self.location.clone())
     }
 
-    /// If this process is the server, resumes the operations whose process has died since the session began. An agent
-    /// does that by itself.
+    /// Keeps an operation going while the command follows it: if its process dies and no server takes it over, this one
+    /// does. It returns only if the operation cannot end, with the reason.
+    pub fn attend<'a>(&'a self, operation: &'a str, involvement: Involvement) -> BoxFuture<'a, SessionError> {
+        Box::pin(async move {
+            match &self.location {
+                Server::Remote => std::future::pending().await,
+                Server::Local(server) => {
+                    server.hosting().await.resumer().attend(&operation.into(), involvement).await
+                }
+            }
+        })
+    }
+
+    /// If this process is the server, resumes its project's operations whose process has died since the session began. An
+    /// agent does that by itself.
     ///
     /// # Errors
     /// The store can't be read or written.
     pub fn recover(&self) -> BoxFuture<'_, Result<(), SessionError>> {
         Box::pin(async move {
-            match &self.location {
-                Server::Remote => Ok(()),
-                Server::Local(server) => server.recover().await,
-            }
+            let Server::Local(server) = &self.location else { return Ok(()) };
+            let Some(host) = server.writing_host() else { return Ok(()) };
+            host.resumer().resume_all(false).await
         })
     }
 
-    /// Call this once, after canceling operations under [`Need::Cancel`]. If this process is the server, it takes over
-    /// those whose process has died, so that they end, and returns their ids. With `wait`, it waits until they have ended.
+    /// If this process is the server, resumes an operation whose process has died, without its deletes.
     ///
     /// # Errors
-    /// The store can't be read or written.
+    /// The operation is [left alone](SessionError::is_operation_left), or the store can't be read or written.
+    pub fn resume<'a>(&'a self, operation: &'a str) -> BoxFuture<'a, Result<(), SessionError>> {
+        Box::pin(async move {
+            let Some(host) = self.host() else { return Ok(()) };
+            host.resumer().resume(&operation.into(), Involvement::Found).await.map(drop)
+        })
+    }
+
+    /// The unfinished operations that no process runs; none if there is a server, which resumes them.
+    ///
+    /// # Errors
+    /// The store can't be read.
+    pub fn interrupted(&self) -> BoxFuture<'_, Result<Vec<OperationId>, SessionError>> {
+        Box::pin(async move {
+            let Some(host) = self.host() else { return Ok(Vec::new()) };
+            host.interrupted().await
+        })
+    }
+
+    /// Whether this session has resumed a destroy of the stack or formation with this name or id.
+    pub fn has_resumed_destroy(&self, name: &str) -> bool {
+        self.host().is_some_and(|host| host.resumer().has_resumed_destroy(name))
+    }
+
+    /// Call this after canceling operations under [`Need::Cancel`]. If this process is the server, it takes over those
+    /// whose process has died, so that they end, and returns their ids. With `wait`, it waits until they have ended.
+    ///
+    /// # Errors
+    /// One of them is [left alone](SessionError::is_operation_left), or the store can't be read or written.
     pub fn settle(
         &self,
         canceled: Vec<OperationId>,
         wait: bool,
     ) -> BoxFuture<'_, Result<Vec<OperationId>, SessionError>> {
         Box::pin(async move {
-            match &self.location {
-                Server::Remote => Ok(Vec::new()),
-                Server::Local(server) => server.settle(canceled, wait).await,
-            }
+            let Some(host) = self.host() else { return Ok(Vec::new()) };
+            host.resumer().settle(&canceled, wait).await
         })
     }
 
-    /// Ends the session. If this process is the server, it first finishes its operations and those of other clients.
+    /// Ends the session. If this process is the server, it first finishes its work.
     pub async fn leave(&self) {
         if let Some(host) = self.host() {
             host.leave().await;
         }
     }
 
-    /// Ends the session as soon as the running steps have ended. Unfinished operations are left to be recovered.
+    /// Ends the session once its operations have ended, which the caller has canceled. Other work gets a grace period.
     pub async fn stop(&self) {
         if let Some(host) = self.host() {
+            host.finish_operations().await;
             host.stop().await;
         }
     }

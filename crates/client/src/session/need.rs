@@ -9,7 +9,7 @@ pub enum Need {
     Check,
     /// Read access. A missing store is not created.
     Read,
-    /// Read access, and the recovery of operations whose process has died.
+    /// Read access, and the right to resume the operation that the command follows.
     Follow,
     /// Write access that resumes only the operations which the command has canceled, and only after it has.
     Cancel,
@@ -21,15 +21,5 @@ impl Need {
     /// Whether the command still runs if its project's state is out of reach.
     pub(super) fn is_optional(self) -> bool {
         matches!(self, Self::Nothing | Self::Check)
-    }
-
-    /// Whether a process that becomes the server for this need recovers all interrupted operations.
-    pub(super) fn recovers(self) -> bool {
-        matches!(self, Self::Follow | Self::Write)
-    }
-
-    /// Whether the command's work may depend on an interrupted operation being resumed.
-    pub(super) fn awaits_recovery(self) -> bool {
-        self.recovers() || self == Self::Cancel
     }
 }

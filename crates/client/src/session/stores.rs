@@ -12,6 +12,10 @@ use formwork_store::{
 use std::fs::File;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::sync::Arc;
+use std::time::Duration;
+
+/// The time in which another process finishes a checkpoint of the SQLite file.
+const CHECKPOINT_PAUSE: Duration = Duration::from_millis(250);
 
 /// Opens the store that the settings name.
 ///
@@ -117,7 +121,13 @@ pub fn check_files(context: &Context, settings: &Settings) -> Result<(), Session
     if *path == settings.data_dir.database() && marker.exists() {
         context.notify(Notice::SqliteAfterPostgres { ledger: path, marker: &marker });
     }
-    Ok(SqliteStore::check_files(path, settings.data_dir.instance_key().exists())?)
+    let check = || SqliteStore::check_files(path, settings.data_dir.instance_key().exists());
+    // The checkpoints of two other commands can overlap, and the file then seems to lack its log for a moment.
+    if check().is_ok() {
+        return Ok(());
+    }
+    std::thread::sleep(CHECKPOINT_PAUSE);
+    Ok(check()?)
 }
 
 /// An empty store in memory, for a command that only validates or has no stored data to read.

@@ -2,7 +2,7 @@
 
 use super::LockChecker;
 use crate::access::operations::{is_of_formae, may_know};
-use crate::{ControlError, Principal};
+use crate::{ControlError, InterruptedOperation, Principal};
 use formwork_core_model::{
     ActorId, ErrorCode, Json, OperationKind, OperationRecord, Plan, Row, StackId, WireCode, target_stack,
 };
@@ -14,7 +14,7 @@ use serde_json::json;
 const BEING_CREATED: &str = "being created";
 /// The advice for an operation whose process is gone.
 const RESUMED_BY: &str =
-    "A server or the next `apply` or `watch-operation` resumes it, and `cancel` stops it.";
+    "A server or the next `apply` in its project and environment resumes it, and `cancel` stops it.";
 
 /// Whether an error is for a target that another operation is creating.
 pub(super) fn is_for_creation(error: &ControlError) -> bool {
@@ -56,6 +56,18 @@ impl LockChecker {
         rows: &[Row],
     ) -> Result<Option<LeaseHolder>, ControlError> {
         Ok(self.reader.blocker(&Locks::of(plan, rows).wanted).await?)
+    }
+
+    /// Whether the caller's command would resume an interrupted operation before it starts its own.
+    pub(super) async fn would_resume(
+        &self,
+        p: &Principal,
+        holder: &LeaseHolder,
+    ) -> Result<bool, ControlError> {
+        let Ok(Some(record)) = self.reader.operation(&holder.operation).await else { return Ok(true) };
+        let report = p.via.report.as_deref().cloned().unwrap_or_default();
+        let operation = InterruptedOperation::load(&*self.reader, record).await?;
+        Ok(operation.may_be_resumed_in(report.project.as_deref(), report.environment.as_deref()))
     }
 
     /// The error for a lock that the caller needs and another operation holds.

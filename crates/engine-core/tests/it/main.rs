@@ -12,3 +12,4 @@ mod scheduling;
 mod support;
 mod undoing;
 mod unready;
+mod withholding;

@@ -95,15 +95,15 @@ fn place(settings: &Settings) -> String {
 }
 
 /// Locks the data directory, or returns the process that holds the lock.
-fn try_lock(settings: &Settings) -> Result<Result<DataLock, Option<Holder>>, SessionError> {
+fn try_lock(settings: &Settings) -> Result<Result<DataLock, Option<u32>>, SessionError> {
     settings.data_dir.prepare()?;
     let path = settings.data_dir.agent_lock();
-    DataLock::take(&path, Holder::command(SystemClock.now().0, false))
+    DataLock::take(&path, Holder::command(SystemClock.now().0))
         .map_err(|source| SessionError::Lock { path, source })
 }
 
 fn lock(settings: &Settings) -> Result<DataLock, OperatorError> {
-    try_lock(settings)?.map_err(|holder| OperatorError::InUse { pid: holder.map(|holder| holder.pid) })
+    try_lock(settings)?.map_err(|pid| OperatorError::InUse { pid })
 }
 
 /// Formats a count with its noun in the singular or plural.

@@ -321,6 +321,19 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
     Ok(if exit == Exit::Changes { Exit::Done } else { exit })
 }
 
+/// Ends a destroy that has nothing left to do, because it has finished an interrupted one.
+pub(crate) fn report_destroyed(arguments: &FormaDestroy, name: &str) -> Result<Exit, CommandError> {
+    let no_changes = serde_json::json!({ "changes_required": false, "plan": { "changes": [] } });
+    super::answer::print_output(&arguments.output, &no_changes, || {
+        let name = formwork_diagnostics::clean(name);
+        crate::ui::say(format_args!(
+            "destroy: `{name}` is destroyed; the interrupted operation had deleted all of it"
+        ));
+        Ok(())
+    })?;
+    Ok(Exit::Done)
+}
+
 /// The retry command to suggest. `None` if properties or variable files were given: their values may be secret and
 /// cannot be printed, and the command would be wrong without them.
 fn retry_command(

@@ -58,17 +58,18 @@ impl Scope<'_> {
                 let mut responses = Vec::new();
                 for request in &requests {
                     let mut response = self.get(session, request).await?;
-                    mark_interrupted(session, &mut response);
+                    mark_interrupted(session, &mut response).await?;
                     responses.push(response);
                 }
                 Ok(responses.into())
             }
             Job::Operation { id, seconds } => {
+                if self.arguments.allow_apply {
+                    session.resume(&id).await?;
+                }
                 let mut found = command::fetch(session, &id).await?;
-                // A server that may apply has just resumed it.
-                let is_resumed = self.arguments.allow_apply;
                 if command::single_command(&found)?.end_ts.is_some()
-                    || !is_resumed && mark_interrupted(session, &mut found)
+                    || mark_interrupted(session, &mut found).await?
                 {
                     return Ok(found);
                 }
@@ -290,16 +291,18 @@ impl Scope<'_> {
     }
 }
 
-/// Marks the commands of a response that no process runs. That is certain only if this process, which resumes none, holds
-/// a store of this machine. Returns whether it has marked any.
-fn mark_interrupted(session: &Session, response: &mut Value) -> bool {
-    let is_alone = session.is_embedded() && session.address().is_none();
-    let commands = response.get_mut("Commands").and_then(Value::as_array_mut).filter(|_| is_alone);
+/// Marks the commands of a response that no process runs. Returns whether it has marked any.
+async fn mark_interrupted(session: &Session, response: &mut Value) -> Result<bool, CommandError> {
+    let Some(commands) = response.get_mut("Commands").and_then(Value::as_array_mut) else { return Ok(false) };
+    let interrupted = session.interrupted().await?;
     let mut has_marked = false;
-    for command in commands.into_iter().flatten().filter(|it| it["EndTs"].is_null()) {
-        (command["State"], has_marked) = (INTERRUPTED.into(), true);
+    for command in commands {
+        if interrupted.iter().any(|id| command["CommandId"] == id.as_str()) {
+            command["State"] = INTERRUPTED.into();
+            has_marked = true;
+        }
     }
-    has_marked
+    Ok(has_marked)
 }
 
 /// Fails if a list or an object is given for a scalar, which would take its JSON as text.

@@ -12,6 +12,7 @@ mod workers;
 use crate::args::{Global, Mcp};
 use crate::error::CommandError;
 use crate::exit::Exit;
+use crate::interrupt::{StopRequest, StopSignal};
 use formwork_mcp::{Backend as _, Get, Job, Options, Reach};
 use std::sync::Arc;
 use workers::Workers;
@@ -20,23 +21,37 @@ pub(super) fn run(global: &Global, arguments: &Mcp) -> Result<Exit, CommandError
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime = runtime.map_err(CommandError::Runtime)?;
     let outcome = if arguments.worker {
-        runtime.block_on(worker::run(global, arguments))
+        runtime.block_on(worker::run(global, arguments)).map(|()| Exit::Done)
     } else {
         let root = project::root(arguments.directory.as_deref())?;
         let workers = Arc::new(Workers::new(root.clone()));
         arguments.trusted.iter().try_for_each(|it| demand_namespace(&workers, it))?;
         let options = Options { root, allow_apply: arguments.allow_apply, stacks: arguments.stacks.clone() };
-        let served = runtime.block_on(formwork_mcp::serve(
-            workers.clone(),
-            options,
-            std::io::stdin(),
-            std::io::stdout(),
-        ));
-        workers.wait();
-        served.map_err(CommandError::Output)
+        runtime.block_on(serve(workers, options))
     };
     runtime.shutdown_background();
-    outcome.map(|()| Exit::Done)
+    outcome
+}
+
+/// Serves until the client has left and every job has ended. A signal cancels the jobs' operations first.
+async fn serve(workers: Arc<Workers>, options: Options) -> Result<Exit, CommandError> {
+    let mut stop = StopRequest::listen();
+    let serving = async {
+        let served = formwork_mcp::serve(workers.clone(), options, std::io::stdin(), std::io::stdout()).await;
+        workers.wait().await;
+        served
+    };
+    tokio::select! {
+        served = serving => return served.map(|()| Exit::Done).map_err(CommandError::Output),
+        () = stop.wait() => workers.cancel(),
+    }
+    // Only Ctrl-C cuts this short, since a terminal and `timeout` may send their signal twice.
+    let pressed_again = async { while stop.next().await != StopSignal::Interrupt {} };
+    tokio::select! {
+        () = workers.wait() => {}
+        () = pressed_again => {}
+    }
+    Ok(Exit::Interrupted)
 }
 
 /// Fails if `--trust` names no plugin. If they cannot be listed, the server starts, and its tools say why.

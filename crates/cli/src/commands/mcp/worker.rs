@@ -35,7 +35,7 @@ pub(super) async fn run(global: &Global, arguments: &Mcp) -> Result<(), CommandE
         .map_err(|_| CommandError::Argument("`--worker` is only for `formwork mcp` itself".to_owned()))?;
     std::thread::spawn(|| {
         let _ = io::copy(&mut io::stdin(), &mut io::sink());
-        // The server is gone. The journal has all that the next command needs to finish an operation.
+        // The server is gone. The journal has all that the next command needs to settle an operation.
         std::process::exit(1)
     });
     let root = std::env::current_dir()?;

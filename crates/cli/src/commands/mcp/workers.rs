@@ -2,17 +2,28 @@
 
 use formwork_core_model::WireCode;
 use formwork_mcp::{Backend, Failure, Job, Reply};
+use rustix::process::{Pid, Signal, kill_process};
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, PoisonError};
 use std::thread::JoinHandle;
+use std::time::Duration;
+
+/// How often a server that is stopping checks whether its processes have ended.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 pub(super) struct Workers {
     root: PathBuf,
-    /// The threads that wait for the processes. One that runs an operation stays after it has answered.
-    running: Mutex<Vec<JoinHandle<()>>>,
+    /// The processes. One that runs an operation stays after it has answered.
+    running: Mutex<Vec<Worker>>,
+}
+
+struct Worker {
+    pid: Pid,
+    /// The thread that waits for the process.
+    waiting: JoinHandle<()>,
 }
 
 impl Workers {
@@ -21,12 +32,23 @@ impl Workers {
     }
 
     /// Waits until every process has ended, and so every operation that they run.
-    pub(super) fn wait(&self) {
-        let running = std::mem::take(&mut *self.running.lock().unwrap_or_else(PoisonError::into_inner));
-        for thread in running {
-            // It only waits, so it cannot have panicked.
-            let _ = thread.join();
+    pub(super) async fn wait(&self) {
+        while !self.pids().is_empty() {
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
+    }
+
+    /// Makes every process cancel its operation, or exit if it has none.
+    pub(super) fn cancel(&self) {
+        for pid in self.pids() {
+            // It may have just ended.
+            let _ = kill_process(pid, Signal::TERM);
+        }
+    }
+
+    fn pids(&self) -> Vec<Pid> {
+        let running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
+        running.iter().filter(|worker| !worker.waiting.is_finished()).map(|worker| worker.pid).collect()
     }
 
     fn ask(&self, request: &[u8]) -> io::Result<String> {
@@ -35,6 +57,7 @@ impl Workers {
         let mut command = Command::new(crate::built_in::program());
         command.arg0(words.remove(0)).args(words).current_dir(&self.root);
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+        let pid = Pid::from_child(&child);
         let pipes = child.stdin.take().zip(child.stdout.take());
         let (mut input, output) = pipes.ok_or(io::ErrorKind::BrokenPipe)?;
         let sent = input.write_all(request).and_then(|()| input.write_all(b"\n"));
@@ -45,8 +68,8 @@ impl Workers {
         });
         {
             let mut running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
-            running.retain(|it| !it.is_finished());
-            running.push(waiting);
+            running.retain(|worker| !worker.waiting.is_finished());
+            running.push(Worker { pid, waiting });
         }
         sent?;
         let mut line = String::new();

@@ -387,10 +387,12 @@ async fn install(
     }
     let index = generate_plugin(found, package, plugin, &directory).await?;
     let directory = prepared.install().map_err(PluginError::from)?;
-    // The highest version is the one used, so higher ones must go. Lower ones stay while an agent runs, since it still
-    // reads the version that it started with.
+    // The highest version is the one used, so higher ones must go. Lower ones stay while an agent or a command runs, since
+    // that still reads the version that it started with.
     let versions = installed_versions(plugins, plugin);
-    let unused = versions.iter().skip_while(|it| **it != version && data_dir.agent_socket().exists());
+    let is_in_use = data_dir.agent_socket().exists()
+        || formwork_client::session::running_command(data_dir.path()).is_some();
+    let unused = versions.iter().skip_while(|installed| **installed != version && is_in_use);
     for other in unused.filter(|it| **it != version) {
         uninstall(plugins, plugin, Some(other)).map_err(PluginError::from)?;
     }

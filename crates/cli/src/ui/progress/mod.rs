@@ -307,7 +307,7 @@ impl Progress {
         match ending {
             Ending::Over { end, next } => self.print_summary(end, *next),
             Ending::Interrupted { operation } => self.say(&Line::plain(format!(
-                "exiting: operation {operation} is interrupted; the next command that changes something recovers it"
+                "exiting: operation {operation} is interrupted; to end it, repeat the command or run `cancel`"
             ))),
             Ending::Detached { operation, program } => {
                 self.say(&Line::plain(format!("detached: operation {operation} continues in the server")));

@@ -94,12 +94,12 @@ fn an_embedded_deploy_that_nobody_waits_for_is_finished_before_its_process_ends(
 }
 
 #[test]
-fn a_process_that_serves_itself_serves_others_meanwhile() {
+fn other_commands_read_and_write_while_a_command_deploys() {
     let home = Home::new();
     home.write("many.json", many(400));
     let arguments = ["create-formation", "--name", "s", "--template-file", "many.json"];
     let deploy = home.command(&arguments).spawn().expect("it starts");
-    wait_for("a command through the other process", || {
+    wait_for("a command to see the deploy", || {
         let page = home.run(&["list-formations"]);
         page.code == Some(0) && page.json()["data"][0]["status"] == "creating"
     });

@@ -92,10 +92,9 @@ fn commands_that_start_together_share_one_data_directory() {
 }
 
 #[test]
-fn commands_outlive_the_process_that_serves_them() {
+fn commands_come_and_go_side_by_side() {
     let home = Home::new();
     home.write("a.json", many(3));
-    // Each makes several requests; whichever serves the others leaves before some of them are done.
     let deploys = &|series: usize| {
         for index in 0..12 {
             let name = format!("s{series}-{index}");

@@ -48,13 +48,13 @@ fn the_first_ctrl_c_cancels_and_everything_is_rolled_back() {
 }
 
 #[test]
-fn the_second_ctrl_c_leaves_now_and_the_next_command_recovers() {
+fn the_second_ctrl_c_leaves_now_and_the_rest_of_the_rollback_needs_confirmation() {
     // On a busy machine the rollback may be over before the second signal comes.
     for _ in 0..8 {
         let home = Home::new();
         let child = begun(&home, 200);
         signal(&child, Signal::INT);
-        wait_for("the first to be noticed", || said(&home).contains("canceling"));
+        wait_for("the rollback to begin", || said(&home).contains("✓ rollback"));
         // The process may be gone already.
         let pid = i32::try_from(child.id()).ok().and_then(rustix::process::Pid::from_raw).expect("a pid");
         let _ = rustix::process::kill_process(pid, Signal::INT);
@@ -62,16 +62,16 @@ fn the_second_ctrl_c_leaves_now_and_the_next_command_recovers() {
         let Some((_, rest)) = ran.stderr.split_once("exiting: operation ") else { continue };
         assert_eq!(ran.stdout, "");
         let operation = rest.split(' ').next().expect("an id").to_owned();
-        assert!(rest.contains("the next command that changes something recovers it"), "{rest}");
+        assert!(rest.contains("to end it, repeat the command or run `cancel`"), "{rest}");
 
+        let left = home.objects().len();
+        if left == 0 {
+            continue;
+        }
         let next = home.run(&["create-document", "--title", "t", "--content", "c"]).ok();
-        // A slow rollback prints progress lines in between.
-        let lines = next.stderr.lines().filter(|line| !line.starts_with("… rollback "));
-        let expected = [
-            format!("recovering operation {operation}, which was interrupted"),
-            format!("recovered operation {operation}"),
-        ];
-        assert_eq!(lines.collect::<Vec<_>>(), expected);
+        assert!(next.stderr.contains("was interrupted, and its rollback would delete:"), "{}", next.stderr);
+        assert_eq!(home.objects().len(), left + 1);
+        home.run(&["cancel", &operation, "--yes"]).ok();
         assert_eq!(home.objects().len(), 1, "the document alone");
         assert_eq!(home.json(&["get-operation", &operation])["error"]["code"], "CANCELED");
         return;

@@ -5,13 +5,13 @@
 
 mod boot;
 mod decisions;
-mod guests;
 mod kill;
 mod matrix;
 mod meanwhile;
 mod protocol;
 mod replacement;
 mod rollback;
+mod side_by_side;
 mod validation;
 mod wire;
 mod world;

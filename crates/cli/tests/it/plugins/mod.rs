@@ -68,6 +68,7 @@ mod rules;
 mod safeguards;
 mod secrets;
 mod shown_values;
+mod stopped;
 mod storm;
 mod talkative;
 #[cfg(feature = "terraform")]

@@ -14,8 +14,9 @@ pub(super) async fn check(
     let held = locks.held(context.clearance, &holder).await;
     let is_alive = context.assessor.engine.is_alive(&holder);
     assessment.warn_before_start(unfinished_work(&held, is_alive));
-    // An operation whose process is gone is finished first, and a plan that starts nothing needs no lock.
-    if is_alive && context.prepared.needs_operation(context.assessor.conventions) {
+    // An interrupted operation of the same project is ended first, and a plan that starts nothing needs no lock.
+    let stays_locked = is_alive || !locks.would_resume(context.clearance, &holder).await?;
+    if stays_locked && context.prepared.needs_operation(context.assessor.conventions) {
         assessment.refuse(RefusalKind::Foreseen, held);
     }
     Ok(())
@@ -28,7 +29,10 @@ fn unfinished_work(held: &ControlError, is_alive: bool) -> Diagnostic {
     let (state, hint) = if is_alive {
         ("is in progress", "plan again when it has ended")
     } else {
-        ("was interrupted", "the next command that changes something finishes it first")
+        (
+            "was interrupted",
+            "the next change in its project and environment resumes it first, without its deletes",
+        )
     };
     let message = format!("{operation} {state}, so this plan may show its unfinished work");
     let warning = Diagnostic::warning(DiagnosticCode::PlanOutdated, Path::root(), message);

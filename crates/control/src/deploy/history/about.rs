@@ -40,7 +40,11 @@ impl Provenance {
         if let Some(source) = review.map(|review| &review.doc.report).or(notes.planned_from.as_ref()) {
             let (host, account, mcp_client) = (report.host, report.account, report.mcp_client);
             let message = report.message.or_else(|| source.message.clone());
-            report = ClientReport { host, account, message, mcp_client, ..source.clone() };
+            // The operation runs with the credentials of the client that applies it, so that one's project comes first.
+            let project = report.project.or_else(|| source.project.clone());
+            let environment = report.environment.or_else(|| source.environment.clone());
+            report =
+                ClientReport { host, account, message, mcp_client, project, environment, ..source.clone() };
         }
         Self {
             person,

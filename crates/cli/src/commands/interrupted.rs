@@ -1,0 +1,60 @@
+//! A command's answer when it finds an interrupted rollback that would delete objects (INV-35).
+//!
+//! `--yes` confirms a command's own plan, which never has those deletes. The objects may hold data by now, and the command
+//! may be the very one that is to save them. So only a person at a terminal and `cancel --yes` agree to the deletes.
+
+use super::forma::{answers_yes, is_attended};
+use crate::args::{Command, Import, Review, State, Static};
+use formwork_client::context::RollbackChoice;
+
+/// The way in which a command decides.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RollbackPolicy {
+    /// Whether it asks, if it has a terminal.
+    asks: bool,
+    /// Its choice if it does not ask.
+    otherwise: RollbackChoice,
+}
+
+impl RollbackPolicy {
+    /// The policy of a command that has no confirmed plan.
+    pub(crate) const UNCONFIRMED: Self = Self { asks: true, otherwise: RollbackChoice::Postpone };
+
+    /// A command that goes ahead without a prompt keeps the objects. It may need the operation's locks, and it must not
+    /// report success for objects that the rollback could still delete.
+    pub(super) fn of(command: &Command) -> Self {
+        let Command::Static(command) = command else { return Self::UNCONFIRMED };
+        let is_confirmed = match command {
+            Static::Cancel(cancel) if cancel.yes => {
+                return Self { asks: false, otherwise: RollbackChoice::Delete };
+            }
+            // These have no `--yes`.
+            Static::CreateFormation(_)
+            | Static::UpdateFormation(_)
+            | Static::DeleteFormation(_)
+            | Static::ApplyPlan(_)
+            | Static::Review(Review::Apply { .. }) => {
+                return Self { asks: true, otherwise: RollbackChoice::Keep };
+            }
+            Static::Apply(apply) => apply.yes && !apply.only_looks(),
+            Static::Destroy(destroy) => destroy.yes && !destroy.submit && destroy.plan_out.is_none(),
+            Static::Rollback(rollback) => rollback.approval.yes,
+            Static::State(State::Mv { approval, .. } | State::Rm { approval, .. }) => approval.yes,
+            Static::Import(Import::Terraform(import)) => import.yes && !import.simulate,
+            _ => false,
+        };
+        if is_confirmed { Self { asks: false, otherwise: RollbackChoice::Keep } } else { Self::UNCONFIRMED }
+    }
+
+    /// Decides about the deletes that were just shown.
+    pub(crate) fn decide(self) -> RollbackChoice {
+        if !self.asks || !is_attended() {
+            return self.otherwise;
+        }
+        match answers_yes("Delete these objects? Otherwise they stay in the state.") {
+            Ok(true) => RollbackChoice::Delete,
+            Ok(false) => RollbackChoice::Keep,
+            Err(_) => RollbackChoice::Postpone,
+        }
+    }
+}

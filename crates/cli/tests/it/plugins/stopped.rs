@@ -1,0 +1,135 @@
+//! Stopped work does not continue behind the user's back (INV-35).
+
+use crate::common::{Ran, finish, signal, wait_for};
+use crate::plugins::reach::{World, one, resource};
+use formwork_plugin::Operation;
+use formwork_plugin_fake_cloud::{Pause, Rule, Script};
+use rustix::process::Signal;
+use std::process::{Child, Command, Stdio};
+
+/// Gives a world a project with two environments. The stack `net` has `one`, and `two`, which refers to it.
+fn with_project(world: World) -> World {
+    world.home.write("formwork.json", r#"{"id": "shop", "environments": {"dev": {}, "prod": {}}}"#);
+    let resources = resource("one", "") + &resource("two", &format!("value = {}", one()));
+    world.write("net.pkl", "net", &world.target("a", "token-1"), &resources);
+    world
+}
+
+fn command(world: &World, line: &str) -> Command {
+    world.home.command(&line.split(' ').collect::<Vec<_>>())
+}
+
+fn run(world: &World, line: &str) -> Ran {
+    finish(command(world, line).spawn().expect("it starts"))
+}
+
+/// Starts a command, and returns when its call for `two` waits to be released.
+fn stalled(world: &World, call: Rule, mut command: Command) -> Child {
+    let stalls = || world.cloud("a").look().map_or(0, |(state, _)| state.used("stall"));
+    let earlier = stalls();
+    let rule = Rule { id: "stall".to_owned(), ..call.label("two") };
+    world.cloud("a").script(&Script { rules: vec![rule], ..Script::default() }).expect("written");
+    let child = command.spawn().expect("it starts");
+    wait_for("the call to stall", || stalls() > earlier);
+    child
+}
+
+fn before(call: Operation) -> Rule {
+    Rule { before: Pause::WhileScripted, ..Rule::on(call) }
+}
+
+fn release(world: &World) {
+    world.cloud("a").script(&Script::default()).expect("written");
+}
+
+/// Kills a command during its call for `two`.
+fn kill_during(world: &World, call: Rule, line: &str) {
+    let mut child = stalled(world, call, command(world, line));
+    child.kill().expect("it runs");
+    drop(finish(child));
+    release(world);
+}
+
+fn never_arrives(call: Operation) -> Rule {
+    Rule { before: Pause::Hang, ..Rule::on(call) }
+}
+
+#[test]
+fn sigterm_and_sighup_cancel_unless_the_hangup_is_ignored() {
+    let world = with_project(World::new());
+    for stop in [Signal::TERM, Signal::HUP] {
+        run(&world, "apply net.pkl --environment prod --yes").ok();
+        let destroy = command(&world, "destroy net.pkl --environment prod --yes");
+        let child = stalled(&world, before(Operation::Delete), destroy);
+        signal(&child, stop);
+        wait_for("the cancel", || {
+            let listed = run(&world, "command list --output-consumer machine").ok().json();
+            listed["Commands"][0]["State"] == "Canceling"
+        });
+        release(&world);
+        finish(child).exits(130);
+        assert_eq!(world.names("a"), ["one"]);
+    }
+
+    let apply = command(&world, "apply net.pkl --environment prod --yes");
+    let mut nohup = Command::new("nohup");
+    nohup.arg(apply.get_program()).args(apply.get_args()).current_dir(world.home.path()).env_clear();
+    nohup.envs(apply.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    nohup.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let child = stalled(&world, before(Operation::Create), nohup);
+    signal(&child, Signal::HUP);
+    release(&world);
+    finish(child).ok();
+    assert_eq!(world.names("a"), ["one", "two"]);
+}
+
+#[test]
+fn a_killed_destroy_goes_on_only_in_a_confirmed_destroy() {
+    let world = with_project(World::with_short_deadlines());
+    run(&world, "apply net.pkl --environment prod --yes").ok();
+    kill_during(&world, never_arrives(Operation::Delete), "destroy net.pkl --environment prod --yes");
+
+    let other = run(&world, "create-memory --name m --environment dev").ok();
+    let report = "is not resumed here: it belongs to the environment `prod` of the project `shop`";
+    assert!(other.stderr.contains(report) && !other.stderr.contains("recovering"), "{}", other.stderr);
+
+    let unconfirmed = run(&world, "destroy net.pkl --environment prod").exits(2);
+    assert!(unconfirmed.stderr.contains("are left to the next plan"), "{}", unconfirmed.stderr);
+    assert_eq!(world.names("a"), ["one", "two"]);
+
+    run(&world, "destroy --stack net --environment prod --yes").ok();
+    assert_eq!(world.names("a"), Vec::<String>::new());
+}
+
+#[test]
+fn repeating_a_destroy_that_was_killed_in_its_last_delete_succeeds() {
+    let world = with_project(World::with_short_deadlines());
+    world.write("net.pkl", "net", &world.target("a", "token-1"), &resource("two", ""));
+    run(&world, "apply net.pkl --environment prod --yes").ok();
+    let destroy = "destroy --stack net --environment prod --yes";
+    let unanswered = Rule { after: Pause::Hang, ..Rule::on(Operation::Delete) };
+    let mut child = stalled(&world, unanswered, command(&world, destroy));
+    wait_for("the delete", || world.names("a").is_empty());
+    child.kill().expect("it runs");
+    drop(finish(child));
+    run(&world, destroy).ok();
+}
+
+#[test]
+fn the_rollback_of_a_killed_apply_is_shown_and_needs_its_own_confirmation() {
+    let apply = "apply net.pkl --environment prod --on-failure rollback --yes";
+    for (next, expected) in [("cancel --yes", vec![]), (apply, vec!["one", "two"])] {
+        let world = with_project(World::with_short_deadlines());
+        kill_during(&world, never_arrives(Operation::Create), apply);
+        let created = world.id("a", "one");
+
+        let asked = run(&world, "cancel").exits(2);
+        let shown = format!("its rollback would delete:\n  - FAKE::Test::Resource net/one ({created})");
+        assert!(asked.stderr.contains(&shown), "{}", asked.stderr);
+        assert_eq!(world.names("a"), ["one"]);
+
+        run(&world, next).ok();
+        assert_eq!(world.names("a"), expected);
+        assert_eq!(world.effects("a").contains(&format!("delete {created}")), expected.is_empty());
+    }
+}

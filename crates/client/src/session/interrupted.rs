@@ -1,0 +1,239 @@
+//! Decides which interrupted operations a command without a server resumes, and how far (INV-35).
+//!
+//! A resumed operation runs with this command's variables, and so with its credentials. The command therefore leaves
+//! the operations of other projects and environments alone. It starts no delete of its own project's either, since the
+//! user may have stopped that operation on purpose.
+
+use super::recovery::WaitReporter;
+use crate::context::{Context, Notice, RollbackChoice};
+use crate::error::SessionError;
+use crate::project_file::Project;
+use formwork_control::{Control, InterruptedOperation};
+use formwork_core_model::{OperationId, OperationKind, OperationStatus};
+use formwork_engine::{Clock as _, Finished, OperationHandle, Resumption, SystemClock};
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+/// How often the waiting steps of a resumed operation are checked and reported.
+const WAIT_REPORT_INTERVAL: Duration = Duration::from_secs(1);
+/// How often a command that follows another process's operation checks whether that process has died.
+const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The relation of a command to an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Involvement {
+    /// The command started it, so its plan is the one that the user has confirmed.
+    Started,
+    /// The command has canceled it.
+    Canceled,
+    /// The command has found it, or only watches it.
+    Found,
+}
+
+/// Resumes interrupted operations for one command.
+pub(super) struct Resumer {
+    context: Context,
+    control: Arc<Control>,
+    memory: Mutex<Memory>,
+}
+
+#[derive(Default)]
+struct Memory {
+    /// The operations that were left alone, and reported.
+    left: BTreeSet<OperationId>,
+    /// The names and ids of the stacks and formations whose destroy was resumed.
+    destroyed: BTreeSet<String>,
+}
+
+impl Resumer {
+    pub(super) fn new(context: Context, control: Arc<Control>) -> Self {
+        Self { context, control, memory: Mutex::default() }
+    }
+
+    /// Resumes the operations that are this command's to resume, and reports each other one once. With `wait`, it waits
+    /// until they end.
+    pub(super) async fn resume_all(&self, wait: bool) -> Result<(), SessionError> {
+        for operation in self.control.instance().interrupted().await? {
+            if self.memory().left.contains(&operation.record.id) {
+                continue;
+            }
+            match self.take_over(&operation, Involvement::Found).await {
+                Ok(Some(handle)) if wait => self.await_and_report(&handle).await?,
+                Ok(_) => {}
+                Err(reason) if reason.is_operation_left() => {
+                    self.context.notify(Notice::LeftInterrupted(&reason));
+                    self.memory().left.insert(operation.record.id);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes over those of the `canceled` operations that are interrupted, and returns them. Each finds its stored
+    /// request before it makes a call. With `wait`, it waits until they end.
+    ///
+    /// # Errors
+    /// One of them is left alone. The others are ended all the same.
+    pub(super) async fn settle(
+        &self,
+        canceled: &[OperationId],
+        wait: bool,
+    ) -> Result<Vec<OperationId>, SessionError> {
+        let mut settled = Vec::new();
+        let mut first_left = None;
+        for id in canceled {
+            match self.resume(id, Involvement::Canceled).await {
+                Ok(Some(handle)) => {
+                    if wait {
+                        self.await_end(&handle).await?;
+                    }
+                    settled.push(id.clone());
+                }
+                Ok(None) => {}
+                Err(reason) if reason.is_operation_left() && first_left.is_none() => {
+                    first_left = Some(reason)
+                }
+                Err(reason) if reason.is_operation_left() => {
+                    self.context.notify(Notice::LeftInterrupted(&reason))
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        first_left.map_or(Ok(settled), Err)
+    }
+
+    /// Takes over an operation, if it is interrupted.
+    pub(super) async fn resume(
+        &self,
+        id: &OperationId,
+        involvement: Involvement,
+    ) -> Result<Option<OperationHandle>, SessionError> {
+        let interrupted = self.control.instance().interrupted().await?;
+        match interrupted.iter().find(|operation| operation.record.id == *id) {
+            Some(operation) => self.take_over(operation, involvement).await,
+            None => Ok(None),
+        }
+    }
+
+    /// Resumes an operation whenever its process dies. Returns only if it cannot end, with the reason.
+    pub(super) async fn attend(&self, id: &OperationId, involvement: Involvement) -> SessionError {
+        loop {
+            if self.control.operations().running().contains(id) {
+                self.control.operations().given_up(id).await;
+                return SessionError::GivenUp { operation: id.to_string() };
+            }
+            match self.resume(id, involvement).await {
+                Ok(Some(_)) => continue,
+                Ok(None) => {}
+                Err(reason) if reason.is_operation_left() => return reason,
+                // The follower's own requests decide how long a failing store is waited for.
+                Err(error) => tracing::debug!(%error, "cannot look for interrupted operations"),
+            }
+            tokio::time::sleep(FOLLOW_INTERVAL).await;
+        }
+    }
+
+    /// Whether this command has resumed a destroy of the stack or formation with this name or id.
+    pub(super) fn has_resumed_destroy(&self, name: &str) -> bool {
+        self.memory().destroyed.contains(name)
+    }
+
+    /// Returns `None` if another process was first.
+    async fn take_over(
+        &self,
+        operation: &InterruptedOperation,
+        involvement: Involvement,
+    ) -> Result<Option<OperationHandle>, SessionError> {
+        let record = &operation.record;
+        if !self.may_take_over(operation, involvement) {
+            return Err(SessionError::ForeignOperation {
+                operation: record.id.to_string(),
+                project: operation.project.clone().unwrap_or_default(),
+                environment: operation.environment.clone(),
+            });
+        }
+        let resumption = self.resumption(&record.id, involvement).await?;
+        let Some(handle) = self.control.instance().resume(&record.id, resumption).await? else {
+            return Ok(None);
+        };
+        self.context.notify(match involvement {
+            Involvement::Canceled => Notice::Settling(record.id.as_str()),
+            Involvement::Started | Involvement::Found => Notice::Recovering(record.id.as_str()),
+        });
+        if record.kind == OperationKind::Delete {
+            let names = record.names.iter().map(ToString::to_string);
+            self.memory().destroyed.extend(names.chain(record.stacks.iter().map(ToString::to_string)));
+        }
+        Ok(Some(handle))
+    }
+
+    fn may_take_over(&self, operation: &InterruptedOperation, involvement: Involvement) -> bool {
+        let mut project = self.context.project().ok().flatten().map(Project::id);
+        let mut environment = self.context.environment();
+        // A cancel names its operation and starts no step, so only another project or environment stands in its way.
+        if involvement == Involvement::Canceled {
+            project = project.or(operation.project.as_deref());
+            environment = environment.or(operation.environment.as_deref());
+        }
+        involvement == Involvement::Started || operation.may_be_resumed_in(project, environment)
+    }
+
+    /// Shows the deletes of the operation's rollback, if one is due, and asks whether to make them.
+    async fn resumption(
+        &self,
+        id: &OperationId,
+        involvement: Involvement,
+    ) -> Result<Resumption, SessionError> {
+        if involvement == Involvement::Started {
+            return Ok(Resumption::Whole);
+        }
+        let rollback = self.control.instance().pending_rollback(id).await?;
+        if rollback.deletes.is_empty() {
+            return Ok(Resumption::WithoutDeletes { confirmed_undos: rollback.steps });
+        }
+        self.context.notify(Notice::PendingRollback { operation: id.as_str(), deletes: &rollback.deletes });
+        match self.context.observer.decide_rollback() {
+            RollbackChoice::Delete => Ok(Resumption::WithoutDeletes { confirmed_undos: rollback.steps }),
+            RollbackChoice::Keep => Ok(Resumption::WithoutDeletes { confirmed_undos: BTreeSet::new() }),
+            RollbackChoice::Postpone => Err(SessionError::UnconfirmedRollback { operation: id.to_string() }),
+        }
+    }
+
+    async fn await_and_report(&self, handle: &OperationHandle) -> Result<(), SessionError> {
+        if let Finished::Done { status, failure: Some(failure) } = self.await_end(handle).await?
+            && status != OperationStatus::Succeeded
+        {
+            self.context.notify(Notice::RecoveredAsFailed {
+                operation: handle.id().as_str(),
+                reason: &failure.message,
+            });
+        } else {
+            self.context.notify(Notice::Recovered(handle.id().as_str()));
+        }
+        Ok(())
+    }
+
+    async fn await_end(&self, handle: &OperationHandle) -> Result<Finished, SessionError> {
+        let mut reporter = WaitReporter::default();
+        let finished = loop {
+            if let Ok(finished) = tokio::time::timeout(WAIT_REPORT_INTERVAL, handle.finished()).await {
+                break finished;
+            }
+            for line in reporter.new_lines(&handle.waiting(), SystemClock.now()) {
+                self.context.notify(Notice::Waiting(&line));
+            }
+        };
+        match finished {
+            Finished::Done { .. } => {}
+            Finished::Lost => self.control.operations().wait(handle.id()).await?,
+            Finished::Left => return Err(SessionError::GivenUp { operation: handle.id().to_string() }),
+        }
+        Ok(finished)
+    }
+
+    fn memory(&self) -> MutexGuard<'_, Memory> {
+        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,22 @@
+//! The operations whose process is gone, and the ways to resume them.
+
+use formwork_core_model::{OwnerId, StepId};
+use std::collections::BTreeSet;
+
+/// The other processes on the store whose life this one can observe, because they share its data directory.
+pub trait Neighbours: std::fmt::Debug + Send + Sync {
+    /// Whether the process with this id still runs; `None` if it is not a neighbour.
+    fn is_running(&self, owner: &OwnerId) -> Option<bool>;
+}
+
+/// How much of an interrupted operation's plan is carried out.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Resumption {
+    /// All of it, and its rollback if one is due.
+    Whole,
+    /// The steps that destroy nothing. The others are left to the next plan.
+    WithoutDeletes {
+        /// The steps whose objects its rollback may delete.
+        confirmed_undos: BTreeSet<StepId>,
+    },
+}
