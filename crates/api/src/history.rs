@@ -139,6 +139,9 @@ pub struct Rollback {
     /// Whether to overwrite drift.
     #[serde(default)]
     pub force: bool,
+    /// The resources whose drift may be overwritten without `force`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub force_resources: Vec<String>,
     /// How dependents in other stacks are handled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on_dependents: Option<OnDependents>,

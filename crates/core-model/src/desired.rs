@@ -1,8 +1,8 @@
 //! The desired state: where both front ends end and the planner begins.
 
 use crate::{
-    DeletionPolicy, EdgeKind, Expr, Label, Matching, Metadata, Mode, NativeId, OnFailure, Ownership, Path,
-    ProjectId, ReplaceOrder, RowId, SourceMap, StackId, StackKey, TargetName, TypeName,
+    DeletionPolicy, EdgeKind, Expr, GainedSafeguard, Label, Matching, Metadata, Mode, NativeId, OnFailure,
+    Ownership, Path, ProjectId, ReplaceOrder, RowId, SourceMap, StackId, StackKey, TargetName, TypeName,
 };
 use indexmap::IndexMap;
 use std::sync::Arc;
@@ -39,6 +39,8 @@ pub struct StackDesired {
     pub outputs: IndexMap<Arc<str>, Expr>,
     /// Metadata to resolve once all is done.
     pub metadata: Option<Expr>,
+    /// The safeguard that it did not have before.
+    pub gained: GainedSafeguard,
 }
 
 impl StackDesired {
@@ -54,6 +56,7 @@ impl StackDesired {
             resources: Vec::new(),
             outputs: IndexMap::new(),
             metadata: None,
+            gained: GainedSafeguard::default(),
         }
     }
 }

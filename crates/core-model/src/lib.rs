@@ -22,6 +22,7 @@ mod omitted_secrets;
 mod pinned_type;
 mod plan;
 mod row;
+mod safeguards;
 mod step_inputs;
 mod type_rules;
 mod unknown_type;
@@ -44,6 +45,7 @@ pub use plan::{
     PlannedStack, RowRef, RowState, Step, Undo, fingerprint,
 };
 pub use row::{Certainty, Lookup, Object, OpenIntent, Row, TargetRev, UniqueValue};
+pub use safeguards::{GainedSafeguard, stricter};
 pub use type_rules::{Catalog, CheckContext, TypeRules};
 pub use unknown_type::UnknownType;
 

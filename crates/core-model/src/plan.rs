@@ -179,6 +179,11 @@ pub struct Step {
 }
 
 impl Step {
+    /// Whether it changes nothing but the deletion policy in the state. Any other guarded record has inputs.
+    pub fn records_only_policy(&self) -> bool {
+        self.action == Action::Record && self.guard != Guard::None && !self.has_inputs()
+    }
+
     /// Whether it is the step that deletes an object: the row's current one, or a deposed one.
     ///
     /// The object may stay all the same: the step's [condition](Self::when) may not hold, and a cleanup keeps an object

@@ -238,7 +238,7 @@ impl Settled<'_> {
         if let Some(object) = object {
             row.current = Some(object.clone());
         }
-        if self.declares_nothing() {
+        if self.declares_nothing() || self.step.records_only_policy() {
             return;
         }
         if stays_unready {

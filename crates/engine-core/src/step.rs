@@ -475,6 +475,9 @@ fn to_confirm(step: &Step, row: &Row, capabilities: &TypeCapabilities) -> Option
 pub(crate) fn recorded(step: &Step, row: &Row, prepared: &Prepared) -> Option<Box<Object>> {
     let mut object = row.current.clone()?;
     object.deletion_policy = step.deletion_policy;
+    if step.records_only_policy() {
+        return Some(Box::new(object));
+    }
     if step.has_inputs() {
         object.sent = prepared.sent.clone();
     }

@@ -3,9 +3,9 @@
 use crate::Annotations;
 use crate::forma::{Forma, Resource, Target};
 use formwork_core_model::{
-    Catalog, DeletionPolicy, Desired, Expr, ExprLeaf, Json, Lifecycle, Matching, Mode, OnFailure, Ownership,
-    Part, Path, PlanOverrides, ProjectId, ResourceDesired, Secret, StackDesired, StackId, StackKey,
-    TARGET_STACK, TARGET_TYPE, sha256_hex, target_stack,
+    Catalog, DeletionPolicy, Desired, Expr, ExprLeaf, GainedSafeguard, Json, Lifecycle, Matching, Mode,
+    OnFailure, Ownership, Part, Path, PlanOverrides, ProjectId, ResourceDesired, Secret, StackDesired,
+    StackId, StackKey, TARGET_STACK, TARGET_TYPE, sha256_hex, target_stack,
 };
 use indexmap::IndexMap;
 use std::collections::BTreeMap;
@@ -68,6 +68,7 @@ pub fn desired(forma: &Forma, request: &DesireRequest<'_>) -> Desired {
         resources,
         outputs: IndexMap::new(),
         metadata: None,
+        gained: GainedSafeguard::default(),
     };
     let mut stacks: Vec<StackDesired> = stacks.into_iter().map(stack).collect();
     if !forma.targets.is_empty() {
@@ -90,6 +91,7 @@ fn targets(forma: &Forma, request: &DesireRequest<'_>) -> StackDesired {
         resources: targets.into_iter().map(|target| target_desired(target, request.catalog)).collect(),
         outputs: IndexMap::new(),
         metadata: None,
+        gained: GainedSafeguard::default(),
     }
 }
 

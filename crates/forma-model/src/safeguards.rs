@@ -27,6 +27,13 @@ impl Safeguards {
         Self { protect: self.protect.or(inherited.protect), retain: self.retain.or(inherited.retain) }
     }
 
+    /// Those of these flags that are true, and were not `before`.
+    #[must_use]
+    pub fn added_to(self, before: Self) -> Self {
+        let added = |now: Option<bool>, before: Option<bool>| now.filter(|now| *now && before != Some(true));
+        Self { protect: added(self.protect, before.protect), retain: added(self.retain, before.retain) }
+    }
+
     /// The fewest flags that give a resource this policy in a stack with the flags `inherited`.
     pub fn giving(policy: DeletionPolicy, inherited: Self) -> Self {
         let flag =

@@ -9,8 +9,8 @@ use crate::template::{Declaration, Template, resources_path};
 use crate::walk::{Meaning, Names, Spot, Value, Walk, output_ref};
 use formwork_core_model::{
     Catalog, CheckContext, Dependency, Desired, Diagnostic, DiagnosticCode, Diagnostics, EdgeKind, Expr,
-    ExprLeaf, Label, Lifecycle, Matching, Metadata, Mode, NativeId, OnFailure, Ownership, Path,
-    PlanOverrides, Ref, ResourceDesired, Secret, Segment, StackDesired, StackId, StackKey, Suggest,
+    ExprLeaf, GainedSafeguard, Label, Lifecycle, Matching, Metadata, Mode, NativeId, OnFailure, Ownership,
+    Path, PlanOverrides, Ref, ResourceDesired, Secret, Segment, StackDesired, StackId, StackKey, Suggest,
     Visibility,
 };
 use indexmap::IndexMap;
@@ -93,6 +93,7 @@ pub fn lower(request: &LowerRequest<'_>) -> Result<Desired, Diagnostics> {
         resources,
         outputs,
         metadata,
+        gained: GainedSafeguard::default(),
     };
     Ok(Desired {
         project: request.key.project.clone(),

@@ -4,12 +4,12 @@
 //! `cargo run --profile=dist -p formwork-planner --features examples --example plan_bench`
 
 use formwork_core_model::{
-    Catalog, Certainty, Concurrency, DeletionPolicy, Desired, Expr, ExprLeaf, Generation, ImmutableRule,
-    InstanceKey, Json, Kind, LookupRule, Matching, Metadata, Mode, Object, Observation, OnFailure,
-    OperationKind, Ownership, Path, Plan, PlanOverrides, PluginHints, PropertySchema, Ref, Replacement,
-    ResourceDesired, RetryRule, Row, RowId, RowStatus, Schema, SecretKeeping, SourceMap, StackDesired,
-    StackKey, Stored, StoredLeaf, TargetRev, Timestamp, Tree, TypeCapabilities, TypeName, TypeRules,
-    WriteOnlyRule,
+    Catalog, Certainty, Concurrency, DeletionPolicy, Desired, Expr, ExprLeaf, GainedSafeguard, Generation,
+    ImmutableRule, InstanceKey, Json, Kind, LookupRule, Matching, Metadata, Mode, Object, Observation,
+    OnFailure, OperationKind, Ownership, Path, Plan, PlanOverrides, PluginHints, PropertySchema, Ref,
+    Replacement, ResourceDesired, RetryRule, Row, RowId, RowStatus, Schema, SecretKeeping, SourceMap,
+    StackDesired, StackKey, Stored, StoredLeaf, TargetRev, Timestamp, Tree, TypeCapabilities, TypeName,
+    TypeRules, WriteOnlyRule,
 };
 use formwork_planner::{PlanRequest, plan};
 use std::collections::{BTreeMap, BTreeSet};
@@ -138,6 +138,7 @@ fn case(count: usize) -> Case {
         resources: (0..count).map(resource).collect(),
         outputs: indexmap::IndexMap::new(),
         metadata: None,
+        gained: GainedSafeguard::default(),
     };
     let rows: Vec<Row> = (0..count).map(row).collect();
     let observations = rows.iter().filter_map(|row| {

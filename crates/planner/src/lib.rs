@@ -30,7 +30,7 @@ pub use change::{
 };
 pub use check::{PlanFault, check};
 pub use graph::{GraphEdge, GraphNode, Order, order};
-pub use moves::{Move, MoveFacts, possible_moves, referred_operand, referred_value};
+pub use moves::{Move, MoveFacts, matched_rows, possible_moves, referred_operand, referred_value};
 pub use object_name::{ObjectName, with_plain_path};
 pub use opinion::{
     Lender, Opinion, Opinions, Piece, ProviderChange, Question, QuestionKey, QuestionTarget, QuestionValue,

@@ -40,6 +40,11 @@ pub fn possible_moves(request: &PlanRequest<'_>) -> Vec<Move> {
     crate::planning::possible_moves(request)
 }
 
+/// The row of each declared resource, in the order of the stacks and their resources, as an index into the request's.
+pub fn matched_rows(request: &PlanRequest<'_>) -> Vec<Option<usize>> {
+    crate::planning::matched_rows(request)
+}
+
 /// Resolves a reference to a row from the ledger alone; `None` if the value is secret or not stored.
 pub fn referred_value(row: &Row, reference: &Ref) -> Option<Json> {
     let object = row.current.as_ref().filter(|_| reference.visibility == Visibility::Clear)?;

@@ -3,9 +3,9 @@
 
 use crate::catalog::Backend;
 use formwork_core_model::{
-    DeletionPolicy, Dependency, Desired, EdgeKind, Expr, ExprLeaf, Json, Label, Matching, Metadata, Mode,
-    OnFailure, Ownership, Part, Path, PlanOverrides, ProjectId, Ref, RefPath, RefTarget, ResourceDesired,
-    Secret, SourceMap, StackDesired, StackId, StackKey, Visibility,
+    DeletionPolicy, Dependency, Desired, EdgeKind, Expr, ExprLeaf, GainedSafeguard, Json, Label, Matching,
+    Metadata, Mode, OnFailure, Ownership, Part, Path, PlanOverrides, ProjectId, Ref, RefPath, RefTarget,
+    ResourceDesired, Secret, SourceMap, StackDesired, StackId, StackKey, Visibility,
 };
 use indexmap::IndexMap;
 use std::sync::Arc;
@@ -243,6 +243,7 @@ impl Declaration {
             resources: self.resources.iter().map(|resource| resource.lower(&self.stack)).collect(),
             outputs: IndexMap::new(),
             metadata: None,
+            gained: GainedSafeguard::default(),
         };
         Desired { project: Self::project(), stacks: vec![stack], source_map: Arc::new(SourceMap::default()) }
     }

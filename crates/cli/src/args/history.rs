@@ -4,6 +4,7 @@ use super::common_flags::StackArg;
 use super::forma::Dependents;
 use super::{CommandList, FormaDecisions, StateApproval, StateScope};
 use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
 use formwork_api::Time;
 use formwork_core_model::Timestamp;
 use jiff::tz::TimeZone;
@@ -82,9 +83,9 @@ pub(crate) struct Rollback {
     /// Leave this resource as it is now (repeatable)
     #[arg(long, value_name = "LABEL")]
     pub(crate) exclude: Vec<String>,
-    /// Overwrite changes that were made outside Formwork
-    #[arg(long)]
-    pub(crate) force: bool,
+    /// Overwrite changes that were made outside Formwork: to this resource (repeatable), or to all
+    #[arg(long, value_name = "LABEL", num_args = 0..=1, require_equals = true, value_parser = NonEmptyStringValueParser::new())]
+    pub(crate) force: Option<Vec<String>>,
     /// What to do if resources in other stacks depend on one that is replaced or deleted
     #[arg(long, value_enum, default_value_t, value_name = "WHAT")]
     pub(crate) on_dependents: Dependents,

@@ -18,13 +18,14 @@ use crate::query::Query;
 use crate::services::Services;
 use crate::{ControlError, Principal, RequestOptions, access};
 use formwork_core_model::{
-    Desired, Diagnostic, DiagnosticCode, ErrorCode, Json, Matching, Mode, OnFailure, OperationId,
-    OperationKind, Ownership, ProjectId, ResourceDesired, Row, StackDesired, StackKey, Timestamp, WireCode,
+    Desired, Diagnostic, DiagnosticCode, ErrorCode, GainedSafeguard, Json, Matching, Mode, OnFailure,
+    OperationId, OperationKind, Ownership, ProjectId, ResourceDesired, Row, RowId, StackDesired, StackKey,
+    Timestamp, WireCode,
 };
 use formwork_engine::Clock;
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// An action that a policy started or failed to start.
@@ -238,7 +239,8 @@ impl StackPolicies {
             simulate: false,
             options: RequestOptions { cascade, ..RequestOptions::default() },
         };
-        Ok(self.formae.destroy(&system_principal(EXPIRER, project), &request).await?.operation)
+        let destroyed = self.formae.destroy(&system_principal(EXPIRER, project), &request).await;
+        Ok(destroyed.map_err(|error| with_reason(error, "destroy", stack))?.operation)
     }
 
     /// Restores a stack to its last declaration: reverts out-of-band changes and recreates deleted objects. Destroyed
@@ -266,7 +268,16 @@ impl StackPolicies {
                 &own,
             )
             .await
+            .map_err(|error| with_reason(error, "reconcile", stack))
     }
+}
+
+/// Puts the first diagnostic of an error into its message, since a log shows nothing else.
+fn with_reason(mut error: ControlError, verb: &str, stack: &StackRecord) -> ControlError {
+    if let Some(first) = error.diagnostics.first() {
+        error.message = format!("Cannot {verb} stack `{}`: {}", stack.doc.label, first.message);
+    }
+    error
 }
 
 /// Applies a desired state that was rebuilt from stored rows, for auto-reconcile and reaping.
@@ -296,12 +307,17 @@ impl Redeclarer {
         input.cascade.following = made_from.iter().map(|row| row.id.clone()).collect();
         self.planner.load(p, &mut input).await?;
         demand_unchanged(made_from, &input.rows)?;
-        let planning = match self.planner.consulted_plan(p, &mut input).await {
+        let mut planning = match self.planner.consulted_plan(p, &mut input).await {
             Err(error) if leave_out_lost(&mut input.desired, &error) => {
                 self.planner.consulted_plan(p, &mut input).await
             }
             planned => planned,
         }?;
+        let lossy = self.pipeline.assessor.lossy_updates(p, &planning, &input.rows, &input.observed).await?;
+        if !lossy.is_empty() {
+            leave_out_lossy(&mut input.desired, &lossy);
+            planning = self.planner.consulted_plan(p, &mut input).await?;
+        }
         let planning = self.planner.with_cascade(p, &mut input, planning, OnFailure::Continue).await?;
         // The cascade reloads the rows, so check them again.
         demand_unchanged(made_from, &input.rows)?;
@@ -330,6 +346,19 @@ fn leave_out_lost(desired: &mut Desired, error: &ControlError) -> bool {
     !lost.is_empty()
 }
 
+/// Removes the resources that cannot be restored without a loss of data. Their drift stays for a user to see.
+fn leave_out_lossy(desired: &mut Desired, lossy: &BTreeMap<RowId, String>) {
+    for stack in &mut desired.stacks {
+        stack.resources.retain(|resource| {
+            let reason = resource.handling.follows.as_ref().and_then(|row| lossy.get(row));
+            if let Some(reason) = reason {
+                tracing::warn!(label = %resource.label, reason, "skipping a resource whose update may lose data");
+            }
+            reason.is_none()
+        });
+    }
+}
+
 /// Fails if any row of `before` has been deleted or has another revision in `now`.
 fn demand_unchanged(before: &[Row], now: &[Row]) -> Result<(), ControlError> {
     let now: BTreeSet<_> = now.iter().map(|row| (&row.id, row.revision)).collect();
@@ -352,6 +381,7 @@ fn as_declared(project: &ProjectId, stack: &StackRecord, resources: Vec<Resource
         resources,
         outputs: indexmap::IndexMap::new(),
         metadata: None,
+        gained: GainedSafeguard::default(),
     };
     Desired { project: project.clone(), stacks: vec![stack], source_map: Arc::default() }
 }

@@ -10,9 +10,9 @@ use crate::ControlError;
 use crate::deploy::target_replacement::{cannot_move, last_key, leaving};
 use crate::deploy::{Clearance, HIDDEN_RESOURCE};
 use formwork_core_model::{
-    Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, Json, Matching, Mode, OnFailure, Ownership,
-    Path, Plan, ProjectId, Row, RowId, RowRef, StackDesired, StackId, StackKey, Step, TARGET_STACK, WireCode,
-    is_target_stack, target_stack,
+    Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, GainedSafeguard, Json, Matching, Mode,
+    OnFailure, Ownership, Path, Plan, ProjectId, Row, RowId, RowRef, StackDesired, StackId, StackKey, Step,
+    TARGET_STACK, WireCode, is_target_stack, target_stack,
 };
 use formwork_forma_model::{Forma, stack_id};
 use formwork_planner::KnownStacks;
@@ -339,6 +339,7 @@ fn find_or_add_stack<'d>(
             resources: Vec::new(),
             outputs: indexmap::IndexMap::new(),
             metadata: None,
+            gained: GainedSafeguard::default(),
         });
         desired.stacks.len() - 1
     });

@@ -239,7 +239,10 @@ impl Formae {
         Box::pin(async move {
             let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
             let origin = &Origin::of(&request.options);
-            let all = self.stacks.stack_rows(&project).await?;
+            let mut all = self.stacks.stack_rows(&project).await?;
+            if let DestroySelector::Declared(forma) = &request.what {
+                super::safeguards::add_declared(forma, &mut all);
+            }
             let DestroySet { doomed, asked, along } = DestroySet::of(request, &all)?;
             // A preview shows the dependents instead of failing on them.
             let may_go_along = request.options.cascade || intent == Intent::Preview;

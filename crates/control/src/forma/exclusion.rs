@@ -24,6 +24,8 @@ const MAX_LISTED: usize = 10;
 #[derive(Debug, Default)]
 pub(crate) struct Exclusion {
     rows: BTreeMap<RowId, Row>,
+    /// The rows that stay in view but are not read, so that their drift is left alone.
+    pub(super) unread: BTreeSet<RowId>,
 }
 
 impl Exclusion {
@@ -35,6 +37,11 @@ impl Exclusion {
     }
 
     /// The excluded rows.
+    pub(super) fn rows(&self) -> impl Iterator<Item = &Row> {
+        self.rows.values()
+    }
+
+    /// The excluded rows, by value.
     pub(super) fn into_rows(self) -> impl Iterator<Item = Row> {
         self.rows.into_values()
     }

@@ -245,6 +245,10 @@ impl FormaPlanner {
         self.stacks.add_renames(&renames, &mut stacks, &mut input).await?;
         kept.extend(self.exclude(&request.forma.selection, &mut input).await?);
         self.load(p, &mut input).await?;
+        if self.add_rolled_back_labels(&whole.forma, &mut input).await? {
+            self.load(p, &mut input).await?;
+        }
+        safeguards::extend_gained(request, &stacks, &mut input)?;
         let replacements = still_replaced(replacements, &input.desired);
         kept.extend(safeguards::inherit(request, &stacks, &mut input));
         if request.mode == Mode::Patch {
@@ -395,6 +399,7 @@ impl FormaPlanner {
             may_change
                 && self.pipeline.locator.can_be_read(row)
                 && !reaped.hides(row)
+                && !input.exclusion.unread.contains(&row.id)
                 && !input.observed.contains_key(&row.id)
         };
         let to_see = rows.iter().filter(to_see).cloned().collect();

@@ -9,7 +9,7 @@ use crate::deploy::import::target_stand_in;
 use crate::{ApplyForma, ControlError};
 use formwork_core_model::{
     Desired, Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode, ExprLeaf, Mode, Path, Row,
-    Stored, is_target_stack,
+    Stored, is_target_stack, stricter,
 };
 use formwork_forma_model::Safeguards;
 use formwork_planner::{Import, Imports};
@@ -66,6 +66,73 @@ pub(super) fn inherit(
         }
     }
     warnings
+}
+
+/// Extends the flags that a reconcile gives a stack to the resources that it removes or excludes. Flags that the stack
+/// had already do not count, since a resource may have been applied without them on purpose.
+///
+/// # Errors
+/// `VALIDATION_FAILED` for an excluded resource that cannot get them.
+pub(super) fn extend_gained(
+    request: &ApplyForma,
+    stacks: &[NamedStack],
+    input: &mut FormaPlanInput,
+) -> Result<(), ControlError> {
+    if request.mode != Mode::Reconcile {
+        return Ok(());
+    }
+    let forma = &request.forma;
+    for stack in &mut input.desired.stacks {
+        let Some(own) = forma.stacks.iter().find(|own| own.label == stack.key.name) else { continue };
+        let doc = stacks.iter().find(|known| known.id == stack.id).and_then(NamedStack::doc);
+        let gained = own.safeguards.added_to(doc.map(|doc| doc.safeguards).unwrap_or_default());
+        if gained.is_unset() {
+            continue;
+        }
+        stack.gained.policy = gained.policy();
+        let declared: HashMap<_, Safeguards> = (forma.resources.iter())
+            .filter(|resource| resource.stack == own.label)
+            .map(|resource| ((&resource.type_name, &resource.label), resource.safeguards))
+            .collect();
+        for row in input.exclusion.rows().filter(|row| row.stack == stack.id && row.is_live()) {
+            let flags = declared.get(&(&row.type_name, &row.label)).copied().unwrap_or_default();
+            let stored = row.current.as_ref().map(|object| object.deletion_policy).unwrap_or_default();
+            let policy = stricter(stored, flags.or(gained).policy());
+            if policy == stored {
+                continue;
+            }
+            if row.intent.is_some() {
+                return Err(ControlError::validation(format!(
+                    "Cannot exclude `{}` while its stack gains `protect` or `retain`: the outcome of its last change is \
+                     not known. Apply it too, or change the stack later.",
+                    row.label
+                )));
+            }
+            stack.gained.excluded.push((row.clone(), policy));
+        }
+    }
+    Ok(())
+}
+
+/// Gives the rows of a destroy the safeguards that its forma declares, even if they were never applied.
+pub(super) fn add_declared(forma: &Forma, all: &mut [(String, Vec<Row>)]) {
+    let declared: HashMap<_, _> = (forma.resources.iter())
+        .map(|resource| {
+            ((&*resource.stack, &resource.type_name, &resource.label), forma.safeguards_of(resource).policy())
+        })
+        .collect();
+    for (stack, rows) in all {
+        for row in rows {
+            let key = (stack.as_str(), &row.type_name, &row.label);
+            let Some(policy) = declared.get(&key).copied() else { continue };
+            for object in row.current.iter_mut().chain(&mut row.deposed) {
+                object.deletion_policy = stricter(object.deletion_policy, policy);
+            }
+            if let Some(intent) = &mut row.intent {
+                intent.deletion_policy = stricter(intent.deletion_policy, policy);
+            }
+        }
+    }
 }
 
 /// The error for a failed plan, with the planner's template hints reworded for a forma.

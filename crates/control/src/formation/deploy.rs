@@ -2,7 +2,7 @@
 
 use super::checks::DeployChecks;
 use super::environment::claim;
-use super::plan::{FormationPlanInput, UNNAMED, rebind};
+use super::plan::{FormationPlanInput, TemplateSource, UNNAMED, rebind};
 use super::record::{FormationDoc, FormationStatus, PendingDeploy, seal_template};
 use super::{Formations, ObservePolicy};
 use crate::access::authorise::AccessRequest;
@@ -99,6 +99,7 @@ impl Formations {
                 project: &project,
                 name: UNNAMED,
                 existing: None,
+                template_source: TemplateSource::Request,
                 supplied: &supplied,
                 strict: true,
                 observe: ObservePolicy::Off,
@@ -164,6 +165,7 @@ impl Formations {
         check_metadata(request.metadata.as_ref().and_then(Option::as_ref))?;
         let environment = claim(&existing.doc, &request.options)?;
         self.pipeline.locks.demand_idle(p, &existing.id).await?;
+        let template_source = TemplateSource::of(request.template.as_ref(), request.revision);
         let input =
             self.formation_records.template_of(request.template, request.revision, Some(&existing)).await?;
         let mut checked = self.templates.prepare(&input).await?;
@@ -173,6 +175,7 @@ impl Formations {
             project: &existing.project,
             name: &existing.doc.name,
             existing: Some(&existing),
+            template_source,
             supplied: &supplied,
             strict: true,
             observe: ObservePolicy::Live,

@@ -8,6 +8,7 @@ use super::saved::SavePlan;
 use super::{FormationRecords, Formations};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
+use crate::deploy::kept_safeguards::keep_safeguards;
 use crate::deploy::{
     AssessRequest, Clearance, DeniedAction, Effect, Intent, PlanChange, PreparedPlan, Preview, Purpose,
     ShownPlan,
@@ -15,12 +16,12 @@ use crate::deploy::{
 use crate::input::supplied;
 use crate::{ControlError, Parameters, Principal, RequestOptions, TemplateInput, access};
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Failure, OnFailure, OperationKind, Plan, PlanHash, ProjectId, Severity,
-    StackId, StackKey,
+    Desired, Diagnostic, DiagnosticCode, Failure, Json, OnFailure, OperationKind, Plan, PlanHash, ProjectId,
+    ResourceDesired, Row, Severity, StackId, StackKey,
 };
 use formwork_formation::{Supplied, missing_parameters};
 use formwork_iam::Srn;
-use formwork_planner::{PlanRequest, plan};
+use formwork_planner::{MoveFacts, PlanRequest, matched_rows, plan};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -100,12 +101,34 @@ enum PlanUse<'a> {
     Review { new_name: Option<&'a str> },
 }
 
+/// Where the template of a request comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TemplateSource {
+    /// The request. Only such a template can lift a safeguard.
+    Request,
+    /// The last successful deploy, which may have been of a revision.
+    Stored,
+    /// A revision.
+    Revision,
+}
+
+impl TemplateSource {
+    pub(crate) fn of(template: Option<&TemplateInput>, revision: Option<u64>) -> Self {
+        match (template, revision) {
+            (Some(_), _) => Self::Request,
+            (None, None) => Self::Stored,
+            (None, Some(_)) => Self::Revision,
+        }
+    }
+}
+
 /// Inputs for planning a formation.
 pub(crate) struct FormationPlanInput<'a> {
     pub(crate) principal: &'a Clearance,
     pub(crate) project: &'a ProjectId,
     pub(crate) name: &'a str,
     pub(crate) existing: Option<&'a FormationRecord>,
+    pub(crate) template_source: TemplateSource,
     pub(crate) supplied: &'a Supplied,
     pub(crate) strict: bool,
     pub(crate) observe: ObservePolicy,
@@ -195,6 +218,7 @@ impl Formations {
             claim(&record.doc, options)?;
         }
         self.projects.demand_project(&project).await?;
+        let template_source = TemplateSource::of(request.template.as_ref(), request.revision);
         let input =
             self.formation_records.template_of(request.template, request.revision, existing.as_ref()).await?;
         let mut checked = self.templates.prepare(&input).await?;
@@ -204,6 +228,7 @@ impl Formations {
             project: &project,
             name: existing.as_ref().map_or(UNNAMED, |record| record.doc.name.as_str()),
             existing: existing.as_ref(),
+            template_source,
             supplied: &supplied,
             strict: purpose != PlanUse::Preview,
             observe: request.observe,
@@ -263,6 +288,33 @@ impl Formations {
         AccessRequest::new("formations:PlanFormation", project, Srn::new(project, FORMATION_SRN_TYPE, id))
     }
 
+    /// Keeps an earlier template from lifting a safeguard.
+    fn keep_safeguards(&self, source: TemplateSource, template: &Json, desired: &mut Desired, rows: &[Row]) {
+        if source == TemplateSource::Request {
+            return;
+        }
+        let matched = matched_rows(&PlanRequest {
+            kind: OperationKind::Update,
+            desired,
+            rows,
+            known: &BTreeMap::new(),
+            going: &BTreeSet::new(),
+            moves: &MoveFacts::default(),
+            observations: &BTreeMap::new(),
+            imports: &BTreeMap::new(),
+            catalog: &*self.catalog,
+            hints: self.catalog.hints(),
+            key: &self.key,
+            incomplete: true,
+        });
+        // An update of the parameters is an edit too.
+        let is_parameter = |resource: &ResourceDesired, name: &str| {
+            source == TemplateSource::Stored
+                && template["resources"][resource.label.as_str()]["properties"][name].is_object()
+        };
+        keep_safeguards(desired, rows, matched, &self.catalog, is_parameter);
+    }
+
     /// Lowers, asks handlers, observes and plans.
     pub(crate) async fn prepare_formation(
         &self,
@@ -288,6 +340,7 @@ impl Formations {
         if let Some(record) = plan_input.existing {
             record.doc.former_ids.add_aliases(&mut desired, &rows);
         }
+        self.keep_safeguards(plan_input.template_source, checked.template.raw(), &mut desired, &rows);
         self.demand_configured(&desired, &rows)?;
         self.mark_target_replacements(&mut desired, &rows);
         let mut consultation =

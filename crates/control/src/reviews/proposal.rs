@@ -75,6 +75,8 @@ pub(super) struct SavedRollBack {
     to: OperationId,
     exclude: Vec<String>,
     force: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    force_resources: Vec<String>,
     cascade: bool,
     /// Always true, and never read. Release 0.2.0 requires the member.
     simulate: bool,
@@ -84,7 +86,7 @@ pub(super) struct SavedRollBack {
 
 impl SavedRollBack {
     fn of(request: RollBack) -> Self {
-        let RollBack { project_id, stack, to, exclude, options, .. } = request;
+        let RollBack { project_id, stack, to, exclude, force: force_resources, options, .. } = request;
         let RequestOptions { force, cascade, plan_hash, .. } = options;
         Self {
             project_id,
@@ -92,6 +94,7 @@ impl SavedRollBack {
             to,
             exclude,
             force,
+            force_resources,
             cascade,
             simulate: true,
             plan_hash,
@@ -101,9 +104,17 @@ impl SavedRollBack {
 
     /// The request that runs it, with the `options` of the one who does.
     fn into_request(self, project: &ProjectId, options: RequestOptions) -> RollBack {
-        let Self { stack, to, exclude, force, cascade, origin, .. } = self;
+        let Self { stack, to, exclude, force, force_resources, cascade, origin, .. } = self;
         let options = RequestOptions { force, cascade, ..origin.restored(options) };
-        RollBack { project_id: Some(project.clone()), stack, to, exclude, simulate: false, options }
+        RollBack {
+            project_id: Some(project.clone()),
+            stack,
+            to,
+            exclude,
+            force: force_resources,
+            simulate: false,
+            options,
+        }
     }
 }
 

@@ -234,6 +234,7 @@ impl Scene {
                 stack: "web".to_owned(),
                 to: self.first_of_web.clone(),
                 exclude: Vec::new(),
+                force: Vec::new(),
                 simulate,
                 options,
             }),

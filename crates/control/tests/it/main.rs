@@ -24,6 +24,7 @@ mod previews;
 mod renames;
 mod restored;
 mod rules;
+mod safeguards;
 mod secrecy;
 mod state;
 mod unread;

@@ -24,6 +24,7 @@ pub struct PluginHints {
     confined: BTreeSet<String>,
     nesting: BTreeSet<String>,
     clone_settings: BTreeMap<String, String>,
+    loss_consents: BTreeMap<TypeName, String>,
 }
 
 impl PluginHints {
@@ -62,6 +63,16 @@ impl PluginHints {
     /// Adds the setting with which a namespace's target says that its server is a copy of another.
     pub fn add_clone_setting(&mut self, namespace: &str, setting: &str) {
         self.clone_settings.insert(namespace.to_ascii_uppercase(), setting.to_owned());
+    }
+
+    /// Adds the boolean property without which a type rejects an update that loses data.
+    pub fn add_loss_consent(&mut self, type_name: TypeName, property: &str) {
+        self.loss_consents.entry(type_name).or_insert_with(|| property.to_owned());
+    }
+
+    /// The [property that allows a loss of data](Self::add_loss_consent), if a type has one.
+    pub fn loss_consent(&self, type_name: &TypeName) -> Option<&str> {
+        self.loss_consents.get(type_name).map(String::as_str)
     }
 
     /// The contents that a type declares.

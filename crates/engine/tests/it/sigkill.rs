@@ -6,11 +6,11 @@
 //! takes longer.
 
 use formwork_core_model::{
-    Catalog, Concurrency, DeletionPolicy, Desired, Entry, Expr, ExprLeaf, ImmutableRule, InstanceKey, Kind,
-    LookupRule, Matching, Metadata, Mode, NativeId, OnFailure, OperationKind, OperationStatus, Ownership,
-    Path, PlanOverrides, PluginHints, PropertySchema, Ref, Replacement, ResourceDesired, RetryRule, Row,
-    RowRef, Schema, SecretKeeping, SourceMap, StackDesired, StackId, StackKey, Timestamp, TypeCapabilities,
-    TypeName, TypeRules, WriteOnlyRule,
+    Catalog, Concurrency, DeletionPolicy, Desired, Entry, Expr, ExprLeaf, GainedSafeguard, ImmutableRule,
+    InstanceKey, Kind, LookupRule, Matching, Metadata, Mode, NativeId, OnFailure, OperationKind,
+    OperationStatus, Ownership, Path, PlanOverrides, PluginHints, PropertySchema, Ref, Replacement,
+    ResourceDesired, RetryRule, Row, RowRef, Schema, SecretKeeping, SourceMap, StackDesired, StackId,
+    StackKey, Timestamp, TypeCapabilities, TypeName, TypeRules, WriteOnlyRule,
 };
 use formwork_engine::{
     BeginError, BeginRequest, Engine, EngineOptions, Finished, NoHooks, ObserveRequest, Registry, Share,
@@ -342,6 +342,7 @@ fn desired(mut value: impl FnMut(u32) -> Option<u64>) -> Desired {
         resources,
         outputs: indexmap::IndexMap::new(),
         metadata: None,
+        gained: GainedSafeguard::default(),
     };
     Desired { project: "project".into(), stacks: vec![stack], source_map: Arc::new(SourceMap::default()) }
 }

@@ -65,7 +65,8 @@ impl RequestIndex<'_> {
         let Some(row) = row else { return true };
         let is_aliased = resource.alias.is_some()
             && (row.label != resource.label || row.stack != self.stack(node.stack).id);
-        let may_leave = self.removes(node.stack) && !is_aliased && row.type_name == resource.type_name;
+        let stays = is_aliased || self.has_aliased_row(index) || self.staying.contains(&index);
+        let may_leave = self.removes(node.stack) && !stays && row.type_name == resource.type_name;
         let name = node.row.filter(|_| may_leave).and_then(|row| self.name_of(row));
         name.is_some_and(|name| self.declared_name(index, &name.paths).is_some_and(|it| it != name.values))
     }
@@ -103,8 +104,8 @@ impl RequestIndex<'_> {
         })
     }
 
-    /// Whether a declaration would take a protected or retained object on a guess, and could then replace it. A
-    /// provider's id may leave out a parent or a region, and a replacement follows the policy of the declaration.
+    /// Whether a declaration would take a protected or retained object on a guess, and so lift its safeguard. A
+    /// provider's id may leave out a parent or a region.
     fn would_lift_safeguard(&self, node: usize, row: usize) -> bool {
         let (node, object) = (&self.nodes[node], self.request.rows[row].current.as_ref());
         node.abilities.plans
@@ -113,7 +114,7 @@ impl RequestIndex<'_> {
     }
 
     /// The name of a row's object. A row with an open call has none, since that call may change its object.
-    fn name_of(&self, row: usize) -> Option<ObjectName> {
+    pub(super) fn name_of(&self, row: usize) -> Option<ObjectName> {
         let row = &self.request.rows[row];
         let object = row.current.as_ref().filter(|_| row.intent.is_none())?;
         ObjectName::of(self.kind(self.kind_of(&object.type_name)?).rules.as_deref()?, object)

@@ -80,7 +80,7 @@ impl<'a> Draft<'_, 'a> {
                 native_id: Some(object.native_id.clone()),
                 type_name: object.type_name.clone(),
                 target: object.target.clone(),
-                policy: disposal(case.resource().deletion_policy),
+                policy: disposal(case.policy_for(object)),
                 when: Condition::Always,
                 before: Some(object.sent.clone()),
                 cause: about(self.world, case.resource(), "was replaced by an earlier operation"),
@@ -272,7 +272,7 @@ impl<'a> Draft<'_, 'a> {
         } else {
             Condition::RefChanged(self.awaited(case, waits_for))
         };
-        let protects = case.resource().deletion_policy == DeletionPolicy::Protect;
+        let protects = case.policy_for(change.object) == DeletionPolicy::Protect;
         let of = |immutable| {
             move |change: &&PatchOp| change.immutable == immutable && !unknown_refs(change).is_empty()
         };
@@ -330,7 +330,7 @@ impl<'a> Draft<'_, 'a> {
         };
         let step = self.push_with_outcome(case, step, identity, false);
         if discovered {
-            self.cleanup_after(case, object, None, step);
+            self.cleanup_after(case, object, case.policy_for(object), None, step);
         }
     }
 
@@ -364,6 +364,7 @@ impl<'a> Draft<'_, 'a> {
         patch: &[PatchOp],
     ) -> bool {
         self.has_create_only_ref(case, patch, |planned_outcome| planned_outcome.replaced)
+            && self.replacement_policy(case, object, patch) == DeletionPolicy::Delete
             && self.deletes_first(case, object, patch)
     }
 

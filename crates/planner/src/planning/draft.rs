@@ -94,6 +94,10 @@ pub(crate) struct Draft<'w, 'a> {
     based: FxHashSet<usize>,
     /// The declared resource that adopts each object.
     pub(crate) adopted: BTreeMap<ImportKey, u32>,
+    /// The safeguards that the source declares for rows which the plan removes.
+    pub(crate) undeclared_policies: FxHashMap<usize, DeletionPolicy>,
+    /// The declared resources whose replacement follows from no edit.
+    pub(crate) repaired: FxHashSet<u32>,
 }
 
 impl<'w, 'a> Draft<'w, 'a> {
@@ -120,6 +124,8 @@ impl<'w, 'a> Draft<'w, 'a> {
             pinned: FxHashSet::default(),
             based: FxHashSet::default(),
             adopted: BTreeMap::new(),
+            undeclared_policies: world.policies_of_undeclared(),
+            repaired: FxHashSet::default(),
         }
     }
 

@@ -70,7 +70,8 @@ impl Draft<'_, '_> {
             let code = DiagnosticCode::ImmutableProperty;
             let diagnostic = if !is_of_platform && is_surely_rejected(case, operation) {
                 Diagnostic::error(code, path, text)
-                    .hint("revert the change, or declare a new resource under another label")
+                    .hint("revert the change. To move the data, declare a second resource and keep this one until you have copied it: \
+                     removing this one deletes its object")
             } else {
                 Diagnostic::warning(code, path, text)
             };

@@ -1,5 +1,6 @@
 //! Builds a plan from a request.
 
+use super::ambiguity::refuse_possible_renames;
 use super::draft::{Draft, Slots};
 use super::early_deletes::referrers_first;
 use super::ignoring::quiet_observations;
@@ -33,6 +34,10 @@ pub(crate) fn make(
     let links = Links::new(&world, &mut found);
     report_outputs(&world, &mut found);
     let Some(links) = links.filter(|_| !found.has_errors()) else { return Err(found) };
+    refuse_possible_renames(&world, opinions, questions, &mut found);
+    if found.has_errors() {
+        return Err(found);
+    }
     let mut draft = Draft::new(&world, &links, opinions, &mut found);
     draft.add_resolves();
     draft.queue_undeclared_cleanups();
@@ -42,6 +47,7 @@ pub(crate) fn make(
     questions.append(&mut draft.consultation.questions);
     draft.report_opinions();
     draft.delete_unresolved_children();
+    draft.record_gained_policies();
     draft.add_removals();
     draft.warn_of_renames();
     draft.warn_of_unused_aliases();

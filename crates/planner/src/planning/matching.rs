@@ -6,8 +6,12 @@
 //! 2. It declares the id of the row's object, or the properties that name it (`by_name.rs`).
 //! 3. It has the row's label, and no property that is fixed at creation differs.
 //!
-//! Only an alias can claim a row whose object would otherwise stay. A rule that matches several rows claims none.
+//! Only an alias can claim a row whose object would otherwise stay. A rule that matches several rows claims none. Where the
+//! labels and the names allow two readings, `ambiguity.rs` rejects the plan.
 
+use super::ambiguity::Parting;
+use super::in_place::name_paths;
+use super::move_step::stack_key;
 use super::request_index::RequestIndex;
 use crate::graph::narrow;
 use crate::moves::{in_clear, referred_operand, referred_value};
@@ -64,6 +68,12 @@ pub(crate) fn possible_moves(request: &PlanRequest<'_>) -> Vec<Move> {
     moves.collect()
 }
 
+/// See [`crate::matched_rows`].
+pub(crate) fn matched_rows(request: &PlanRequest<'_>) -> Vec<Option<usize>> {
+    let world = RequestIndex::new(request, &mut Diagnostics::default());
+    world.nodes.iter().map(|node| node.row).collect()
+}
+
 impl<'a> RequestIndex<'a> {
     /// Matches moved resources with their rows, and records which rows change stack or target. Runs after all
     /// other resources are matched.
@@ -73,9 +83,17 @@ impl<'a> RequestIndex<'a> {
         for node in open {
             self.claim(node, self.by_alias(node, &candidates));
         }
+        let labelled: Vec<Option<usize>> = self.nodes.iter().map(|node| node.row).collect();
         self.match_names();
         if !candidates.is_empty() && self.match_identities(&candidates) {
             self.match_names();
+        }
+        for (node, row) in labelled.into_iter().enumerate() {
+            match row.filter(|row| self.request.rows[*row].is_live()) {
+                Some(row) if self.nodes[node].row != Some(row) => self.partings.push(Parting { node, row }),
+                None if !candidates.is_empty() => self.match_renamed_move(node, &candidates),
+                _ => {}
+            }
         }
         for node in 0..self.nodes.len() {
             let Some(at) = self.nodes[node].row else { continue };
@@ -100,6 +118,49 @@ impl<'a> RequestIndex<'a> {
             open.retain(|node| !self.claim(*node, self.by_identity(*node, candidates)));
         }
         open.len() < at_first
+    }
+
+    /// Notes a resource whose label leads to a row of another stack or target, if it could rename that row's object and
+    /// did not get it. A free row is claimed, so that its target is checked as for any move; the plan is then rejected.
+    fn match_renamed_move(&mut self, node: usize, candidates: &Candidates) {
+        let resource = self.nodes[node].resource;
+        let own = self.nodes[node].row.filter(|row| self.request.rows[*row].is_live());
+        let is_labelled = own.is_some_and(|row| self.request.rows[row].label == resource.label);
+        if is_labelled || resource.import.is_some() || resource.handling.follows.is_some() {
+            return;
+        }
+        let rows = lookup(candidates, &resource.type_name, RowKey::Label(resource.label.to_string()));
+        let is_at_stake = |row: &usize| {
+            let holder = self.row_nodes[*row].map(|holder| &self.node(holder).resource.label);
+            holder != Some(&resource.label)
+                && self.is_removed(*row)
+                && self.name_of(*row).is_some()
+                && self.could_rename(node, *row)
+        };
+        let Some(row) = self.only_fitting(node, rows.filter(is_at_stake)) else { return };
+        if own.is_none() && self.row_nodes[row].is_none() {
+            self.claim(node, Some(row));
+            self.guessed_moves.push((node, row));
+        } else {
+            self.partings.push(Parting { node, row });
+        }
+    }
+
+    /// Whether a declaration's type says that an update could give a row's object the declared name.
+    pub(super) fn could_rename(&self, node: usize, row: usize) -> bool {
+        let Some(rules) = self.kind(self.nodes[node].kind).rules.as_deref() else { return false };
+        name_paths(rules.schema(), rules.capabilities()).next().is_some()
+            && self.agrees_at(node, row, create_only_paths(rules))
+    }
+
+    /// Whether a declaration's alias names the row that it has.
+    pub(super) fn has_aliased_row(&self, node: usize) -> bool {
+        let node = &self.nodes[node];
+        let (Some(alias), Some(row)) = (&node.resource.alias, node.row) else { return false };
+        let row = &self.request.rows[row];
+        let Some(prefix) = alias.as_str().strip_suffix(row.label.as_str()) else { return false };
+        prefix.is_empty()
+            || stack_key(self, row).is_some_and(|key| prefix.strip_suffix('/') == Some(&*key.name))
     }
 
     fn without_rows(&self) -> Vec<usize> {
@@ -250,9 +311,11 @@ impl<'a> RequestIndex<'a> {
     /// Whether a row could be the declared object: no identifying or create-only property differs. Only
     /// scalars are compared, because equal collections can be written in several ways.
     fn agrees(&self, node: usize, rules: &dyn TypeRules, row: usize) -> bool {
+        self.agrees_at(node, row, create_only_paths(rules).chain(unique_paths(rules).iter().cloned()))
+    }
+
+    fn agrees_at(&self, node: usize, row: usize, mut paths: impl Iterator<Item = Path>) -> bool {
         let Some(sent) = sent(&self.request.rows[row]) else { return false };
-        let fixed = rules.schema().properties.iter().filter(|(_, property)| property.hint.create_only);
-        let mut paths = fixed.map(|(name, _)| Path::of([name])).chain(unique_paths(rules).iter().cloned());
         let is_scalar = |value: &Json| !(value.is_null() || value.is_array() || value.is_object());
         paths.all(|path| match (self.declared(node, &path), sent.at(&path).and_then(in_clear)) {
             (MatchValue::New, _) => false,
@@ -300,6 +363,11 @@ impl<'a> RequestIndex<'a> {
         };
         referred_value(row, reference).map_or(MatchValue::Hidden, MatchValue::Known)
     }
+}
+
+fn create_only_paths(rules: &dyn TypeRules) -> impl Iterator<Item = Path> {
+    let properties = rules.schema().properties.iter();
+    properties.filter(|(_, property)| property.hint.create_only).map(|(name, _)| Path::of([name]))
 }
 
 fn lookup<'c>(

@@ -2,6 +2,7 @@
 //! order, so that the outcomes of its dependencies are known.
 
 mod adopt;
+mod ambiguity;
 mod amend;
 mod by_name;
 mod case;
@@ -33,13 +34,15 @@ mod request_index;
 mod requested;
 mod resolve;
 mod row_move;
+mod safeguards;
+mod shifted_list;
 mod tiers;
 
 pub use adopt::adopted_certainty;
 pub use in_place::{can_rename, renames_object};
 pub use live_secrets::{conceal_in_step, conceal_like};
 pub(crate) use make::make;
-pub(crate) use matching::possible_moves;
+pub(crate) use matching::{matched_rows, possible_moves};
 pub use requested::request_replacement;
 pub(crate) use resolve::select_part;
 pub use row_move::{RowMove, plan_move};

@@ -8,6 +8,7 @@ use super::request_index::Seen;
 use formwork_core_model::{
     Action, Cause, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard, IntentKind, Object,
     OpenIntent, OperationKind, Patch, Path, Row, Step, StepId, TargetRev, TypeName, is_target_stack,
+    stricter,
 };
 use rustc_hash::FxHashMap;
 
@@ -33,7 +34,11 @@ impl Draft<'_, '_> {
             let id = self.push(step, Some(at));
             self.resolving.insert(at, id);
             if let (IntentKind::Create, Some(object)) = (intent.kind, &row.current) {
-                self.cleanups.push(replaced_before(row, at, object, id));
+                let declared =
+                    self.world.row_nodes[at].map(|node| self.world.node(node).resource.deletion_policy);
+                let policy =
+                    self.removal_policy(at, stricter(object.deletion_policy, declared.unwrap_or_default()));
+                self.cleanups.push(replaced_before(row, at, object, policy, id));
             }
         }
     }
@@ -48,13 +53,14 @@ impl Draft<'_, '_> {
             {
                 continue;
             }
+            let declared = self.removal_policy(at, DeletionPolicy::Delete);
             self.cleanups.extend(row.deposed.iter().map(|object| CleanupDraft {
                 node: None,
                 row: at,
                 native_id: Some(object.native_id.clone()),
                 type_name: object.type_name.clone(),
                 target: object.target.clone(),
-                policy: super::declare::disposal(object.deletion_policy),
+                policy: super::declare::disposal(stricter(object.deletion_policy, declared)),
                 when: Condition::Always,
                 before: Some(object.sent.clone()),
                 cause: Cause::of(format!("`{}` was replaced by an earlier operation", row.label), None),
@@ -118,7 +124,7 @@ impl Draft<'_, '_> {
             return Some(self.forget(row, &row.type_name, DeletionPolicy::Retain, &why));
         }
         let Some(object) = &row.current else {
-            return row.intent.as_ref().and_then(|intent| self.remove_unresolved(row, intent));
+            return row.intent.as_ref().and_then(|intent| self.remove_unresolved(at, row, intent));
         };
         if self.world.abilities(&object.type_name).data_source {
             return Some(self.forget(row, &object.type_name, DeletionPolicy::Retain, "is a data source"));
@@ -126,7 +132,7 @@ impl Draft<'_, '_> {
         if matches!(seen, Seen::Gone) {
             return Some(self.forget(row, &object.type_name, object.deletion_policy, "is gone already"));
         }
-        match object.deletion_policy {
+        match self.removal_policy(at, object.deletion_policy) {
             DeletionPolicy::Retain => {
                 Some(self.forget(row, &object.type_name, DeletionPolicy::Retain, "is retained"))
             }
@@ -179,8 +185,8 @@ impl Draft<'_, '_> {
 
     /// Removes a row whose create has an unknown outcome. The intent is resolved first, and the object
     /// deleted if it exists.
-    fn remove_unresolved(&mut self, row: &Row, intent: &OpenIntent) -> Option<Step> {
-        match intent.deletion_policy {
+    fn remove_unresolved(&mut self, at: usize, row: &Row, intent: &OpenIntent) -> Option<Step> {
+        match self.removal_policy(at, intent.deletion_policy) {
             DeletionPolicy::Retain => {
                 return Some(self.forget(row, &intent.type_name, DeletionPolicy::Retain, "is retained"));
             }
@@ -253,7 +259,13 @@ impl Draft<'_, '_> {
 }
 
 /// The cleanup of a row's current object, in case an unresolved create turns out to have replaced it.
-fn replaced_before(row: &Row, at: usize, object: &Object, resolve: StepId) -> CleanupDraft {
+fn replaced_before(
+    row: &Row,
+    at: usize,
+    object: &Object,
+    policy: DeletionPolicy,
+    resolve: StepId,
+) -> CleanupDraft {
     let text = format!("an earlier operation may have replaced `{}`", row.label);
     CleanupDraft {
         node: None,
@@ -261,7 +273,7 @@ fn replaced_before(row: &Row, at: usize, object: &Object, resolve: StepId) -> Cl
         native_id: Some(object.native_id.clone()),
         type_name: object.type_name.clone(),
         target: object.target.clone(),
-        policy: super::declare::disposal(object.deletion_policy),
+        policy: super::declare::disposal(policy),
         when: Condition::Replaced(resolve),
         before: Some(object.sent.clone()),
         cause: Cause::of(text, None),

@@ -13,7 +13,7 @@ use crate::change::Verdict;
 use formwork_core_model::{
     Action, Cause, CauseKind, Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard,
     ImmutableRule, LookupRule, NativeId, Object, Patch, PatchOp, Planned, ReplaceOrder, Row, RowId, Step,
-    StepId, Stored,
+    StepId, Stored, stricter,
 };
 use rustc_hash::FxHashSet;
 
@@ -81,7 +81,11 @@ impl<'a> Draft<'_, 'a> {
         if resource.import.is_some() {
             self.refuse_replacing(case, &patch);
         }
-        if resource.deletion_policy == DeletionPolicy::Protect {
+        let policy = self.replacement_policy(case, change.object, &patch);
+        if self.is_repair(case, change.object, &patch) {
+            self.repaired.insert(case.index);
+        }
+        if policy == DeletionPolicy::Protect {
             self.refuse_protected(case);
         }
         self.refuse_incomplete(case);
@@ -90,11 +94,17 @@ impl<'a> Draft<'_, 'a> {
             self.found.push(unavailable(self.world, resource, &path));
         }
         self.locate(resource, &mut patch);
-        let cause = self.replace_cause(case, &patch, &when, why);
+        let mut cause = self.replace_cause(case, &patch, &when, why);
+        if policy != resource.deletion_policy {
+            cause.0.push(link(
+                format!("the old object of `{}` stays, since it is retained", resource.label),
+                None,
+            ));
+        }
         let row = change.row;
         let object = change.object;
-        let deleted = self
-            .deletes_first(case, object, &patch)
+        let may_delete = policy == DeletionPolicy::Delete;
+        let deleted = (may_delete && self.deletes_first(case, object, &patch))
             .then(|| self.delete_replaced(case, row, object, when.clone(), cause.clone(), &[]));
         let mut step = self.step(case, Action::Replace);
         // After the delete the row has no object, and its generation is known only at run time.
@@ -105,7 +115,8 @@ impl<'a> Draft<'_, 'a> {
         step.cause = cause;
         // An explicit create-first replacement falls back to delete-first if the new object collides with the
         // old one.
-        let has_fallback = deleted.is_none()
+        let has_fallback = may_delete
+            && deleted.is_none()
             && resource.handling.order == Some(ReplaceOrder::CreateFirst)
             && !takes_another_id(case, &patch);
         patch.extend(no_longer_ignored);
@@ -125,7 +136,7 @@ impl<'a> Draft<'_, 'a> {
             self.any_goes_first |= planned_outcome.goes_first;
         }
         if deleted.is_none() {
-            self.cleanup_after(case, object, Some(object.native_id.clone()), step);
+            self.cleanup_after(case, object, policy, Some(object.native_id.clone()), step);
         }
     }
 
@@ -207,7 +218,8 @@ impl<'a> Draft<'_, 'a> {
         let row = &world.request.rows[at];
         let (Some(intent), None) = (&row.intent, &row.current) else { return };
         let creates = self.steps[planned_outcome.step.index()].action == Action::Create;
-        let is_kept = intent.deletion_policy != DeletionPolicy::Delete;
+        let is_kept =
+            stricter(intent.deletion_policy, node.resource.deletion_policy) != DeletionPolicy::Delete;
         let Some(named) = row.references.iter().find(|named| self.goes_first(named)) else { return };
         if !creates || is_kept {
             return;
@@ -243,7 +255,12 @@ impl<'a> Draft<'_, 'a> {
         let text = format!("`{}` is protected and would have to be replaced", resource.label);
         let error = Diagnostic::error(DiagnosticCode::ProtectedResource, resource.path.clone(), text);
         let place = declaration_place(self.world, resource);
-        self.found.push(error.at(place).hint("set its deletion policy to `delete` or `retain` first"));
+        let hint = if resource.deletion_policy == DeletionPolicy::Protect {
+            "set its deletion policy to `delete` or `retain` first"
+        } else {
+            "it is protected until that is lifted by a deploy without this change"
+        };
+        self.found.push(error.at(place).hint(hint));
     }
 
     fn replace_cause(
@@ -305,6 +322,7 @@ impl<'a> Draft<'_, 'a> {
         &mut self,
         case: &Case<'_, 'a>,
         object: &Object,
+        policy: DeletionPolicy,
         native_id: Option<NativeId>,
         step: StepId,
     ) {
@@ -322,22 +340,20 @@ impl<'a> Draft<'_, 'a> {
             native_id,
             type_name: object.type_name.clone(),
             target: object.target.clone(),
-            policy: disposal(resource.deletion_policy),
+            policy: disposal(policy),
             when: Condition::Replaced(step),
             before: Some(object.sent.clone()),
             cause: Cause(std::iter::once(first).chain(cause).collect()),
         });
     }
 
-    /// Whether a replacement deletes the old object before it creates the new one.
+    /// Whether a replacement that may delete the old object does so before it creates the new one.
     ///
-    /// It never does if the old object must be retained. A tainted object may hold a unique name and has no
+    /// A tainted object may hold a unique name and has no
     /// dependents, so it is deleted first unless its type specifies otherwise. So is an object whose
     /// create-only property refers to one that is deleted first.
     pub(crate) fn deletes_first(&self, case: &Case<'_, '_>, object: &Object, patch: &[PatchOp]) -> bool {
-        if case.resource().deletion_policy != DeletionPolicy::Delete
-            || object.type_name != case.resource().type_name
-        {
+        if object.type_name != case.resource().type_name {
             return false;
         }
         let handling = &case.resource().handling;

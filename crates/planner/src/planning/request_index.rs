@@ -1,5 +1,6 @@
 //! Indexes a plan request: numbers the declared resources and the rows, and matches them with each other.
 
+use super::ambiguity::Parting;
 use super::matching::Unchecked;
 use crate::change::{IgnoredChanges, is_private};
 use crate::graph::narrow;
@@ -108,6 +109,12 @@ pub(crate) struct RequestIndex<'a> {
     /// The rows that move to another stack or target.
     pub(crate) moved: FxHashSet<usize>,
     pub(super) unchecked: Unchecked,
+    /// The declarations that keep the rows with their labels, whatever objects they name.
+    pub(super) staying: FxHashSet<usize>,
+    /// The declarations that have left the rows with their labels.
+    pub(super) partings: Vec<Parting>,
+    /// The declarations that have a moved row although they give its object another name, each with that row.
+    pub(super) guessed_moves: Vec<(usize, usize)>,
     types: Vec<TypeEntry>,
     type_index: FxHashMap<TypeName, usize>,
     stack_index: FxHashMap<&'a StackKey, usize>,
@@ -146,7 +153,7 @@ impl<'a> Chains<'a> {
 }
 
 impl<'a> RequestIndex<'a> {
-    /// Indexes the request. Declared types that the catalog does not know are reported.
+    /// Indexes the request. Reports the declared types that the catalog does not know, and ambiguous renames.
     pub(crate) fn new(request: &'a PlanRequest<'a>, found: &mut Diagnostics) -> Self {
         Self::assuming(request, Unchecked::Impossible, found)
     }
@@ -155,6 +162,24 @@ impl<'a> RequestIndex<'a> {
         request: &'a PlanRequest<'a>,
         unchecked: Unchecked,
         found: &mut Diagnostics,
+    ) -> Self {
+        let world = Self::build(request, unchecked, FxHashSet::default());
+        world.report_unknown_types(found);
+        found.extend(world.guessed_moves.iter().map(|(node, row)| world.ambiguous_move(*node, *row)));
+        let mut renames = world.guessed_partings();
+        renames.retain(|parting| world.could_rename(parting.node, parting.row));
+        if renames.is_empty() {
+            return world;
+        }
+        found.extend(renames.iter().map(|parting| world.ambiguous_parting(*parting)));
+        // A caller that leaves out a part of the edit then leaves out the rows with those labels.
+        Self::build(request, unchecked, renames.iter().map(|parting| parting.node).collect())
+    }
+
+    pub(super) fn build(
+        request: &'a PlanRequest<'a>,
+        unchecked: Unchecked,
+        staying: FxHashSet<usize>,
     ) -> Self {
         let desired = request.desired;
         let stacks = || desired.stacks.iter().enumerate();
@@ -177,6 +202,9 @@ impl<'a> RequestIndex<'a> {
             row_index,
             moved: FxHashSet::default(),
             unchecked,
+            staying,
+            partings: Vec::new(),
+            guessed_moves: Vec::new(),
             types: Vec::new(),
             type_index: FxHashMap::default(),
             stack_index: known()
@@ -190,7 +218,6 @@ impl<'a> RequestIndex<'a> {
         };
         world.add_nodes();
         world.add_types();
-        world.report_unknown_types(found);
         world
     }
 
@@ -273,6 +300,11 @@ impl<'a> RequestIndex<'a> {
     /// The index of a stack that is declared or referred to.
     pub(super) fn stack_named(&self, key: &StackKey) -> Option<usize> {
         self.stack_index.get(key).copied()
+    }
+
+    /// The index of a stack of the request.
+    pub(super) fn stack_with_id(&self, id: &StackId) -> Option<usize> {
+        self.stack_ids.get(id).copied()
     }
 
     /// The rows that have a label in a stack before any move.

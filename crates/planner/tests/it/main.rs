@@ -9,5 +9,6 @@ mod golden_plans;
 mod graph;
 mod nested_hints;
 mod properties;
+mod readings;
 mod stacks;
 mod tiers;

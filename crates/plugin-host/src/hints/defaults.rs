@@ -21,6 +21,7 @@ const USUAL_NAMES: ContentNames = ContentNames {
 pub(super) fn add(hints: &mut PluginHints, is_built_in: impl Fn(&str) -> bool) {
     hints.add_content_names(USUAL_NAMES);
     hints.add_nested_targets("TERRAFORM");
+    hints.add_loss_consent("POSTGRES::Database::Table".into(), "allowDataLoss");
     for (namespace, setting) in [(LOCAL, root()), (K8S, kubeconfig()), (POSTGRES, socket())] {
         hints.trust_as_confined(namespace);
         if !is_built_in(namespace) {

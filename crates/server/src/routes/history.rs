@@ -125,6 +125,7 @@ pub(super) fn rollback(body: wire::Rollback, query: &Query) -> Result<control::R
         stack: body.stack,
         to: body.to.into(),
         exclude: body.exclude,
+        force: body.force_resources,
         simulate: body.simulate,
         options: control::RequestOptions {
             force: body.force,

@@ -15,8 +15,11 @@ use std::sync::Arc;
 pub(crate) async fn rollback(session: &Session, arguments: &Rollback) -> Result<Exit, CommandError> {
     let Rollback { approval, scope, .. } = arguments;
     let mut body = formwork_api::Rollback::default();
-    (body.stack, body.to, body.force) =
-        (arguments.stack.get().to_owned(), arguments.to.clone(), arguments.force);
+    let forces_all = arguments.force.as_ref().is_some_and(Vec::is_empty);
+    arguments.stack.get().clone_into(&mut body.stack);
+    body.to.clone_from(&arguments.to);
+    body.force = forces_all;
+    body.force_resources = arguments.force.clone().unwrap_or_default();
     (body.project_id, body.exclude) = (scope.project_id.clone(), arguments.exclude.clone());
     body.on_dependents = Some(arguments.on_dependents.into());
     let work = Work {
@@ -38,7 +41,7 @@ pub(crate) async fn rollback(session: &Session, arguments: &Rollback) -> Result<
         confirm: None,
         again: None,
     };
-    let request = FormaCommand { force: arguments.force, ..request(FormaCommandKind::Apply, None) };
+    let request = FormaCommand { force: forces_all, ..request(FormaCommandKind::Apply, None) };
     let exit = work.run(session, request, Arc::default()).await?;
     Ok(if exit == Exit::Changes { Exit::Done } else { exit })
 }

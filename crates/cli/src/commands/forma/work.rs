@@ -126,7 +126,10 @@ impl Work<'_> {
         }
         check_only_is_supported(&request, &planned)?;
         let changed = self.show(&request, &planned, &drawn)?;
-        if !selection::is_forced(&request, &planned)
+        // A rollback names its resources in a request of its own.
+        let is_forced_rollback = self.verb == "rollback"
+            && planned.plan.warnings.iter().any(|warning| warning.path == selection::FORCED);
+        if !(is_forced_rollback || selection::is_forced(&request, &planned))
             && (self.simulate || matches!(self.route, Route::Formation(_)))
         {
             crate::commands::unread::reject_blind_plan(&planned.plan.warnings)?;
@@ -295,9 +298,12 @@ impl Work<'_> {
             None => plan::print(&planned.plan, self.shown),
         };
         shown::print_drift(&planned.drift);
-        if self.simulate && self.verb == "rollback" && !request.force && !planned.drift.is_empty() {
+        if self.simulate && self.verb == "rollback" && selection::is_stopped_by_drift(request, planned) {
+            let names = plan::drift_names(planned);
+            let labels: Vec<&str> = names.iter().map(String::as_str).collect();
             say(format_args!(
-                "rollback: would fail with exit code 3 because of drift: pass `--force` to overwrite it"
+                "rollback: would fail with exit code 3 because of drift: keep the changes with `--exclude LABEL`, or pass {} to overwrite them",
+                selection::force_flags(&labels)
             ));
         }
         if self.simulate && self.verb == "apply" && selection::is_stopped_by_drift(request, planned) {

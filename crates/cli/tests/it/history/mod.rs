@@ -248,3 +248,21 @@ fn a_rollback_neither_confuses_a_reused_label_nor_lifts_protection() {
     assert!(refused.stderr.contains("protect"), "{}", refused.stderr);
     assert!(content(&home, "b").is_some());
 }
+
+/// INV-25.
+#[test]
+fn a_rollback_keeps_or_overwrites_the_drift_of_single_resources() {
+    let home = project();
+    let others = file("kept", "x") + &file("lost", "x");
+    declare(&home, "", &(file("a", "one") + &others));
+    let first = apply(&home, "");
+    declare(&home, "", &(file("a", "two") + &others));
+    apply(&home, "");
+    home.write("out/kept", "by hand");
+    home.write("out/lost", "by hand");
+
+    let rollback = format!("rollback site --to {first} --yes --exclude kept");
+    fails(&home, &rollback, 3, "`--exclude lost` keeps the change, `--force=lost` overwrites it");
+    run(&home, &format!("{rollback} --force=lost")).ok();
+    assert_eq!(["a", "kept", "lost"].map(|name| content(&home, name).expect(name)), ["one", "by hand", "x"]);
+}

@@ -1,4 +1,4 @@
-//! Deleting or replacing a PostgreSQL database that holds managed tables.
+//! Deleting or replacing a PostgreSQL database that holds managed tables, and renaming those.
 
 use crate::common::{Home, Ran};
 use crate::plugins::real::install;
@@ -101,4 +101,24 @@ fn the_contents_of_a_replaced_database_are_replaced_with_it() {
         assert_eq!(project.rows("app"), "0");
     }
     apply("", &["--simulate", "--detailed-exitcode"]).ok();
+}
+
+/// INV-36.
+#[test]
+fn a_cutover_of_two_tables_takes_two_applies_and_keeps_their_rows() {
+    let Some(project) = Project::new() else { return };
+    let named = |label: &str, name: &str| {
+        table(BY_REFERENCE, "\"public\"", "")
+            .replace("label = \"orders\"", &format!("label = \"{label}\""))
+            .replace("name = \"orders\"", &format!("name = \"{name}\""))
+    };
+    project.apply("shop", &[DATABASE, &named("old", "orders"), &named("next", "orders_new")], &[]).ok();
+    project.server.execute("contained", "INSERT INTO orders_new VALUES (1)");
+
+    let cutover = [DATABASE, &named("old", "orders_old"), &named("next", "orders")];
+    let stderr = project.apply("shop", &cutover, &[]).exits(1).stderr;
+    assert!(stderr.contains("ambiguous-rename") && stderr.contains("alias = \"shop/old\""), "{stderr}");
+    project.apply("shop", &cutover, &["--exclude", "next"]).ok();
+    project.apply("shop", &cutover, &[]).ok();
+    assert_eq!(project.rows("public"), "1");
 }

@@ -42,6 +42,11 @@ fn a_protected_resource_is_neither_deleted_nor_replaced_until_that_is_lifted() {
     says(&apply(&home, &["--replace", "db"]).exits(1), "`db` is protected");
     says(&home.run(&["destroy", "main.pkl", "--yes"]).exits(1), "`protect = false`");
     says(&applied(&home, &other, &[]).exits(1), "`db` is protected");
+    let renamed = bucket("db", "").replace("name = \"db\"", "name = \"new\"");
+    says(
+        &applied(&home, &(renamed + &other), &[]).exits(1),
+        "`db` is protected and would have to be replaced",
+    );
 
     home.write("patch.pkl", forma(&bucket("db", "size = 2")));
     home.run(&["apply", "patch.pkl", "--mode", "patch", "--yes"]).ok();

@@ -6,6 +6,7 @@
 pub(super) mod assessment;
 pub(super) mod attempts;
 pub(super) mod decisions;
+mod lossy;
 pub(super) mod overwrite;
 pub(super) mod prepared;
 pub(super) mod relabelled;

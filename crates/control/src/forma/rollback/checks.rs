@@ -1,18 +1,19 @@
 //! Checks that the plan of a rollback changes no other stack and overwrites no drift, unless its request allows that.
 
 use super::RollBack;
-use crate::ControlError;
-use crate::deploy::{Assessment, FrontEndChecks, GuardContext, Intent};
+use crate::deploy::{Assessment, FrontEndChecks, GuardContext, Intent, PreparedPlan};
 use crate::forma::apply_checks::check_cascade;
 use crate::forma::cascade::RequestScope;
 use crate::forma::drift::drift_error;
-use crate::forma::forced::Unforced;
+use crate::forma::forced::{Forced, Unforced};
 use crate::forma::stacks::NamedStack;
 use crate::forma::{FormaPlanner, Origin};
+use crate::{ApplyForma, ControlError};
 use async_trait::async_trait;
-use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, StackId, WireCode};
-use formwork_forma_model::Forma;
+use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Mode, OnFailure, Path, StackId, WireCode};
+use formwork_forma_model::{Forma, Selection};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// The checks of a rollback that wait until its plan has passed the safety laws.
 pub(super) struct RollBackChecks<'a> {
@@ -41,8 +42,13 @@ impl FrontEndChecks for RollBackChecks<'_> {
             assessment.warn([source_differs(self.request)]);
         }
 
-        assessment.drift = context.overwrites().await?.into_iter().map(|overwrite| overwrite.drift).collect();
-        if assessment.drift.is_empty() || context.options.force {
+        let as_apply = self.as_apply(context);
+        let overwrites = context.overwrites().await?;
+        let mut warnings = Vec::new();
+        let unforced = Forced::of(&as_apply, plan)?.unforced(plan, &overwrites, &mut warnings);
+        assessment.warn(warnings);
+        assessment.drift = overwrites.into_iter().map(|overwrite| overwrite.drift).collect();
+        if unforced.is_empty() {
             return Ok(());
         }
         let error = if context.intent == Intent::Review {
@@ -51,14 +57,39 @@ impl FrontEndChecks for RollBackChecks<'_> {
                 "The rollback would overwrite drift. To submit it anyway, add `--force`.",
             )
         } else {
-            let unforced = assessment
-                .drift
-                .iter()
-                .map(|drift| Unforced { drift: drift.clone(), flag: "--force".to_owned() });
-            drift_error(&Forma::default(), context.prepared, &unforced.collect::<Vec<_>>())
+            rollback_drift_error(context.prepared, &unforced)
         };
         self.planner.refuse_drift(context, error, assessment).await
     }
+}
+
+impl RollBackChecks<'_> {
+    /// The apply of an empty forma that may overwrite the same drift.
+    fn as_apply(&self, context: &GuardContext<'_>) -> ApplyForma {
+        let selection = Selection { force: self.request.force.clone(), ..Selection::default() };
+        ApplyForma {
+            project_id: None,
+            forma: Arc::new(Forma { selection, ..Forma::default() }),
+            mode: Mode::Reconcile,
+            on_failure: OnFailure::Continue,
+            options: context.options.clone(),
+        }
+    }
+}
+
+/// The error for drift, whose hints suit a command without a source.
+fn rollback_drift_error(prepared: &PreparedPlan, unforced: &[Unforced]) -> ControlError {
+    let mut error = drift_error(&Forma::default(), prepared, unforced);
+    error.diagnostics = (unforced.iter())
+        .flat_map(|one| {
+            let flag = &one.flag;
+            let name = flag.trim_start_matches("--force=");
+            let hint = format!("`--exclude {name}` keeps the change, `{flag}` overwrites it");
+            let found = drift_error(&Forma::default(), prepared, std::slice::from_ref(one)).diagnostics;
+            found.into_iter().map(move |diagnostic| diagnostic.hint(hint.clone()))
+        })
+        .collect();
+    error
 }
 
 fn source_differs(request: &RollBack) -> Diagnostic {

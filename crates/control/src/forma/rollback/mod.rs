@@ -3,7 +3,9 @@
 //! The declarations are rebuilt from rows, so a rollback also undoes patches, partial applies and destroys.
 
 mod checks;
+mod former_labels;
 mod past;
+mod references;
 mod secrets;
 
 use super::address::{Address, find};
@@ -13,14 +15,17 @@ use super::stacks::{NamedStack, StackDoc};
 use super::start::show_or_start;
 use super::{Formae, Origin};
 use crate::access::stacks::APPLY;
+use crate::deploy::kept_safeguards::keep_safeguards;
 use crate::deploy::{AssessRequest, Clearance, Effect, Intent, PreparedPlan, Purpose, retry_if_outdated};
 use crate::{AppliedForma, ControlError, Principal, RequestOptions};
 use checks::RollBackChecks;
 use formwork_core_model::{
-    DeletionPolicy, Desired, Diagnostic, DiagnosticCode, ErrorCode, Matching, Mode, OnFailure, OperationId,
-    OperationKind, Ownership, Path, PlanOverrides, ProjectId, ResourceDesired, Row, StackDesired, StackKey,
+    Action, Catalog as _, DeletionPolicy, Desired, Diagnostic, DiagnosticCode, ErrorCode, Matching, Mode,
+    OnFailure, OperationId, OperationKind, Ownership, Path, Plan, PlanOverrides, ProjectId, ResourceDesired,
+    Row, RowId, StackDesired, StackKey, stricter,
 };
 use formwork_forma_model::Annotations;
+use formwork_planner::{PlanOutput, can_rename, matched_rows};
 use formwork_rules::shell_word;
 use futures_util::future::BoxFuture;
 use past::Undone;
@@ -38,6 +43,8 @@ pub struct RollBack {
     pub to: OperationId,
     /// The resources to leave as they are now.
     pub exclude: Vec<String>,
+    /// The resources whose drift may be overwritten. The options can allow that for all.
+    pub force: Vec<String>,
     /// Whether only to plan.
     pub simulate: bool,
     /// The options.
@@ -94,8 +101,9 @@ impl Formae {
         let now = self.reader.rows(&stack.id).await?;
         let undone = past::undone(&*self.reader, project, &stack, (&now, &request.to), &self.key).await?;
         let secrets = secrets::PresentSecrets::of(&undone, &now);
-        let mut resources =
-            self.earlier_declarations(project, &now, without_excluded(undone, request)?).await?;
+        let Selected { undone, excluded } = without_excluded(undone, &now, request)?;
+        let stack_policy = stack.doc().map(|doc| doc.safeguards.policy()).unwrap_or_default();
+        let mut resources = self.earlier_declarations(project, &now, undone, stack_policy).await?;
         warnings.extend(secrets.keep(&mut resources, &*self.catalog, &self.key));
         let targets: Vec<_> = resources.iter().filter_map(|it| it.target.clone()).collect();
         self.stacks.reaped(project).await?.demand_none_of(&targets)?;
@@ -112,9 +120,13 @@ impl Formae {
         let mut input =
             FormaPlanInput::new(Desired { project: project.clone(), stacks, source_map: Arc::default() });
         input.consultation = self.pipeline.consultant.consultation(p, request.options.plan_hash);
+        input.exclusion.unread = excluded;
         self.planner.load(p, &mut input).await?;
         demand_unchanged(&now, &input.rows, &stack)?;
-        let planning = self.planner.consulted_plan(p, &mut input).await?;
+        references::check_references(&input)?;
+        let matched = matched_rows(&input.request(&self.planner));
+        keep_safeguards(&mut input.desired, &input.rows, matched, &self.catalog, |_, _| false);
+        let planning = self.plan_around_excluded(p, &mut input).await?;
         let planning = self.planner.with_cascade(p, &mut input, planning, OnFailure::Continue).await?;
         self.planner.demand_accepted(p, &input.desired, &planning.plan).await?;
         let prepared = self.pipeline.assessor.prepare(planning, input.rows).await?;
@@ -129,12 +141,35 @@ impl Formae {
         Ok((prepared, RollBackChecks { planner: &self.planner, request, stack: stack.id, warnings }))
     }
 
+    /// Plans without reading the excluded resources. One that must follow a changed reference is read after all, so that
+    /// its drift is not overwritten unseen.
+    async fn plan_around_excluded(
+        &self,
+        p: &Clearance,
+        input: &mut FormaPlanInput,
+    ) -> Result<PlanOutput, ControlError> {
+        let excluded = input.exclusion.unread.clone();
+        loop {
+            let planning = self.planner.consulted_plan(p, input).await?;
+            check_not_replaced(&planning.plan, &excluded)?;
+            let mut must_read = false;
+            for step in planning.plan.steps.iter().filter(|step| step.action == Action::Update) {
+                must_read |= step.row.existing().is_some_and(|row| input.exclusion.unread.remove(row));
+            }
+            if !must_read {
+                return Ok(planning);
+            }
+            self.planner.load(p, input).await?;
+        }
+    }
+
     /// The declarations of the resources that stay as they are, and the earlier ones of the others.
     async fn earlier_declarations(
         &self,
         project: &ProjectId,
         now: &[Row],
         undone: Vec<Undone>,
+        stack_policy: DeletionPolicy,
     ) -> Result<Vec<ResourceDesired>, ControlError> {
         let successors: BTreeMap<_, _> =
             undone.iter().filter_map(|it| Some((it.now.clone()?.id, it))).collect();
@@ -150,11 +185,15 @@ impl Formae {
             let Some(mut resource) = self.stacks.following(project, row, &mut known).await? else { continue };
             let order = Annotations::of_row(row).replace_order;
             resource.handling = PlanOverrides { order, unordered: true, ..PlanOverrides::default() };
-            resource.alias = successor.map(|it| it.label.clone()).filter(|label| *label != row.label);
-            // Only an edit of the source lifts a guard.
-            let policy = successor.and_then(|it| it.current.as_ref()).map(|it| it.deletion_policy);
-            if let Some(policy) = policy.filter(|it| *it != DeletionPolicy::Delete) {
-                resource.deletion_policy = policy;
+            // An alias pins the row, whatever the names are. If the object would be replaced anyway, a row that has
+            // the earlier name is the better match.
+            let may_rename = self.catalog.get(&row.type_name).is_some_and(|rules| {
+                rules.abilities().plans || can_rename(rules.schema(), rules.capabilities())
+            });
+            resource.alias =
+                successor.map(|now| now.label.clone()).filter(|label| may_rename || *label != row.label);
+            if successor.is_none() {
+                resource.deletion_policy = stricter(resource.deletion_policy, stack_policy);
             }
             resources.push(resource);
         }
@@ -164,18 +203,39 @@ impl Formae {
     }
 }
 
-/// Removes the resources that the request excludes.
+/// The resources of a rollback, divided by `--exclude`.
+struct Selected {
+    undone: Vec<Undone>,
+    /// The rows to leave as they are, whether or not they have changed since.
+    excluded: BTreeSet<RowId>,
+}
+
+/// Removes the resources that the request excludes. `now` has the rows of the stack.
 ///
 /// # Errors
 /// `VALIDATION_FAILED` for an unknown name, and for each other resource that cannot be rolled back.
-fn without_excluded(mut undone: Vec<Undone>, request: &RollBack) -> Result<Vec<Undone>, ControlError> {
-    let address = |it: &Undone| (it.row().type_name.to_string(), it.row().label.to_string());
-    let names: Vec<_> = undone.iter().map(address).collect();
-    let addresses: Vec<_> =
-        names.iter().map(|(type_name, label)| Address { stack: &request.stack, type_name, label }).collect();
-    let among = "among those that have changed since that operation";
-    let excluded = request.exclude.iter().map(|name| find(name, &addresses, among));
-    let excluded = excluded.collect::<Result<BTreeSet<usize>, _>>()?;
+fn without_excluded(
+    mut undone: Vec<Undone>,
+    now: &[Row],
+    request: &RollBack,
+) -> Result<Selected, ControlError> {
+    let changed: BTreeSet<&RowId> = undone.iter().map(|resource| &resource.row().id).collect();
+    let unchanged = now.iter().filter(|row| row.is_live() && !changed.contains(&row.id));
+    let rows: Vec<&Row> = undone.iter().map(Undone::row).chain(unchanged).collect();
+    let addresses: Vec<_> = rows
+        .iter()
+        .map(|row| Address {
+            stack: &request.stack,
+            type_name: row.type_name.as_str(),
+            label: row.label.as_str(),
+        })
+        .collect();
+    let among = "in the stack, now or after that operation";
+    // A label may also be that of a resource which has not changed.
+    let position = |name: &String| {
+        find(name, &addresses[..undone.len()], among).or_else(|_| find(name, &addresses, among))
+    };
+    let excluded = request.exclude.iter().map(position).collect::<Result<BTreeSet<usize>, _>>()?;
     let refusal = |(at, it): (usize, &Undone)| {
         let reason = it.obstacle.as_ref().filter(|_| !excluded.contains(&at))?;
         let label = addresses[at].label;
@@ -191,12 +251,29 @@ fn without_excluded(mut undone: Vec<Undone>, request: &RollBack) -> Result<Vec<U
     };
     let refusals: Vec<Diagnostic> = undone.iter().enumerate().filter_map(refusal).collect();
     if !refusals.is_empty() {
-        let error = ControlError::validation("Some resources cannot be rolled back. Nothing was changed.");
-        return Err(error.with_diagnostics(refusals));
+        return Err(cannot_roll_back(refusals));
     }
+    let excluded_rows = excluded.iter().map(|at| rows[*at].id.clone()).collect();
     let mut positions = 0..;
     undone.retain(|_| positions.next().is_some_and(|at| !excluded.contains(&at)));
-    Ok(undone)
+    Ok(Selected { undone, excluded: excluded_rows })
+}
+
+fn cannot_roll_back(refusals: Vec<Diagnostic>) -> ControlError {
+    ControlError::validation("Some resources cannot be rolled back. Nothing was changed.")
+        .with_diagnostics(refusals)
+}
+
+/// Fails if a plan replaces an excluded resource.
+fn check_not_replaced(plan: &Plan, excluded: &BTreeSet<RowId>) -> Result<(), ControlError> {
+    let mut replacements = plan.steps.iter().filter(|step| step.action == Action::Replace);
+    match replacements.find(|step| step.row.existing().is_some_and(|row| excluded.contains(row))) {
+        None => Ok(()),
+        Some(step) => Err(ControlError::validation(format!(
+            "Cannot exclude `{}`: the rollback would have to replace it. Exclude the resources that it refers to as well.",
+            step.label
+        ))),
+    }
 }
 
 /// Fails if an operation has changed the stack since its earlier state was worked out.

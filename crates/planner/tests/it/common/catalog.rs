@@ -198,6 +198,15 @@ impl TestCatalog {
                 "chosen",
                 TypeCapabilities { lookup: LookupRule::ByNativeId(Path::of(["fixed"])), ..ordinary() },
             ),
+            rules(
+                "table",
+                TypeCapabilities {
+                    lookup: LookupRule::ByUnique(vec![Path::of(["fixed"]), Path::of(["name"])]),
+                    replacement: Replacement::Discovered,
+                    on_immutable: refuse.clone(),
+                    ..ordinary()
+                },
+            ),
             rules("stiff", TypeCapabilities { on_immutable: refuse, ..ordinary() }),
             rules(
                 "custom",

@@ -4,11 +4,11 @@
 
 use super::{Request, key};
 use formwork_core_model::{
-    Certainty, DeletionPolicy, Dependency, Desired, EdgeKind, Expr, ExprLeaf, Generation, IntentKind, Json,
-    Label, Lookup, Matching, Mode, Object, Observation, OnFailure, OpenIntent, OperationKind, Ownership,
-    Part, Path, PlanOverrides, Planned, PlannedLeaf, Ref, RefPath, ReplaceOrder, ResourceDesired, Row,
-    RowStatus, Secret, SourceFile, SourceMap, SourceNode, Span, StackDesired, StackKey, Stored, StoredLeaf,
-    TargetRev, Timestamp, Tree, digest_of,
+    Certainty, DeletionPolicy, Dependency, Desired, EdgeKind, Expr, ExprLeaf, GainedSafeguard, Generation,
+    IntentKind, Json, Label, Lookup, Matching, Mode, Object, Observation, OnFailure, OpenIntent,
+    OperationKind, Ownership, Part, Path, PlanOverrides, Planned, PlannedLeaf, Ref, RefPath, ReplaceOrder,
+    ResourceDesired, Row, RowStatus, Secret, SourceFile, SourceMap, SourceNode, Span, StackDesired, StackKey,
+    Stored, StoredLeaf, TargetRev, Timestamp, Tree, digest_of,
 };
 use formwork_planner::{Import, ImportKey, Imports, MoveFacts};
 use serde::Deserialize;
@@ -170,6 +170,7 @@ impl Written {
             resources,
             outputs: self.outputs.iter().map(|(name, value)| (name.as_str().into(), expr(value))).collect(),
             metadata: None,
+            gained: GainedSafeguard::default(),
         };
         Desired { project: "proj".into(), stacks: vec![stack], source_map }
     }

@@ -184,6 +184,16 @@ fn add_current<'a>(residents: &mut Vec<Resident<'a>>, row: &'a Row, object: &'a 
                 resident.policy = step.deletion_policy;
                 resident.is_forgotten = true;
             }
+            // The replacement has the policy of the new object, which may be less strict.
+            Action::Cleanup { native_id: Some(ref id) }
+                if *id == object.native_id
+                    && step.deletion_policy == DeletionPolicy::Retain
+                    && !resident.remains() =>
+            {
+                resident.tenure = Tenure::Lasts;
+                resident.policy = DeletionPolicy::Retain;
+                resident.is_forgotten = true;
+            }
             Action::Record => resident.policy = step.deletion_policy,
             Action::Update if resident.remains() => {
                 resident.policy = step.deletion_policy;

@@ -1,0 +1,138 @@
+//! Rejects an edit that can be read both by its labels and by its names.
+//!
+//! A label that gets the name of another resource's object either renames its own object or takes over the other. If
+//! the type would replace the object, pairing by name deletes nothing that pairing by label keeps, so the name decides.
+//! If it would rename the object, the wrong reading deletes an object or skips the rename.
+
+use super::cause::declaration_place;
+use super::draft::Draft;
+use super::links::Links;
+use super::matching::Unchecked;
+use super::move_step::stack_key;
+use super::request_index::RequestIndex;
+use crate::{Opinions, Question};
+use formwork_core_model::{Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Matching, Patch};
+use rustc_hash::FxHashSet;
+
+/// A declaration that the names have parted from the row with its label.
+#[derive(Clone, Copy)]
+pub(crate) struct Parting {
+    pub(crate) node: usize,
+    /// The row with its label.
+    pub(crate) row: usize,
+}
+
+impl RequestIndex<'_> {
+    /// The partings that neither an alias nor the shift of a list explains.
+    pub(super) fn guessed_partings(&self) -> Vec<Parting> {
+        if self.partings.is_empty() {
+            return Vec::new();
+        }
+        let shifted = self.shifted_nodes();
+        let is_guessed = |parting: &Parting| {
+            let taker = self.row_nodes[parting.row].map(|node| node as usize);
+            let is_written =
+                self.has_aliased_row(parting.node) || taker.is_some_and(|node| self.has_aliased_row(node));
+            let is_shifted = shifted.contains(&parting.node) && !self.resembles_only_own_row(*parting);
+            !is_written && !is_shifted
+        };
+        self.partings.iter().copied().filter(is_guessed).collect()
+    }
+
+    /// The error for a parting whose object could also be renamed.
+    pub(super) fn ambiguous_parting(&self, parting: Parting) -> Diagnostic {
+        let rows = self.request.rows;
+        let node = &self.nodes[parting.node];
+        let label = &node.resource.label;
+        let own = self.object_text(parting.row);
+        let taken = node.row.filter(|row| rows[*row].is_live());
+        let taker = self.row_nodes[parting.row].map(|taker| &self.node(taker).resource.label);
+        let gets = taken.map_or_else(
+            || "gets a new object".to_owned(),
+            |row| format!("takes over {} from `{}`", self.object_text(row), rows[row].label),
+        );
+        let fate = taker.map_or_else(|| "is deleted".to_owned(), |taker| format!("goes to `{taker}`"));
+        let message =
+            format!("Cannot tell whether `{label}` renames its object {own}, or {gets} while {own} {fate}");
+        let alias = match (taken, taker) {
+            (Some(row), _) => Some((label, row)),
+            (None, taker) => taker.map(|taker| (taker, parting.row)),
+        };
+        // A template's alias cannot be a logical id that is still in use.
+        let by_name = match alias.filter(|_| self.stack(node.stack).matching != Matching::Label) {
+            Some((label, row)) => format!("set `alias = \"{}\"` on `{label}`", self.full_alias(row)),
+            None => format!("give `{label}` a logical id that is not in use"),
+        };
+        let hint = format!(
+            "to rename, free each name in one apply and use it in the next; a swap needs a temporary name. To leave \
+             every object its name, {by_name}"
+        );
+        self.ambiguity(parting.node, message, hint)
+    }
+
+    /// The error for a declaration that has only its label in common with a row of another stack or target.
+    pub(super) fn ambiguous_move(&self, node: usize, row: usize) -> Diagnostic {
+        let label = &self.nodes[node].resource.label;
+        let object = self.object_text(row);
+        let message = format!(
+            "Cannot tell whether `{label}` moves and renames {object}, or gets a new object while {object} is deleted"
+        );
+        let hint = format!(
+            "to move and rename it, set `alias = \"{}\"`. To delete it, give the new resource another label",
+            self.full_alias(row)
+        );
+        self.ambiguity(node, message, hint)
+    }
+
+    fn ambiguity(&self, node: usize, message: String, hint: String) -> Diagnostic {
+        let resource = self.nodes[node].resource;
+        Diagnostic::error(DiagnosticCode::LooksRenamed, resource.path.clone(), message)
+            .refined(ErrorCode::AmbiguousRename)
+            .at(declaration_place(self, resource))
+            .hint(hint)
+    }
+
+    fn object_text(&self, row: usize) -> String {
+        let object = self.request.rows[row].current.as_ref();
+        object.map_or_else(|| "an object".to_owned(), |object| format!("`{}`", object.native_id))
+    }
+
+    fn full_alias(&self, row: usize) -> String {
+        let row = &self.request.rows[row];
+        format!("{}/{}", stack_key(self, row).map_or("", |key| &*key.name), row.label)
+    }
+}
+
+/// Rejects the guessed partings whose objects a plan by labels would update in place. For a provider that plans, only
+/// its answers to that plan's `questions` tell.
+pub(super) fn refuse_possible_renames(
+    world: &RequestIndex<'_>,
+    opinions: &Opinions,
+    questions: &mut Vec<Question>,
+    found: &mut Diagnostics,
+) {
+    let guessed = world.guessed_partings();
+    if guessed.is_empty() {
+        return;
+    }
+    // The plan by labels is never applied, so its own errors do not count.
+    let mut unreported = Diagnostics::default();
+    let staying: FxHashSet<usize> = guessed.iter().map(|parting| parting.node).collect();
+    let by_labels = RequestIndex::build(world.request, Unchecked::Impossible, staying);
+    let Some(links) = Links::new(&by_labels, &mut unreported) else { return };
+    let mut draft = Draft::new(&by_labels, &links, opinions, &mut unreported);
+    draft.add_resolves();
+    for node in &links.order {
+        draft.declare(*node);
+    }
+    questions.append(&mut draft.consultation.questions);
+    for parting in guessed {
+        let Some(outcome) = draft.planned_outcomes[parting.node] else { continue };
+        let step = &draft.steps[outcome.step.index()];
+        let is_rejected =
+            matches!(&step.patch, Patch::Final(patch) if patch.iter().any(|change| change.immutable));
+        if step.action == Action::Update && !is_rejected {
+            found.push(world.ambiguous_parting(parting));
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! The deletion policy that a delete or a replacement obeys: the stricter of the stored and the declared one.
+
+use super::case::Case;
+use super::declare::existing;
+use super::draft::{Draft, Identity, blank};
+use super::request_index::{Referent, RequestIndex, Seen};
+use formwork_core_model::{
+    Action, BaseRow, Cause, Certainty, DeletionPolicy, Expr, ExprLeaf, Guard, Object, PatchOp, PinnedType,
+    Ref, RefPath, Row, RowRef, Step, Stored, StoredLeaf, same, stricter,
+};
+use rustc_hash::FxHashMap;
+
+impl Case<'_, '_> {
+    /// The stricter of the declared policy and that of an object of this resource.
+    pub(crate) fn policy_for(&self, object: &Object) -> DeletionPolicy {
+        stricter(object.deletion_policy, self.resource().deletion_policy)
+    }
+}
+
+impl RequestIndex<'_> {
+    /// The policies that the source declares for rows without a declaration: those of their stacks, and those of the
+    /// resources that have their labels but get other objects.
+    pub(super) fn policies_of_undeclared(&self) -> FxHashMap<usize, DeletionPolicy> {
+        let mut policies = FxHashMap::default();
+        let mut raise = |row: usize, policy: DeletionPolicy| {
+            if policy != DeletionPolicy::Delete && self.row_nodes[row].is_none() && self.is_removed(row) {
+                let known: &mut DeletionPolicy = policies.entry(row).or_default();
+                *known = stricter(*known, policy);
+            }
+        };
+        for (row, stack) in self.row_stacks.iter().enumerate() {
+            if let Some(stack) = stack {
+                raise(row, self.stack(*stack).gained.policy);
+            }
+        }
+        for parting in self.guessed_partings() {
+            let node = &self.nodes[parting.node];
+            let taken = node.row.and_then(|row| self.request.rows[row].current.as_ref());
+            // A safeguard that the other object has already has come along with its name.
+            if taken.is_none_or(|object| object.deletion_policy != node.resource.deletion_policy) {
+                raise(parting.row, node.resource.deletion_policy);
+            }
+        }
+        for node in &self.nodes {
+            if !node.row.is_some_and(|row| self.request.rows[row].is_live()) {
+                for row in self.rows_named(node.stack, node.resource.label.as_str()) {
+                    raise(row, node.resource.deletion_policy);
+                }
+            }
+        }
+        policies
+    }
+}
+
+impl Draft<'_, '_> {
+    /// The policy for an object of a row that has no declaration.
+    pub(crate) fn removal_policy(&self, row: usize, stored: DeletionPolicy) -> DeletionPolicy {
+        stricter(stored, self.undeclared_policies.get(&row).copied().unwrap_or_default())
+    }
+
+    /// Records the safeguards that undeclared rows gain. A row that is removed gets its own first, so that it keeps it if
+    /// the operation fails in between.
+    pub(crate) fn record_gained_policies(&mut self) {
+        let world = self.world;
+        let mut removed: Vec<usize> = self.undeclared_policies.keys().copied().collect();
+        removed.sort_unstable();
+        for at in removed {
+            let row = &world.request.rows[at];
+            let Some(object) = row.current.as_ref().filter(|_| row.intent.is_none()) else { continue };
+            let policy = self.removal_policy(at, object.deletion_policy);
+            let exists =
+                !matches!(world.seen[at], Seen::Gone) && !world.abilities(&object.type_name).data_source;
+            if exists && policy != object.deletion_policy {
+                self.pin_name(&object.type_name);
+                self.push(policy_record(row, object, policy), Some(at));
+            }
+        }
+        for (row, policy) in world.request.desired.stacks.iter().flat_map(|stack| &stack.gained.excluded) {
+            let Some(object) = &row.current else { continue };
+            if let Some(rules) = world.request.catalog.get(&object.type_name) {
+                self.types.entry(object.type_name.clone()).or_insert_with(|| PinnedType::of(&*rules));
+            }
+            let id = self.next_id();
+            self.steps.push(Step { id, ..policy_record(row, object, *policy) });
+            self.bases.push(BaseRow {
+                step: id,
+                stack: row.stack.clone(),
+                label: row.label.clone(),
+                row: Some((row.id.clone(), row.revision)),
+                beside: Vec::new(),
+            });
+        }
+    }
+
+    /// The policy for the object that these changes replace.
+    pub(crate) fn replacement_policy(
+        &self,
+        case: &Case<'_, '_>,
+        object: &Object,
+        patch: &[PatchOp],
+    ) -> DeletionPolicy {
+        if self.is_repair(case, object, patch) {
+            case.resource().deletion_policy
+        } else {
+            case.policy_for(object)
+        }
+    }
+
+    /// Whether a replacement follows from no edit of the source: the object is the remains of a failed create, has
+    /// drifted, or refers to one that was lost. Every apply would replace it, so its safeguard could never be lifted
+    /// by an apply of its own.
+    pub(crate) fn is_repair(&self, case: &Case<'_, '_>, object: &Object, patch: &[PatchOp]) -> bool {
+        if case.certainty() == Certainty::Tainted {
+            return true;
+        }
+        let resource = case.resource();
+        let is_as_applied =
+            |change: &PatchOp| match (resource.properties.at(&change.path), object.sent.at(&change.path)) {
+                (Some(declared), Some(sent)) => self.is_as_applied(case, &declared, &sent),
+                _ => false,
+            };
+        let mut causes = patch.iter().filter(|change| change.immutable).peekable();
+        resource.handling.fixed.is_empty()
+            && self.recreated_parent(case).is_none()
+            && causes.peek().is_some()
+            && causes.all(is_as_applied)
+    }
+
+    /// Whether a value is declared as it was when it was sent, and no edit changes what it refers to.
+    fn is_as_applied(&self, case: &Case<'_, '_>, declared: &Expr, sent: &Stored) -> bool {
+        match (declared, sent) {
+            (Expr::Plain(declared), Stored::Plain(sent)) => same(declared, sent),
+            (Expr::Leaf(ExprLeaf::Ref(declared)), Stored::Leaf(StoredLeaf::Resolved { reference, .. })) => {
+                declared == &**reference && self.is_unedited(case, declared)
+            }
+            (Expr::Array(declared), Stored::Array(sent)) => {
+                declared.len() == sent.len()
+                    && declared
+                        .iter()
+                        .zip(sent)
+                        .all(|(declared, sent)| self.is_as_applied(case, declared, sent))
+            }
+            (Expr::Object(declared), Stored::Object(sent)) => {
+                declared.len() == sent.len()
+                    && declared.iter().all(|(key, declared)| {
+                        sent.get(key).is_some_and(|sent| self.is_as_applied(case, declared, sent))
+                    })
+            }
+            _ => false,
+        }
+    }
+
+    /// Whether no edit in this plan gives a reference another value.
+    fn is_unedited(&self, case: &Case<'_, '_>, reference: &Ref) -> bool {
+        let Referent::Node(index) = self.world.find(case.node.stack, &reference.to) else { return true };
+        let Some(outcome) = self.planned_outcomes[index as usize] else { return false };
+        let node = self.world.node(index);
+        let was_referred = node
+            .row
+            .zip(case.row)
+            .is_some_and(|(referred, own)| own.references.contains(&self.world.request.rows[referred].id));
+        let keeps_value = reference.path == RefPath::NativeId && outcome.identity == Identity::Stays;
+        let is_recreated = self.steps[outcome.step.index()].action == Action::Create;
+        was_referred
+            && !node.abilities.data_source
+            && (outcome.settled || keeps_value || is_recreated || self.repaired.contains(&index))
+    }
+}
+
+/// The step that gives a row another deletion policy, and leaves the rest of it as it is.
+fn policy_record(row: &Row, object: &Object, policy: DeletionPolicy) -> Step {
+    let label = &row.label;
+    let type_name = object.type_name.clone();
+    let mut step = blank(&row.stack, label, existing(row), type_name, object.target.clone(), Action::Record);
+    step.guard =
+        Guard::Unchanged { native_id: object.native_id.clone(), generation: row.generation, baseline: None };
+    step.deletion_policy = policy;
+    step.references = row.references.iter().cloned().map(RowRef::Existing).collect();
+    step.metadata.clone_from(row.declared_metadata());
+    step.position = row.position;
+    step.cause = Cause::of(format!("the deletion policy of `{label}` changed"), None);
+    step
+}
