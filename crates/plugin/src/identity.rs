@@ -1,7 +1,13 @@
 //! The identities of the objects in [groups](crate::TypeAbilities::groups_objects). Formwork compares them, and rejects a
 //! plan that deletes an object through one resource while another has it, creates it, or has its contents.
+//!
+//! A plugin whose provider [plans](crate::TypeAbilities::plans) may identify its plain objects too. Two of those are one if
+//! they are in one place, and have an identity with the same kind and the same attributes.
 
 use formwork_model::{Json, TypeName};
+
+/// The output that is `true` for an object that existed before its create took it over. A rollback does not delete it.
+pub const EXISTED: &str = "$existed";
 
 /// The resources whose objects a plugin is asked to identify.
 #[derive(Clone, Debug, PartialEq)]

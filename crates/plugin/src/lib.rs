@@ -42,7 +42,7 @@ pub use error::PluginError;
 pub use formwork_model::{OperationErrorCode, TypeAbilities};
 pub use host_paths::HostPaths;
 pub use identity::{
-    AttributeRole, IdentifyRequest, IdentifyingAttribute, ObjectIdentity, ResourceProperties,
+    AttributeRole, EXISTED, IdentifyRequest, IdentifyingAttribute, ObjectIdentity, ResourceProperties,
 };
 pub use import::{ImportRequest, ImportSource, Imported};
 pub use opinion::{Opinion, PlanChangeRequest, PropertyChange};
@@ -199,8 +199,11 @@ pub trait ResourcePlugin: Send + Sync + 'static {
     /// a plan deletes an object, if the project has one of the plugin's [groups](TypeAbilities::groups_objects). Leave out
     /// an object that no other resource can have.
     ///
+    /// A plugin whose provider [plans](TypeAbilities::plans) is also asked about its plain resources, before creates and
+    /// deletes. It then gets only their short values.
+    ///
     /// # Errors
-    /// [`PluginError`] if there is no answer, which is the default. The plan is then rejected.
+    /// [`PluginError`] if there is no answer, which is the default. For groups, the plan is then rejected.
     async fn identify_objects(
         &self,
         context: &CallContext,

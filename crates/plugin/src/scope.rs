@@ -5,6 +5,8 @@ use std::fmt;
 
 /// The text between a place and the name of its part.
 const PART: &str = " > ";
+/// The start of the scope of a provider that has only one place.
+const ONLY_PLACE: &str = "provider:";
 
 /// A stable id of the place behind a target: a server, a cluster, an account and region.
 ///
@@ -23,6 +25,17 @@ impl Scope {
     /// A scope with this id.
     pub fn new(id: impl Into<String>) -> Self {
         Self(id.into())
+    }
+
+    /// The scope of a provider that has nothing to configure, so that all of its targets are one place. A later version
+    /// of it may have settings, and then no scope.
+    pub fn only_place(provider: &str) -> Self {
+        Self(format!("{ONLY_PLACE}{provider}"))
+    }
+
+    /// Whether it comes from [`only_place`](Self::only_place).
+    pub fn is_only_place(&self) -> bool {
+        self.0.starts_with(ONLY_PLACE)
     }
 
     /// The id.

@@ -2554,8 +2554,8 @@ pub mod plugin_client {
                 .insert(GrpcMethod::new("formwork.plugin.v1.Plugin", "ValidateBatch"));
             self.inner.unary(req, path, codec).await
         }
-        /// Asks, while planning a delete, for the identities of the objects in groups. It must change nothing. Only for a plugin
-        /// that has groups, which must implement it.
+        /// Asks, before creates and deletes, for the identities of objects. It must change nothing. A plugin that has groups must
+        /// implement it. It is optional for one whose provider plans, and no other gets it.
         pub async fn identify_objects(
             &mut self,
             request: impl tonic::IntoRequest<super::IdentifyRequest>,
@@ -2817,8 +2817,8 @@ pub mod plugin_server {
         > {
             Err(tonic::Status::unimplemented("Not yet implemented"))
         }
-        /// Asks, while planning a delete, for the identities of the objects in groups. It must change nothing. Only for a plugin
-        /// that has groups, which must implement it.
+        /// Asks, before creates and deletes, for the identities of objects. It must change nothing. A plugin that has groups must
+        /// implement it. It is optional for one whose provider plans, and no other gets it.
         async fn identify_objects(
             &self,
             request: tonic::Request<super::IdentifyRequest>,
