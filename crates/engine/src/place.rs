@@ -177,7 +177,7 @@ impl Calls {
             // Another operation may have been first.
             record = self.scope_record(target).await?;
         }
-        match record.compare(Ok(now)) {
+        match record.compare(Ok(now), &target.sent) {
             Standing::Elsewhere(now) => Err(Misplaced::elsewhere(target.name.as_str(), &now)),
             _ => Ok(record.scope.is_some()),
         }
@@ -218,7 +218,7 @@ impl Observer {
                 record.scope.as_ref()?;
                 let endpoint = target.clone().into();
                 let now = self.scope(&request.project, &request.actor, &endpoint, request.share).await?;
-                let why = match record.compare(now) {
+                let why = match record.compare(now, &target.current.as_ref()?.sent) {
                     Standing::Same | Standing::Unrecorded(_) => return None,
                     Standing::Elsewhere(now) => Misplaced::elsewhere(name.as_str(), &now),
                     Standing::Unverified(failure) => Misplaced::Unverified(failure),

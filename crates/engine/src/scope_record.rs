@@ -131,13 +131,19 @@ impl ScopeRecord {
         Self { next, ..self }
     }
 
-    /// Compares the record with a plugin's answer.
-    pub fn compare(&self, now: Result<Scope, Failure>) -> Standing {
+    /// Compares the record with a plugin's answer about a target with these properties.
+    pub fn compare(&self, now: Result<Scope, Failure>, target: &Stored) -> Standing {
         match (&self.scope, now) {
             (_, Err(failure)) => Standing::Unverified(failure),
             (None, Ok(now)) if now.is_empty() => Standing::Same,
             (None, Ok(now)) => Standing::Unrecorded(now),
             (Some(recorded), Ok(now)) if *recorded == now || now.is_empty() && self.allows_unknown => {
+                Standing::Same
+            }
+            // An upgrade has given the provider its first settings, and the target uses none of them.
+            (Some(recorded), Ok(now))
+                if now.is_empty() && recorded.is_only_place() && sets_nothing(target) =>
+            {
                 Standing::Same
             }
             (Some(_), Ok(now)) => Standing::Elsewhere(now),
@@ -218,6 +224,13 @@ fn record_id(target: &RowId) -> String {
     format!("scp_{target}")
 }
 
+/// Whether a target's configuration has no value but its type.
+fn sets_nothing(target: &Stored) -> bool {
+    let config = target.at(&Path::of(["config"])).unwrap_or_default().comparable();
+    let mut members = config.as_object().into_iter().flatten();
+    members.all(|(key, value)| value.is_null() || key.eq_ignore_ascii_case("type"))
+}
+
 fn config_digest(target: &Stored) -> String {
     sha256_hex(&canonical_bytes(&target.at(&Path::of(["config"])).unwrap_or_default().comparable()))
 }
@@ -239,10 +252,22 @@ mod tests {
     #[test]
     fn an_empty_scope_passes_only_if_none_is_recorded_or_a_user_allowed_it() {
         let (known, unknown) = (ScopeRecord::new(Some(Scope::new("a"))), || Ok(Scope::default()));
-        assert_eq!(ScopeRecord::default().compare(unknown()), Standing::Same);
-        assert_eq!(known.compare(unknown()), Standing::Elsewhere(Scope::default()));
+        assert_eq!(ScopeRecord::default().compare(unknown(), &Stored::default()), Standing::Same);
+        assert_eq!(known.compare(unknown(), &Stored::default()), Standing::Elsewhere(Scope::default()));
         let allowing = ScopeRecord { allows_unknown: true, ..known };
-        assert_eq!(allowing.compare(unknown()), Standing::Same);
-        assert_eq!(allowing.compare(Ok(Scope::new("b"))), Standing::Elsewhere(Scope::new("b")));
+        assert_eq!(allowing.compare(unknown(), &Stored::default()), Standing::Same);
+        assert_eq!(
+            allowing.compare(Ok(Scope::new("b")), &Stored::default()),
+            Standing::Elsewhere(Scope::new("b"))
+        );
+    }
+
+    #[test]
+    fn a_provider_that_gains_settings_stays_in_its_place_while_none_is_set() {
+        let record = ScopeRecord::new(Some(Scope::only_place("keys")));
+        let standing =
+            |config| record.compare(Ok(Scope::default()), &Stored::Plain(json!({ "config": config })));
+        assert_eq!(standing(json!({ "Type": "KEYS", "proxy": null })), Standing::Same);
+        assert_eq!(standing(json!({ "host": "far" })), Standing::Elsewhere(Scope::default()));
     }
 }

@@ -101,7 +101,7 @@ impl Providers<'_> {
         }
         let deadline = self.clock.now().plus(TIMEOUT_MILLIS);
         let context = CallContext::observing(self.project.clone(), self.actor.clone(), deadline);
-        match record.compare(crate::scope::ask(plugin, &context, config).await) {
+        match record.compare(crate::scope::ask(plugin, &context, config).await, &target.sent) {
             Standing::Same | Standing::Unrecorded(_) => Ok(()),
             Standing::Elsewhere(now) => Err(Misplaced::elsewhere(target.name.as_str(), &now).into_failure()),
             Standing::Unverified(_) => Err(unavailable(reference, "its provider does not respond")),

@@ -8,6 +8,7 @@ use super::Bridge;
 use crate::failure::Failure;
 use crate::naming::TypeKind;
 use crate::value::Value;
+use formwork_model::module_call::is_state_only;
 use formwork_model::{Json, Secret};
 use formwork_plugin::{DataRequest, Scope};
 
@@ -67,10 +68,12 @@ impl Bridge {
     /// The scope of a target; empty if it cannot be told.
     pub(crate) async fn scope_of(&self, config: &Secret<Json>) -> Result<Scope, Failure> {
         let (block, provider) = (self.provider_block()?, self.settings().provider_name());
-        // All targets of a provider without any configuration are one place.
-        if block.attributes.is_empty() && block.blocks.is_empty() && self.target(config)?.directory.is_none()
+        // All targets are one place if the provider has no configuration, or keeps its objects only in the state.
+        let has_no_settings = block.attributes.is_empty() && block.blocks.is_empty();
+        if has_no_settings && self.target(config)?.directory.is_none()
+            || is_state_only(&format!("{provider}_"))
         {
-            return Ok(Scope::new(format!("provider:{provider}")));
+            return Ok(Scope::only_place(provider));
         }
         let Some(recipe) = RECIPES.iter().find(|recipe| recipe.provider == provider) else {
             return Ok(Scope::default());
