@@ -15,6 +15,8 @@ pub(crate) struct ContainerKind {
     pub(crate) property: &'static str,
     /// The container's name in the `id` of an object of a type.
     pub(crate) in_id: for<'a> fn(&str, &'a str) -> Option<&'a str>,
+    /// The container's name in any of the values that stand for it, such as an ARN.
+    pub(crate) plain_name: fn(&str) -> &str,
 }
 
 pub(crate) const CONTAINER_KINDS: &[ContainerKind] = &[
@@ -26,6 +28,7 @@ pub(crate) const CONTAINER_KINDS: &[ContainerKind] = &[
         member: "bucket",
         property: "/bucket",
         in_id: bucket_in_id,
+        plain_name: |name| name,
     },
     ContainerKind {
         types: &["kubernetes_namespace", "kubernetes_namespace_v1"],
@@ -35,6 +38,7 @@ pub(crate) const CONTAINER_KINDS: &[ContainerKind] = &[
         member: "namespace",
         property: "/metadata/namespace",
         in_id: |_, id| Some(id.split_once('/')?.0),
+        plain_name: |name| name,
     },
     ContainerKind {
         types: &["postgresql_database"],
@@ -49,8 +53,35 @@ pub(crate) const CONTAINER_KINDS: &[ContainerKind] = &[
         member: "database",
         property: "/database",
         in_id: |_, id| Some(id.split_once('.')?.0),
+        plain_name: |name| name,
+    },
+    ContainerKind {
+        types: &["aws_dynamodb_table"],
+        name: "name",
+        name_property: "/name",
+        contents: &["aws_dynamodb_table_item"],
+        member: "table_name",
+        property: "/table_name",
+        in_id: |_, id| id.split(['|', ',']).next(),
+        plain_name: |table| table.rsplit_once(":table/").map_or(table, |(_, name)| name),
+    },
+    ContainerKind {
+        types: &["aws_secretsmanager_secret"],
+        name: "arn",
+        name_property: "/name",
+        contents: &["aws_secretsmanager_secret_version"],
+        member: "secret_id",
+        property: "/secret_id",
+        in_id: |_, id| id.split('|').next(),
+        plain_name: secret_name,
     },
 ];
+
+/// The name of a secret, which its ARN has before a dash and six random characters.
+fn secret_name(secret: &str) -> &str {
+    let in_arn = secret.split_once(":secret:").and_then(|(_, rest)| rest.rsplit_once('-'));
+    in_arn.map_or(secret, |(name, _)| name)
+}
 
 fn bucket_in_id<'a>(provider_type: &str, id: &'a str) -> Option<&'a str> {
     // Before version 6, an object's `id` is only its key.

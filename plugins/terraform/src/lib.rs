@@ -17,6 +17,7 @@ mod kinds;
 pub mod module;
 pub mod naming;
 mod object;
+mod object_names;
 mod options;
 mod package;
 mod provider;

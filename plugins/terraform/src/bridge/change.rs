@@ -1,7 +1,7 @@
 //! Creates, updates and deletes: plan with final values, record the start, apply, and judge the answer.
 
 use super::Bridge;
-use super::existing::is_found_by_name;
+use super::existing::{is_found_by_name, with_takeover};
 use super::jobs::Job;
 use super::opinion::plan;
 use crate::calls::{Applied, Planned, Session};
@@ -67,7 +67,8 @@ impl Bridge {
         let identity = declared_identity(&session, &declared.config);
         // Of two creates with one identity, the second must see the first's object, or it would claim it.
         let _turn = self.0.jobs.turn_for(&session.kind.name, identity.as_ref()).await;
-        let existed = is_found_by_name(&session, &planned).await;
+        let existed = is_found_by_name(&session, &planned).await
+            || self.is_found_by_data_source(&session.kind.name, &planned, &request.target_config).await;
         let start = Start { absent: identity, existed, hidden: declared.notes(&planned.object.state).hidden };
         let (start, answer) = job.apply(&mut session, &nothing, &planned, start).await?;
         let unique = job.token.to_string();
@@ -130,8 +131,8 @@ impl Bridge {
             )));
         }
         if same(&prior.state, &planned.object.state) {
-            let Notes { sent, write_only, .. } = prior.notes;
-            prior.notes = Notes { sent, write_only, ..declared.notes(&prior.state) };
+            let Notes { sent, write_only, taken_over_in, .. } = prior.notes;
+            prior.notes = Notes { sent, write_only, taken_over_in, ..declared.notes(&prior.state) };
             return Ok(succeeded(&session, Operation::Update, native_id, &prior));
         }
         let Applied { mut object, errors } =
@@ -143,7 +144,8 @@ impl Bridge {
             };
         if errors.is_empty() && !object.state.is_null() {
             let (token, sent) = (Some(job.token), object.notes.sent.clone());
-            object.notes = Notes { sent, token, ..declared.notes(&object.state) };
+            let taken_over_in = prior.notes.taken_over_in;
+            object.notes = Notes { sent, token, taken_over_in, ..declared.notes(&object.state) };
             return Ok(succeeded(&session, Operation::Update, native_id, &object));
         }
         let message = if errors.is_empty() {
@@ -221,7 +223,7 @@ pub(super) async fn claim_leftover(
 }
 
 fn response(session: &Session, object: &Object) -> Json {
-    omitted::redacted(&session.kind.schema.block, &object.state, &object.notes.hidden)
+    with_takeover(omitted::redacted(&session.kind.schema.block, &object.state, &object.notes.hidden), object)
 }
 
 fn succeeded(session: &Session, operation: Operation, native_id: NativeId, object: &Object) -> Outcome {

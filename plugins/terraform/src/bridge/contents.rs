@@ -36,7 +36,9 @@ fn contents(objects: &[(&str, &ManagedObject)]) -> Vec<Contents> {
                     .collect()
             });
             let mut contents = Contents::of(index);
-            contents.managed = inside.iter().filter(|(_, it)| *it == name).map(|(at, _)| *at).collect();
+            let plain = container.plain_name;
+            let held = inside.iter().filter(|(_, holder)| plain(holder) == plain(&name));
+            contents.managed = held.map(|(at, _)| *at).collect();
             all.push(contents);
         }
     }
@@ -98,6 +100,26 @@ mod tests {
             ("aws_s3_bucket", ""),
         ];
         assert_eq!(inside(&objects, &json!({ "bucket": "site" })), [1, 2, 3]);
+    }
+
+    #[test]
+    fn a_table_contains_its_items_and_a_secret_its_versions() {
+        let objects = [
+            ("aws_dynamodb_table", r#"{"account_id":"1","name":"orders","region":"eu"}"#),
+            ("aws_dynamodb_table_item", "orders|id|7~0123abcd"),
+            ("aws_dynamodb_table_item", "orders-old|id|7~0123abcd"),
+        ];
+        assert_eq!(inside(&objects, &Json::Null), [1]);
+        let objects = [
+            ("aws_secretsmanager_secret", r#"{"arn":"arn:aws:secretsmanager:eu:1:secret:db-key-AbCdEf"}"#),
+            ("aws_secretsmanager_secret_version", r#"{"secret_id":"db-key","version_id":"1"}"#),
+            (
+                "aws_secretsmanager_secret_version",
+                "arn:aws:secretsmanager:eu:1:secret:db-key-AbCdEf|2~0123abcd",
+            ),
+            ("aws_secretsmanager_secret_version", r#"{"secret_id":"db","version_id":"1"}"#),
+        ];
+        assert_eq!(inside(&objects, &Json::Null), [1, 2]);
     }
 
     #[test]

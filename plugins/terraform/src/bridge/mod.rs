@@ -5,6 +5,7 @@ mod contents;
 mod declaration;
 mod existing;
 mod expiry;
+mod identity;
 mod import;
 mod jobs;
 mod listing;

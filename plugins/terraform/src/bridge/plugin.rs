@@ -10,10 +10,10 @@ use async_trait::async_trait;
 use formwork_model::{ClientToken, LookupRule, RetryRule, TypeCapabilities, TypeName};
 use formwork_plugin::{
     CallContext, CallLimits, CancelRequest, Contents, ContentsRequest, CreateRequest, DataRequest,
-    DataResult, DeleteRequest, ImportRequest, Imported, ListRequest, ListResult, Opinion, PlanChangeRequest,
-    PluginError, PluginType, Private, ProgressResult, PropertyProblem, ReadRequest, ReadResult, Receipts,
-    ResourcePlugin, Scope, ScopeRequest, StatusRequest, TypeAbilities, UpdateRequest, ValidateRequest,
-    WithPrivate,
+    DataResult, DeleteRequest, IdentifyRequest, ImportRequest, Imported, ListRequest, ListResult,
+    ObjectIdentity, Opinion, PlanChangeRequest, PluginError, PluginType, Private, ProgressResult,
+    PropertyProblem, ReadRequest, ReadResult, Receipts, ResourcePlugin, Scope, ScopeRequest, StatusRequest,
+    TypeAbilities, UpdateRequest, ValidateRequest, WithPrivate,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -98,6 +98,14 @@ impl ResourcePlugin for Bridge {
 
     async fn list_contents(&self, _: &CallContext, request: ContentsRequest) -> Answer<Vec<Contents>> {
         Ok(self.contents_of(&request.objects))
+    }
+
+    async fn identify_objects(
+        &self,
+        _: &CallContext,
+        request: IdentifyRequest,
+    ) -> Answer<Vec<ObjectIdentity>> {
+        Ok(self.identities_of(&request.resources))
     }
 
     async fn create(&self, context: &CallContext, request: CreateRequest) -> Answer<ProgressResult> {

@@ -1,6 +1,7 @@
 //! Reading objects and data sources.
 
 use super::Bridge;
+use super::existing::with_takeover;
 use super::expiry::passed_end;
 use crate::declared::Declared;
 use crate::failure::Failure;
@@ -48,7 +49,7 @@ impl Bridge {
             }
             properties
         };
-        Ok(Some((properties, session.private(&fresh))))
+        Ok(Some((with_takeover(properties, &fresh), session.private(&fresh))))
     }
 
     pub(super) async fn read_data_source(&self, request: &DataRequest) -> Result<DataResult, Failure> {

@@ -4,6 +4,7 @@
 
 use super::TYPE;
 use crate::containers::CONTAINER_KINDS;
+use crate::object_names::SYNONYMS;
 use formwork_model::module_call::{RESOURCES, is_state_only, type_in};
 use formwork_model::{Json, TypeName};
 use formwork_plugin::{AttributeRole, IdentifyingAttribute, ObjectIdentity, ResourceProperties};
@@ -84,6 +85,16 @@ impl Kind {
         Self { provider: namespace.strip_prefix("tf").unwrap_or(namespace).to_owned(), name: words.concat() }
     }
 
+    /// Its name, or that of the type whose objects it manages too.
+    fn usual_name(&self) -> String {
+        let synonym = SYNONYMS.iter().find(|(synonym, _)| self.is_one_of(&[*synonym]));
+        synonym.map_or_else(|| self.name.clone(), |(_, usual)| Self::of_provider_type(usual).name)
+    }
+
+    fn is_bucket_object(&self) -> bool {
+        self.provider == "aws" && self.usual_name() == "s3object"
+    }
+
     /// Whether it is among some provider types, of which one that ends with `_` is a prefix.
     fn is_one_of(&self, provider_types: &[&str]) -> bool {
         provider_types.iter().any(|provider_type| {
@@ -103,7 +114,7 @@ struct ProviderObject<'a> {
 
 impl ProviderObject<'_> {
     fn identity(&self, resource: usize) -> ObjectIdentity {
-        let mut identity = ObjectIdentity::new(resource, self.kind.provider.clone(), self.kind.name.clone());
+        let mut identity = ObjectIdentity::new(resource, self.kind.provider.clone(), self.kind.usual_name());
         for (name, value) in self.attributes.as_object().into_iter().flatten() {
             if let Some(role) = self.role_of(name) {
                 identity.attributes.push(IdentifyingAttribute::new(name.clone(), value.clone(), role));
@@ -111,8 +122,9 @@ impl ProviderObject<'_> {
         }
         identity.global_id = self.text("arn").map(str::to_owned);
         identity.is_link = LINKS.iter().any(|ending| self.kind.name.ends_with(ending));
-        // A file's id follows its content.
-        identity.is_identified_by_name = self.attributes.get("filename").is_some();
+        // A file's id follows its content, and so does the version of a bucket's object.
+        identity.is_identified_by_name =
+            self.attributes.get("filename").is_some() || self.kind.is_bucket_object();
         identity.has_unknown_name = self.has_unknown_name();
         identity.has_generated_name = self.has_name_from_prefix();
         if self.text("filename").is_some_and(|path| !path.starts_with('/')) {
@@ -123,7 +135,8 @@ impl ProviderObject<'_> {
             if self.kind.is_one_of(container.types) {
                 identity.container_name = self.text_at(container.name_property).map(str::to_owned);
             } else if self.kind.is_one_of(container.contents) && !is_data_source {
-                identity.container = self.text_at(container.property).map(str::to_owned);
+                identity.container =
+                    self.text_at(container.property).map(container.plain_name).map(str::to_owned);
             }
         }
         identity
@@ -132,6 +145,8 @@ impl ProviderObject<'_> {
     fn role_of(&self, attribute: &str) -> Option<AttributeRole> {
         if NAMES.contains(&attribute) {
             Some(AttributeRole::OwnName)
+        } else if attribute == "key" && self.kind.is_bucket_object() {
+            Some(AttributeRole::Name)
         } else if let Some(named) = attribute.strip_suffix("_name") {
             // `function_name` names a function, but `key_name` names the key that an instance uses.
             let is_own = self.kind.name.ends_with(&named.replace('_', ""));
@@ -229,6 +244,14 @@ mod tests {
             let found = (object.container_name.as_deref(), object.container.as_deref());
             assert_eq!(found, (name, container), "{kind}");
         }
+    }
+
+    #[test]
+    fn the_types_of_one_object_have_one_kind() {
+        let attributes = json!({ "filename": "a" });
+        assert_eq!(identity("local_sensitive_file", &attributes), identity("local_file", &attributes));
+        let object = identity("aws_s3_bucket_object", &json!({ "bucket": "a", "key": "b" }));
+        assert!(object.kind == "s3object" && object.is_identified_by_name);
     }
 
     #[test]

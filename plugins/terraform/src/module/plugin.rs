@@ -116,7 +116,7 @@ impl ResourcePlugin for Runner {
         let targets = self.0.providers.configured(request.target_config.expose(), &self.0.directory)?;
         match targets.first() {
             Some(first) => Ok(first.scope(&self.0.directory).await?),
-            None => Ok(Scope::new("provider:terraform")),
+            None => Ok(Scope::only_place("terraform")),
         }
     }
 

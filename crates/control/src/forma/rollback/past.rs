@@ -4,7 +4,10 @@ use super::secrets::lost_secret;
 use crate::ControlError;
 use crate::deploy::history::{EarlierRows, Subject, read_entry};
 use crate::forma::stacks::NamedStack;
-use formwork_core_model::{InstanceKey, OperationId, ProjectId, Row, RowId, Stored, WireCode};
+use formwork_core_model::{
+    InstanceKey, NativeId, Object, OperationId, Path, ProjectId, Row, RowId, Stored, WireCode,
+};
+use formwork_plugin::EXISTED;
 use formwork_store_core::{HistoryKey, Reader};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -95,6 +98,18 @@ pub(super) async fn undone(
         let obstacle = "it was adopted since, and a rollback would delete an object that may be older";
         let obstacle = adopted.contains(&row.id).then(|| obstacle.to_owned());
         all.push(Undone { then: None, now: Some(row.clone()), last_sent: None, obstacle });
+    }
+    let earlier: BTreeSet<&NativeId> =
+        rows.values().flatten().filter_map(|row| Some(&row.current.as_ref()?.native_id)).collect();
+    for undone in &mut all {
+        let object = undone.now.as_ref().and_then(|row| row.current.as_ref());
+        let is_older = |object: &Object| {
+            object.echo.at(&Path::of([EXISTED])).is_some() && !earlier.contains(&object.native_id)
+        };
+        if undone.obstacle.is_none() && object.is_some_and(is_older) {
+            undone.obstacle =
+                Some("its create took over an object that existed, which a rollback would delete".to_owned());
+        }
     }
     Ok(all)
 }
