@@ -7,8 +7,8 @@ use crate::step::{adopted, drifted};
 use crate::step_properties::Prepared;
 use crate::{Act, ReadAnswer, Timer, TimerKey};
 use formwork_core_model::{
-    Action, Attempt, Entry, Failure, Guard, OperationErrorCode as Code, Outcome, Plan, RetryRule, Step,
-    StepId, Stored, Timestamp, WireCode,
+    Action, Attempt, Entry, Event, Failure, Guard, OperationErrorCode as Code, Outcome, Plan, RetryRule,
+    Step, StepId, Stored, Timestamp, WireCode,
 };
 use std::sync::Arc;
 
@@ -118,7 +118,13 @@ impl Operation {
             },
             _ => Outcome::Failed { failure: drifted(step, "it was deleted outside Formwork") },
         };
+        let is_removed = step.action == (Action::Delete { replacing: false }) && outcome.is_success();
+        let reported = self.out.events.len();
         self.settle(now, Key::forward(step.id), outcome);
+        // The object may only be out of sight, as on a volume that is not mounted, so this is not reported as a delete.
+        if is_removed && let Some(event) = self.out.events.get_mut(reported) {
+            event.note = Some(format!("{} the object was not found", Event::SHARED));
+        }
     }
 
     fn read_failed(&mut self, now: Timestamp, step: &Step, code: Option<Code>, failure: Failure) {

@@ -6,12 +6,12 @@ use crate::fs::{DIRECTORY, DirectoryType, FileType, SymlinkType, contents, is_de
 use crate::kept::Kept;
 use crate::local_type::{LocalType, Object, Page, Site, View};
 use crate::random::{IdMaker, PasswordMaker};
-use crate::target::{root_of, scope_of};
+use crate::target::{refusal_to_delete, root_of, scope_of};
 use crate::tls::{CertificateMaker, PrivateKeyMaker};
 use async_trait::async_trait;
 use formwork_model::{Json, NativeId, Secret, TypeAbilities, TypeName, WireCode};
 use formwork_plugin::{
-    CallContext, CallLimits, Contents, ContentsRequest, CreateRequest, DeleteRequest, FilterCondition,
+    CallContext, CallLimits, Contents, ContentsRequest, CreateRequest, DeleteRequest, Fate, FilterCondition,
     HostPaths, LabelConfig, ListRequest, ListResult, MatchFilter, Operation, PluginError, PluginType,
     ProgressResult, PropertyProblem, ReadRequest, ReadResult, ResourcePlugin, Scope, ScopeRequest,
     UpdateRequest, ValidateRequest,
@@ -267,6 +267,15 @@ impl ResourcePlugin for LocalPlugin {
         request: ContentsRequest,
     ) -> Result<Vec<Contents>, PluginError> {
         let ContentsRequest { target_config, objects, .. } = request;
+        if let Some(first) = objects.iter().position(|object| object.fate == Fate::Deleted) {
+            let config = target_config.clone();
+            let refusal = tokio::task::spawn_blocking(move || refusal_to_delete(config.expose())).await;
+            if let Ok(refusal @ Some(_)) = refusal {
+                let mut contents = Contents::of(first);
+                contents.refusal = refusal;
+                return Ok(vec![contents]);
+            }
+        }
         if !objects.iter().any(is_deleted_directory) {
             return Ok(Vec::new());
         }

@@ -30,6 +30,21 @@ pub(crate) fn scope_of(config: &Json) -> Result<Scope, Fault> {
     Ok(Scope::new(sha256_hex(root.as_os_str().as_encoded_bytes())))
 }
 
+/// Why nothing may be deleted at a target: its root has not changed since it was made, so it never had the objects. They
+/// are probably on a volume that is not mounted, and a delete would only lose track of them.
+pub(crate) fn refusal_to_delete(config: &Json) -> Option<String> {
+    let root = configured_root(config).ok()?;
+    let metadata = std::fs::metadata(root).ok()?;
+    let is_unused = metadata.modified().ok()? <= metadata.created().ok()?
+        && std::fs::read_dir(root).ok()?.next().is_none();
+    is_unused.then(|| {
+        format!(
+            "the target's root `{root}` has always been empty, like a mount point without its volume. Mount that and try \
+             again. If the files are gone for good, first run `touch` on that directory"
+        )
+    })
+}
+
 fn configured_root(config: &Json) -> Result<&str, Fault> {
     fields::read("the target's configuration", config, |fields| {
         fields.optional("Type", |value| match text(value)? {

@@ -29,3 +29,23 @@ async fn a_directory_contains_the_managed_paths_below_it_and_its_unmanaged_entri
     assert_eq!(contents.managed, [2, 3, 5]);
     assert!(contents.unmanaged == ["`d/stray`"] && contents.blocks, "{contents:?}");
 }
+
+#[tokio::test]
+async fn nothing_is_deleted_at_a_root_that_never_had_a_file() {
+    let site = Site::new();
+    let mount_point = site.path("volume");
+    std::fs::create_dir(&mount_point).unwrap();
+    // Not every file system records when a directory was made.
+    let Ok(created) = mount_point.metadata().unwrap().created() else { return };
+    let refusals = async || {
+        let objects = vec![ManagedObject::new(FILE.into(), Some("a".into()), Fate::Deleted)];
+        let request = ContentsRequest::new(Secret::new(json!({ "Root": mount_point })), objects);
+        let found = site.plugin.list_contents(&context(None), request).await.unwrap();
+        found.into_iter().filter_map(|contents| contents.refusal).collect::<String>()
+    };
+    assert!(refusals().await.contains("like a mount point"));
+
+    let later = created + std::time::Duration::from_secs(1);
+    std::fs::File::open(&mount_point).unwrap().set_modified(later).unwrap();
+    assert_eq!(refusals().await, "", "a root that was emptied by hand");
+}
