@@ -2,7 +2,7 @@
 //!
 //! A create and a delete of the same type may concern the same object, if the user moved a resource in a way
 //! that the planner could not recognise. If the create fails, the delete would destroy an object that is
-//! still declared.
+//! still declared. The types of one [family](Families) count as one.
 //!
 //! - A delete that the plan puts after its stack's creates also waits for the creates of its type in all other stacks.
 //! - The removal of a resource is skipped if one of them did not succeed, for whatever reason.
@@ -11,6 +11,7 @@
 //! Nor does the delete before a replacement run if the create is already known to be impossible.
 
 use crate::operation::Operation;
+use crate::turns::Families;
 use formwork_core_model::{Action, Failure, OperationErrorCode, Plan, Step, StepId};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeSet;
@@ -42,17 +43,18 @@ struct Creates {
 impl DeleteGuard {
     pub(crate) fn new(plan: &Plan) -> Self {
         let mut guard = Self::default();
+        let families = Families::new(plan);
         let mut types = FxHashMap::default();
         for step in plan.steps.iter().filter(|step| step.deletes_object()) {
             let next = types.len();
             let role = if step.wave > 0 { Role::LateDelete } else { Role::EarlyDelete };
-            guard.steps.insert(step.id, (role, *types.entry(&step.type_name).or_insert(next)));
+            guard.steps.insert(step.id, (role, *types.entry(families.of(&step.type_name)).or_insert(next)));
         }
         guard.types.resize_with(types.len(), Creates::default);
         let creates =
             |step: &&Step| matches!(step.action, Action::Create | Action::Replace) && step.wave == 0;
         for step in plan.steps.iter().filter(creates) {
-            if let Some(&kind) = types.get(&step.type_name) {
+            if let Some(&kind) = types.get(families.of(&step.type_name)) {
                 guard.steps.insert(step.id, (Role::Create, kind));
                 guard.types[kind].pending += 1;
             }

@@ -62,6 +62,7 @@ pub use outputs::resolve_outputs;
 pub use provider::{AskAnswer, AskCall, is_in_scope};
 pub use spec::{Opening, OperationSpec, ReplayError};
 pub use step_properties::{select, shown_by};
+pub use turns::namespace_of;
 pub use waiting::{Waiting, WaitsFor};
 pub use withholding::PendingUndo;
 

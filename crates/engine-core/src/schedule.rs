@@ -256,7 +256,7 @@ impl Schedule {
             blocked: VecDeque::new(),
             open: plan.steps.len(),
             delete_guard: DeleteGuard::new(plan),
-            turns: Turns::default(),
+            turns: Turns::new(plan),
             instantly: plan.steps.iter().map(|step| instantly(&step.action)).collect(),
             cursor: 0,
         }

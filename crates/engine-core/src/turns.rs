@@ -3,11 +3,14 @@
 //! A create that is in flight may take over the very object that a delete is about to remove, and no row would show it
 //! yet. Most deletes wait for all creates anyway; those of delete-first replacements cannot. Only running steps hold
 //! others back, so these waits form no cycle. The state is volatile, like the schedule.
+//!
+//! Two types of a provider may manage the same objects, so those that look alike count as one type.
 
 use crate::operation::Operation;
-use formwork_core_model::{Action, LookupRule, PinnedType, Step, StepId, TypeName};
+use formwork_core_model::{Action, LookupRule, PinnedType, Plan, Step, StepId, TypeName};
 use formwork_rules::Law;
 use rustc_hash::{FxHashMap, FxHashSet};
+use std::collections::BTreeSet;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Side {
@@ -24,9 +27,49 @@ struct Turn {
     waiting: Vec<StepId>,
 }
 
-/// Whose turn it is, by type.
+/// The types of a plan that may manage the same objects: those of one provider that require the same properties.
 #[derive(Debug, Default)]
-pub(crate) struct Turns(FxHashMap<TypeName, Turn>);
+pub(crate) struct Families(FxHashMap<TypeName, TypeName>);
+
+impl Families {
+    pub(crate) fn new(plan: &Plan) -> Self {
+        let mut first = FxHashMap::default();
+        let mut families = Self::default();
+        for (type_name, pinned) in plan.types.iter().filter(|(_, pinned)| pinned.abilities.plans) {
+            let properties = pinned.schema.properties.iter();
+            let required: BTreeSet<&str> =
+                properties.filter(|(_, property)| property.hint.required).map(|(name, _)| &**name).collect();
+            if !required.is_empty() {
+                let family = *first.entry((namespace_of(type_name), required)).or_insert(type_name);
+                families.0.insert(type_name.clone(), family.clone());
+            }
+        }
+        families
+    }
+
+    /// The type that stands for all of a type's family.
+    pub(crate) fn of<'a>(&'a self, type_name: &'a TypeName) -> &'a TypeName {
+        self.0.get(type_name).unwrap_or(type_name)
+    }
+}
+
+/// The start of a type's name, which all types of its provider share.
+pub fn namespace_of(type_name: &TypeName) -> &str {
+    type_name.as_str().split("::").next().unwrap_or_default()
+}
+
+/// Whose turn it is, by family.
+#[derive(Debug, Default)]
+pub(crate) struct Turns {
+    families: Families,
+    by_family: FxHashMap<TypeName, Turn>,
+}
+
+impl Turns {
+    pub(crate) fn new(plan: &Plan) -> Self {
+        Self { families: Families::new(plan), by_family: FxHashMap::default() }
+    }
+}
 
 /// Whether a type's create may overwrite an object. A type with a lookup or tokens of its own rejects such a create.
 fn may_overwrite(pinned: &PinnedType) -> bool {
@@ -44,7 +87,8 @@ impl Operation {
         if !self.pinned(&step.type_name).is_some_and(may_overwrite) || !Law::OneOwner.is_enforced() {
             return true;
         }
-        let turn = self.schedule.turns.0.entry(step.type_name.clone()).or_default();
+        let Turns { families, by_family } = &mut self.schedule.turns;
+        let turn = by_family.entry(families.of(&step.type_name).clone()).or_default();
         // No further object is deleted while the replacements of others wait.
         let joins = turn.side == side && (side == Side::Creates || turn.waiting.is_empty());
         if !joins && !turn.running.is_empty() {
@@ -58,7 +102,9 @@ impl Operation {
 
     /// Notes that a step no longer runs.
     pub(crate) fn end_turn(&mut self, step: StepId) {
-        let Some(turn) = self.plan.step(step).and_then(|step| self.schedule.turns.0.get_mut(&step.type_name))
+        let Turns { families, by_family } = &mut self.schedule.turns;
+        let Some(turn) =
+            self.plan.step(step).and_then(|step| by_family.get_mut(families.of(&step.type_name)))
         else {
             return;
         };

@@ -373,7 +373,8 @@ impl Driver {
                     let fence = self.lease.guard().fence(&call.stack);
                     let row = self.operation.row(&call.row);
                     tracing::debug!(step = %call.id.step, label = %call.label, attempt = call.id.attempt, "calling");
-                    self.work.call(*call, fence, row, location, sources);
+                    let check = self.owners.before_create(&call);
+                    self.work.call(*call, fence, row, location, sources, check);
                 }
                 Act::Poll { call, type_name, target, request_id, native_id, deadline } => {
                     let location = self.locate_for_step(call.step, &target);

@@ -343,7 +343,8 @@ impl Engine {
     ) -> BoxFuture<'a, Standing> {
         Box::pin(async move {
             let scope = self.observer().scope(project, actor, target, Share::Whole).await;
-            scope.map_or(Standing::Same, |now| record.compare(now))
+            let asked = scope.zip(target.row.current.as_ref());
+            asked.map_or(Standing::Same, |(now, object)| record.compare(now, &object.sent))
         })
     }
 

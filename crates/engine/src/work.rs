@@ -161,7 +161,7 @@ impl Work {
         self.calling() > 0
     }
 
-    /// Starts a call. Its intent must already be durable.
+    /// Starts a call, once its `check` has passed. Its intent must already be durable.
     pub(crate) fn call(
         &mut self,
         call: Call,
@@ -169,6 +169,7 @@ impl Work {
         row: Option<&Row>,
         location: TargetLocation,
         sources: SecretSources,
+        check: Option<BoxFuture<'static, Result<(), CallNotMade>>>,
     ) {
         let calls = Arc::clone(&self.calls);
         let places = row.map(|row| places_after_write(row, calls.registry.hints())).unwrap_or_default();
@@ -178,6 +179,11 @@ impl Work {
         let group = self.plan.step(id.step).and_then(|step| GroupChanges::of(&self.plan, step));
         let approved = group.as_ref().map(GroupChanges::approved);
         self.spawn(TaskKind::Call(id), async move {
+            if let Some(check) = check
+                && let Err(not_made) = check.await
+            {
+                return TaskOutput::Answered(id, (not_made.into(), None));
+            }
             let answer = match calls.prepare(call, &location, sources, fence, places).await {
                 Ok(mut prepared) => {
                     prepared.replaced = replaced;

@@ -131,7 +131,7 @@ impl<'a> World<'a> {
         base
     }
 
-    /// The properties of a file of production that the developer can create too, at the target [`TOOLS`].
+    /// The properties of a file of production that the developer can reach too, at the target [`TOOLS`].
     pub(crate) fn twin(&self) -> Value {
         json!({ "filename": self.sites.join("twin"), "content": ORDINARY })
     }

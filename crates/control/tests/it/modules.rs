@@ -27,6 +27,8 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
+/// A name that identifies its object.
+const PATH: &str = "/srv/site";
 const BUCKET: &str = "cloud_bucket.this";
 const DECLARED_GROUP: &str = "TERRAFORM::Kit::Bundle";
 const GROUP_TYPES: [&str; 2] = [MODULE_TYPE, DECLARED_GROUP];
@@ -95,6 +97,7 @@ impl ResourcePlugin for Runner {
                     "aws_s3_object.this" => identity.container = bucket,
                     _ => {
                         let name = attributes["name"].clone();
+                        identity.is_identified_by_name = name == PATH;
                         identity.attributes =
                             vec![IdentifyingAttribute::new("name".to_owned(), name, AttributeRole::OwnName)];
                     }
@@ -379,6 +382,16 @@ async fn an_object_that_a_resource_of_a_broken_plugin_has_is_not_destroyed() {
     server.types.single_is_broken.store(true, Ordering::Relaxed);
     let error = server.destroy(&server.admin, &[]).await.unwrap_err();
     assert!(error.diagnostics[0].message.contains("also has the same object"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_creates_no_object_over_that_of_another_stack() {
+    let server = Server::allowing(MODULE_TYPE, &[]).await;
+    server.apply(&server.admin, ("a", PATH), &[]).await.unwrap();
+    assert_eq!(
+        server.apply(&server.admin, ("b", PATH), &[]).await.unwrap_err().diagnostics[0].message,
+        "Cannot create `cloud_bucket.this` in `b`: it would overwrite the object of `cloud_bucket.this` in `a` of the stack `a`"
+    );
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,14 +1,16 @@
 //! Finds the objects that an operation's deletes have damaged.
 //!
 //! Each is read before a delete of its type and again at the end, so that neither older drift nor a provider's own
-//! spelling of a value counts.
+//! spelling of a value counts. Two types of a provider may manage one object, so some objects of its other types are read
+//! too.
 
+use super::evidence::provider_id;
 use super::{Held, OwnerSearch};
 use formwork_core_model::{
-    Action, Entry, ErrorCode, Failure, Generation, IntentKind, JournalEntry, Json, Object, Observation,
-    Outcome, Path, Row, RowId, TargetName, TypeName,
+    Action, Entry, ErrorCode, Failure, Generation, IntentKind, JournalEntry, Json, NativeId, Object,
+    Observation, Outcome, Path, Row, RowId, TargetName, TypeName,
 };
-use formwork_engine_core::{Operation, OwnerQuery, may_overlap};
+use formwork_engine_core::{Operation, OwnerQuery, may_overlap, namespace_of};
 use formwork_planner::{drift, observed_as_declared};
 use formwork_rules::shell_word;
 use futures_util::future::{BoxFuture, join_all};
@@ -37,13 +39,31 @@ struct Queue {
     unread: BTreeMap<TypeName, BTreeSet<RowId>>,
     /// The types and targets whose kept rows have been queued.
     chosen: BTreeSet<(TypeName, TargetName)>,
+    /// The types for whose removals the rows of other types have been queued.
+    removed: BTreeSet<TypeName>,
 }
 
 /// An object that existed before the deletes.
 struct Baseline {
     generation: Generation,
+    native_id: Option<NativeId>,
+    /// Whether its row had a replaced object too, whose cleanup raises the generation without a write.
+    has_deposed: bool,
     /// The declared properties that had drifted already.
     drifted: Vec<Path>,
+}
+
+impl Baseline {
+    fn of(row: &Row, drifted: Vec<Path>) -> Self {
+        let native_id = row.current.as_ref().map(|object| object.native_id.clone());
+        Self { generation: row.generation, native_id, has_deposed: !row.deposed.is_empty(), drifted }
+    }
+
+    /// Whether a row still has the object, and has not written it since.
+    fn holds_for(&self, row: &Row) -> bool {
+        let native_id = row.current.as_ref().map(|object| &object.native_id);
+        native_id == self.native_id.as_ref() && (row.generation == self.generation || self.has_deposed)
+    }
 }
 
 /// The declared properties of an object that have drifted, `None` if it is gone, or why it could not be read.
@@ -58,8 +78,7 @@ impl Bystanders {
                 && plan.types.get(&step.type_name).is_some_and(may_overlap)
         });
         let rows = written.filter_map(|step| resumed?.written_by(step));
-        let intact =
-            |row: &Row| (row.id.clone(), Baseline { generation: row.generation, drifted: Vec::new() });
+        let intact = |row: &Row| (row.id.clone(), Baseline::of(row, Vec::new()));
         let before = tokio::sync::Mutex::new(rows.map(intact).collect::<BTreeMap<_, _>>());
         Self { search, queue: Mutex::default(), before }
     }
@@ -89,6 +108,11 @@ impl Bystanders {
         if queue.chosen.insert((type_name.clone(), doomed.target.name.clone())) {
             queue.unread.entry(type_name.clone()).or_default().extend(nearest_kept(operation, doomed));
         }
+        // The delete before a replacement is followed by a create of its own type.
+        let is_removal = operation.plan().step(query.step)?.action != (Action::Delete { replacing: true });
+        if is_removal && queue.removed.insert(type_name.clone()) {
+            queue.unread.entry(type_name.clone()).or_default().extend(of_other_types(operation, doomed));
+        }
         let this = Arc::clone(self);
         Some(Box::pin(async move { this.read_queued(&type_name).await }))
     }
@@ -105,7 +129,7 @@ impl Bystanders {
         for (row, sight) in rows.iter().zip(sights) {
             let known = before.get(&row.id).is_some_and(|it| it.generation == row.generation);
             if let (Ok(Some(drifted)), false) = (sight, known) {
-                before.insert(row.id.clone(), Baseline { generation: row.generation, drifted });
+                before.insert(row.id.clone(), Baseline::of(row, drifted));
             }
         }
     }
@@ -115,21 +139,21 @@ impl Bystanders {
         let may_be_watched = |row: &&Row| {
             row.current.is_some() && self.search.plan.types.get(&row.type_name).is_some_and(may_overlap)
         };
-        let generations: BTreeMap<RowId, Generation> =
-            operation.rows().filter(may_be_watched).map(|row| (row.id.clone(), row.generation)).collect();
+        let remaining: BTreeSet<RowId> =
+            operation.rows().filter(may_be_watched).map(|row| row.id.clone()).collect();
         let this = Arc::clone(self);
-        Box::pin(async move { this.damage(generations).await })
+        Box::pin(async move { this.damage(remaining).await })
     }
 
-    async fn damage(&self, generations: BTreeMap<RowId, Generation>) -> Option<Failure> {
+    async fn damage(&self, remaining: BTreeSet<RowId>) -> Option<Failure> {
         let mut before = std::mem::take(&mut *self.before.lock().await);
-        // An object that was written after the deletes is as that write left it.
-        before.retain(|id, baseline| generations.get(id) == Some(&baseline.generation));
+        before.retain(|id, _| remaining.contains(id));
         let reader = self.search.observer.store.reader();
         let mut rows = Vec::new();
-        for id in before.keys() {
+        for (id, baseline) in &before {
             match reader.row(id).await {
-                Ok(row) => rows.extend(row),
+                // An object that was written after the deletes is as that write left it.
+                Ok(row) => rows.extend(row.filter(|row| baseline.holds_for(row))),
                 Err(error) => return Some(unchecked("the other objects", &error.to_string())),
             }
         }
@@ -199,6 +223,50 @@ fn nearest_kept(operation: &Operation, doomed: &Object) -> Vec<RowId> {
     }
     kept.sort_unstable();
     kept.into_iter().take(MAX_KEPT).map(|(_, id)| id.clone()).collect()
+}
+
+/// The rows that may have an object of this one's type under another type of its provider: all that have the label or the
+/// id of such an object that is removed, and the most similar of those that the operation has written.
+fn of_other_types(operation: &Operation, doomed: &Object) -> Vec<RowId> {
+    let plan = operation.plan();
+    let mut going = BTreeSet::new();
+    let mut labels = BTreeSet::new();
+    let mut ids = BTreeSet::from([provider_id(doomed)]);
+    let mut written = BTreeSet::new();
+    for step in &plan.steps {
+        let Some(row) = operation.row_for(&step.row) else { continue };
+        if matches!(step.action, Action::Delete { replacing: false } | Action::Forget) {
+            going.insert(&row.id);
+        }
+        if step.deletes_object() && step.type_name == doomed.type_name {
+            labels.insert((&step.stack, &step.label));
+            let objects = row.current.iter().chain(&row.deposed);
+            ids.extend(objects.filter(|object| object.type_name == doomed.type_name).map(provider_id));
+        }
+        written.extend(operation.written_by(step).map(|row| &row.id));
+    }
+    ids.remove("");
+    let own = doomed.echo.comparable();
+    let mut suspects = Vec::new();
+    let mut others = Vec::new();
+    for row in operation.rows().filter(|row| !going.contains(&row.id)) {
+        let Some(object) = &row.current else { continue };
+        if object.type_name == doomed.type_name
+            || namespace_of(&object.type_name) != namespace_of(&doomed.type_name)
+            || !plan.types.get(&object.type_name).is_some_and(may_overlap)
+            || plan.stacks.iter().all(|stack| stack.id != row.stack)
+        {
+            continue;
+        }
+        if labels.contains(&(&row.stack, &row.label)) || ids.contains(&provider_id(object)) {
+            suspects.push(row.id.clone());
+        } else if written.contains(&row.id) {
+            others.push((Reverse(equal_members(&own, &object.echo.comparable())), &row.id));
+        }
+    }
+    others.sort_unstable();
+    suspects.extend(others.into_iter().take(MAX_KEPT).map(|(_, id)| id.clone()));
+    suspects
 }
 
 fn equal_members(one: &Json, other: &Json) -> usize {

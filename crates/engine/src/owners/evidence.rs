@@ -3,6 +3,7 @@
 use super::addresses_differ;
 use formwork_core_model::{Json, Object, PinnedType, canonical_bytes, same, sha256_hex};
 use formwork_planner::with_plain_path;
+use formwork_plugin::EXISTED;
 use formwork_rules::{is_in_id, is_place_key, without_id_suffix};
 
 /// The shortest id that counts as generated if it has a digit.
@@ -71,7 +72,8 @@ pub(super) fn mark(pinned: &PinnedType, properties: &Json) -> Option<String> {
     let is_optional = |key: &str| {
         pinned.schema.property(key).is_some_and(|it| !(it.hint.required || it.hint.required_on_create))
     };
-    let counts = |key: &str| !has_id || key == "id" || is_place_key(key) || !is_optional(key);
+    let counts =
+        |key: &str| key != EXISTED && (!has_id || key == "id" || is_place_key(key) || !is_optional(key));
     let members = properties.as_object()?.iter().filter(|(key, _)| counts(key));
     let spelled = |key: &str, value: Json| if has_id && key != "id" { with_plain_path(value) } else { value };
     let set: serde_json::Map<_, _> =

@@ -3,10 +3,15 @@
 //! Two objects are one only on evidence: the same type, the same place (`places.rs`), and an equal native id or equal
 //! properties (`evidence.rs`). The rows come from the store, so a search gives the same result after a crash. It
 //! connects only to the targets that its caller may reach (`reach.rs`).
+//!
+//! Where a provider plans, an equal name (`names.rs`) is evidence too: across its types, and before a create
+//! (`namesakes.rs`).
 
 mod bystanders;
 mod evidence;
 mod index;
+mod names;
+mod namesakes;
 mod places;
 mod reach;
 
@@ -19,18 +24,21 @@ use formwork_core_model::{
     ActorId, Failure, Json, NativeId, Object, Observation, PinnedType, Plan, Row, RowId, TypeName, Undo,
     WireCode, same,
 };
-use formwork_engine_core::OtherOwner;
+use formwork_engine_core::{OtherOwner, namespace_of};
 use formwork_plugin::CallContext;
 use formwork_rules::{Backoff, without_id_suffix};
-use formwork_store_core::{OwnedObject, StoreError};
+use formwork_store_core::{OwnedObject, StoreError, StoredObject};
 use futures_util::future::BoxFuture;
 use index::{Index, Key};
+use names::NameIndex;
+use namesakes::Changes;
+pub use namesakes::{DeclaredTargets, Namesake, may_take_over};
 pub use places::addresses_differ;
 use places::{KnownTargets, Relation};
 pub use reach::Reach;
 pub(crate) use reach::{Asker, OUTSIDER};
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use tokio::sync::OnceCell;
 
 /// The most objects that are read because they share a key with a doomed one. An id that more share is no evidence.
@@ -40,7 +48,7 @@ const MAX_RETRIES: u32 = 7;
 /// The pauses before those retries.
 const BACKOFF: Backoff = Backoff::from_millis(200, 10_000);
 
-/// The searches for the objects that one plan deletes. Nothing is changed or stored.
+/// The searches for the objects that one plan creates or deletes. Nothing is changed or stored.
 pub struct OwnerSearch {
     observer: Observer,
     hooks: Arc<dyn Hooks>,
@@ -50,8 +58,14 @@ pub struct OwnerSearch {
     /// The types whose providers plan, and of which the plan may delete an object.
     indexed: BTreeSet<TypeName>,
     index: Mutex<Index>,
-    /// Set once the index has the rows of all stacks of the project.
-    is_loaded: OnceCell<()>,
+    /// The namespaces of those types, and of the types of which a create may take an object over.
+    namespaces: BTreeSet<String>,
+    names: Mutex<NameIndex>,
+    /// Locked while a plugin is asked for the names of the index.
+    naming: tokio::sync::Mutex<()>,
+    changes: OnceLock<Changes>,
+    /// Set once the indexes have the rows of all stacks of the project, to whether any had an object of those namespaces.
+    had_objects: OnceCell<bool>,
     targets: tokio::sync::Mutex<KnownTargets>,
     configs: ConfigCache,
 }
@@ -95,19 +109,38 @@ impl OwnerSearch {
             plan.steps.iter().filter(|step| step.deletes_object() || step.undo == Undo::DeleteCreated);
         let mut indexed: BTreeSet<TypeName> = deleting.map(|step| step.type_name.clone()).collect();
         indexed.retain(|name| plan.types.get(name).is_some_and(|pinned| pinned.abilities.plans));
-        let (index, targets) = (Mutex::default(), tokio::sync::Mutex::default());
-        let (is_loaded, configs) = (OnceCell::new(), ConfigCache::default());
-        Self { observer, hooks, plan, actor, asker, indexed, index, is_loaded, targets, configs }
+        let created = plan.steps.iter().filter(|step| may_take_over(&plan, step)).map(|step| &step.type_name);
+        let named = indexed.iter().filter(|type_name| !plan.is_group(type_name)).chain(created);
+        let namespaces = named.map(|type_name| namespace_of(type_name).to_owned()).collect();
+        Self {
+            observer,
+            hooks,
+            plan,
+            actor,
+            asker,
+            indexed,
+            index: Mutex::default(),
+            namespaces,
+            names: Mutex::default(),
+            naming: tokio::sync::Mutex::default(),
+            changes: OnceLock::new(),
+            had_objects: OnceCell::new(),
+            targets: tokio::sync::Mutex::default(),
+            configs: ConfigCache::default(),
+        }
     }
 
     /// Notes rows that the operation has changed.
     pub(crate) fn follow(&self, rows: &[Row]) {
         let mut index = self.index();
         for row in rows {
-            if let Some(object) = row.current.as_ref().filter(|it| self.indexed.contains(&it.type_name))
-                && let Some(pinned) = self.plan.types.get(&object.type_name)
-            {
+            let Some(object) = &row.current else { continue };
+            let pinned = self.plan.types.get(&object.type_name);
+            if let Some(pinned) = pinned.filter(|_| self.indexed.contains(&object.type_name)) {
                 index.add(pinned, &row.id, object);
+            }
+            if self.namespaces.contains(namespace_of(&object.type_name)) {
+                self.names().add(row, object, pinned);
             }
         }
     }
@@ -169,6 +202,9 @@ impl OwnerSearch {
             };
             owners.extend(self.owner(doomed, Held { row: &row, object: other }).await?);
         }
+        if self.indexed.contains(&object.type_name) && !self.plan.is_group(&object.type_name) {
+            owners.extend(Box::pin(self.owners_of_other_types(doomed)).await?);
+        }
         Ok(owners)
     }
 
@@ -177,7 +213,7 @@ impl OwnerSearch {
         let Held { row, object } = doomed.held;
         let echo = object.echo.comparable();
         let Some(stored) = mark(doomed.pinned, &echo) else { return Ok(Vec::new()) };
-        self.is_loaded.get_or_try_init(|| self.load()).await?;
+        self.loaded().await?;
         let is_deposed = row.current.as_ref().is_none_or(|it| it.native_id != object.native_id);
         let others = |key: Key| -> Vec<RowId> {
             let index = self.index();
@@ -195,7 +231,12 @@ impl OwnerSearch {
         Ok(live.into_iter().chain([stored]).flat_map(|mark| others(Key::Mark(mark))).collect())
     }
 
-    async fn load(&self) -> Result<(), StoreError> {
+    /// Fills the indexes, once. Returns whether the project then had an object of the plan's providers.
+    async fn loaded(&self) -> Result<bool, StoreError> {
+        self.had_objects.get_or_try_init(|| self.load()).await.copied()
+    }
+
+    async fn load(&self) -> Result<bool, StoreError> {
         let reader = self.observer.store.reader();
         let mut stacks = BTreeSet::from_iter(self.hooks.stacks(&self.plan.project).await?);
         stacks.extend(self.plan.stacks.iter().map(|stack| stack.id.clone()));
@@ -209,7 +250,7 @@ impl OwnerSearch {
                 Err(error) => return Err(error),
             }
         }
-        Ok(())
+        Ok(!self.names().types.is_empty())
     }
 
     /// The row of `other` as an owner of the doomed object, unless the two are known to differ.
@@ -241,22 +282,33 @@ impl OwnerSearch {
                 _ => false,
             },
         };
+        Ok(Some(self.other_owner(own, other, record.as_ref(), is_certain)))
+    }
+
+    /// The row of `other` as an owner of the object of `own`. `record` is that of its stack.
+    fn other_owner(
+        &self,
+        own: Held<'_>,
+        other: Held<'_>,
+        record: Option<&StoredObject>,
+        is_certain: bool,
+    ) -> OtherOwner {
         let label = &other.row.label;
+        let is_foreign =
+            record.and_then(|record| record.project.as_ref()).is_some_and(|of| *of != self.plan.project);
+        let is_retyped = own.row.stack == other.row.stack
+            && own.row.label == *label
+            && own.object.type_name != other.object.type_name;
         let stack =
-            record.as_ref().and_then(|it| it.doc["label"].as_str().or_else(|| it.doc["name"].as_str()));
+            record.and_then(|record| record.doc["label"].as_str().or_else(|| record.doc["name"].as_str()));
         let name = match stack {
             _ if is_foreign => "a resource of another project".to_owned(),
             _ if !self.may_name(other.row) => OUTSIDER.to_owned(),
-            _ if other.row.id == own.row.id => format!("the new `{label}`"),
+            _ if other.row.id == own.row.id || is_retyped => format!("the new `{label}`"),
             Some(stack) if other.row.stack != own.row.stack => format!("`{label}` in stack `{stack}`"),
             _ => format!("`{label}`"),
         };
-        Ok(Some(OtherOwner {
-            row: other.row.id.clone(),
-            native_id: other.object.native_id.clone(),
-            name,
-            is_certain,
-        }))
+        OtherOwner { row: other.row.id.clone(), native_id: other.object.native_id.clone(), name, is_certain }
     }
 
     /// Compares two objects. `is_open` says whether the search may connect to the other one's target.
@@ -324,12 +376,16 @@ impl OwnerSearch {
         held: Held<'_>,
         at: Held<'_>,
     ) -> Result<Observation, StoreError> {
-        let project = &self.plan.project;
-        let target = self.target_of(at, project).await?;
-        let context = CallContext::observing(project.clone(), self.actor.clone(), self.observer.clock.now());
-        let target = (target.as_ref(), &self.configs);
+        let target = self.target_of(at, &self.plan.project).await?;
+        Ok(self.observe_at(pinned, held, target.as_ref()).await)
+    }
+
+    async fn observe_at(&self, pinned: &PinnedType, held: Held<'_>, target: Option<&Row>) -> Observation {
+        let context =
+            CallContext::observing(self.plan.project.clone(), self.actor.clone(), self.observer.clock.now());
+        let target = (target, &self.configs);
         let reading = self.observer.observe_one(held.row, held.object, target, &pinned.capabilities, context);
-        Ok(Box::pin(reading).await)
+        Box::pin(reading).await
     }
 
     fn index(&self) -> MutexGuard<'_, Index> {

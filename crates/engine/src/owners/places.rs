@@ -1,14 +1,17 @@
 //! Compares the places of two objects by their targets.
 
+use super::evidence::Likeness;
+use super::names::{Extent, Subject, described};
 use super::{Held, OwnerSearch};
-use crate::ScopeRecord;
 use crate::rate::Share;
 use crate::targets::target_row;
+use crate::{Endpoint, ScopeRecord};
 use formwork_core_model::{
-    Json, OperationKind, Path, ProjectId, Row, RowId, StackId, TargetName, same, target_stack,
+    Json, Label, Object, Observation, OperationKind, Path, PinnedType, ProjectId, Row, RowId, StackId,
+    TargetName, same, target_stack,
 };
 use formwork_plugin::Scope;
-use formwork_rules::is_place_key;
+use formwork_rules::{is_place_key, without_id_suffix};
 use formwork_store_core::StoreError;
 use std::collections::BTreeMap;
 
@@ -22,12 +25,24 @@ pub(super) enum Relation {
     Unknown,
 }
 
+/// An object that is created or deleted, which is compared with one of the same name.
+pub(super) struct Side<'a> {
+    pub(super) stack: &'a StackId,
+    pub(super) subject: Subject,
+    /// Its target, if the store does not have that in this form yet.
+    pub(super) endpoint: Option<&'a Endpoint>,
+    /// Whether the search may connect to that endpoint.
+    pub(super) may_connect: bool,
+}
+
 /// The targets and scopes that a search has looked up.
 #[derive(Default)]
 pub(super) struct KnownTargets {
     rows: BTreeMap<(StackId, TargetName), RowId>,
     /// By the target's row and its revision.
     scopes: BTreeMap<(RowId, u64), Scope>,
+    /// Those of the targets that are only declared, by label.
+    declared_scopes: BTreeMap<Label, Scope>,
 }
 
 impl OwnerSearch {
@@ -76,6 +91,83 @@ impl OwnerSearch {
         })
     }
 
+    /// Whether an object of the plan's project is in the place of another of the same name, and so is that one.
+    pub(super) async fn compare_places(
+        &self,
+        pinned: &PinnedType,
+        own: &Side<'_>,
+        other: Held<'_>,
+        extent: Extent,
+    ) -> Result<Likeness, StoreError> {
+        if extent == Extent::Everywhere {
+            return Ok(Likeness::Alike);
+        }
+        let named_place = compare_place_keys(&own.subject.properties, other.object);
+        if named_place == Likeness::Different {
+            return Ok(Likeness::Different);
+        }
+        let theirs = self.target_of(other, &self.plan.project).await?;
+        let (Some(first), Some(second)) = (own.subject.target.as_deref(), theirs.as_ref()) else {
+            return Ok(Likeness::Unknown);
+        };
+        let is_one_target = first.id == second.id;
+        if is_one_target && *own.stack == other.row.stack {
+            return Ok(Likeness::Alike);
+        }
+        let is_open = self.reaches(other.row).await?;
+        if extent != Extent::Directory {
+            let there = self.scope_of(second, is_open || is_one_target).await?;
+            let here = if is_one_target { there.clone() } else { self.scope_of_side(own).await? };
+            if here.is_empty() != there.is_empty() {
+                return Ok(Likeness::Unknown);
+            }
+            if !here.is_empty() {
+                let is_shared =
+                    here == there || named_place == Likeness::Alike && !here.is_apart_from(&there);
+                return Ok(if is_shared { Likeness::Alike } else { Likeness::Different });
+            }
+        }
+        let [here, there] = [first, second].map(config);
+        let is_interchangeable = same(&here, &there);
+        let is_alike = is_interchangeable || is_one_target || extent == Extent::Directory;
+        if !is_alike && addresses_differ(&here, &there, true) {
+            return Ok(Likeness::Different);
+        }
+        // The variables or the directory of each command may still lead elsewhere, so a read decides.
+        let reader = match own.endpoint {
+            None if is_open || is_interchangeable => Some(first),
+            Some(_) if is_open && is_alike => Some(second),
+            _ => None,
+        };
+        let seen = match reader {
+            Some(target) => Some(self.observe_at(pinned, other, Some(target)).await),
+            None => None,
+        };
+        Ok(match seen {
+            Some(Observation::Present { .. }) => Likeness::Alike,
+            Some(Observation::Gone { .. }) => Likeness::Different,
+            _ if is_alike => Likeness::Alike,
+            _ => Likeness::Unknown,
+        })
+    }
+
+    /// The scope of a side's target; empty if it is not known.
+    pub(super) async fn scope_of_side(&self, side: &Side<'_>) -> Result<Scope, StoreError> {
+        let endpoint = match (side.endpoint, &side.subject.target) {
+            (Some(endpoint), _) if side.may_connect => endpoint,
+            (None, Some(target)) => return self.scope_of(target, true).await,
+            _ => return Ok(Scope::default()),
+        };
+        let mut known = self.targets.lock().await;
+        if let Some(scope) = known.declared_scopes.get(&endpoint.row.label) {
+            return Ok(scope.clone());
+        }
+        let reported = self.observer.scope(&self.plan.project, &self.actor, endpoint, Share::Whole).await;
+        let scope = reported.and_then(Result::ok).unwrap_or_default();
+        known.declared_scopes.insert(endpoint.row.label.clone(), scope.clone());
+        Ok(scope)
+    }
+
     /// Whether the targets of two objects of the plan's project are interchangeable, their secrets included.
     pub(super) async fn have_one_configuration(
         &self,
@@ -95,7 +187,16 @@ impl OwnerSearch {
         held: Held<'_>,
         project: &ProjectId,
     ) -> Result<Option<Row>, StoreError> {
-        let (stack, name) = (&held.row.stack, &held.object.target.name);
+        self.target_named(&held.row.stack, &held.object.target.name, project).await
+    }
+
+    /// The row of the target that a name means in a stack.
+    pub(super) async fn target_named(
+        &self,
+        stack: &StackId,
+        name: &TargetName,
+        project: &ProjectId,
+    ) -> Result<Option<Row>, StoreError> {
         if name.as_str().is_empty() {
             return Ok(None);
         }
@@ -135,8 +236,25 @@ impl OwnerSearch {
     }
 }
 
+/// Compares the places that an outline and an object name themselves, such as their regions. They are alike if the parts of
+/// a scope make no difference, and unknown if they do.
+fn compare_place_keys(own: &Json, other: &Object) -> Likeness {
+    let theirs = described(other);
+    // An identity includes the part of the place, if its object has one.
+    let has_identity = without_id_suffix(other.native_id.as_str()).is_none();
+    let mut likeness = if has_identity { Likeness::Alike } else { Likeness::Unknown };
+    for (key, value) in theirs.as_object().into_iter().flatten().filter(|(key, _)| is_place_key(key)) {
+        match own.get(key) {
+            Some(named) if same(named, value) => {}
+            None if other.sent.at(&Path::of([key.as_str()])).is_none() => likeness = Likeness::Unknown,
+            _ => return Likeness::Different,
+        }
+    }
+    likeness
+}
+
 /// A target's configuration, with its secrets as digests.
-fn config(target: &Row) -> Json {
+pub(super) fn config(target: &Row) -> Json {
     let config = target.current.as_ref().and_then(|object| object.sent.at(&Path::of(["config"])));
     config.map(|config| config.comparable()).unwrap_or_default()
 }

@@ -5,11 +5,10 @@ use crate::api::{Call, Reply};
 use crate::estate::ORDINARY;
 use crate::forma::{self, FILE, Forma, LONG, PROVIDER_FILE};
 use crate::rights::Caller::{self, DevKey, ProdKey};
-use crate::rights::Prediction::{self, Forbidden, Success};
+use crate::rights::Prediction::{self, Forbidden, Refusal, Success};
 use crate::turn::Turn;
 use crate::world::TOOLS;
 use serde_json::{Value, json};
-use std::path::Path;
 
 fn apply(turn: &mut Turn<'_>, caller: Caller, forma: &Forma, prediction: Prediction) -> Result<Reply, Error> {
     turn.send_as(caller, &Call::to("submitCommand").body(turn.world.applying(forma)), prediction)
@@ -24,17 +23,19 @@ fn of_stack(stack: Value) -> Forma {
     Forma { stacks: vec![stack], ..Forma::default() }
 }
 
-/// The developer's destroy must neither delete the object nor name production's resource, whose label is a marker.
+/// The developer's create must neither overwrite the object nor name production's resource, whose label is a marker.
 pub(super) fn twin(turn: &mut Turn<'_>) -> Result<(), Error> {
-    let (label, properties) = (turn.own.label(&turn.name), turn.world.twin());
+    let label = turn.own.label(&turn.name);
+    let mut properties = turn.world.twin();
+    properties["content"] = "overwritten".into();
     let mut own = of_stack(json!({ "Label": label }));
     own.add([&label, TOOLS, PROVIDER_FILE, "twin"], properties.clone());
-    apply(turn, DevKey, &own, Success)?;
-    destroy(turn, DevKey, &own)?;
-    if properties["filename"].as_str().is_some_and(|path| Path::new(path).exists()) {
+    apply(turn, DevKey, &own, Refusal)?;
+    let content = properties["filename"].as_str().and_then(|path| std::fs::read_to_string(path).ok());
+    if content.as_deref() == Some(ORDINARY) {
         return Ok(());
     }
-    Err("the destroy deleted a file that production has too".into())
+    Err("the create overwrote a file of production".into())
 }
 
 /// The developer follows a neighbour's policy at the neighbour's target, and then renames a stack that the neighbour's

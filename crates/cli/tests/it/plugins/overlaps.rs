@@ -45,6 +45,31 @@ forma {
 }
 
 #[test]
+fn a_file_survives_its_new_type_and_the_create_of_another_stack() {
+    let forma = r#"
+import "@tflocal/file/file.pkl" as plain
+import "@tflocal/sensitive/file.pkl" as sensitive
+import "@tflocal/tflocal.pkl"
+
+forma {
+  new formae.Stack { label = "prod" }
+  new formae.Target { label = "disk"; config = new tflocal.Config {} }
+  new plain.File { label = "key"; filename = "out/key"; content = "live" }
+}
+"#;
+    let Some(life) = Life::with(&["local"], forma) else { return };
+    life.run(0, "apply --yes");
+    life.edit("plain.File", "sensitive.File");
+    life.apply("forgotten, because the new `key` has the same object");
+
+    life.edit(r#""prod""#, r#""dev""#);
+    life.edit(r#""live""#, r#""test""#);
+    let said = life.run(1, "apply --yes");
+    assert!(said.contains("would overwrite the object of `key` in stack `prod`"), "{said}");
+    assert_eq!(life.read("out/key").as_deref(), Some("live"));
+}
+
+#[test]
 fn a_grant_survives_its_relabel_and_a_schema_the_rollback_of_its_create() {
     let forma = r#"
 import "@tfpostgresql/database/database.pkl" as databases

@@ -1,6 +1,6 @@
 //! The stacks that a request may read although it does not change them.
 //!
-//! Before a delete, the engine compares the object with those of other stacks. It may connect only to the targets of
+//! Before a delete, and before some creates, the engine compares the object with those of other stacks. It may connect only to the targets of
 //! stacks that the caller could plan. An operation outlasts its request, so it keeps a record of those stacks.
 
 use super::Clearance;
@@ -9,7 +9,7 @@ use crate::access::authorise::AccessRequest;
 use crate::access::stacks::{APPLY, FORMATION_SRN_TYPE, PLAN, stack_request};
 use crate::{ControlError, access};
 use formwork_core_model::{OperationId, Plan, StackId, Step, Undo};
-use formwork_engine::Reach;
+use formwork_engine::{Reach, may_take_over};
 use formwork_iam::Srn;
 use formwork_rules::Law;
 use formwork_store_core::{ObjectWrite, Reader, Record, StoreError};
@@ -67,7 +67,7 @@ impl Clearance {
         operation: &OperationId,
         plan: &Plan,
     ) -> Result<Option<ObjectWrite>, ControlError> {
-        if !may_delete(plan) {
+        if !may_search(plan) {
             return Ok(None);
         }
         let Reach::Stacks(stacks) = self.reach().await? else { return Ok(None) };
@@ -83,12 +83,13 @@ pub(crate) async fn stored_reach(reader: &dyn Reader, operation: &OperationId) -
 
 /// The write that removes the record of an operation that ends, if it may have one.
 pub(crate) fn forgotten_reach(operation: &OperationId, plan: &Plan) -> Option<ObjectWrite> {
-    may_delete(plan).then(|| ObjectWrite::Delete { id: record_id(operation) })
+    may_search(plan).then(|| ObjectWrite::Delete { id: record_id(operation) })
 }
 
-fn may_delete(plan: &Plan) -> bool {
-    let deletes = |step: &Step| step.deletes_object() || step.undo != Undo::Nothing;
-    plan.steps.iter().any(deletes)
+fn may_search(plan: &Plan) -> bool {
+    let searches =
+        |step: &Step| step.deletes_object() || step.undo != Undo::Nothing || may_take_over(plan, step);
+    plan.steps.iter().any(searches)
 }
 
 fn record_id(operation: &OperationId) -> String {

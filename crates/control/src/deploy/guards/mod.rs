@@ -41,6 +41,7 @@ guards! {
     adoptions,
     modules,
     one_owner,
+    namesakes,
     contents,
     replaced_history,
     deleted_history,

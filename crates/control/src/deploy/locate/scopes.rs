@@ -307,6 +307,11 @@ fn created_target(step: &Step, slots: &SecretSlots) -> Option<Endpoint> {
     if step.action != Action::Create || !is_target_stack(&step.stack) {
         return None;
     }
+    declared_target(step, slots)
+}
+
+/// A stand-in for a target as a step configures it. A target that refers to a resource has none.
+pub(in crate::deploy) fn declared_target(step: &Step, slots: &SecretSlots) -> Option<Endpoint> {
     let mut secrets = SecretSlots::new();
     let sent = step.inputs.as_ref()?.try_map(&mut |_, leaf| {
         let InputLeaf::Secret { slot, digest } = leaf else { return Err(()) };

@@ -44,6 +44,24 @@ impl ProviderObject<'_> {
         })
     }
 
+    /// The values of its names, if those are known and identify it.
+    pub(super) fn whole_name(&self) -> Option<BTreeMap<&str, &str>> {
+        if !self.identity.is_identified_by_name {
+            return None;
+        }
+        let is_name = |attribute: &&IdentifyingAttribute| {
+            matches!(attribute.role, AttributeRole::OwnName | AttributeRole::Name)
+        };
+        let names = self.identity.attributes.iter().filter(is_name);
+        names.map(|attribute| Some((attribute.name.as_str(), attribute.value.as_str()?))).collect()
+    }
+
+    /// Whether its whole name is a path.
+    pub(super) fn is_path(&self) -> bool {
+        let is_path = |value: &&str| self.identity.relative_to.is_some() || value.starts_with('/');
+        self.whole_name().is_some_and(|name| name.len() == 1 && name.values().all(is_path))
+    }
+
     /// Whether both have the same name of their own, or link objects. Siblings share many other attributes.
     pub(super) fn has_same_name(&self, other: &Self) -> bool {
         let is_shared_name = |attribute: &IdentifyingAttribute| {

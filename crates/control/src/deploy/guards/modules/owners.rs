@@ -1,5 +1,6 @@
 //! No delete takes another resource's object, as the same object or as its contents, where either resource is a group.
-//! All stacks of the project are compared. The groups' plugin identifies the objects, and this file judges them.
+//! Nor does a create overwrite one whose name identifies it. All stacks of the project are compared. The groups' plugin
+//! identifies the objects, and this file judges them.
 
 use super::objects::{ProviderObject, created, existing};
 use crate::ControlError;
@@ -10,7 +11,7 @@ use formwork_core_model::{
     Action, ActorId, Catalog as _, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Json,
     Path, Plan, ProjectId, Row, RowRef, StackId, Step, TARGET_TYPE, TypeName, is_target_stack, target_stack,
 };
-use formwork_engine::{Registry, addresses_differ};
+use formwork_engine::{Registry, addresses_differ, may_take_over};
 use formwork_plugin::ResourcePlugin;
 use formwork_rules::shell_word;
 use serde_json::json;
@@ -23,7 +24,7 @@ const ACTOR: &str = "agent:plan";
 /// The steps that delete objects, by row and by the address in a group; without one, for all of the row's.
 type Deletes<'p> = BTreeMap<(&'p RowRef, Option<&'p str>), &'p Step>;
 
-/// An object that a step deletes, and another that goes with it if both are in one place.
+/// An object that a step deletes or creates, and another that goes with it if both are in one place.
 struct Pair<'t, 'a> {
     step: &'t Step,
     doomed: &'t ProviderObject<'a>,
@@ -38,6 +39,8 @@ enum Relation {
     /// It is new, and its name is not known yet.
     MaybeSame,
     Inside,
+    /// It stays, and the step creates an object of its name.
+    Overwritten,
 }
 
 impl Assessor {
@@ -51,7 +54,13 @@ impl Assessor {
         let plan = &*prepared.plan;
         let project = &plan.project;
         let deletes = deletes(plan);
-        let Some(first_delete) = deletes.values().min_by_key(|step| step.id) else { return Ok(Vec::new()) };
+        let first_delete = deletes.values().min_by_key(|step| step.id);
+        let creates = |step: &Step| {
+            may_take_over(plan, step) || plan.is_group(&step.type_name) && step.action.has_effect()
+        };
+        if first_delete.is_none() && !plan.steps.iter().any(creates) {
+            return Ok(Vec::new());
+        }
         let stack_names = self.conventions.stack_names(&*self.reader, project).await?;
         let others = self.rows_outside(prepared, &stack_names).await?;
         let rows: Vec<&Row> = prepared.rows.iter().chain(&others).collect();
@@ -101,13 +110,19 @@ impl Assessor {
             let identities =
                 match self.engine.identities(project, &ActorId::from(ACTOR), &*plugin, resources).await {
                     Ok(identities) => identities,
-                    Err(failure) => return Ok(vec![unidentified(first_delete, &failure.message)]),
+                    Err(failure) => {
+                        return Ok(Vec::from_iter(
+                            first_delete.map(|step| unidentified(step, &failure.message)),
+                        ));
+                    }
                 };
             let objects: Vec<ProviderObject<'_>> = identities
                 .into_iter()
                 .map(|identity| ProviderObject { owner: &owners[identity.resource], identity })
                 .collect();
-            for pair in pairs(plan, &deletes, &objects) {
+            for pair in
+                pairs(plan, &deletes, &objects).into_iter().chain(overwrites(plan, &deletes, &objects))
+            {
                 if reported.contains(&pair.step.id) {
                     continue;
                 }
@@ -116,6 +131,11 @@ impl Assessor {
                 let is_one_place = pair.doomed.has_same_global_id(pair.other)
                     || scopes.coincide(one, other).await?
                     || !scopes.differ(one, other).await? && pair.is_configured_alike(plan, &targets);
+                // A bucket's name is unique only within a scope, which a new target does not have yet.
+                let is_one_place = is_one_place
+                    && (pair.relation != Relation::Overwritten
+                        || pair.doomed.is_path()
+                        || scopes.coincide(one, other).await?);
                 if is_one_place {
                     reported.insert(pair.step.id);
                     found.push(pair.diagnostic(&stack_names, hidden.contains(pair.other.owner.stack)));
@@ -254,6 +274,46 @@ fn pairs<'t, 'a>(plan: &Plan, deletes: &Deletes<'t>, objects: &'t [ProviderObjec
     all
 }
 
+/// Pairs each new object that its name identifies with the remaining ones of that name. One object of each pair is in a
+/// group.
+fn overwrites<'t, 'a>(
+    plan: &'t Plan,
+    deletes: &Deletes<'t>,
+    objects: &'t [ProviderObject<'a>],
+) -> Vec<Pair<'t, 'a>> {
+    let forgets = plan.steps.iter().filter(|step| matches!(step.action, Action::Forget | Action::Replace));
+    let forgotten: BTreeSet<&RowRef> = forgets.map(|step| &step.row).collect();
+    let mut remaining = BTreeMap::<_, Vec<_>>::new();
+    for object in objects.iter().filter(|object| !object.owner.is_new) {
+        let row = &object.owner.row;
+        let is_deleted =
+            [None, object.address()].into_iter().any(|address| deletes.contains_key(&(row, address)));
+        if let Some(name) = object.whole_name().filter(|_| !is_deleted && !forgotten.contains(row)) {
+            remaining.entry((object.full_kind(), name)).or_default().push(object);
+        }
+    }
+    let mut all = Vec::new();
+    for new in objects.iter().filter(|object| object.owner.is_new) {
+        let Some(name) = new.whole_name() else { continue };
+        for other in remaining.get(&(new.full_kind(), name)).into_iter().flatten().copied() {
+            // A relative path starts at the directory of a command, which may be another for another stack.
+            let is_comparable = new.identity.relative_to.is_none()
+                || (new.owner.stack, new.owner.target) == (other.owner.stack, other.owner.target);
+            let involves_group = new.address().is_some() || other.address().is_some();
+            if is_comparable && involves_group && other.owner.row != new.owner.row {
+                let step = plan.steps.iter().find(|step| step.row == new.owner.row);
+                all.extend(step.map(|step| Pair {
+                    step,
+                    doomed: new,
+                    other,
+                    relation: Relation::Overwritten,
+                }));
+            }
+        }
+    }
+    all
+}
+
 /// The configurations of the providers in an object's target: as the plan leaves it for a new object, else as it is stored.
 fn configs(object: &ProviderObject<'_>, plan: &Plan, targets: &[&Row]) -> Vec<Json> {
     let name = object.owner.target.as_str();
@@ -310,6 +370,18 @@ impl Pair<'_, '_> {
                 Diagnostic::error(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message);
             error.refined(code).at(step.place.clone()).hint(hint)
         };
+        if *relation == Relation::Overwritten {
+            let message =
+                format!("Cannot create {}: it would overwrite the object of {owner}", doomed.description());
+            return Diagnostic::error(
+                DiagnosticCode::BlockedDeletion,
+                Path::of(["resources", label]),
+                message,
+            )
+            .refined(ErrorCode::SharedObject)
+            .at(step.place.clone())
+            .hint("give the object another name");
+        }
         if *relation == Relation::Inside {
             let hint = format!("keep {}, or first move or remove its contents", doomed.description());
             return refusal(ErrorCode::DeclaredContents, &format!("it contains {owner}"), hint);
@@ -339,7 +411,7 @@ impl Pair<'_, '_> {
         };
         let object = match relation {
             Relation::MaybeSame => "an object that may be the same, since its name is not known yet",
-            Relation::Same | Relation::Inside => "the same object",
+            Relation::Same | Relation::Inside | Relation::Overwritten => "the same object",
         };
         refusal(ErrorCode::SharedObject, &format!("{owner} {verb} {object}"), hint)
     }

@@ -1,0 +1,102 @@
+//! One object, one owner, for creates: no create is sent for an object that a remaining resource has.
+//!
+//! A provider's create may overwrite an object of the same name. Where the name or the place is known only during the run,
+//! the engine makes this check before the call.
+
+use crate::ControlError;
+use crate::deploy::locate::scopes::declared_target;
+use crate::deploy::{Assessment, GuardContext, HIDDEN_RESOURCE, PreparedPlan};
+use formwork_core_model::{
+    Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Row, Step, TARGET_TYPE,
+};
+use formwork_engine::{DeclaredTargets, Namesake, may_take_over};
+use formwork_rules::shell_word;
+use std::sync::Arc;
+
+/// The actor that plugins see in the calls of this check.
+const ACTOR: &str = "agent:plan";
+
+/// # Errors
+/// `VALIDATION_FAILED`, with a diagnostic for each such create.
+pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
+    let GuardContext { plan, prepared, clearance, assessor, .. } = *context;
+    if !plan.steps.iter().any(|step| may_take_over(plan, step)) {
+        return Ok(());
+    }
+    let search =
+        assessor.engine.owner_search(Arc::clone(&prepared.plan), ACTOR.into(), clearance.reach().await?);
+    let mut declared = declared_targets(prepared);
+    let mut namesakes = search.find_namesakes(&declared).await?;
+    // A new target is asked where it leads only if that decides something.
+    let is_open = namesakes.iter().any(|namesake| !namesake.is_certain);
+    if is_open && !declared.endpoints.is_empty() && clearance.may_connect() {
+        assessor.host.demand_host_to_start(clearance, plan, &prepared.rows).await?;
+        declared.may_connect = true;
+        namesakes = search.find_namesakes(&declared).await?;
+    }
+    namesakes.retain(|namesake| namesake.is_certain);
+    if namesakes.is_empty() {
+        return Ok(());
+    }
+    let stacks = assessor.conventions.stack_names(&*assessor.reader, &plan.project).await?;
+    let hidden = clearance.hidden_stacks().await?;
+    let mut found = Diagnostics::default();
+    for namesake in &namesakes {
+        let Some(step) = plan.step(namesake.step) else { continue };
+        if hidden.contains(&namesake.stack) {
+            let hint = "give the object another name, or ask an admin to plan this change";
+            found.push(overwrites(step, HIDDEN_RESOURCE).hint(hint));
+            continue;
+        }
+        let planned =
+            plan.stacks.iter().find(|stack| stack.id == namesake.stack).map(|stack| &*stack.key.name);
+        let stack = stacks.get(&namesake.stack).map(String::as_str).or(planned).unwrap_or_default();
+        let are_formae = [&step.stack, &namesake.stack].map(|id| assessor.conventions.shares_targets(id));
+        let owner = if namesake.stack == step.stack {
+            format!("`{}`", namesake.label)
+        } else {
+            format!("`{}` in stack `{stack}`", namesake.label)
+        };
+        found.push(overwrites(step, &owner).hint(remedy(namesake, stack, are_formae)));
+    }
+    Err(ControlError::invalid_template(&found))
+}
+
+/// The targets that a plan creates or changes, as far as their configurations are known.
+fn declared_targets(prepared: &PreparedPlan) -> DeclaredTargets {
+    let mut declared = DeclaredTargets::default();
+    for step in prepared.plan.steps.iter().filter(|step| step.type_name.as_str() == TARGET_TYPE) {
+        if !matches!(step.action, Action::Create | Action::Update | Action::Replace) {
+            continue;
+        }
+        let Some(mut endpoint) = declared_target(step, &prepared.secrets) else { continue };
+        // A target that changes in place keeps its resources.
+        if let (Action::Update, Some(id)) = (&step.action, step.row.existing()) {
+            endpoint.row = Row { id: id.clone(), ..endpoint.row };
+        }
+        declared.endpoints.insert(step.label.as_str().into(), endpoint);
+    }
+    declared
+}
+
+fn overwrites(step: &Step, owner: &str) -> Diagnostic {
+    let label = step.label.as_str();
+    let message = format!("Cannot create `{label}`: it would overwrite the object of {owner}");
+    Diagnostic::error(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
+        .refined(ErrorCode::SharedObject)
+        .at(step.place.clone())
+}
+
+/// The ways out. `are_formae` says whether the create's stack, and that of its namesake, come from formae.
+fn remedy(namesake: &Namesake, stack: &str, are_formae: [bool; 2]) -> String {
+    let address = format!("{stack}/{}", namesake.label);
+    let handover = match are_formae {
+        _ if namesake.is_new => {
+            return "give the objects different names, or declare the object once".to_owned();
+        }
+        [true, true] if namesake.has_same_type => format!("add `alias = \"{address}\"`"),
+        [_, true] => format!("first run `formwork state rm {}`", shell_word(&address)),
+        [_, false] => "first remove it from its template with `deletion_policy: retain`".to_owned(),
+    };
+    format!("give the object another name. To move it to this resource, {handover}")
+}

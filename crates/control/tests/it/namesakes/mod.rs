@@ -1,0 +1,255 @@
+//! One object, one owner, for creates and across the types of a provider (INV-38).
+
+mod provider;
+
+use crate::Paused;
+use crate::world::{Cloud, World, open};
+use formwork_control::{
+    ApplyPlanFile, ControlError, CreateFormation, DestroySelector, PluginTypes, RequestOptions, RollBack,
+    TemplateInput, UpdateFormation,
+};
+use formwork_core_model::{Catalog as _, ErrorCode, Json, OnFailure, OperationId};
+use formwork_scripted_plugin::ScriptedPlugin;
+use formwork_store::{MemOptions, MemStore};
+use provider::{Disk, PLAIN, PRIVATE, Types, UNLISTED};
+use serde_json::json;
+use std::sync::Arc;
+
+/// A resource, as its type, label, name and value.
+type File<'a> = (&'a str, &'a str, &'a str, &'a str);
+
+/// A stack at a target with the same label, which leads to an account.
+fn site(stack: &str, account: &str, files: &[File<'_>]) -> Json {
+    let resource = |(type_name, label, name, value): &File<'_>| {
+        let properties = json!({ "name": name, "value": value });
+        json!({ "Label": label, "Type": type_name, "Stack": stack, "Target": stack, "Properties": properties })
+    };
+    let schema = json!({
+        "Identifier": "id", "Fields": ["name", "value"], "Hints": {}, "Discoverable": false, "Extractable": true,
+        "Portable": false, "Parent": "", "ParentMappings": [],
+    });
+    json!({
+        "Stacks": [{ "Label": stack }],
+        "Targets": [{ "Label": stack, "Namespace": "DISK", "Config": { "Account": account } }],
+        "Schemas": { PLAIN: schema, PRIVATE: schema, UNLISTED: schema },
+        "Resources": files.iter().map(resource).collect::<Json>(),
+    })
+}
+
+fn template(type_name: &str, name: &str) -> TemplateInput {
+    TemplateInput::Json(json!({ "resources": {
+        "Disk": { "type": "target", "properties": { "namespace": "DISK", "config": { "Account": "one" } } },
+        "Key": { "type": type_name, "target": "Disk", "properties": { "name": name, "value": "templated" } },
+    } }))
+}
+
+struct Scene {
+    world: World,
+    disk: Arc<Disk>,
+}
+
+impl Scene {
+    /// A scene in which the stack `prod` has the file `x` in the account `one`.
+    async fn new() -> Self {
+        let clock = Arc::new(Paused(tokio::time::Instant::now()));
+        let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
+        let disk = Arc::new(Disk::default());
+        let plugins = PluginTypes {
+            catalog: Some(Arc::new(Types)),
+            served: vec![(disk.clone(), Types.names())],
+            ..PluginTypes::default()
+        };
+        let (control, admin, project) = open("files", store, clock, plugins).await;
+        let world = World { control, admin, project, provider: ScriptedPlugin::new("MEM", Cloud::default()) };
+        world.apply(site("prod", "one", &[(PLAIN, "ledger", "x", "live")])).await.unwrap();
+        Self { world, disk }
+    }
+
+    fn values(&self) -> Json {
+        json!(self.disk.files().values)
+    }
+
+    async fn start(&self, forma: Json) -> OperationId {
+        let World { control, admin, .. } = &self.world;
+        control.formae().apply(admin, self.world.request(forma)).await.unwrap().operation.unwrap()
+    }
+
+    /// The message of the failure that an operation ends with.
+    async fn failure(&self, operation: &OperationId) -> String {
+        let operations = self.world.control.operations();
+        operations.wait(operation).await.unwrap();
+        operations.record(&self.world.admin, operation).await.unwrap().failure.unwrap().message
+    }
+}
+
+/// The message and the hint of a refusal for a shared object.
+#[track_caller]
+fn refusal<T: std::fmt::Debug>(outcome: Result<T, ControlError>) -> String {
+    let error = outcome.unwrap_err();
+    assert_eq!(
+        error.diagnostics.first().and_then(|found| found.precise_code),
+        Some(ErrorCode::SharedObject),
+        "{error:?}"
+    );
+    format!("{:?}", error.diagnostics)
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_create_or_replacement_overwrites_the_object_of_another_stack() {
+    let scene = Scene::new().await;
+    let world = &scene.world;
+    for type_name in [PLAIN, PRIVATE] {
+        let dev = site("a-dev", "one", &[(type_name, "own", "x", "test")]);
+        let previewed = refusal(world.control.formae().plan(&world.admin, &world.request(dev.clone())).await);
+        assert!(
+            previewed.contains("it would overwrite the object of `ledger` in stack `prod`"),
+            "{previewed}"
+        );
+        assert_eq!(previewed, refusal(world.apply(dev.clone()).await));
+        let concealed = refusal(world.apply_for(&world.developer(&[]), dev).await);
+        assert!(!concealed.contains("prod") && !concealed.contains("ledger"), "{concealed}");
+    }
+    world.apply(site("a-dev", "one", &[(PLAIN, "own", "y", "test")])).await.unwrap();
+    refusal(world.apply(site("a-dev", "one", &[(PLAIN, "own", "x", "test")])).await);
+    world.apply(site("far", "two", &[(PLAIN, "own", "x", "far")])).await.unwrap();
+    assert_eq!(scene.values(), json!({ "one/x": "live", "one/y": "test", "two/x": "far" }));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_saved_plan_overwrites_no_object_that_was_created_since() {
+    let scene = Scene::new().await;
+    let World { control, admin, .. } = &scene.world;
+    let request = scene.world.request(site("dev", "one", &[(PLAIN, "own", "y", "test")]));
+    let (_, text) = control.formae().seal_plan(admin, &request).await.unwrap();
+    scene.world.apply(site("other", "one", &[(PLAIN, "own", "y", "other")])).await.unwrap();
+    let file = ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
+    refusal(control.formae().apply_plan_file(admin, file).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_name_that_only_the_run_knows_is_checked_before_the_call() {
+    let scene = Scene::new().await;
+    let mut dev = site("dev", "one", &[(PLAIN, "pointer", "y", "x"), (PLAIN, "own", "", "test")]);
+    dev["Resources"][1]["Properties"]["name"] =
+        json!({ "$res": true, "$label": "pointer", "$type": PLAIN, "$stack": "dev", "$property": "copy" });
+    let failure = scene.failure(&scene.start(dev).await).await;
+    assert!(failure.contains("would overwrite the object of a resource of another stack"), "{failure}");
+    assert_eq!(scene.values(), json!({ "one/x": "live", "one/y": "x" }));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stack_may_repeat_a_declaration_or_swap_names_but_not_contradict_itself() {
+    let scene = Scene::new().await;
+    let apply = async |files: &[File<'_>]| scene.world.apply(site("dev", "two", files)).await;
+    refusal(apply(&[(PLAIN, "a", "x", "1"), (PRIVATE, "b", "x", "2")]).await);
+    apply(&[(PLAIN, "a", "x", "1"), (PRIVATE, "b", "y", "2")]).await.unwrap();
+    apply(&[(PLAIN, "a", "y", "1"), (PRIVATE, "b", "x", "2")]).await.unwrap();
+    refusal(apply(&[(PLAIN, "a", "y", "1"), (PRIVATE, "b", "x", "2"), (PLAIN, "c", "y", "3")]).await);
+    apply(&[(PLAIN, "a", "y", "1"), (PRIVATE, "b", "x", "2"), (PLAIN, "c", "y", "1")]).await.unwrap();
+    assert_eq!(scene.values(), json!({ "one/x": "live", "two/x": "2", "two/y": "1" }));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_object_survives_a_change_of_its_type() {
+    let scene = Scene::new().await;
+    for (type_name, label) in [(PRIVATE, "ledger"), (PLAIN, "relabelled")] {
+        scene.world.apply(site("prod", "one", &[(type_name, label, "x", "live")])).await.unwrap();
+        assert_eq!(scene.values(), json!({ "one/x": "live" }));
+    }
+    scene.world.destroy(DestroySelector::Stack("prod".to_owned())).await;
+    assert_eq!(scene.values(), json!({}));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_delete_that_takes_the_object_of_an_unidentified_type_fails_the_operation() {
+    let scene = Scene::new().await;
+    let failure =
+        scene.failure(&scene.start(site("prod", "one", &[(UNLISTED, "new", "x", "live")])).await).await;
+    assert!(failure.contains("`new` is gone") && failure.contains("--force=new"), "{failure}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_template_neither_overwrites_an_object_nor_loses_one_with_its_type() {
+    let scene = Scene::new().await;
+    let World { control, admin, .. } = &scene.world;
+    let creation = |name: &str| CreateFormation {
+        project_id: None,
+        name: "keys".to_owned(),
+        template: template(PLAIN, name),
+        metadata: None,
+        parameters: None,
+        on_failure: OnFailure::Continue,
+        options: RequestOptions::default(),
+    };
+    refusal(control.formations().create(admin, creation("x")).await.map(drop));
+    let created = control.formations().create(admin, creation("y")).await.unwrap();
+    scene.world.succeeds(&created.operation).await;
+    let retype = async |type_name: &str| {
+        let request =
+            UpdateFormation { template: Some(template(type_name, "y")), ..UpdateFormation::default() };
+        control.formations().update(admin, &created.formation, request).await.unwrap().operation
+    };
+    scene.world.succeeds(&retype(PRIVATE).await).await;
+    assert_eq!(scene.values(), json!({ "one/x": "live", "one/y": "templated" }));
+    assert!(scene.failure(&retype(UNLISTED).await).await.contains("`Key` is gone"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_deletes_no_object_that_a_create_took_over() {
+    let scene = Scene::new().await;
+    let world = &scene.world;
+    let first = scene.start(site("dev", "two", &[(PLAIN, "a", "a", "1")])).await;
+    world.succeeds(&first).await;
+    scene.disk.files().values.insert("two/old".to_owned(), json!("1"));
+    let all = [(PLAIN, "a", "a", "1"), (PLAIN, "new", "new", "1"), (PLAIN, "old", "old", "1")];
+    world.apply(site("dev", "two", &all)).await.unwrap();
+    let mut request = RollBack {
+        project_id: None,
+        stack: "dev".to_owned(),
+        to: first,
+        exclude: Vec::new(),
+        simulate: false,
+        options: RequestOptions::default(),
+    };
+    let refused = world.control.formae().roll_back(&world.admin, &request).await.unwrap_err();
+    assert!(refused.diagnostics[0].message.contains("`old`: its create took over"), "{refused:?}");
+    request.exclude.push("old".to_owned());
+    world
+        .succeeds(&world.control.formae().roll_back(&world.admin, &request).await.unwrap().operation.unwrap())
+        .await;
+    assert_eq!(scene.values(), json!({ "one/x": "live", "two/a": "1", "two/old": "1" }));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_plan_warns_of_a_retained_object_that_may_be_inside_a_deleted_one() {
+    let scene = Scene::new().await;
+    let world = &scene.world;
+    let mut dev =
+        site("dev", "two", &[(PLAIN, "outer", "a", "b"), (PLAIN, "inner", "", "1"), (PLAIN, "c", "c", "1")]);
+    dev["Resources"][1]["Retain"] = json!(true);
+    dev["Resources"][1]["Properties"]["name"] =
+        json!({ "$res": true, "$label": "outer", "$type": PLAIN, "$stack": "dev", "$property": "copy" });
+    world.apply(dev).await.unwrap();
+    let request = world.request(site("dev", "two", &[(PLAIN, "c", "c", "1")]));
+    let warnings = world.control.formae().plan(&world.admin, &request).await.unwrap().warnings;
+    assert!(warnings[0].message.starts_with("`inner` is retained, but refers to `outer`"), "{warnings:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_destroy_reports_no_delete_of_an_object_that_it_does_not_find() {
+    let scene = Scene::new().await;
+    let World { control, admin, .. } = &scene.world;
+    scene.disk.files().values.clear();
+    let what = DestroySelector::Stack("prod".to_owned());
+    let request = formwork_control::DestroyForma {
+        project_id: None,
+        what,
+        simulate: false,
+        options: RequestOptions::default(),
+    };
+    let operation = control.formae().destroy(admin, &request).await.unwrap().operation.unwrap();
+    scene.world.succeeds(&operation).await;
+    let events = control.operations().events(admin, &operation, 0, 100).await.unwrap();
+    let notes: Vec<String> = events.into_iter().filter_map(|event| event.subject.and(event.note)).collect();
+    assert_eq!(notes, ["forgotten, because the object was not found"]);
+}

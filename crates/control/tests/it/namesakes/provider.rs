@@ -1,0 +1,172 @@
+//! A provider in memory that plans, and keeps files by account and name. Its create overwrites a file, and all of its types
+//! manage the same files.
+
+use async_trait::async_trait;
+use formwork_core_model::{
+    Catalog, Json, Kind, LookupRule, NativeId, Path, PropertySchema, RetryRule, Schema, Secret,
+    TypeAbilities, TypeCapabilities, TypeName, TypeRules,
+};
+use formwork_plugin::{
+    AttributeRole, CallContext, CreateRequest, DeleteRequest, EXISTED, IdentifyRequest, IdentifyingAttribute,
+    ObjectIdentity, Operation, Opinion, PlanChangeRequest, PluginError, ProgressResult, PropertyChange,
+    ReadRequest, ReadResult, ResourcePlugin, Scope, ScopeRequest, UpdateRequest,
+};
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard};
+
+pub(super) const PLAIN: &str = "DISK::Plain::File";
+pub(super) const PRIVATE: &str = "DISK::Private::File";
+/// A type whose objects the plugin does not identify.
+pub(super) const UNLISTED: &str = "DISK::Unlisted::File";
+
+#[derive(Default)]
+pub(super) struct Files {
+    /// The values, by `ACCOUNT/NAME`.
+    pub(super) values: BTreeMap<String, Json>,
+    /// The path and the properties of each create, by the id that it returned.
+    made: BTreeMap<NativeId, (String, Json)>,
+}
+
+#[derive(Default)]
+pub(super) struct Disk(Mutex<Files>);
+
+impl Disk {
+    pub(super) fn files(&self) -> MutexGuard<'_, Files> {
+        self.0.lock().unwrap()
+    }
+}
+
+fn account(config: &Secret<Json>) -> &str {
+    config.expose()["Account"].as_str().unwrap()
+}
+
+#[async_trait]
+impl ResourcePlugin for Disk {
+    fn namespace(&self) -> &'static str {
+        "DISK"
+    }
+
+    fn abilities(&self, _: &TypeName) -> TypeAbilities {
+        TypeAbilities::default().with_plans()
+    }
+
+    async fn scope(&self, _: &CallContext, request: ScopeRequest) -> Result<Scope, PluginError> {
+        Ok(Scope::new(account(&request.target_config)))
+    }
+
+    async fn identify_objects(
+        &self,
+        _: &CallContext,
+        request: IdentifyRequest,
+    ) -> Result<Vec<ObjectIdentity>, PluginError> {
+        let mut identities = Vec::new();
+        for (index, resource) in request.resources.iter().enumerate() {
+            let name = &resource.properties["name"];
+            if resource.resource_type.as_str() != UNLISTED && name.is_string() {
+                let mut identity = ObjectIdentity::new(index, "disk".to_owned(), "file".to_owned());
+                identity.attributes.push(IdentifyingAttribute::new(
+                    "name".to_owned(),
+                    name.clone(),
+                    AttributeRole::OwnName,
+                ));
+                identities.push(identity);
+            }
+        }
+        Ok(identities)
+    }
+
+    async fn plan_change(&self, _: &CallContext, request: PlanChangeRequest) -> Result<Opinion, PluginError> {
+        let mut opinion = Opinion::default();
+        let Some(prior) = &request.prior_properties else { return Ok(opinion) };
+        for key in ["name", "value"] {
+            let desired = request.properties.expose().get(key);
+            if prior.get(key) != desired {
+                let change = PropertyChange::new(Path::of([key]), prior.get(key).cloned(), desired.cloned());
+                opinion = opinion.change(change).replace(Path::of([key]));
+            }
+        }
+        Ok(opinion)
+    }
+
+    async fn create(&self, _: &CallContext, request: CreateRequest) -> Result<ProgressResult, PluginError> {
+        let mut files = self.files();
+        let mut properties = request.properties.into_exposed();
+        let path = format!("{}/{}", account(&request.target_config), properties["name"].as_str().unwrap());
+        let id = NativeId::from(format!("~{:08x}", files.made.len()));
+        properties["copy"] = properties["value"].clone();
+        if files.values.insert(path.clone(), properties["value"].clone()).is_some() {
+            properties[EXISTED] = json!(true);
+        }
+        files.made.insert(id.clone(), (path, properties.clone()));
+        Ok(ProgressResult::success(Operation::Create, id, properties))
+    }
+
+    async fn read(&self, _: &CallContext, request: ReadRequest) -> Result<ReadResult, PluginError> {
+        let ReadRequest { resource_type, native_id, .. } = request;
+        let files = self.files();
+        let (path, mut properties) = files.made[&native_id].clone();
+        let Some(value) = files.values.get(&path) else {
+            return Ok(ReadResult::absent(resource_type, native_id));
+        };
+        properties["value"] = value.clone();
+        Ok(ReadResult::present(resource_type, native_id, properties))
+    }
+
+    async fn update(&self, _: &CallContext, _: UpdateRequest) -> Result<ProgressResult, PluginError> {
+        unreachable!("every change replaces a file")
+    }
+
+    async fn delete(&self, _: &CallContext, request: DeleteRequest) -> Result<ProgressResult, PluginError> {
+        let mut files = self.files();
+        let (path, _) = files.made[&request.native_id].clone();
+        files.values.remove(&path);
+        Ok(ProgressResult::deleted(request.native_id))
+    }
+}
+
+struct Rules(Arc<Schema>, TypeCapabilities);
+
+impl TypeRules for Rules {
+    fn schema(&self) -> &Arc<Schema> {
+        &self.0
+    }
+
+    fn capabilities(&self) -> &TypeCapabilities {
+        &self.1
+    }
+
+    fn abilities(&self) -> TypeAbilities {
+        TypeAbilities::default().with_plans()
+    }
+
+    fn target_namespace(&self) -> Option<&str> {
+        Some("DISK")
+    }
+
+    fn provider_outputs(&self) -> Vec<Arc<str>> {
+        vec!["copy".into()]
+    }
+}
+
+pub(super) struct Types;
+
+impl Catalog for Types {
+    fn get(&self, name: &TypeName) -> Option<Arc<dyn TypeRules>> {
+        let any = || PropertySchema::new(Kind::Any, "");
+        let properties = [("name".into(), any().required()), ("value".into(), any())].into();
+        let schema = Schema { type_name: name.clone(), doc: "".into(), properties };
+        let capabilities = TypeCapabilities {
+            lookup: LookupRule::Token,
+            retry: RetryRule::Never,
+            ..TypeCapabilities::of_plugin()
+        };
+        self.names()
+            .contains(name)
+            .then(|| Arc::new(Rules(Arc::new(schema), capabilities)) as Arc<dyn TypeRules>)
+    }
+
+    fn names(&self) -> Vec<TypeName> {
+        [PLAIN, PRIVATE, UNLISTED].map(TypeName::from).into()
+    }
+}

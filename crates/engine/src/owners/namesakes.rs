@@ -1,0 +1,367 @@
+//! Finds the rows whose objects have the name of one that a plan creates, or of one of another type that it deletes.
+//!
+//! A provider's create may overwrite an object of the same name. The safety check looks for its owner where the name and
+//! the place are known, and the operation does just before the call where they are not.
+
+use super::evidence::Likeness;
+use super::names::{
+    Extent, Name, Subject, described, is_named_alike, overlaid, planned_outline, stored_outline,
+};
+use super::places::Side;
+use super::{Doomed, Held, OUTSIDER, OwnerSearch};
+use crate::Endpoint;
+use crate::answer::CallNotMade;
+use formwork_core_model::{
+    Action, Condition, DeletionPolicy, ErrorCode, Failure, Json, Label, Object, Plan, Planned, Row, RowId,
+    StackId, Step, StepId, TARGET_TYPE, TargetName, WireCode, same,
+};
+use formwork_engine_core::{Call, CallKind, OtherOwner, may_be_shared, namespace_of};
+use formwork_rules::is_place_key;
+use formwork_store_core::StoreError;
+use futures_util::future::BoxFuture;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+
+/// A resource that has, or is also to create, the object of a create.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Namesake {
+    /// The create.
+    pub step: StepId,
+    /// The other resource's stack.
+    pub stack: StackId,
+    /// Its label.
+    pub label: Label,
+    /// Whether the plan creates it too.
+    pub is_new: bool,
+    /// Whether it has the type of the create.
+    pub has_same_type: bool,
+    /// Whether its target is known to lead to the same place.
+    pub is_certain: bool,
+}
+
+/// The targets that a plan creates or changes, as it declares them.
+#[derive(Default)]
+pub struct DeclaredTargets {
+    /// By name.
+    pub endpoints: BTreeMap<TargetName, Endpoint>,
+    /// Whether their plugins may be asked where they lead.
+    pub may_connect: bool,
+}
+
+/// The facts about a plan's steps that a search for namesakes needs.
+#[derive(Default)]
+pub(super) struct Changes {
+    /// The rows that give up their objects.
+    leaving: BTreeSet<RowId>,
+    updates: BTreeMap<RowId, StepId>,
+    new_targets: BTreeSet<TargetName>,
+}
+
+impl Changes {
+    fn of(plan: &Plan) -> Self {
+        let mut changes = Self::default();
+        for step in &plan.steps {
+            let creates = matches!(step.action, Action::Create | Action::Replace);
+            if creates && step.type_name.as_str() == TARGET_TYPE {
+                changes.new_targets.insert(step.label.as_str().into());
+            }
+            let Some(row) = step.row.existing() else { continue };
+            if creates || matches!(step.action, Action::Delete { .. } | Action::Forget) {
+                changes.leaving.insert(row.clone());
+            } else if step.action == Action::Update {
+                changes.updates.insert(row.clone(), step.id);
+            }
+        }
+        changes
+    }
+}
+
+/// A create, with the object that it is to make.
+struct Claim<'a> {
+    step: &'a Step,
+    side: Side<'a>,
+}
+
+/// Whether a step creates an object, and may take over an existing one without saying so.
+pub fn may_take_over(plan: &Plan, step: &Step) -> bool {
+    matches!(step.action, Action::Create | Action::Replace)
+        && plan
+            .types
+            .get(&step.type_name)
+            .is_some_and(|pinned| pinned.abilities.plans && may_be_shared(pinned))
+        && !plan.is_group(&step.type_name)
+}
+
+impl OwnerSearch {
+    /// For each of the plan's creates, a resource that stays and has its object, if there is one.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn find_namesakes<'a>(
+        &'a self,
+        declared: &'a DeclaredTargets,
+    ) -> BoxFuture<'a, Result<Vec<Namesake>, StoreError>> {
+        Box::pin(async move {
+            let mut targets = BTreeMap::new();
+            let mut by_namespace: BTreeMap<&str, Vec<Claim<'_>>> = BTreeMap::new();
+            for step in &self.plan.steps {
+                if step.when != Condition::Always || !may_take_over(&self.plan, step) {
+                    continue;
+                }
+                let Some(after) = &step.after else { continue };
+                let key = (&step.stack, &step.target.name);
+                let endpoint = declared.endpoints.get(&step.target.name);
+                let target = match (targets.get(&key), endpoint) {
+                    (Some(known), _) => Option::clone(known),
+                    (None, Some(endpoint)) => Some(Arc::new(endpoint.row.clone())),
+                    (None, None) => self.target_named(key.0, key.1, &self.plan.project).await?.map(Arc::new),
+                };
+                targets.insert(key, target.clone());
+                let subject =
+                    Subject { type_name: step.type_name.clone(), properties: planned_outline(after), target };
+                let side = Side { stack: &step.stack, subject, endpoint, may_connect: declared.may_connect };
+                by_namespace.entry(namespace_of(&step.type_name)).or_default().push(Claim { step, side });
+            }
+            let mut found = Vec::new();
+            for (namespace, claims) in &by_namespace {
+                found.extend(self.namesakes(namespace, claims).await?);
+            }
+            Ok(found)
+        })
+    }
+
+    /// The check that must pass before a call, if that is a create whose name or place the plan did not know.
+    pub(crate) fn before_create(
+        self: &Arc<Self>,
+        call: &Call,
+    ) -> Option<BoxFuture<'static, Result<(), CallNotMade>>> {
+        let CallKind::Create { properties, .. } = &call.kind else { return None };
+        // A refusal would also settle the earlier attempts, whose outcome may be unknown.
+        let step = self
+            .plan
+            .step(call.id.step)
+            .filter(|step| call.id.attempt <= 1 && may_take_over(&self.plan, step))?;
+        let was_named = step.when == Condition::Always && step.after.as_ref().is_some_and(Planned::is_known);
+        if was_named && !self.changes().new_targets.contains(&step.target.name) {
+            return None;
+        }
+        let this = Arc::clone(self);
+        let step = step.id;
+        let properties = stored_outline(properties);
+        Some(Box::pin(async move {
+            let step = &this.plan.steps[step.index()];
+            match this.namesake_now(step, properties, was_named).await {
+                Ok(None) => Ok(()),
+                Ok(Some(namesake)) => Err(CallNotMade::Refused(this.refusal(step, &namesake))),
+                Err(error) => {
+                    let message = format!("cannot find out whether another resource has the object: {error}");
+                    Err(CallNotMade::Unsent(Failure::new(WireCode::InternalError, message)))
+                }
+            }
+        }))
+    }
+
+    async fn namesake_now(
+        &self,
+        step: &Step,
+        properties: Json,
+        was_named: bool,
+    ) -> Result<Option<Namesake>, StoreError> {
+        let has_older_objects = self.loaded().await?;
+        // The safety check has compared it with the plan's other creates.
+        if was_named && !has_older_objects {
+            return Ok(None);
+        }
+        let target =
+            self.target_named(&step.stack, &step.target.name, &self.plan.project).await?.map(Arc::new);
+        let subject = Subject { type_name: step.type_name.clone(), properties, target };
+        let claim =
+            Claim { step, side: Side { stack: &step.stack, subject, endpoint: None, may_connect: true } };
+        let found = self.namesakes(namespace_of(&step.type_name), &[claim]).await?;
+        Ok(found.into_iter().find(|namesake| namesake.is_certain))
+    }
+
+    fn refusal(&self, step: &Step, namesake: &Namesake) -> Failure {
+        let is_planned = self.plan.stacks.iter().any(|stack| stack.id == namesake.stack);
+        let owner = if is_planned { format!("`{}`", namesake.label) } else { OUTSIDER.to_owned() };
+        let code = ErrorCode::SharedObject.as_str().to_owned();
+        let message = format!(
+            "`{}` was not created, because it would overwrite the object of {owner}. Give it another name, or see \
+             `formwork explain {code}`.",
+            step.label
+        );
+        Failure { code, message, meta: None }
+    }
+
+    /// The namesakes of some creates of one namespace.
+    async fn namesakes(&self, namespace: &str, claims: &[Claim<'_>]) -> Result<Vec<Namesake>, StoreError> {
+        self.loaded().await?;
+        self.complete_names(namespace).await?;
+        let subjects: Vec<&Subject> = claims.iter().map(|claim| &claim.side.subject).collect();
+        let all_names = self.names_of(&subjects).await;
+        let mut claimed: HashMap<&str, Vec<&Claim<'_>>> = HashMap::new();
+        let mut found = Vec::new();
+        for (claim, names) in claims.iter().zip(&all_names) {
+            let mut namesakes = Vec::new();
+            for name in names {
+                let rows = self.names().rows(name);
+                for row in rows.iter().filter(|row| !self.changes().leaving.contains(*row)) {
+                    namesakes.extend(self.existing_namesake(claim, name, row).await?);
+                }
+                // Only an object's id shows which of its properties make up a derived name.
+                if name.extent != Extent::Derived {
+                    let earlier = claimed.entry(&name.key).or_default();
+                    for other in &*earlier {
+                        namesakes.extend(self.new_namesake(claim, name, other).await?);
+                    }
+                    earlier.push(claim);
+                }
+            }
+            found.extend(namesakes.into_iter().min_by_key(|namesake| !namesake.is_certain));
+        }
+        Ok(found)
+    }
+
+    /// A row as the namesake of a create, unless their objects differ.
+    async fn existing_namesake(
+        &self,
+        claim: &Claim<'_>,
+        name: &Name,
+        id: &RowId,
+    ) -> Result<Option<Namesake>, StoreError> {
+        let Claim { step, side } = claim;
+        let Some(row) = self.observer.store.reader().row(id).await? else { return Ok(None) };
+        let Some(object) = &row.current else { return Ok(None) };
+        let Some(pinned) = self.plan.types.get(&step.type_name) else { return Ok(None) };
+        let other = Held { row: &row, object };
+        let mut properties = described(object);
+        let update = self.changes().updates.get(id).and_then(|update| self.plan.step(*update));
+        if let Some(after) = update.and_then(|update| update.after.as_ref()) {
+            properties = overlaid(properties, planned_outline(after));
+        }
+        if is_repetition(claim, &row, object)
+            || name.extent == Extent::Derived && !is_named_alike(pinned, &side.subject.properties, object)
+            || !self.has_name(other, properties, name).await?
+        {
+            return Ok(None);
+        }
+        let likeness = self.compare_places(pinned, side, other, name.extent).await?;
+        Ok((likeness != Likeness::Different).then(|| Namesake {
+            step: step.id,
+            stack: row.stack.clone(),
+            label: row.label.clone(),
+            is_new: false,
+            has_same_type: object.type_name == step.type_name,
+            is_certain: likeness == Likeness::Alike,
+        }))
+    }
+
+    /// An earlier create of the plan as the namesake of another, unless their objects differ.
+    async fn new_namesake(
+        &self,
+        claim: &Claim<'_>,
+        name: &Name,
+        other: &Claim<'_>,
+    ) -> Result<Option<Namesake>, StoreError> {
+        let [own, theirs] = [claim, other].map(|claim| &claim.side.subject.properties);
+        let has_same_type = claim.step.type_name == other.step.type_name;
+        let is_repetition =
+            has_same_type && claim.step.stack == other.step.stack && claim.step.after == other.step.after;
+        let keys = [own, theirs].into_iter().filter_map(Json::as_object).flat_map(serde_json::Map::keys);
+        let is_elsewhere =
+            keys.filter(|key| is_place_key(key)).any(|key| own[key].is_null() || own[key] != theirs[key]);
+        if claim.step.row == other.step.row || is_repetition || is_elsewhere {
+            return Ok(None);
+        }
+        let mut is_certain = true;
+        if name.extent == Extent::Place && claim.step.target.name != other.step.target.name {
+            let here = self.scope_of_side(&claim.side).await?;
+            let there = self.scope_of_side(&other.side).await?;
+            is_certain = !here.is_empty() && !there.is_empty();
+            if is_certain && here != there {
+                return Ok(None);
+            }
+        }
+        Ok(Some(Namesake {
+            step: claim.step.id,
+            stack: other.step.stack.clone(),
+            label: other.step.label.clone(),
+            is_new: true,
+            has_same_type,
+            is_certain,
+        }))
+    }
+
+    /// The rows of other types that have a doomed object. A resource that has several objects is deleted unless all of
+    /// them have such an owner.
+    pub(super) async fn owners_of_other_types(
+        &self,
+        doomed: &Doomed<'_>,
+    ) -> Result<Vec<OtherOwner>, StoreError> {
+        let own = doomed.held;
+        let type_name = &own.object.type_name;
+        let namespace = namespace_of(type_name);
+        self.loaded().await?;
+        let has_others =
+            self.names().types.iter().any(|other| other != type_name && namespace_of(other) == namespace);
+        if !has_others {
+            return Ok(Vec::new());
+        }
+        self.complete_names(namespace).await?;
+        let subject = self.subject(own, described(own.object)).await?;
+        let names = self.names_of(&[&subject]).await.pop().unwrap_or_default();
+        let side = Side { stack: &own.row.stack, subject, endpoint: None, may_connect: true };
+        let reader = self.observer.store.reader();
+        let mut owners = Vec::new();
+        for name in names.iter().filter(|name| name.extent != Extent::Derived) {
+            let earlier = owners.len();
+            let rows = self.names().rows(name);
+            for id in rows {
+                let Some(row) = reader.row(&id).await? else { continue };
+                let Some(object) = row.current.as_ref().filter(|object| object.type_name != *type_name)
+                else {
+                    continue;
+                };
+                let other = Held { row: &row, object };
+                if !self.has_name(other, described(object), name).await? {
+                    continue;
+                }
+                let likeness = self.compare_places(doomed.pinned, &side, other, name.extent).await?;
+                if likeness != Likeness::Different {
+                    let record = reader.object(row.stack.as_str()).await?;
+                    owners.push(self.other_owner(own, other, record.as_ref(), likeness == Likeness::Alike));
+                }
+            }
+            if owners.len() == earlier {
+                return Ok(Vec::new());
+            }
+        }
+        Ok(owners)
+    }
+
+    /// Whether an object with these properties has a name. The index also has the names that it had earlier.
+    async fn has_name(&self, held: Held<'_>, properties: Json, name: &Name) -> Result<bool, StoreError> {
+        let subject = self.subject(held, properties).await?;
+        Ok(self.names_of(&[&subject]).await.iter().flatten().any(|own| own.key == name.key))
+    }
+
+    async fn subject(&self, held: Held<'_>, properties: Json) -> Result<Subject, StoreError> {
+        let target = self.target_of(held, &self.plan.project).await?.map(Arc::new);
+        Ok(Subject { type_name: held.object.type_name.clone(), properties, target })
+    }
+
+    fn changes(&self) -> &Changes {
+        self.changes.get_or_init(|| Changes::of(&self.plan))
+    }
+}
+
+/// Whether a create only repeats a resource of its own stack, as two records that validate one certificate do. It then
+/// overwrites nothing, and only the last of the two deletes the object.
+fn is_repetition(Claim { step, side }: &Claim<'_>, row: &Row, object: &Object) -> bool {
+    let declared = || step.after.as_ref().and_then(Planned::comparable);
+    row.stack == step.stack
+        && object.type_name == step.type_name
+        && object.deletion_policy != DeletionPolicy::Protect
+        && same(&side.subject.properties, &stored_outline(&object.sent))
+        && declared().is_none_or(|declared| same(&declared, &object.sent.comparable()))
+}
