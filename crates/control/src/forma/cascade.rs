@@ -24,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) struct Cascade {
     /// The rows to delete, because a resource that they refer to is deleted.
     pub(super) going: BTreeSet<RowId>,
-    /// The rows to re-apply, because a resource that they refer to is replaced.
+    /// The rows to re-apply, because a resource that they refer to is replaced, or one in their `dependsOn` is deleted.
     pub(crate) following: BTreeSet<RowId>,
     /// Additional stacks to load, which the references in the declarations may not reveal.
     pub(crate) known: KnownStacks,
@@ -64,7 +64,7 @@ impl RequestScope {
 /// A row that depends on one that the plan replaces or deletes.
 struct Dependent {
     row: Row,
-    /// Whether a resource that it refers to is deleted without replacement.
+    /// Whether a resource that it takes a value from is deleted without replacement.
     goes: bool,
 }
 
@@ -165,8 +165,14 @@ impl FormaPlanner {
                 }
             }
         }
-        let goes = |row: &Row| row.references.iter().any(|on| changing.get(on) == Some(&true));
-        Ok(reached.into_values().map(|row| Dependent { goes: goes(&row), row }).collect())
+        let mut dependents = Vec::with_capacity(reached.len());
+        for row in reached.into_values() {
+            let ordering = self.stacks.ordering_references(&plan.project, &row).await?;
+            let goes =
+                row.references.iter().any(|on| changing.get(on) == Some(&true) && !ordering.contains(on));
+            dependents.push(Dependent { row, goes });
+        }
+        Ok(dependents)
     }
 
     /// Rejects the replacement of a target if any stack has a resource there that is not portable or whose state is
@@ -283,7 +289,14 @@ pub(crate) fn demand_asked_for(cascaded: &[CascadedChange], cascade: bool) -> Re
         return Ok(());
     }
     let listed: Vec<Json> = cascaded.iter().map(CascadedChange::to_json).collect();
-    let message = format!("{} Change them too with --on-dependents cascade.", summary(cascaded));
+    let remedy = match lost(cascaded) {
+        0 => "Change them too with --on-dependents cascade.".to_owned(),
+        count => format!(
+            "With --on-dependents cascade, {count} of them would be deleted or replaced, and lose their data. To keep \
+             them, first apply their stacks without the references."
+        ),
+    };
+    let message = format!("{} {remedy}", summary(cascaded));
     Err(ControlError::new(WireCode::StillReferenced, message)
         .with_meta(serde_json::json!({ "dependents": listed })))
 }
@@ -294,9 +307,20 @@ pub(super) fn warning(cascaded: &[CascadedChange]) -> Option<Diagnostic> {
         return None;
     }
     let warning = Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), summary(cascaded));
-    let mut warning = warning.hint("applying this requires `--on-dependents cascade`");
+    let mut warning = warning.hint(match lost(cascaded) {
+        0 => "applying this requires `--on-dependents cascade`".to_owned(),
+        count => format!(
+            "applying this requires `--on-dependents cascade`, which deletes or replaces {count} of them with their data"
+        ),
+    });
     warning.notes = cascaded.iter().map(CascadedChange::in_words).collect();
     Some(warning)
+}
+
+/// How many of the changes lose an object.
+fn lost(cascaded: &[CascadedChange]) -> usize {
+    let losses = [Action::Delete { replacing: false }, Action::Replace].map(|action| action.name());
+    cascaded.iter().filter(|change| losses.contains(&change.action)).count()
 }
 
 fn summary(cascaded: &[CascadedChange]) -> String {

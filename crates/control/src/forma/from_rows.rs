@@ -12,7 +12,7 @@ use formwork_core_model::{
 use formwork_forma_model::extract::{Observed, ObservedLeaf, ObservedPart};
 use formwork_forma_model::{Annotations, stack_id};
 use std::borrow::Cow;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::convert::Infallible;
 
 /// A cache of rows, by id.
@@ -80,7 +80,10 @@ impl FormaStacks {
         self.properties_of(project, row, known).await?.for_each_leaf(&mut |_, leaf| {
             each_reference(&mut leaf.clone(), |reference, _| references.push(reference.clone()));
         });
-        let referred: Vec<&Row> = row.references.iter().filter_map(|id| Some(&**known.get(id)?)).collect();
+        let mut referred: Vec<&Row> =
+            row.references.iter().filter_map(|id| Some(&**known.get(id)?)).collect();
+        // A dependency may have been removed from the state.
+        referred.retain(|referred| referred.is_live());
         let dependencies = std::mem::take(&mut lifecycle.depends_on).into_iter().map(Ref::to);
         let (current, outdated): (Vec<Ref>, Vec<Ref>) =
             dependencies.partition(|it| is_current(it, &referred));
@@ -97,6 +100,33 @@ impl FormaStacks {
         }
         lifecycle.depends_on.extend(current.into_iter().map(|it| it.to));
         Ok(lifecycle)
+    }
+
+    /// The rows that a row names only in its `dependsOn`. It takes no value from them, so it can outlive them.
+    pub(super) async fn ordering_references(
+        &self,
+        project: &ProjectId,
+        row: &Row,
+    ) -> Result<BTreeSet<RowId>, ControlError> {
+        if row.declared_metadata().lifecycle().depends_on.is_empty() {
+            return Ok(BTreeSet::new());
+        }
+        let mut known = Rows::new();
+        let dependencies = self.lifecycle_of(project, row, &mut known).await?.depends_on;
+        let dependencies: Vec<Ref> = dependencies.into_iter().map(Ref::to).collect();
+        let mut references = Vec::new();
+        self.properties_of(project, row, &mut known).await?.for_each_leaf(&mut |_, leaf| {
+            each_reference(&mut leaf.clone(), |reference, _| references.push(reference.clone()));
+        });
+        let only_orders = |referred: &Row| {
+            let is_named = |reference: &Ref| names(reference, referred);
+            dependencies.iter().any(is_named) && !references.iter().any(is_named)
+        };
+        Ok(known
+            .values()
+            .filter(|referred| only_orders(referred))
+            .map(|referred| referred.id.clone())
+            .collect())
     }
 
     /// A row's properties as they were declared, with references updated to the current labels and stacks.

@@ -3,6 +3,7 @@
 use super::State;
 use super::address::{Address, find};
 use super::origin::Origin;
+use super::settings::planned_stack;
 use super::stacks::NamedStack;
 use super::start::show_or_start;
 use crate::access::stacks::{DESTROY, PLAN, stack_request};
@@ -277,7 +278,7 @@ impl State {
             Origin::of(&request.options).check(Mode::Reconcile, &NamedStack::docs(&known), None)?;
         let going: BTreeSet<RowId> = chosen.iter().map(|(_, row)| row.id.clone()).collect();
         let all = self.stacks.stack_rows(&project).await?;
-        demand_unreferenced(p, &all, &going)?;
+        let dependents = self.dependents(p, &project, &all, &going).await?;
 
         let to_plan = |(stack, rows): &(String, Vec<Row>)| {
             (
@@ -297,6 +298,13 @@ impl State {
         prepared
             .rows
             .extend(all.into_iter().flat_map(|(_, rows)| rows).filter(|row| going.contains(&row.id)));
+        for (stack, row) in dependents {
+            // The store lets a row go only if the operation holds the stacks that name it.
+            planned_stack(Arc::make_mut(&mut prepared.plan), stack);
+            let message = format!("`{stack}/{}` names a removed resource in its `dependsOn`", row.label);
+            let warning = Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), message);
+            warnings.push(warning.hint("when you remove that from the source, remove it there too"));
+        }
         prepared.hash = prepared.plan.hash();
 
         prepared.state_edit = Some(StateEdit::Remove);
@@ -304,39 +312,49 @@ impl State {
         let assessed = self.pipeline.assessor.assess(prepared, request, &FrontEndWarnings(warnings)).await?;
         show_or_start(&self.pipeline, assessed, OperationKind::Delete).await
     }
+
+    /// The resources that stay and have one of the `going` rows in their `dependsOn`, each with the label of its stack.
+    ///
+    /// # Errors
+    /// `STILL_REFERENCED` if a resource that stays takes a value from one, or is of a stack that the caller may not see.
+    async fn dependents<'r>(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        all: &'r [(String, Vec<Row>)],
+        going: &BTreeSet<RowId>,
+    ) -> Result<Vec<(&'r str, &'r Row)>, ControlError> {
+        let mut dependents = Vec::new();
+        let mut referrers = Vec::new();
+        for (stack, rows) in all {
+            for row in rows.iter().filter(|row| row.is_live() && !going.contains(&row.id)) {
+                if !row.references.iter().any(|id| going.contains(id)) {
+                    continue;
+                }
+                let ordering = self.stacks.ordering_references(project, row).await?;
+                if stack != TARGET_STACK && !p.sees_stack(stack) {
+                    referrers.push(HIDDEN_RESOURCE.to_owned());
+                } else if row.references.iter().any(|id| going.contains(id) && !ordering.contains(id)) {
+                    let address =
+                        Address { stack, type_name: row.type_name.as_str(), label: row.label.as_str() };
+                    referrers.push(format!("`{}`", address.full()));
+                } else {
+                    dependents.push((stack.as_str(), row));
+                }
+            }
+        }
+        if referrers.is_empty() { Ok(dependents) } else { Err(still_referenced(referrers)) }
+    }
 }
 
-/// Rejects forgetting a resource that another one, which stays, refers to.
-fn demand_unreferenced(
-    p: &Clearance,
-    all: &[(String, Vec<Row>)],
-    going: &BTreeSet<RowId>,
-) -> Result<(), ControlError> {
-    let mut dependents = Vec::new();
-    for (stack, rows) in all {
-        let refers = |row: &&Row| {
-            row.is_live() && !going.contains(&row.id) && row.references.iter().any(|it| going.contains(it))
-        };
-        let named = |row: &Row| {
-            if stack != TARGET_STACK && !p.sees_stack(stack) {
-                return HIDDEN_RESOURCE.to_owned();
-            }
-            format!(
-                "`{}`",
-                Address { stack, type_name: row.type_name.as_str(), label: row.label.as_str() }.full()
-            )
-        };
-        dependents.extend(rows.iter().filter(refers).map(named));
-    }
-    if dependents.is_empty() {
-        return Ok(());
-    }
-    dependents.sort();
-    let more = if dependents.len() > 10 { ", and more" } else { "" };
-    dependents.truncate(10);
+/// The error for forgetting a resource that these others refer to.
+fn still_referenced(mut referrers: Vec<String>) -> ControlError {
+    referrers.sort();
+    let more = if referrers.len() > 10 { ", and more" } else { "" };
+    referrers.truncate(10);
     let message = format!(
         "Nothing was removed, because other resources refer to it: {}{more}. Name them too, or apply them without the reference first.",
-        dependents.join(", ")
+        referrers.join(", ")
     );
-    Err(ControlError::new(WireCode::StillReferenced, message))
+    ControlError::new(WireCode::StillReferenced, message)
 }

@@ -1,8 +1,8 @@
 //! `dependsOn` and `ignoreChanges`, against a provider whose updates replace the whole object.
 
-use crate::effects::{site, with};
+use crate::effects::{referring, site, with};
 use crate::world::{Cloud, World, forma};
-use formwork_control::{ApplyPlanFile, DestroySelector, RequestOptions};
+use formwork_control::{ApplyPlanFile, DestroySelector, ForgetResources, RequestOptions};
 use formwork_core_model::{DiagnosticCode, Json, OperationErrorCode, WireCode};
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::How;
@@ -119,6 +119,51 @@ async fn a_dependency_in_another_stack_is_authorised_and_holds_its_resource() {
     let without =
         with(with(site("prod"), "/Resources/0/Label", "other".into()), "/Resources/0/Properties", other);
     assert_eq!(world.apply(without).await.unwrap_err().code, WireCode::StillReferenced);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cascade_deletes_the_resources_that_take_a_value_and_keeps_those_that_only_wait() {
+    let world = World::with(Cloud::default(), site("prod")).await;
+    let waiting = with(site("waits"), "/Resources/0/DependsOn", on("prod", "prod0"));
+    world.apply(waiting).await.unwrap();
+    world.apply(referring("takes", "prod", "Clear")).await.unwrap();
+    let other = json!({ "name": "other", "value": "declared" });
+    let without =
+        with(with(site("prod"), "/Resources/0/Label", "other".into()), "/Resources/0/Properties", other);
+    let refused = world.apply(without.clone()).await.unwrap_err();
+    assert!(refused.message.contains("1 of them would be deleted or replaced"), "{refused}");
+
+    let mut request = world.request(without);
+    request.options.cascade = true;
+    world
+        .succeeds(&world.control.formae().apply(&world.admin, request).await.unwrap().operation.unwrap())
+        .await;
+    assert_eq!(world.provider.names(), ["other", "waits0"]);
+    assert!(world.is_settled(site("waits")).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dependency_can_be_removed_from_the_state() {
+    let world = World::with(Cloud::default(), chain()).await;
+    let mut waiting = with(site("waits"), "/Resources/0/DependsOn", on("a", "a2"));
+    waiting["Stacks"][0]["Policies"] = json!([{ "Type": "auto-reconcile", "IntervalSeconds": 60 }]);
+    world.apply(waiting).await.unwrap();
+    let resources = vec!["a2".to_owned()];
+    let request =
+        ForgetResources { project_id: None, resources, simulate: false, options: RequestOptions::default() };
+    let forgotten = world.control.state().forget_resources(&world.admin, &request).await.unwrap();
+    assert_eq!(forgotten.planned.warnings.len(), 2, "{:?}", forgotten.planned.warnings);
+    world.succeeds(&forgotten.operation.unwrap()).await;
+    assert_eq!(world.control.state().entries(&world.admin, None, None).await.unwrap().len(), 3);
+
+    // The former dependents can still be restored and destroyed.
+    world.put("waits0", "by hand");
+    let restored = world.control.stack_policies().reconcile(&world.admin, None, "waits").await.unwrap();
+    world.succeeds(&restored.unwrap()).await;
+    for stack in ["a", "waits"] {
+        world.destroy(DestroySelector::Stack(stack.to_owned())).await;
+    }
+    assert_eq!(world.provider.names(), ["a2"]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -19,7 +19,8 @@ impl Draft<'_, '_> {
     /// created before it and deleted after it.
     pub(crate) fn references(&self, node: u32) -> Vec<RowRef> {
         if let Some(row) = self.source_row(node) {
-            return row.references.iter().cloned().map(RowRef::Existing).collect();
+            let remaining = row.references.iter().filter(|id| !self.is_leaving(id));
+            return remaining.cloned().map(RowRef::Existing).collect();
         }
         let nodes = self.links.nodes.of(node as usize).iter();
         let rows = self.links.rows.of(node as usize).iter();
@@ -32,6 +33,14 @@ impl Draft<'_, '_> {
     fn source_row(&self, node: u32) -> Option<&Row> {
         let node = self.world.node(node);
         node.row.filter(|_| node.resource.handling.follows.is_some()).map(|row| &self.world.request.rows[row])
+    }
+
+    /// Whether the plan removes a row. A resource that is derived from its row then loses its dependency on it.
+    fn is_leaving(&self, row: &RowId) -> bool {
+        let world = self.world;
+        world.row_index.get(row).is_some_and(|at| {
+            world.row_nodes[*at].is_none() && world.request.rows[*at].is_live() && world.is_removed(*at)
+        })
     }
 
     /// Describes each change that only the ledger must record; empty if there is none.
@@ -61,7 +70,10 @@ impl Draft<'_, '_> {
 
     /// Whether a resource depends on the same rows as before.
     pub(super) fn keeps_references(&self, case: &Case<'_, '_>, row: &Row) -> bool {
-        self.source_row(case.index).is_some() || self.same_references(case.index, row)
+        match self.source_row(case.index) {
+            Some(source) => !source.references.iter().any(|id| self.is_leaving(id)),
+            None => self.same_references(case.index, row),
+        }
     }
 
     /// Whether the row's references equal the declared ones, in any order.
