@@ -112,7 +112,7 @@ pub struct PropertyChange {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct SettingChange {
-    /// `policy`, `description`, `safeguard` or `output`.
+    /// `policy`, `description`, `safeguard`, `output` or `place`.
     pub kind: String,
     /// Its stack; absent for a shared policy.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -4,6 +4,7 @@
 //! the plan's hash and travel in a plan file, and a plan without any is unchanged.
 
 use super::stacks::StackDoc;
+use crate::deploy::Places;
 use formwork_core_model::{
     Inputs, Json, OnFailure, Ownership, Place, Plan, PlannedStack, StackKey, TARGET_STACK, same, target_stack,
 };
@@ -16,7 +17,7 @@ const USED_BY: &str = "; used by ";
 /// A setting that a plan adds, changes or removes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SettingChange {
-    /// `label`, `description`, `project`, `policy`, `safeguard` or `output`.
+    /// `label`, `description`, `project`, `policy`, `safeguard`, `output` or `place`.
     pub kind: String,
     /// Its stack; `None` for a shared policy.
     pub stack: Option<String>,
@@ -55,6 +56,18 @@ impl SettingChange {
             effect: effect.map(|it| if after.is_some() { it } else { format!("no longer {it}") }),
             place: place.filter(|_| after.is_some()),
         })
+    }
+
+    /// The takeovers of places, as changes that a review can show. They are attached to the plan's first stack.
+    pub(super) fn of_takeovers(plan: &Plan, places: &Places) -> Vec<Self> {
+        let stack = plan.stacks.first().map(|stack| stack.key.name.to_string());
+        let change = |(target, scopes): (&str, [Option<&str>; 2])| {
+            let [before, after] = scopes.map(|scope| Some(scope.unwrap_or("unknown").into()));
+            let effect = Some("holds for every stack that uses this target".to_owned());
+            let name = target.to_owned();
+            Self { kind: "place".to_owned(), stack: stack.clone(), name, before, after, effect, place: None }
+        };
+        places.takeovers().map(change).collect()
     }
 
     /// Adds the stacks that already use a shared policy to the description of its effect.
@@ -155,7 +168,7 @@ pub(super) fn attach(plan: &mut Plan, changes: Vec<SettingChange>) {
 }
 
 /// The plan's stack with this label, which is added if it is missing.
-fn planned_stack<'p>(plan: &'p mut Plan, label: &str) -> &'p mut PlannedStack {
+pub(super) fn planned_stack<'p>(plan: &'p mut Plan, label: &str) -> &'p mut PlannedStack {
     let id = if label == TARGET_STACK { target_stack(&plan.project) } else { stack_id(&plan.project, label) };
     let at = plan.stacks.iter().position(|stack| stack.id == id).unwrap_or_else(|| {
         let at = plan.stacks.partition_point(|stack| stack.id < id);

@@ -449,6 +449,15 @@ async fn the_review_of_a_takeover_names_every_guarded_stack_at_the_target() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_takeover_without_another_change_can_be_reviewed() {
+    let unchanged = plain(Command::Apply { stack: "web", value: "declared" });
+    let case = Case { guarded: vec!["db"], leads_elsewhere: true, take_over: true, ..unchanged.clone() };
+    let scene = Scene::of(&case).await;
+    scene.approve_and_apply(&scene.submit(&case).await.unwrap()).await;
+    assert!(!scene.preview(&unchanged).await.unwrap().changes_anything, "the new place is recorded");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_review_that_could_never_be_applied_is_refused_at_its_submission() {
     let destroy = plain(Command::Destroy("db"));
     let scene = Scene::of(&destroy).await;

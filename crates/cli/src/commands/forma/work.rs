@@ -152,7 +152,10 @@ impl Work<'_> {
                 hint::program()
             ));
         }
-        if self.submits && changed && refused.is_none() {
+        // The deploy of a template is an operation even without a change, so it can be reviewed for a takeover alone.
+        let is_reviewable =
+            changed || matches!(self.route, Route::Formation(_)) && takes_target_over(&planned);
+        if self.submits && is_reviewable && refused.is_none() {
             let review = self.review_request(session, (request, parked), &planned)?;
             Box::pin(crate::commands::review::submit(
                 session,
@@ -162,6 +165,9 @@ impl Work<'_> {
             ))
             .await?;
             return Ok(Exit::Changes);
+        }
+        if self.submits && refused.is_none() {
+            self.report_unsubmitted(&planned)?;
         }
         if self.simulate {
             if self.is_machine() {
@@ -188,6 +194,20 @@ impl Work<'_> {
         drop((planned.plan.changes, response));
         let begun = self.submit(session, &request, parked, &drawn).await?;
         self.finish(session, &request, begun).await
+    }
+
+    /// Says that a plan without changes is not submitted. That is an error if it was to take a target over.
+    fn report_unsubmitted(&self, planned: &FormaResult) -> Result<(), CommandError> {
+        if takes_target_over(planned) {
+            return Err(CommandError::Argument(format!(
+                "the plan has no change to review, so the takeover was not submitted; run `{} apply --take-over`",
+                hint::program()
+            )));
+        }
+        if !self.is_machine() {
+            say(format_args!("{}: nothing changes, so nothing was submitted", self.verb));
+        }
+        Ok(())
     }
 
     /// The request that submits the plan which was just made.
@@ -461,6 +481,14 @@ pub(super) fn plan_text(session: &Session, planned: &FormaResult) -> Result<Stri
     let too_old =
         || CommandError::Agent("the server is too old to save this plan; upgrade and restart it".to_owned());
     Ok(plan_scope::with_header(session, planned.plan_file.as_deref().ok_or_else(too_old)?))
+}
+
+fn takes_target_over(planned: &FormaResult) -> bool {
+    planned
+        .plan
+        .warnings
+        .iter()
+        .any(|warning| warning.precise_code() == Some(ErrorCode::WrongCluster.as_str()))
 }
 
 fn changes_only_descriptions(planned: &FormaResult) -> bool {

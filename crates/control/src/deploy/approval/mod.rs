@@ -8,7 +8,7 @@ pub(crate) use requirements::Requirements;
 pub use review::{Decision, Participant, ReviewStatus};
 pub(crate) use review::{REVIEW, ReviewDoc, ReviewRecord};
 
-use super::Approvals;
+use super::{Approvals, Places};
 use crate::access::stacks::{APPROVE, LIST, PLAN, stack_request};
 use crate::{ControlError, Principal, access};
 use formwork_core_model::{
@@ -89,6 +89,16 @@ impl Approvals {
         }
         guarded.retain(|name, _| affected.contains(name));
         Ok(guarded)
+    }
+
+    /// Whether the takeover of these places needs an approval.
+    pub(crate) async fn guards_takeover(&self, plan: &Plan, places: &Places) -> Result<bool, ControlError> {
+        let taken_over = places.taken_over();
+        if taken_over.is_empty() {
+            return Ok(false);
+        }
+        let required = Requirements::load(&*self.reader, &plan.project).await?;
+        Ok(!self.guarded_stacks(&required, plan, &taken_over).await?.is_empty())
     }
 
     /// Rejects a direct change of a platform resource whose stack or formation requires approval.

@@ -71,7 +71,8 @@ impl PreparedPlan {
     /// Whether running it starts an operation. A deploy always does, since it stores its template.
     pub(in crate::deploy) fn needs_operation(&self, conventions: &dyn StackConventions) -> bool {
         let has_work = self.plan.steps.iter().any(|step| step.action != Action::NoOp);
-        has_work || !self.records.is_empty() || self.is_of_formation(conventions)
+        let has_settings = self.plan.stacks.iter().any(|stack| stack.metadata.is_some());
+        has_work || has_settings || !self.records.is_empty() || self.is_of_formation(conventions)
     }
 }
 

@@ -49,8 +49,8 @@ pub(super) async fn check(
         if taken_over.is_empty() {
             return Ok(());
         }
-        // A review needs a change, and a takeover alone only records a place.
-        "Submit the takeover with a change of that stack: `formwork plan --take-over --submit`."
+        // Only the plan of a forma shows a takeover as a change, which a review needs.
+        "Submit the takeover with `formwork plan --take-over --submit`."
     };
     assessment.refuse(
         RefusalKind::NeedsApproval,

@@ -82,6 +82,16 @@ impl Places {
         self.found.iter().filter(|(_, it)| is_taken(it)).map(|(name, _)| name.clone()).collect()
     }
 
+    /// The same targets, each with its recorded scope and its new one.
+    pub(crate) fn takeovers(&self) -> impl Iterator<Item = (&str, [Option<&str>; 2])> {
+        self.found.iter().filter_map(|(name, finding)| match finding {
+            Finding::Arrived(arrival) if arrival.reason == Reason::TakenOver => {
+                Some((name.as_str(), [arrival.from.as_deref(), arrival.to.as_deref()]))
+            }
+            _ => None,
+        })
+    }
+
     /// The part that a saved plan keeps. Whether a target is vacant is found out again when the plan is applied.
     pub(crate) fn arrivals(&self) -> Arrivals {
         let kept = self.found.iter().filter_map(|(name, finding)| match finding {
