@@ -39,6 +39,9 @@ impl FrontEndChecks for ApplyChecks<'_> {
         // A patch already has these warnings for the stacks that it names.
         warnings.retain(|warning| foreign.iter().all(|other| other.message != warning.message));
         warnings.extend(foreign);
+        warnings.extend(
+            self.planner.stacks.check_shared_targets(context.clearance, &self.request.origin(), plan).await?,
+        );
         assessment.warn(warnings);
 
         check_cascade(context, &cascaded, assessment);

@@ -40,6 +40,7 @@ mod secret_outputs;
 mod secret_settings;
 mod selection;
 pub(crate) mod settings;
+mod shared_targets;
 mod stack_alias;
 pub(crate) mod stacks;
 pub(crate) mod start;

@@ -48,6 +48,19 @@ impl Origin {
         self.project.is_some() && !self.take_over
     }
 
+    /// Whether `--take-over` was given.
+    pub(super) fn may_take_over(&self) -> bool {
+        self.take_over
+    }
+
+    /// Whether a stack, of any project, has an environment that the request is not for. A request that names neither a
+    /// project nor an environment is not restricted.
+    pub(super) fn is_of_other_environment(&self, stack: &StackDoc) -> bool {
+        (self.project.is_some() || self.environment.is_some())
+            && stack.source_environment.is_some()
+            && stack.source_environment != self.environment
+    }
+
     /// [`check`](Self::check) for stacks that a request changes indirectly: by a cascade, or by moving a resource out.
     /// Those are applied from other files anyway, so only their project counts, and in either mode.
     pub(super) fn check_reached(&self, stacks: &[StackDoc]) -> Result<Vec<Diagnostic>, ControlError> {

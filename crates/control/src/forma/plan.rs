@@ -285,10 +285,14 @@ impl FormaPlanner {
         rows.extend(exclusion.into_rows());
         let mut changes = self.stacks.records_for(project, request, &stacks, &planning.plan).await?;
         kept.extend(self.stacks.follow_renames(p, &renames, (&stacks, &planning.plan), &mut changes).await?);
-        let RecordChanges { writes: records, settings } = changes;
+        let RecordChanges { writes: records, mut settings } = changes;
         kept.extend(self.stacks.overdue_stacks(project, &request.forma, &stacks, &settings).await?);
         kept.extend(self.stacks.earlier_versions(project, &stacks).await?);
         kept.extend(super::paused::warnings(&request.forma, &stacks));
+        // A takeover has no step, and a review needs a change.
+        if self.pipeline.approvals.guards_takeover(&planning.plan, &relocations.places).await? {
+            settings.extend(SettingChange::of_takeovers(&planning.plan, &relocations.places));
+        }
         settings::attach(&mut planning.plan, settings);
         kept.extend(self.stacks.emptied_stacks(request, &stacks, &planning.plan).await?);
         kept.extend(self.stacks.left_by_apply(p, whole, &planning.plan).await?);

@@ -5,7 +5,7 @@
 //! by another instance is rejected.
 
 use super::Formae;
-use super::origin::Owners;
+use super::origin::{Origin, Owners};
 use super::saved_destroy::SavedDestroy;
 use super::stacks::NamedStack;
 use super::start::{labels_of, show_or_start};
@@ -82,6 +82,9 @@ struct SealedPart {
     /// The owners of its stacks at planning time.
     #[serde(default)]
     owners: Option<Owners>,
+    /// The origin of its request. Another environment may have come to use a target that it changes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    origin: Option<Origin>,
     /// The places that it was made for, where they were not the recorded ones.
     #[serde(default)]
     places: Arrivals,
@@ -153,6 +156,7 @@ impl Formae {
             records: prepared.records,
             observed: prepared.observed.into_values().collect(),
             owners: Owners::of(&request.origin(), NamedStack::docs(&stacks)),
+            origin: Some(request.origin()),
             places: places.arrivals(),
             partial_texts: prepared.partial_texts,
             effects: p.effects(),
@@ -252,6 +256,9 @@ impl Formae {
                 owners.demand_unchanged(&NamedStack::docs(
                     &self.stacks.stacks_labelled(&project, &labels).await?,
                 ))?;
+            }
+            if let Some(origin) = &rest.origin {
+                self.stacks.check_shared_targets(p, origin, &public.plan).await?;
             }
             let mut rows = Vec::new();
             for stack in &rest.stacks {

@@ -104,6 +104,24 @@ fn each_environment_has_its_own_variables_stack_and_plans() {
 }
 
 #[test]
+fn a_target_at_which_another_environment_has_resources_is_changed_only_by_a_takeover() {
+    let home = project(ENVIRONMENTS);
+    run(&home, "apply --environment prod --yes").ok();
+    says(&home, "plan --environment prod --submit", 0, "nothing was submitted");
+    home.write(
+        "site/main.pkl",
+        FORMA.replace(r#"label = "t";"#, r#"label = "t"; reap = new formae.NeverReap {};"#),
+    );
+    says(
+        &home,
+        "apply --environment dev --yes",
+        1,
+        "the stack `site-prod` of the environment `prod` has resources",
+    );
+    run(&home, "apply --environment dev --take-over --yes").ok();
+}
+
+#[test]
 fn a_review_belongs_to_its_environment() {
     let home = project(ENVIRONMENTS);
     let submitted = run(&home, "plan --submit --environment prod --json").ok();

@@ -36,7 +36,9 @@ impl FrontEndChecks for RollBackChecks<'_> {
         let cascaded = self.planner.cascaded(plan, &scope).await?;
         let labels = cascaded.iter().map(|change| change.stack.clone()).collect();
         let reached = self.planner.stacks.stacks_labelled(&plan.project, &labels).await?;
-        assessment.warn(Origin::of(context.options).check_reached(&NamedStack::docs(&reached))?);
+        let origin = Origin::of(context.options);
+        assessment.warn(origin.check_reached(&NamedStack::docs(&reached))?);
+        assessment.warn(self.planner.stacks.check_shared_targets(context.clearance, &origin, plan).await?);
         check_cascade(context, &cascaded, assessment);
         if !plan.is_no_op() {
             assessment.warn([source_differs(self.request)]);
