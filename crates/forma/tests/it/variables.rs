@@ -84,6 +84,10 @@ fn data_is_converted_by_the_declared_type() {
         ("List<Sub | Other>", r#"[{"port": 1}, {"NAME": "ab"}]"#, json!([{ "port": 1 }, sub])),
         ("List<Int | String>", r#"[1, "1"]"#, json!([1, "1"])),
         ("Int | List<Int>", "3", json!(3)),
+        ("Number", "3", json!(3)),
+        ("Number?", "-3", json!(-3)),
+        ("Number", "2.5", json!(2.5)),
+        ("Float", "3", json!(3.0)),
         ("Duration", "1h30m", json!("1.5.h")),
         (
             "List<DataSize>",
