@@ -104,6 +104,8 @@ pub struct PlanOverrides {
     /// The row that this resource was rebuilt from. Set if the source does not declare it, and it is planned only
     /// because its target or a resource that it refers to changes.
     pub follows: Option<RowId>,
+    /// The fields that it owns. `None` uses its stack's setting.
+    pub ownership: Option<Ownership>,
 }
 
 impl PlanOverrides {

@@ -32,7 +32,9 @@ pub use diagnostic::{Diagnostic, Diagnostics};
 pub use diagnostic_detail::DiagnosticDetail;
 pub use expr::{Expr, ExprLeaf, Part};
 pub use formula::Formula;
-pub use hints::{ContentHint, ContentNames, HostCase, HostSetting, HostSettingKind, HostUse, PluginHints};
+pub use hints::{
+    ContentHint, ContentNames, CoverageHint, HostCase, HostSetting, HostSettingKind, HostUse, PluginHints,
+};
 pub use inputs::{BoundRef, InputLeaf, InputPart, Inputs};
 pub use journal::{Attempt, Entry, IntentKind, JOURNAL_VERSION, JournalEntry, Outcome};
 pub use lifecycle::Lifecycle;

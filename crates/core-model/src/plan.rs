@@ -168,6 +168,9 @@ pub struct Step {
     /// The declaration's annotations and options; they become the row's `metadata`.
     #[serde(default, skip_serializing_if = "Metadata::is_empty")]
     pub metadata: Metadata,
+    /// The fields that its declaration owns, if not those that its stack's do. See [`Plan::ownership`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ownership: Option<Ownership>,
     /// Its place in the declaration; deletes run in reverse.
     #[serde(default)]
     pub position: u32,
@@ -454,6 +457,12 @@ impl Plan {
     /// The step with this id.
     pub fn step(&self, id: StepId) -> Option<&Step> {
         self.steps.get(id.index())
+    }
+
+    /// The fields that the declaration of a step owns.
+    pub fn ownership(&self, step: &Step) -> Ownership {
+        let of_stack = || Some(self.stacks.iter().find(|stack| stack.id == step.stack)?.ownership);
+        step.ownership.or_else(of_stack).unwrap_or_default()
     }
 
     /// The lowest step whose base no longer holds, `rows` answering with those of a stack. Tombstones count: a plan that

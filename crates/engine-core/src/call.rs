@@ -188,8 +188,7 @@ impl Operation {
 
     /// Which fields the declaration of a step owns.
     pub(crate) fn ownership(&self, step: &Step) -> Ownership {
-        let stack = self.plan.stacks.iter().find(|stack| stack.id == step.stack);
-        stack.map_or(Ownership::default(), |stack| stack.ownership)
+        self.plan.ownership(step)
     }
 
     /// Ends a step that cannot continue: as failed or, if an earlier attempt may have had an effect, as

@@ -30,6 +30,7 @@ fn plan(action: Action) -> Plan {
         wave: 0,
         references: vec![RowRef::New(0), RowRef::Existing("row_9".into())],
         metadata: Some(serde_json::json!({"note": 1})).into(),
+        ownership: None,
         position: 7,
         cause: Cause::default(),
         place: None,

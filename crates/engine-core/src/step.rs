@@ -8,7 +8,7 @@ use crate::step_properties::{Prepared, Resolver, as_planned, references_changed}
 use crate::{Act, ReadCall};
 use formwork_core_model::{
     Action, Certainty, Condition, DeletionPolicy, Failure, Guard, NativeId, Object, OpenIntent,
-    OperationKind, Outcome, Ownership, Patch, Plan, Row, SecretKeeping, Step, StepId, Stored, Timestamp,
+    OperationKind, Outcome, Patch, Plan, Row, SecretKeeping, Step, StepId, Stored, Timestamp,
     TypeCapabilities, WireCode, same,
 };
 use formwork_planner::{Comparison, IgnoredChanges, Verdict, diff, until_ready, with_fixed_secrecy};
@@ -404,7 +404,6 @@ impl Operation {
     ) -> Result<PendingCall, Outcome> {
         let failed = |failure| Outcome::Failed { failure };
         let pinned = self.pinned(&step.type_name).ok_or_else(|| failed(not_pinned(step)))?;
-        let stack = plan.stacks.iter().find(|stack| stack.id == step.stack);
         let desired = as_planned(&prepared);
         let remarked = with_fixed_secrecy(&pinned.schema, &object.sent, &desired, &self.key)
             .filter(|_| pinned.capabilities.secrets == SecretKeeping::Ledger)
@@ -415,7 +414,7 @@ impl Operation {
         let verdict = diff(&Comparison {
             schema: &pinned.schema,
             capabilities: &pinned.capabilities,
-            ownership: stack.map_or(Ownership::default(), |stack| stack.ownership),
+            ownership: plan.ownership(step),
             desired: &desired,
             object: unready.as_ref().or(Some(object)),
             observed: quiet.as_ref().or(prepared.observed.as_ref()),

@@ -135,7 +135,13 @@ impl Calls {
                     .filled((&*plugin, call.id.step, &call.row), &desired, secrets, &sources, call.not_after)
                     .await?;
                 places.extend(secret_paths.iter().cloned());
-                let patch = Patcher { schema: &schema, sent: &sent, filled: filled.expose(), kept: &kept };
+                let patch = Patcher {
+                    schema: &schema,
+                    sent: &sent,
+                    filled: filled.expose(),
+                    kept: &kept,
+                    removes_write_only: self.registry.hints().removes_write_only(&resource_type),
+                };
                 let patch_document = Secret::new(patch.document(&prior, &desired));
                 Request::Update(UpdateRequest {
                     resource_type,

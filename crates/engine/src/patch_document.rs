@@ -14,6 +14,9 @@ pub(crate) struct Patcher<'a> {
     pub(crate) filled: &'a Json,
     /// The paths at which the provider keeps its current value.
     pub(crate) kept: &'a [Path],
+    /// Whether the provider accepts the removal of a write-only property. RFC 6902 makes it an error, because the prior
+    /// properties lack it.
+    pub(crate) removes_write_only: bool,
 }
 
 /// The hints for a value, and for the keys nested in it.
@@ -32,8 +35,27 @@ impl<'a> Patcher<'a> {
             let property = self.schema.property(name);
             property.map_or((None, None), |it| (Some(&it.hint), it.within.as_deref()))
         };
+        if self.removes_write_only {
+            let removed = self.dropped_write_only(prior, desired);
+            operations.extend(removed.iter().map(|path| json!({ "op": "remove", "path": path.pointer() })));
+        }
         self.members(&mut Path::root(), &hints, prior, desired, &mut operations);
         Json::Array(operations)
+    }
+
+    /// The write-only properties that were sent and are not desired.
+    fn dropped_write_only(&self, prior: &Stored, desired: &Stored) -> Vec<Path> {
+        let mut dropped = Vec::new();
+        for (name, property) in &self.schema.properties {
+            let hint = &property.hint;
+            let path = Path::of([name]);
+            let may_go = hint.write_only && !hint.create_only && !hint.has_provider_default;
+            let is_absent = prior.at(&path).is_none() && desired.at(&path).is_none();
+            if may_go && is_absent && self.sent.at(&path).is_some() && !self.kept.contains(&path) {
+                dropped.push(path);
+            }
+        }
+        dropped
     }
 
     /// Compares two objects member by member. Returns `false` if either value is not an object.
@@ -178,7 +200,7 @@ mod tests {
     }
 
     fn patch(prior: &Stored, sent: &Stored, desired: &Stored, filled: &Json, kept: &[Path]) -> Json {
-        Patcher { schema: &schema(), sent, filled, kept }.document(prior, desired)
+        Patcher { schema: &schema(), sent, filled, kept, removes_write_only: false }.document(prior, desired)
     }
 
     fn plain_patch(prior: Json, desired: Json) -> Json {
@@ -231,6 +253,18 @@ mod tests {
             patch(&prior, &prior, &desired, &filled, &[Path::of(["kept"])]),
             json!([{"op": "replace", "path": "/changed", "value": "d"}])
         );
+    }
+
+    #[test]
+    fn a_write_only_value_is_removed_only_where_the_provider_accepts_that() {
+        let nothing = Stored::empty_object();
+        let sent = Stored::Plain(json!({ "once": "a" }));
+        let patch = |removes_write_only| {
+            Patcher { schema: &schema(), sent: &sent, filled: &json!({}), kept: &[], removes_write_only }
+                .document(&nothing, &nothing)
+        };
+        assert_eq!(patch(true), json!([{ "op": "remove", "path": "/once" }]));
+        assert_eq!(patch(false), json!([]));
     }
 
     #[test]

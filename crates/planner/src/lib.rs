@@ -39,7 +39,7 @@ pub use opinion::{
 pub use partial_text::{PartialText, TextPart};
 pub use planning::{
     RowMove, adopted_certainty, can_rename, conceal_in_step, conceal_like, plan_move, renames_object,
-    request_replacement,
+    request_replacement, stored_text,
 };
 #[doc(hidden)]
 pub use request::PlanOutput as Planning;

@@ -186,7 +186,9 @@ impl Call {
             let session = self.begin_write(kind, id.part(0)).await?;
             let changed = async {
                 kind.settle(&session, id).await?;
-                let Some(mut current) = shown(kind, &session, id, &[change.desired, prior]).await? else {
+                let found = shown(kind, &session, id, &[change.desired, prior]).await?;
+                let Some(mut current) = found.or_else(|| kind.may_leave_no_trace().then(|| prior.clone()))
+                else {
                     return Err(Failure::gone(&format!("`{}`", id.native())));
                 };
                 check_fixed(kind, &current, change.desired)?;

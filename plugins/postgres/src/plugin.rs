@@ -7,7 +7,7 @@ use crate::id::Id;
 use crate::kinds::{KINDS, Kind, kind};
 use crate::listing::{self, Page};
 use crate::pool::Pools;
-use crate::properties::{Change, without_kept};
+use crate::properties::{Change, without_unchanged_password};
 use crate::review::review;
 use crate::session::Doubt;
 use crate::target::Target;
@@ -264,10 +264,11 @@ impl ResourcePlugin for PostgresPlugin {
         context: &CallContext,
         request: UpdateRequest,
     ) -> Result<ProgressResult, PluginError> {
+        let request = &request;
         let made = self.within(context, &request.target_config, |call| async move {
             let kind = kind(request.resource_type.as_str())?;
             let id = Id::parse(&request.native_id, kind.parts())?;
-            let desired = without_kept(&request.desired_properties, &request.kept_paths);
+            let desired = without_unchanged_password(request);
             let change = Change::new(desired.expose(), request.patch_document.expose());
             let (after, properties) = call.update(kind, &id, &request.prior_properties, &change).await?;
             // An id may have been imported in another spelling, which stays unless the object was renamed.

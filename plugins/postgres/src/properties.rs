@@ -2,6 +2,7 @@
 
 use crate::failure::{Cause, Failure};
 use formwork_model::{Json, Path, Secret};
+use formwork_plugin::UpdateRequest;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeSet;
 
@@ -35,10 +36,15 @@ impl<'a> Change<'a> {
     }
 }
 
-/// The desired properties without the password if that is kept. One that is not declared stays as it is.
-pub(crate) fn without_kept(desired: &Secret<Json>, kept: &[Path]) -> Secret<Json> {
-    let mut desired = desired.expose().clone();
-    if let Some(members) = desired.as_object_mut().filter(|_| kept.contains(&Path::of(["password"]))) {
+/// The desired properties of an update, without the password unless the patch changes it. No read shows a password, so
+/// sending an unchanged one would undo a rotation that the plan cannot report.
+pub(crate) fn without_unchanged_password(request: &UpdateRequest) -> Secret<Json> {
+    let mut desired = request.desired_properties.expose().clone();
+    let is_unchanged = (request.patch_document.expose().as_array())
+        .is_some_and(|patch| patch.iter().all(|operation| operation["path"] != "/password"));
+    if (is_unchanged || request.kept_paths.contains(&Path::of(["password"])))
+        && let Some(members) = desired.as_object_mut()
+    {
         members.shift_remove("password");
     }
     Secret::new(desired)

@@ -6,9 +6,11 @@
 //! an operation that an earlier release planned, and for a plugin that does not start.
 
 mod content;
+mod coverage;
 mod host;
 
 pub use content::{ContentHint, ContentNames};
+pub use coverage::CoverageHint;
 pub use host::{HostCase, HostSetting, HostSettingKind, HostUse};
 
 use crate::{Object, Path, Stored, TypeName};
@@ -19,6 +21,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct PluginHints {
     contents: BTreeMap<TypeName, Vec<ContentHint>>,
     content_names: Vec<ContentNames>,
+    coverage: BTreeMap<TypeName, Vec<CoverageHint>>,
+    removes_write_only: BTreeSet<TypeName>,
     /// By namespace, in upper case.
     host_settings: BTreeMap<String, Vec<HostSetting>>,
     confined: BTreeSet<String>,
@@ -39,6 +43,16 @@ impl PluginHints {
     /// Adds names by which a content is guessed in any type.
     pub fn add_content_names(&mut self, names: ContentNames) {
         self.content_names.push(names);
+    }
+
+    /// Adds objects that those of a type cover.
+    pub fn add_coverage(&mut self, type_name: TypeName, coverage: CoverageHint) {
+        self.coverage.entry(type_name).or_default().push(coverage);
+    }
+
+    /// Records that a type accepts a patch which removes a write-only property, although no read has shown it.
+    pub fn add_write_only_removal(&mut self, type_name: TypeName) {
+        self.removes_write_only.insert(type_name);
     }
 
     /// Adds a setting of a namespace's targets that names a part of the server's machine.
@@ -78,6 +92,16 @@ impl PluginHints {
     /// The contents that a type declares.
     pub fn contents(&self, type_name: &TypeName) -> &[ContentHint] {
         self.contents.get(type_name).map_or(&[], Vec::as_slice)
+    }
+
+    /// The objects that those of a type cover.
+    pub fn coverage(&self, type_name: &TypeName) -> &[CoverageHint] {
+        self.coverage.get(type_name).map_or(&[], Vec::as_slice)
+    }
+
+    /// Whether a type accepts the [removal of a write-only property](Self::add_write_only_removal).
+    pub fn removes_write_only(&self, type_name: &TypeName) -> bool {
+        self.removes_write_only.contains(type_name)
     }
 
     /// The contents that the names of an object's properties and attributes suggest.

@@ -132,7 +132,11 @@ impl<'a> Draft<'_, 'a> {
         let subject = Subject {
             schema: case.schema,
             capabilities: case.capabilities,
-            ownership: self.world.stack(case.node.stack).ownership,
+            ownership: case
+                .resource()
+                .handling
+                .ownership
+                .unwrap_or(self.world.stack(case.node.stack).ownership),
             object,
             observed: case.observed(),
             certainty: case.certainty(),
@@ -152,7 +156,10 @@ impl<'a> Draft<'_, 'a> {
         }
         let verdict = self.apart_from_marking(case, &subject, &bag, verdict);
         let declared = case.as_sent(&bag, object).map(|compared| std::mem::replace(&mut bag, compared));
-        let verdict = case.until_ready(self.consult(case, &subject, &bag, verdict), object);
+        let mut verdict = case.until_ready(self.consult(case, &subject, &bag, verdict), object);
+        if matches!(verdict, Verdict::NoOp | Verdict::Record) && self.gains_coverage(case, object) {
+            verdict = Verdict::Update { patch: Vec::new() };
+        }
         let amendments = if case.adopts { Vec::new() } else { self.amendments(case, row, object) };
         if verdict == Verdict::NoOp && amendments.is_empty() && !case.adopts {
             // A rename waits for the resource's dependencies, as this step would. A move does not.
@@ -306,6 +313,7 @@ impl<'a> Draft<'_, 'a> {
         mut patch: Vec<PatchOp>,
         when: Condition,
     ) {
+        self.refuse_removed_content(case, &change.bag, &patch);
         self.locate(case.resource(), &mut patch);
         let mut step = self.step(case, Action::Update);
         step.cause = Cause(self.change_links(case, &patch));
@@ -470,6 +478,7 @@ impl<'a> Draft<'_, 'a> {
         }
         step.references = self.references(case.index);
         step.metadata.clone_from(&resource.metadata);
+        step.ownership = resource.handling.ownership;
         step.position = node.position;
         step.place = place;
         step

@@ -222,6 +222,7 @@ pub(crate) fn blank(
         wave: 0,
         references: Vec::new(),
         metadata: Metadata::default(),
+        ownership: None,
         position: 0,
         cause: Cause::default(),
         place: None,

@@ -1,6 +1,7 @@
 //! Builds a plan from a request.
 
 use super::ambiguity::refuse_possible_renames;
+use super::coverage::covering_last;
 use super::draft::{Draft, Slots};
 use super::early_deletes::referrers_first;
 use super::ignoring::quiet_observations;
@@ -33,7 +34,8 @@ pub(crate) fn make(
     world.observe_quietly(&quiet);
     let links = Links::new(&world, &mut found);
     report_outputs(&world, &mut found);
-    let Some(links) = links.filter(|_| !found.has_errors()) else { return Err(found) };
+    let Some(mut links) = links.filter(|_| !found.has_errors()) else { return Err(found) };
+    links.order = covering_last(&world, &links);
     refuse_possible_renames(&world, opinions, questions, &mut found);
     if found.has_errors() {
         return Err(found);
@@ -49,6 +51,7 @@ pub(crate) fn make(
     draft.delete_unresolved_children();
     draft.record_gained_policies();
     draft.add_removals();
+    draft.wait_for_covered();
     draft.warn_of_renames();
     draft.warn_of_unused_aliases();
     draft.warn_of_other_addresses();

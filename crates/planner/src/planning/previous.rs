@@ -1,13 +1,13 @@
-//! Rejects a new object that lacks a previous value or a required property.
+//! Rejects an object that lacks a previous value or a required property.
 
 use super::case::Case;
 use super::cause::declaration_place;
 use super::draft::Draft;
 use super::resolve::subtree;
-use crate::change::{hint, is_private};
+use crate::change::{Bag, hint, is_private};
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Ownership, Path, ResourceDesired, Schema, Segment,
-    Stored,
+    Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Ownership, PatchOp, Path, ResourceDesired, Schema,
+    Segment, Stored,
 };
 
 impl<'a> Draft<'_, 'a> {
@@ -50,6 +50,26 @@ impl Draft<'_, '_> {
             let error = Diagnostic::error(DiagnosticCode::MissingProperty, path, text);
             let place = declaration_place(self.world, resource);
             self.found.push(error.at(place).hint("declare it"));
+        }
+    }
+
+    /// Rejects an update that removes a content which its object cannot be without. The provider would leave it.
+    pub(super) fn refuse_removed_content(&mut self, case: &Case<'_, '_>, bag: &Bag<'_>, patch: &[PatchOp]) {
+        let resource = case.resource();
+        let contents = self.world.request.hints.contents(&resource.type_name);
+        for content in contents.iter().filter(|content| content.required) {
+            let mut spellings = content.properties.iter().chain(&content.secret_property);
+            if spellings.clone().any(|spelling| bag.0.iter().any(|(name, _)| **name == **spelling)) {
+                continue;
+            }
+            let is_removed = |name: &&String| patch.iter().any(|change| change.path == Path::of([*name]));
+            let Some(name) = spellings.find(is_removed) else { continue };
+            let path = resource.properties_path.key(name.as_str());
+            let text = format!("`{}` does not declare `{name}`, which cannot be removed", resource.label);
+            let error = Diagnostic::error(DiagnosticCode::MissingProperty, path, text);
+            let hint =
+                format!("declare it, or add `{name}` to the resource's ignored changes to leave it as it is");
+            self.found.push(error.at(declaration_place(self.world, resource)).hint(hint));
         }
     }
 }

@@ -3,7 +3,7 @@
 //! They also apply if such a plugin is broken, disabled or missing, since its targets and rows may still exist.
 
 use formwork_core_model::{
-    ContentHint, ContentNames, HostCase, HostSetting, HostSettingKind, HostUse, PluginHints,
+    ContentHint, ContentNames, CoverageHint, HostCase, HostSetting, HostSettingKind, HostUse, PluginHints,
 };
 
 const LOCAL: &str = "LOCAL";
@@ -34,6 +34,27 @@ pub(super) fn add(hints: &mut PluginHints, is_built_in: impl Fn(&str) -> bool) {
     if !is_built_in(POSTGRES) {
         hints.add_clone_setting(POSTGRES, "cloneName");
     }
+    // No schema can declare these two, so they hold for every build.
+    hints.add_write_only_removal("POSTGRES::Server::Role".into());
+    for coverage in grant_coverage() {
+        hints.add_coverage("POSTGRES::Database::GrantOnAll".into(), coverage);
+    }
+}
+
+/// A grant on all objects skips those that its role owns, and a column can bring a sequence.
+fn grant_coverage() -> [CoverageHint; 3] {
+    let coverage = |object_type: &str, covered_type: &str, extended_by: &[&str]| CoverageHint {
+        selector: "objectType".to_owned(),
+        selector_value: object_type.to_owned(),
+        covered_type: covered_type.into(),
+        shared: strings(&["database", "schema"]),
+        extended_by: strings(extended_by),
+    };
+    [
+        coverage("TABLES", "POSTGRES::Database::Table", &["owner"]),
+        coverage("SEQUENCES", "POSTGRES::Database::Table", &["owner", "columns"]),
+        coverage("FUNCTIONS", "POSTGRES::Database::Function", &["owner"]),
+    ]
 }
 
 fn file_content() -> ContentHint {

@@ -28,7 +28,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
-/// How to delete the objects of a source. An apply leaves a stack alone that is declared without resources.
+/// How to delete the objects of a source.
 pub(crate) const UNINSTALL: &str = "remove it from the forma and apply, or run `formwork destroy --query stack:NAME` if its stack has nothing else";
 
 /// Produces the documents of one kind of source.

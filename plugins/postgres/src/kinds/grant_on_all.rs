@@ -189,6 +189,11 @@ impl Kind for GrantOnAll {
         Ok(Some(properties))
     }
 
+    /// All objects of the schema may be newer than the grant.
+    fn may_leave_no_trace(&self) -> bool {
+        true
+    }
+
     async fn update(
         &self,
         session: &Session,

@@ -88,6 +88,11 @@ pub(crate) trait Kind: Send + Sync {
         Ok(None)
     }
 
+    /// Whether an object can be updated although a read finds nothing of it. The update itself then checks that it can exist.
+    fn may_leave_no_trace(&self) -> bool {
+        false
+    }
+
     /// Brings an object from its current to its desired properties.
     async fn update(
         &self,

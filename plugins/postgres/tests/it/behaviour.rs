@@ -116,7 +116,7 @@ async fn the_password_never_reaches_the_server() {
     let declared = json!({ "name": "quiet", "login": true, "password": password });
     let (id, made) = fixture.made(ROLE, declared.clone()).await;
     assert!(!made.to_string().contains("Tr0ub4dor"));
-    let _ = fixture.update(ROLE, &id, &declared, &declared).await;
+    let _ = fixture.update(ROLE, &id, &made, &declared).await;
     let log = fixture.server.log();
     assert!(log.contains("quiet") && !log.contains("Tr0ub4dor"));
     // It is the role's password all the same.

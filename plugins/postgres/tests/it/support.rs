@@ -372,7 +372,12 @@ impl Fixture {
     /// Updates as the engine does, from what was declared to what is.
     pub(crate) async fn update(&self, kind: &str, id: &NativeId, from: &Json, to: &Json) -> ProgressResult {
         let removed = from.as_object().expect("an object").keys().filter(|name| to.get(*name).is_none());
-        let patch = removed.map(|name| json!({ "op": "remove", "path": format!("/{name}") })).collect();
+        let removed = removed.map(|name| json!({ "op": "remove", "path": format!("/{name}") }));
+        let changed =
+            to.as_object().expect("an object").iter().filter(|(name, value)| from[*name] != **value);
+        let changed =
+            changed.map(|(name, value)| json!({ "op": "add", "path": format!("/{name}"), "value": value }));
+        let patch = removed.chain(changed).collect();
         let request = UpdateRequest {
             resource_type: kind.into(),
             native_id: id.clone(),

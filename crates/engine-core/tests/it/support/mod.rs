@@ -139,6 +139,7 @@ impl World {
             wave: 0,
             references: Vec::new(),
             metadata: Metadata::default(),
+            ownership: None,
             position: id.0,
             cause: formwork_core_model::Cause::default(),
             place: None,

@@ -173,6 +173,7 @@ impl PlanMaker {
             wave: 0,
             references: Vec::new(),
             metadata: Metadata::default(),
+            ownership: None,
             position: number,
             cause: Cause::default(),
             place: None,

@@ -204,6 +204,7 @@ impl WrittenResource {
                 found: false,
                 fixed: self.fixed.iter().map(|name| Path::of([name])).collect(),
                 follows: self.follows.then(|| format!("row-{}", self.label).into()),
+                ownership: None,
             },
         }
     }
