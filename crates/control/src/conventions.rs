@@ -3,7 +3,7 @@
 use crate::deploy::StackConventions;
 use crate::forma::policies::users_of;
 use crate::forma::stacks::{all_stacks, stack_ids};
-use crate::formation::live_formations;
+use crate::formation::{FormationStatus, live_formations};
 use crate::services::Services;
 use crate::{ControlError, Principal, SettingChange, access};
 use async_trait::async_trait;
@@ -90,7 +90,7 @@ impl StackConventions for FrontEndConventions {
     }
 }
 
-/// Finds formations by name, so that a state edit that names one is rejected with a clear error.
+/// Finds formations by name, for the state edits and saved plans of formae that name one.
 pub(crate) struct FormationNames {
     reader: Arc<dyn Reader>,
 }
@@ -98,6 +98,18 @@ pub(crate) struct FormationNames {
 impl FormationNames {
     pub(crate) fn new(services: &Services) -> Self {
         Self { reader: services.reader.clone() }
+    }
+
+    /// The stored outputs of a formation whose last deploy has succeeded. They are not for the caller to see.
+    pub(crate) async fn active_outputs(
+        &self,
+        project: &ProjectId,
+        name: &str,
+    ) -> Result<Option<Json>, ControlError> {
+        let mut formations = live_formations(&*self.reader, project).await?.into_iter();
+        let found = formations.find(|record| record.doc.name == name);
+        let active = found.filter(|record| record.doc.status == FormationStatus::Active);
+        Ok(active.map(|record| record.doc.outputs.unwrap_or_else(|| serde_json::json!({}))))
     }
 
     /// The name of a formation that the caller may read and whose name or id passes a test.

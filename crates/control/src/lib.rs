@@ -88,7 +88,8 @@ pub use deploy::history::Provenance;
 pub use deploy::rules::StoredRule;
 pub use deploy::{
     AffectedStacks, ChangeDetails, Decisions, DeniedAction, DriftChange, DriftFound, InnerChange, PlanChange,
-    PlanDiff, PropertyChange, REFUSAL_DIAGNOSTICS, RequestOptions, RequestSource, ResourceDrift, ShownAction,
+    PlanDiff, PropertyChange, REFUSAL_DIAGNOSTICS, RequestOptions, RequestSource, ResourceDrift, SavedAt,
+    ShownAction,
 };
 pub use environment::EnvironmentName;
 pub use error::{ControlError, Refusal};

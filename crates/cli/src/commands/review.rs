@@ -36,7 +36,9 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
         }
         args::Review::Approve(verdict) => decide(session, verdict, "approve").await?,
         args::Review::Reject(verdict) => decide(session, verdict, "reject").await?,
-        args::Review::Apply { review, simulate: true, .. } => return preview(session, review).await,
+        args::Review::Apply { review, simulate: true, decisions } => {
+            return preview(session, review, decisions).await;
+        }
         args::Review::Apply { review, decisions, .. } => return apply(session, review, decisions).await,
         args::Review::Require { stack, scope, .. } if stack.given().is_none() => {
             let found = get(session, REQUIREMENTS, &in_project(scope)).await?;
@@ -171,20 +173,14 @@ async fn demand_environment(session: &Session, id: &ReviewId, verb: &str) -> Res
     check_environment(&decode(&get(session, &path(id, ""), &[]).await?)?, verb)
 }
 
-/// `review apply --dry-run`. It exits as the apply would for the review's status.
-async fn preview(session: &Session, id: &ReviewId) -> Result<Exit, CommandError> {
+/// `review apply --dry-run`. It exits as the apply would.
+async fn preview(session: &Session, id: &ReviewId, decisions: &FormaDecisions) -> Result<Exit, CommandError> {
     let response = get(session, &path(id, ""), &[]).await?;
     let review: Review = decode(&response)?;
     check_environment(&review, "apply")?;
     show(&id.output, &response, false)?;
     let (exit, cause) = match review.status.as_str() {
-        "approved" => {
-            say(format_args!(
-                "review apply: the review is approved, and no operation has changed its stacks since. Your \
-                 permissions, the rules and the live objects are checked only without `--dry-run`"
-            ));
-            return Ok(Exit::Done);
-        }
+        "approved" => return check_approved(session, id, decisions).await,
         "pending" => (Exit::Unauthorised, format!("is not approved yet; {}", how_to_approve(&review))),
         "applied" => (Exit::Drifted, "was already applied".to_owned()),
         "outdated" => (Exit::Drifted, "is outdated; submit the plan again".to_owned()),
@@ -192,6 +188,45 @@ async fn preview(session: &Session, id: &ReviewId) -> Result<Exit, CommandError>
     };
     say(format_args!("review apply: would fail, because the review {cause}"));
     Ok(exit)
+}
+
+/// Has the server make the checks of an approved review's run.
+async fn check_approved(
+    session: &Session,
+    id: &ReviewId,
+    decisions: &FormaDecisions,
+) -> Result<Exit, CommandError> {
+    match post_apply(session, id, decisions, &[("simulate", "true")]).await {
+        Ok(_) => {
+            say(format_args!("review apply: the review is approved, and its plan can be applied"));
+            Ok(Exit::Done)
+        }
+        Err(CommandError::Refused { error, .. }) if error.body.known_meta().unknown_fields.is_some() => {
+            crate::ui::notice::warn(
+                "the review is approved, but the server is too old to check your permissions, the rules and the live \
+                 objects in a dry run",
+            );
+            Ok(Exit::Done)
+        }
+        // Not returned, because the review is the command's one document on stdout.
+        Err(failure) => {
+            error::print(&failure);
+            Ok(failure.exit())
+        }
+    }
+}
+
+async fn post_apply(
+    session: &Session,
+    id: &ReviewId,
+    decisions: &FormaDecisions,
+    flags: &[(&str, &str)],
+) -> Result<Value, CommandError> {
+    let outcomes = unknown_outcomes(&decisions.adopt, &decisions.discard, "LABEL=ID")?
+        .map(|outcomes| outcomes.to_string());
+    let mut query = flags.to_vec();
+    query.extend(outcomes.as_deref().map(|outcomes| ("unknown_outcomes", outcomes)));
+    send_request(session, HttpMethod::Post, &path(id, "/apply"), &query, None, &Arc::default()).await
 }
 
 fn show(output: &FormaOutput, response: &Value, all_properties: bool) -> Result<(), CommandError> {
@@ -217,11 +252,7 @@ async fn decide(session: &Session, verdict: &Verdict, verb: &str) -> Result<(), 
 
 async fn apply(session: &Session, id: &ReviewId, decisions: &FormaDecisions) -> Result<Exit, CommandError> {
     demand_environment(session, id, "apply").await?;
-    let outcomes =
-        unknown_outcomes(&decisions.adopt, &decisions.discard, "LABEL=ID")?.map(|it| it.to_string());
-    let query = Vec::from_iter(outcomes.as_deref().map(|outcomes| ("unknown_outcomes", outcomes)));
-    let path = path(id, "/apply");
-    let send = async || send_request(session, HttpMethod::Post, &path, &query, None, &Arc::default()).await;
+    let send = async || post_apply(session, id, decisions, &[]).await;
     let response = lock_wait::retry(session, lock_wait::NEVER, send).await?;
     let review: Review = decode(&response)?;
     let Some(operation) = &review.operation_id else {

@@ -158,20 +158,33 @@ pub(super) async fn resolve(session: &Session, command: &mut Static) -> Result<(
 /// Guards a `destroy --stack NAME` whose flag has set a property of the default forma.
 ///
 /// # Errors
-/// A stack or a formation has this name, and the forma would destroy other ones.
+/// A stack or a formation has this name, and the forma would not destroy it.
 pub(super) async fn check_property(
     session: &Session,
     name: &str,
     forma: &formwork_forma::Forma,
     project: Option<&str>,
 ) -> Result<(), CommandError> {
-    if forma.resources.iter().any(|it| *it.stack == *name) {
+    let is_formation = formation_name::id_of(session, name, project).await?.is_some();
+    let is_declared = forma.resources.iter().any(|it| *it.stack == *name);
+    if is_declared && !is_formation {
         return Ok(());
     }
-    let cause = "`--stack` sets the property `stack` of `main.pkl`, which declares other stacks";
-    if !exists(session, name, project).await?
-        && formation_name::id_of(session, name, project).await?.is_none()
-    {
+    let is_stack = exists(session, name, project).await?;
+    let cause = if is_declared {
+        "`--stack` sets the property `stack` of `main.pkl`, and does not select the formation of that name"
+    } else {
+        "`--stack` sets the property `stack` of `main.pkl`, which declares other stacks"
+    };
+    if is_declared && is_stack {
+        let program = hint::program();
+        let name = crate::ui::text::shell_word(name);
+        crate::ui::notice::warn(&format!(
+            "{cause}. To destroy that, run `{program} destroy TEMPLATE_FILE --stack {name}`"
+        ));
+        return Ok(());
+    }
+    if !is_stack && !is_formation {
         crate::ui::notice::warn(cause);
         return Ok(());
     }

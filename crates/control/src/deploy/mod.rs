@@ -53,7 +53,7 @@ pub(crate) use conventions::StackConventions;
 pub(crate) use describe::changes::StoredSettings;
 pub use describe::changes::{PlanChange, PlanDiff};
 pub use guards::step_permissions::DeniedAction;
-pub use options::{RequestOptions, RequestSource};
+pub use options::{RequestOptions, RequestSource, SavedAt};
 
 pub use describe::details::{ChangeDetails, InnerChange, PropertyChange, ShownAction};
 pub use describe::drift::{DriftChange, DriftFound, ResourceDrift};

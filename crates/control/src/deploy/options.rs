@@ -2,7 +2,8 @@
 
 use super::Decisions;
 use crate::{ControlError, EnvironmentName};
-use formwork_core_model::PlanHash;
+use formwork_core_model::{PlanHash, ProjectId, Timestamp};
+use formwork_store_core::Reader;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -33,6 +34,34 @@ pub struct RequestOptions {
     pub project_rules: Arc<BTreeMap<String, String>>,
     /// The review that the request applies. Naming one grants nothing: the approval guard checks it.
     pub review_id: Option<String>,
+    /// When the plan was made, if the request applies a saved one. The use case that opens the plan sets it.
+    pub saved_at: Option<SavedAt>,
+    /// Whether the request only asks if a saved plan or a review would run. It gets every check, and starts nothing.
+    pub dry_run: bool,
+}
+
+/// The point in a project's history at which a saved plan was made.
+#[derive(Clone, Copy, Debug)]
+pub enum SavedAt {
+    /// After the operation with this number, and before the next.
+    AfterOperation(u64),
+    /// At this time. Earlier releases saved only that.
+    Time(Timestamp),
+}
+
+impl SavedAt {
+    /// The number of a project's latest operation, or 0. Take it before planning, so that no operation falls between.
+    pub(crate) async fn latest_operation(
+        reader: &dyn Reader,
+        project: &ProjectId,
+    ) -> Result<u64, ControlError> {
+        Ok(reader.latest_operations(project, None, 1).await?.first().map_or(0, |(number, _)| *number))
+    }
+
+    /// The point of a plan that was saved with this operation's number, if any, and at this time.
+    pub(crate) fn of(after_operation: Option<u64>, created_at: Timestamp) -> Self {
+        after_operation.map_or(Self::Time(created_at), Self::AfterOperation)
+    }
 }
 
 impl RequestOptions {
@@ -43,6 +72,7 @@ impl RequestOptions {
             environment: self.environment.clone(),
             project_rules: Arc::clone(&self.project_rules),
             review_id: self.review_id.clone(),
+            dry_run: self.dry_run,
             ..Self::default()
         }
     }

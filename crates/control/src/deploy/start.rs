@@ -30,7 +30,7 @@ pub(crate) struct NewOperation {
 
 /// The result of running a plan.
 pub(crate) struct Started {
-    /// `None` if the plan changes nothing.
+    /// `None` if the plan changes nothing, or the request is a dry run.
     pub(crate) operation: Option<OperationId>,
     pub(crate) shown: ShownPlan,
 }
@@ -65,6 +65,10 @@ impl Starter {
         }
         let mut assessment = assessment.enforce(Intent::Run)?;
         let shown = ShownPlan::take(&prepared, &mut assessment, Intent::Run);
+        if request.options.dry_run {
+            assessment.demand_none_foreseen()?;
+            return Ok(Started { operation: None, shown });
+        }
         let facts = assessment.facts;
         if !prepared.needs_operation(self.conventions) {
             self.locator.record_places(&prepared, &facts.places).await?;

@@ -37,6 +37,10 @@ impl FormaStacks {
         for stack in forma.stacks.iter().filter(|_| request.mode == Mode::Reconcile) {
             let is_empty = forma.resources.iter().all(|resource| resource.stack != stack.label);
             let Some(known) = known.iter().find(|it| is_empty && it.label == *stack.label) else { continue };
+            // The plan empties such a stack, apart from what `--exclude` leaves out.
+            if known.doc().is_some_and(|doc| request.origin().has_declared_resources(doc)) {
+                continue;
+            }
             let count = untouched(&self.reader.rows(&known.id).await?, plan).len();
             if count == 0 {
                 continue;
@@ -199,7 +203,7 @@ fn names(rows: &[&Row]) -> String {
 }
 
 /// The shell command that deletes all resources of exactly one stack.
-fn destroy_command(label: &str, project: Option<&ProjectId>) -> String {
+pub(super) fn destroy_command(label: &str, project: Option<&ProjectId>) -> String {
     let query = if label.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter)) {
         format!("stack:{label}")
     } else {

@@ -12,6 +12,7 @@ pub(crate) mod cascade;
 mod destroy;
 mod drift;
 pub(crate) mod effects;
+mod emptying;
 mod exclusion;
 pub(crate) mod expiry;
 mod failed_outputs;
@@ -47,6 +48,7 @@ pub(crate) mod start;
 pub(crate) mod state;
 pub(crate) mod state_move;
 mod targets;
+pub(crate) mod unconfirmed_outputs;
 pub(crate) mod unmanaged;
 mod validate;
 
@@ -67,7 +69,7 @@ use formwork_core_model::InstanceKey;
 use formwork_engine::{Clock, Registry};
 use formwork_forma_model::Schemas;
 use formwork_identity::Authenticator;
-use formwork_store_core::Reader;
+use formwork_store_core::{Reader, Store};
 use std::sync::Arc;
 
 /// Reads the stored side of formae: stacks, rows, policies, outputs and discovered resources.
@@ -121,6 +123,8 @@ impl FormaPlanner {
 pub struct Formae {
     projects: Arc<ProjectRecords>,
     authoriser: Arc<Authoriser>,
+    formation_names: FormationNames,
+    store: Arc<dyn Store>,
     stacks: Arc<FormaStacks>,
     planner: Arc<FormaPlanner>,
     reader: Arc<dyn Reader>,
@@ -142,6 +146,8 @@ impl Formae {
         Self {
             projects: projects.clone(),
             authoriser: authoriser.clone(),
+            formation_names: FormationNames::new(services),
+            store: services.store.clone(),
             stacks: stacks.clone(),
             planner: planner.clone(),
             reader: services.reader.clone(),

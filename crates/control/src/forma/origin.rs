@@ -1,15 +1,19 @@
 //! Which project of formae, and which file, a stack was applied from.
 //!
-//! "Project" here is a directory of formae with an id, not the tenant that [`ProjectId`](formwork_core_model::ProjectId) names.
+//! "Project" here is a directory of formae with an id, not the tenant that [`ProjectId`] names.
 
-use super::FormaStacks;
 use super::cascade::CascadedChange;
 use super::plan::stack_labels;
+use super::policies::rewrite;
 use super::stacks::{NamedStack, StackDoc};
+use super::{FormaStacks, Formae};
 
 use crate::{ApplyForma, ControlError, EnvironmentName, RequestOptions, RequestSource};
-use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Mode, Path, Plan, WireCode};
+use formwork_core_model::{
+    Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Mode, Path, Plan, ProjectId, WireCode,
+};
 use formwork_forma_model::Forma;
+use formwork_store_core::DomainTx;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -200,10 +204,26 @@ impl Origin {
 
     /// Whether a stack was last applied from this file. Without a project, the path is absolute and decides alone.
     pub(super) fn has_applied(&self, stack: &StackDoc) -> bool {
+        self.is_from(stack.source_file.as_deref(), stack)
+    }
+
+    /// Whether a stack's resources were last declared by this file.
+    pub(super) fn has_declared_resources(&self, stack: &StackDoc) -> bool {
+        self.is_from(stack.resources_file.as_deref(), stack)
+    }
+
+    fn is_from(&self, file: Option<&str>, stack: &StackDoc) -> bool {
         self.file.is_some()
-            && self.file == stack.source_file
+            && self.file.as_deref() == file
             && self.other_environment(stack).is_none()
             && (self.project.is_none() || self.project == stack.source_project)
+    }
+
+    /// Whether a stack was last applied from the same project and environment, but from another file.
+    fn is_other_file(&self, stack: &StackDoc) -> bool {
+        self.project == stack.source_project
+            && self.other_environment(stack).is_none()
+            && self.file.as_ref().zip(stack.source_file.as_ref()).is_some_and(|(own, other)| own != other)
     }
 
     /// Records this origin on a stack that it reconciles. A project without an id leaves the owner as it is, unless it
@@ -265,6 +285,41 @@ impl FormaStacks {
         request
             .origin()
             .check_reached(&NamedStack::docs(&self.stacks_labelled(&plan.project, &labels).await?))
+    }
+}
+
+impl Formae {
+    /// Records the file of a reconcile on the stacks that it has found as declared. That is no change, so it needs no
+    /// operation.
+    pub(super) async fn record_file(
+        &self,
+        project: &ProjectId,
+        request: &ApplyForma,
+    ) -> Result<(), ControlError> {
+        let forma = &request.forma;
+        if request.mode != Mode::Reconcile
+            || !forma.selection.only.is_empty()
+            || !forma.selection.exclude.is_empty()
+        {
+            return Ok(());
+        }
+        let origin = request.origin();
+        let labels = forma.resources.iter().map(|resource| resource.stack.to_string()).collect();
+        for stack in self.stacks.stacks_labelled(project, &labels).await? {
+            let Some(mut record) = stack.record.filter(|record| origin.is_other_file(&record.doc)) else {
+                continue;
+            };
+            record.doc.source_file.clone_from(&origin.file);
+            record.doc.resources_file.clone_from(&origin.file);
+            record.doc.source_inputs = self.stacks.inputs_digest(forma);
+            let change = rewrite(&*self.reader, project, &record).await?;
+            let job = Box::new(move |tx: &mut dyn DomainTx| tx.update(change).map(|_| Json::Null));
+            // The apply has succeeded. If an operation came between, the next apply records the file.
+            if let Err(error) = self.store.domain(None, None, job).await {
+                tracing::debug!(%error, "the file of a stack was not recorded");
+            }
+        }
+        Ok(())
     }
 }
 

@@ -229,6 +229,7 @@ impl FormaPlanner {
             &NamedStack::docs(&stacks),
             Some(&request.forma),
         )?);
+        self.stacks.add_emptied(request, &stacks, &mut desired).await?;
         ReapedTargets::among(&targets).demand_declared(&request.forma)?;
         self.demand_versions(&request.forma, &targets).await?;
         let replacements = self.replacements(&request.forma, &targets)?;

@@ -9,10 +9,10 @@ use super::origin::{Origin, Owners};
 use super::saved_destroy::SavedDestroy;
 use super::stacks::NamedStack;
 use super::start::{labels_of, show_or_start};
-use crate::access::stacks::APPLY;
+use crate::access::stacks::{APPLY, DESTROY};
 use crate::deploy::history::Notes;
 use crate::deploy::{
-    Arrivals, AssessRequest, Effects, FrontEndWarnings, Intent, PreparedPlan, Preview, Purpose,
+    Arrivals, AssessRequest, Effects, FrontEndWarnings, Intent, PreparedPlan, Preview, Purpose, SavedAt,
     StoredSettings,
 };
 use crate::{AppliedForma, ApplyForma, ControlError, DestroyForma, PlannedForma, Principal, RequestOptions};
@@ -96,7 +96,10 @@ struct SealedPart {
     effects: Effects,
     #[serde(default)]
     notes: Notes,
-    /// The request of a destroy, which needs none of the other members.
+    /// The number of the project's latest operation when planning began.
+    #[serde(default)]
+    after_operation: Option<u64>,
+    /// The request of a destroy, which needs no other member but `after_operation`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     destroy: Option<SavedDestroy>,
 }
@@ -131,6 +134,7 @@ impl Formae {
     ) -> Result<(PlannedForma, String), ControlError> {
         let project = crate::access::project_of(p, request.project_id.as_ref())?;
         let p = &self.planner.clear(p, &project, Purpose::Plan, &request.forma).await?;
+        let after_operation = Some(SavedAt::latest_operation(&*self.reader, &project).await?);
         let Preview { shown, prepared, places } =
             self.assess_forma(p, &project, request, intent).await?.preview()?;
         let stacks = self.stacks.stacks_labelled(&project, &labels_of(&prepared.plan)).await?;
@@ -161,6 +165,7 @@ impl Formae {
             partial_texts: prepared.partial_texts,
             effects: p.effects(),
             notes: prepared.notes,
+            after_operation,
             destroy: None,
         };
         let text = self.seal_parts(public, &prepared.secrets, &rest)?;
@@ -177,6 +182,8 @@ impl Formae {
         request: DestroyForma,
     ) -> BoxFuture<'a, Result<(PlannedForma, String), ControlError>> {
         Box::pin(async move {
+            let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
+            let after_operation = Some(SavedAt::latest_operation(&*self.reader, &project).await?);
             let planned = self.destroy_once(p, &request, Intent::Save).await?.planned;
             let public = PublicPart {
                 formwork_plan: FORMAT_OF_DESTROY,
@@ -190,7 +197,7 @@ impl Formae {
                 plan: Plan::clone(&planned.plan),
             };
             let destroy = Some(SavedDestroy::of(request));
-            let rest = SealedPart { destroy, ..SealedPart::default() };
+            let rest = SealedPart { after_operation, destroy, ..SealedPart::default() };
             Ok((planned, self.seal_parts(public, &SecretSlots::new(), &rest)?))
         })
     }
@@ -233,7 +240,11 @@ impl Formae {
                     format!("The plan belongs to the project '{}', not to '{named}'.", public.project_id);
                 return Err(ControlError::validation(message));
             }
-            let options = request.options.for_saved_plan();
+            let options = RequestOptions {
+                saved_at: Some(SavedAt::of(rest.after_operation, public.created_at)),
+                dry_run: request.simulate || request.options.dry_run,
+                ..request.options.for_saved_plan()
+            };
             if let Some(saved) = rest.destroy {
                 let options = RequestOptions { plan_hash: Some(public.plan_hash), ..options };
                 let destroy =
@@ -265,6 +276,7 @@ impl Formae {
                 rows.extend(self.reader.rows(stack).await?);
             }
             demand_rows_unchanged(&public.plan, &rest.used, &rows)?;
+            self.demand_lookups_unchanged(&public.plan, &public.lookups).await?;
             let prepared = PreparedPlan {
                 secrets,
                 observed: rest.observed.into_iter().map(|seen| (seen.row().clone(), seen)).collect(),

@@ -9,7 +9,9 @@ use crate::query::Query;
 use crate::{ApplyForma, ControlError};
 use formwork_core_model::{Json, Plan, ProjectId, sha256_hex};
 use formwork_forma_model::Forma;
-use formwork_store_core::{Link, NewObject, ObjectChange, ObjectWrite, Record, UniqueKey};
+use formwork_store_core::{
+    Link, NewObject, ObjectChange, ObjectWrite, Reader, Record, StoreError, UniqueKey,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -156,6 +158,22 @@ fn link_to_policies(write: &mut ObjectWrite, project: &ProjectId, shared: &BTree
     links.extend(
         labels.filter(|label| shared.contains_key(*label)).map(|label| Link::needs(&id_of(project, label))),
     );
+}
+
+/// The change that stores a stack's record as it is in memory, and keeps its links to named policies.
+pub(super) async fn rewrite(
+    reader: &dyn Reader,
+    project: &ProjectId,
+    record: &StackRecord,
+) -> Result<ObjectChange, StoreError> {
+    let mut change = record.doc.change(&record.original);
+    let ids: Vec<String> = record.doc.shared_policies().map(|label| id_of(project, label)).collect();
+    for id in ids {
+        if reader.object(&id).await?.is_some() {
+            change.links.push(Link::needs(&id));
+        }
+    }
+    Ok(change)
 }
 
 /// The link that lists a project's policies.

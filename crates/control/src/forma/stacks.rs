@@ -59,6 +59,9 @@ pub(crate) struct StackDoc {
     /// The keyed digest of the variables of that reconcile.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) source_inputs: Option<Digest>,
+    /// The forma of the last such reconcile that declared resources for it. Another may hold only its policies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) resources_file: Option<String>,
     /// The stack that it was before its last rename.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) renamed_from: Option<FormerStack>,
@@ -67,6 +70,9 @@ pub(crate) struct StackDoc {
     pub(crate) safeguards: Safeguards,
     #[serde(default, skip_serializing_if = "super::outputs::OutputDeclarations::is_empty")]
     pub(crate) outputs: super::outputs::OutputDeclarations,
+    /// The names of the outputs that were added or changed by an apply which has not succeeded.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) unconfirmed_outputs: BTreeSet<String>,
     /// The lookups of the last reconcile that changed it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) lookups: Vec<formwork_forma_model::Lookup>,
@@ -103,6 +109,8 @@ impl StackDoc {
             source_environment: before.source_environment,
             source_file: before.source_file,
             source_inputs: before.source_inputs,
+            resources_file: before.resources_file,
+            unconfirmed_outputs: before.unconfirmed_outputs,
             renamed_from: before.renamed_from,
             lookups: before.lookups,
             safeguards: match mode {
@@ -315,10 +323,12 @@ impl FormaStacks {
             let declared = forma.stacks.iter().find(|stack| *stack.label == **label);
             let before = stack.doc().or(inherited.as_ref()).cloned();
             let mut after = StackDoc::declared(label, declared, mode, before.as_ref());
-            after.outputs.extend(super::outputs::declared(forma, label));
+            let declared_outputs = super::outputs::declared(forma, label);
+            after.outputs.extend(declared_outputs.clone());
             after.outputs.extend(self.sealed_outputs(forma, (label, id), before.as_ref()));
-            let before = before.unwrap_or_default();
+            let mut before = before.unwrap_or_default();
             super::outputs::demand_none_lost(forma, label, [&before.outputs, &after.outputs])?;
+            super::unconfirmed_outputs::mark(&declared_outputs, &mut before, &mut after);
             let place = |member: &str| forma.source_map.place(&declared?.path.key(member));
             // A new origin alone is not a change, so a forma that matches its stack has an empty plan from anywhere.
             let records_origin = mode == Mode::Reconcile
@@ -330,11 +340,18 @@ impl FormaStacks {
                 request.origin().record(&mut after);
                 after.source_inputs = self.inputs_digest(forma);
                 after.lookups = super::lookups::kept(forma);
+                if forma.resources.iter().any(|resource| *resource.stack == **label) {
+                    after.resources_file.clone_from(&after.source_file);
+                } else if request.origin().takes_over(&before) {
+                    // The same path in the new owner's project is another file.
+                    after.resources_file = None;
+                }
             }
             after.source_environment = request.origin().environment_after(mode, &before);
             let changes = SettingChange::of_stack(&before, &after, shared, place);
-            let is_same_origin =
-                before.source_file == after.source_file && before.source_inputs == after.source_inputs;
+            let is_same_origin = before.source_file == after.source_file
+                && before.source_inputs == after.source_inputs
+                && before.resources_file == after.resources_file;
             if record.is_some() && changes.is_empty() && is_same_origin && before.lookups == after.lookups {
                 continue;
             }

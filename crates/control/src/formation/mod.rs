@@ -4,6 +4,7 @@ mod checks;
 mod deploy;
 mod destroy;
 mod discover;
+mod dropped_properties;
 mod environment;
 mod former_ids;
 mod graph;

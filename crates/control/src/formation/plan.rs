@@ -11,7 +11,7 @@ use crate::access::stacks::FORMATION_SRN_TYPE;
 use crate::deploy::kept_safeguards::keep_safeguards;
 use crate::deploy::{
     AssessRequest, Clearance, DeniedAction, Effect, Intent, PlanChange, PreparedPlan, Preview, Purpose,
-    ShownPlan,
+    SavedAt, ShownPlan,
 };
 use crate::input::supplied;
 use crate::{ControlError, Parameters, Principal, RequestOptions, TemplateInput, access};
@@ -218,6 +218,8 @@ impl Formations {
             claim(&record.doc, options)?;
         }
         self.projects.demand_project(&project).await?;
+        let after_operation =
+            if is_saved { SavedAt::latest_operation(&*self.reader, &project).await? } else { 0 };
         let template_source = TemplateSource::of(request.template.as_ref(), request.revision);
         let input =
             self.formation_records.template_of(request.template, request.revision, existing.as_ref()).await?;
@@ -262,6 +264,7 @@ impl Formations {
                 environment: options.environment.clone(),
                 places: places.arrivals(),
                 notes: prepared.notes.saved(p),
+                after_operation,
             };
             self.store_plan(kept).await?;
         }
@@ -361,6 +364,11 @@ impl Formations {
             .await?;
         let kind = if plan_input.existing.is_some() { OperationKind::Update } else { OperationKind::Create };
         let missing = missing_parameters(&checked.template, plan_input.supplied);
+        let incomplete = !plan_input.strict && !missing.is_empty();
+        // A property whose parameter has no value yet is left out, but still declared.
+        if !incomplete {
+            super::dropped_properties::mark_for_removal(&mut desired, &rows, &self.catalog);
+        }
         let request = PlanRequest {
             kind,
             desired: &desired,
@@ -373,7 +381,7 @@ impl Formations {
             catalog: &*self.catalog,
             hints: self.catalog.hints(),
             key: &self.key,
-            incomplete: !plan_input.strict && !missing.is_empty(),
+            incomplete,
         };
         // A provider would reject a declaration whose values are left out.
         let planning = if request.incomplete {

@@ -1,6 +1,5 @@
 //! Saved plans, which are shown without their source and applied by their hash.
 
-use super::Formations;
 use super::checks::DeployChecks;
 use super::deploy::Deploy;
 use super::environment::{check_planned_for, claim};
@@ -8,9 +7,10 @@ use super::plan::{PLACEHOLDER_ID, rebind};
 use super::record::{
     FormationDoc, FormationRecord, FormationStatus, PendingDeploy, open_template, seal_template,
 };
+use super::{Formations, ObservePolicy};
 use crate::access::authorise::Permit;
 use crate::deploy::history::Notes;
-use crate::deploy::{Arrivals, AssessRequest, Intent, PreparedPlan, Purpose};
+use crate::deploy::{Arrivals, AssessRequest, Intent, PreparedPlan, Purpose, SavedAt};
 use crate::input::check_name;
 use crate::{ControlError, EnvironmentName, Principal, RequestOptions, access, ids};
 use formwork_core_model::{
@@ -60,6 +60,9 @@ struct ApplyInputs {
     base_environment: Option<EnvironmentName>,
     #[serde(default)]
     notes: Notes,
+    /// The number of the project's latest operation when planning began.
+    #[serde(default)]
+    after_operation: Option<u64>,
 }
 
 /// Inputs for saving a plan.
@@ -72,12 +75,14 @@ pub(crate) struct SavePlan<'a> {
     pub(super) environment: Option<EnvironmentName>,
     pub(super) places: Arrivals,
     pub(super) notes: Notes,
+    pub(super) after_operation: u64,
 }
 
 impl Formations {
     /// Saves a plan.
     pub(crate) async fn store_plan(&self, kept: SavePlan<'_>) -> Result<(), ControlError> {
-        let SavePlan { hash, secrets, plan, existing, template, environment, places, notes } = kept;
+        let SavePlan { hash, secrets, plan, existing, template, environment, places, notes, after_operation } =
+            kept;
         let owner = existing.map_or_else(|| StackId::from(PLACEHOLDER_ID), |record| record.id.clone());
         let request = ApplyInputs {
             formation: existing.map(|record| record.id.clone()),
@@ -86,6 +91,7 @@ impl Formations {
             resolved_parameters: notes.resolved_parameters.clone(),
             places,
             notes,
+            after_operation: Some(after_operation),
             environment,
             base_environment: existing.and_then(|record| record.doc.environment.clone()),
         };
@@ -111,7 +117,7 @@ impl Formations {
         Ok((saved, request))
     }
 
-    /// A saved plan.
+    /// A saved plan. With `observe`, its refusals include the objects that have changed since it was made.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
@@ -119,13 +125,14 @@ impl Formations {
         &'a self,
         p: &'a Principal,
         hash: PlanHash,
+        observe: ObservePolicy,
     ) -> BoxFuture<'a, Result<SavedPlanView, ControlError>> {
         Box::pin(async move {
             let (saved, request) = self.saved(p, hash).await?;
             if !access::may(p, &Self::planning(&saved.project, request.formation.as_ref())) {
                 return Err(ControlError::not_found("Plan", &hash.to_string()));
             }
-            let refusals = self.refusals_of_saved(p, &saved, &request).await?;
+            let refusals = self.refusals_of_saved(p, &saved, &request, observe).await?;
             Ok(SavedPlanView {
                 refusals,
                 hash,
@@ -136,31 +143,31 @@ impl Formations {
         })
     }
 
-    /// The errors that applying a saved plan would end with, as far as the state shows them.
+    /// The errors that applying a saved plan would end with.
     async fn refusals_of_saved(
         &self,
         p: &Principal,
         saved: &SavedPlan,
         request: &ApplyInputs,
+        observe: ObservePolicy,
     ) -> Result<Vec<Failure>, ControlError> {
         let plan = &saved.plan;
         let Some(stack) = &request.formation else { return Ok(Vec::new()) };
         let rows = self.reader.rows(stack).await?;
-        let unchanged = async {
+        let refusals = async {
             self.unchanged_formation(p, stack, request).await?;
-            let state =
-                |row: &Row| RowState { id: row.id.clone(), label: row.label.clone(), revision: row.revision };
-            let moved = plan.first_moved(|_| Ok::<_, ControlError>(rows.iter().map(state).collect()))?;
-            moved.map_or(Ok(()), |step| Err(ControlError::moved(step, plan)))
+            demand_rows_unchanged(plan, &rows)?;
+            let clearance = &self.clear(p, &saved.project, Purpose::Plan, Some(stack)).await?;
+            let options = &RequestOptions {
+                saved_at: Some(SavedAt::of(request.after_operation, saved.created_at)),
+                dry_run: matches!(observe, ObservePolicy::Live),
+                ..RequestOptions::default()
+            };
+            let prepared = PreparedPlan::new(Arc::clone(plan), saved.hash, rows);
+            let request = AssessRequest { clearance, options, intent: Intent::Preview };
+            self.pipeline.assessor.refusals_from_state(&prepared, request).await
         };
-        match unchanged.await {
-            Ok(()) => {
-                let clearance = &self.clear(p, &saved.project, Purpose::Plan, Some(stack)).await?;
-                let prepared = PreparedPlan::new(Arc::clone(plan), saved.hash, rows);
-                let request =
-                    AssessRequest { clearance, options: &RequestOptions::default(), intent: Intent::Preview };
-                self.pipeline.assessor.refusals_from_state(&prepared, request).await
-            }
+        match refusals.await {
             Err(error)
                 if matches!(
                     error.code,
@@ -169,7 +176,7 @@ impl Formations {
             {
                 Ok(vec![error.into()])
             }
-            Err(error) => Err(error),
+            refusals => refusals,
         }
     }
 
@@ -255,11 +262,13 @@ impl Formations {
             let known_places = request.places.clone().into();
             let new_name = if request.formation.is_none() { name } else { None };
             let notes = request.notes.clone();
+            let saved_at = Some(SavedAt::of(request.after_operation, saved.created_at));
             let onto = match request.formation.clone() {
                 Some(id) => self.onto_existing(&p, id, request, &operation).await?,
                 None => self.onto_new(&saved, request, name, &operation, &mut plan)?,
             };
             let Destination { stack, rows, record } = onto;
+            demand_rows_unchanged(&plan, &rows)?;
             let p = &p.with_formation_permit(permit, stack.as_str());
             let prepared = PreparedPlan {
                 secrets,
@@ -270,7 +279,8 @@ impl Formations {
             };
             let checks = DeployChecks { formations: self, new_name };
             let deploy = Deploy { formation: stack, operation };
-            self.start_formation(p, prepared, &options.for_saved_plan(), &checks, deploy).await
+            let options = RequestOptions { saved_at, ..options.for_saved_plan() };
+            self.start_formation(p, prepared, &options, &checks, deploy).await
         })
     }
 
@@ -374,6 +384,13 @@ struct Destination {
     stack: StackId,
     rows: Vec<Row>,
     record: ObjectWrite,
+}
+
+/// Rejects a plan if one of its formation's rows has changed since planning.
+fn demand_rows_unchanged(plan: &Plan, rows: &[Row]) -> Result<(), ControlError> {
+    let state = |row: &Row| RowState { id: row.id.clone(), label: row.label.clone(), revision: row.revision };
+    let moved = plan.first_moved(|_| Ok::<_, ControlError>(rows.iter().map(state).collect()))?;
+    moved.map_or(Ok(()), |step| Err(ControlError::moved(step, plan)))
 }
 
 fn aad(hash: PlanHash, slot: &SlotId) -> Vec<u8> {

@@ -8,14 +8,11 @@ use crate::forma::lookups::{LookUp, WantedOutputs, failed, too_early};
 use crate::forma::{FormaPlanner, FormaStacks};
 use crate::formation::{FormationStatus, FormationViews};
 use crate::{ControlError, Principal};
-use formwork_core_model::{Json, ProjectId, Stored};
+use formwork_core_model::ProjectId;
 use formwork_forma_model::{Lookup, LookupKind};
 use formwork_iam::Srn;
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
-
-/// A formation stores this in place of a secret output. A forma must not take it for the value.
-const MASK: &str = "***";
 
 /// Reads data sources, and the outputs of stacks and formations, without their secrets.
 pub struct Lookups {
@@ -115,13 +112,6 @@ impl Lookups {
             let why = "its last deploy has not succeeded, so they may be incomplete";
             return Err(failed(&wanted.asked, why, "wait for the deploy, or repeat it"));
         }
-        let Json::Object(outputs) = formation.outputs.unwrap_or_else(|| serde_json::json!({})) else {
-            return Err(failed(&wanted.asked, "they are not an object", "deploy the formation again"));
-        };
-        let outputs = outputs.into_iter().filter(|(name, _)| wanted.has(name));
-        let answer =
-            |value: Json| if value == MASK { self.stacks.withheld_output() } else { Stored::Plain(value) };
-        let outputs = outputs.map(|(name, value)| (name.into(), answer(value))).collect();
-        wanted.answered(&Stored::object(outputs), Vec::new())
+        self.stacks.formation_outputs(wanted, formation.outputs.unwrap_or_else(|| serde_json::json!({})))
     }
 }

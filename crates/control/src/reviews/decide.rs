@@ -124,7 +124,8 @@ impl Reviews {
         self.get(p, &record.id).await
     }
 
-    /// Starts the plan of an approved review. That needs the permissions of its command.
+    /// Starts the plan of an approved review. That needs the permissions of its command. A dry run makes the same
+    /// checks, and leaves the review as it is.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`; `APPROVAL_REQUIRED` if it is pending; `PLAN_OUTDATED` if it is applied or outdated; and
@@ -139,6 +140,7 @@ impl Reviews {
             let record = self.record(p, id).await?;
             record.demand_approved()?;
             let options = RequestOptions { review_id: Some(id.to_owned()), ..options.for_saved_plan() };
+            let is_dry_run = options.dry_run;
             let started = match self.request_of(id).await {
                 Ok(request) => self.run(p, &record, request, options).await,
                 Err(error) => Err(error),
@@ -147,7 +149,7 @@ impl Reviews {
             // Another request may have applied it, which explains any error of this one.
             let mut record = self.record(p, id).await?;
             record.demand_approved()?;
-            if !matches!(error.code, WireCode::PlanOutdated | WireCode::SecretNotDecryptable) {
+            if is_dry_run || !matches!(error.code, WireCode::PlanOutdated | WireCode::SecretNotDecryptable) {
                 return Err(error);
             }
             (record.doc.status, record.doc.reason) = (ReviewStatus::Outdated, Some(error.message));

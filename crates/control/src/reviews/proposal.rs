@@ -256,7 +256,9 @@ impl Reviews {
             Request::DeleteFormation { id, take_over, environment } => {
                 self.formations.delete(p, &id, &RequestOptions { take_over, environment, ..options }).await?;
             }
-            Request::Lift { stack, from, to } => self.lift(p, record.clone(), &stack, (from, to)).await?,
+            Request::Lift { stack, from, to } => {
+                self.lift(p, record.clone(), &stack, (from, to), options.dry_run).await?
+            }
         }
         Ok(())
     }

@@ -111,6 +111,7 @@ impl Reviews {
         mut record: ReviewRecord,
         stack: &str,
         (from, to): (Requirement, Option<Requirement>),
+        dry_run: bool,
     ) -> Result<(), ControlError> {
         let may_approve = access::may(p, &stack_request(APPROVE, &record.project, stack));
         let action = if may_approve { APPROVE } else { APPLY };
@@ -119,6 +120,9 @@ impl Reviews {
         if required.stacks.remove(stack) != Some(from) || !record.doc.satisfies(stack, from) {
             let message = "The requirement has changed since it was submitted. Submit it again.";
             return Err(ControlError::new(WireCode::PlanOutdated, message));
+        }
+        if dry_run {
+            return Ok(());
         }
         required.stacks.extend(to.map(|to| (stack.to_owned(), to)));
         record.doc.status = ReviewStatus::Applied;

@@ -3,7 +3,7 @@
 use super::formae::SOURCE_ENVIRONMENT;
 use super::formations::{WAIT, deployed};
 use super::{Answer, Id, Reading, detached, json};
-use crate::endpoint::Endpoint;
+use crate::endpoint::{Endpoint, Parameter};
 use crate::failure::ApiFailure;
 use crate::guard::Caller;
 use crate::openapi::reference;
@@ -13,16 +13,24 @@ use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::routing::{get, post};
 use formwork_api::ApplyPlan;
-use formwork_control::Gate;
+use formwork_control::{Gate, ObservePolicy};
 use formwork_core_model::{PlanHash, WireCode};
+
+const OBSERVE: Parameter = Parameter {
+    name: "observe",
+    kind: "boolean",
+    doc: "Whether to read the objects that the plan changes, and list those that have changed as refusals.",
+};
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         Endpoint::new(Method::GET, "/plans/{plan_hash}", "getPlan", "Get a saved plan", get(show))
             .tag("formations")
             .permission("formations:PlanFormation")
+            .query([OBSERVE])
             .answers(200, reference("SavedPlan"))
-            .refuses(&[401, 404]),
+            .refuses(&[400, 401, 404])
+            .patient(),
         Endpoint::new(
             Method::POST,
             "/plans/{plan_hash}/apply",
@@ -46,11 +54,10 @@ fn hash(text: &str) -> Result<PlanHash, ApiFailure> {
     text.parse().map_err(|_| ApiFailure::new(WireCode::ResourceNotFound, format!("Plan '{text}' not found.")))
 }
 
-async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
-    json(
-        StatusCode::OK,
-        &crate::plan_views::saved(&app.control.formations().saved_plan(&principal, hash(&id)?).await?),
-    )
+async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> Answer {
+    let observe = if query.flag(OBSERVE.name, false)? { ObservePolicy::Live } else { ObservePolicy::Off };
+    let saved = app.control.formations().saved_plan(&principal, hash(&id)?, observe).await?;
+    json(StatusCode::OK, &crate::plan_views::saved(&saved))
 }
 
 async fn apply(

@@ -26,6 +26,12 @@ const STATUS: Parameter = Parameter {
 const STACK: Parameter =
     Parameter { name: "stack", kind: "string", doc: "Only those that affect this stack or formation." };
 
+const SIMULATE: Parameter = Parameter {
+    name: "simulate",
+    kind: "boolean",
+    doc: "Whether to start nothing, and only answer with 200 or with the error that the run would have.",
+};
+
 const APPROVE: &str = "stacks:ApprovePlan";
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
@@ -78,7 +84,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             post(apply),
         )
         .permission("stacks:ApplyStack")
-        .query([UNKNOWN_OUTCOMES])
+        .query([UNKNOWN_OUTCOMES, SIMULATE])
+        .answers(200, reference("Review"))
         .answers(202, reference("Review"))
         .refuses(&[400, 401, 403, 404, 409])
         .patient(),
@@ -193,10 +200,11 @@ async fn reject(State(app): State<App>, Caller(principal): Caller, Id(id): Id, r
 }
 
 async fn apply(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> Answer {
-    let options = request_options::of_query(&query)?;
+    let dry_run = query.flag(SIMULATE.name, false)?;
+    let options = control::RequestOptions { dry_run, ..request_options::of_query(&query)? };
     let control = app.control.clone();
     let review = detached(async move { control.reviews().apply(&principal, &id, &options).await }).await?;
-    answer(&app, StatusCode::ACCEPTED, review)
+    answer(&app, if dry_run { StatusCode::OK } else { StatusCode::ACCEPTED }, review)
 }
 
 async fn required(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {

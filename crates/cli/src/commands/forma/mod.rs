@@ -241,6 +241,8 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
             };
             work.show_outdated(&request, shown.body.unwrap_or_default(), &error.body)
         }
+        // A plan that drift has outdated is shown too.
+        (Ok(Exit::Drifted), Some(_)) if arguments.simulate => Ok(Exit::Done),
         (outcome, _) => outcome,
     }
 }

@@ -34,6 +34,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 const NO_WAIT: (&str, &str) = ("wait", "false");
+const OBSERVE: (&str, &str) = ("observe", "true");
 
 /// A change to a formation.
 pub(super) struct FormationChange {
@@ -267,7 +268,17 @@ impl FormationChange {
             }
             Action::ApplySaved(saved) => {
                 // Only the server that stores the plan can apply it. Check that before asking for confirmation.
-                let stored = send_request(session, HttpMethod::Get, &saved.path(), &[], None, drawn).await?;
+                let path = saved.path();
+                let stored =
+                    match send_request(session, HttpMethod::Get, &path, &[OBSERVE], None, drawn).await {
+                        // An older server cannot read the plan's objects.
+                        Err(CommandError::Refused { error, .. })
+                            if error.body.known_meta().unknown_fields.is_some() =>
+                        {
+                            send_request(session, HttpMethod::Get, &path, &[], None, drawn).await?
+                        }
+                        stored => stored?,
+                    };
                 let mut answer = saved.answer.clone();
                 if let Some(refusals) = stored.get("refusals") {
                     answer["plan"]["refusals"] = refusals.clone();

@@ -87,6 +87,7 @@ fn a_plan_is_approved_by_another_person_and_applied_once() {
     team.by(bob, &format!("review approve {rival}")).ok();
     golden("review", &team.by(bob, &format!("review show {id}")).ok());
     team.refuses(plan_key, &apply, 5, "stacks:ApplyStack");
+    team.refuses(plan_key, &preview, 5, "stacks:ApplyStack");
     assert!(team.by(ada, &preview).ok().stdout.contains("two"));
     assert_eq!(content(home, "a").as_deref(), Some("one"));
     team.by(ada, &apply).ok();

@@ -67,6 +67,7 @@ mod round_trips;
 mod rules;
 mod safeguards;
 mod secrets;
+mod sent_values;
 mod shown_values;
 mod stopped;
 mod storm;

@@ -128,6 +128,8 @@ fn a_plan_that_rests_on_what_changed_is_refused() {
     home.write("main.pkl", forma(&bucket("one", "size = 4")));
     plan(&home, &[]).ok();
     cloud.edit(&id, |properties| drop(properties.insert("size".into(), json!(7))));
+    let foreseen = home.run(&["apply", "--plan", "the.plan", "--dry-run"]).exits(3).stderr;
+    assert!(foreseen.contains("`one` was changed (") && foreseen.contains("`size`"), "{foreseen}");
     carry_out(&home).exits(3);
     plan(&home, &[]).exits(3);
     assert_eq!(cloud.snapshot().objects[&id].properties["size"], json!(7));

@@ -155,6 +155,12 @@ impl Assessment {
         }
     }
 
+    /// Fails with the first failure that the engine is foreseen to run into.
+    pub(in crate::deploy) fn demand_none_foreseen(self) -> Result<(), ControlError> {
+        let first = self.refusals.into_iter().find(|refusal| refusal.kind == RefusalKind::Foreseen);
+        first.map_or(Ok(()), |refusal| Err(refusal.error))
+    }
+
     /// The warnings that the answer to a request with this intent has.
     pub(in crate::deploy) fn warnings(&self, intent: Intent) -> impl Iterator<Item = &Diagnostic> {
         let is_shown = move |warning: &&PlanWarning| intent != Intent::Run || !warning.is_about_start;

@@ -5,6 +5,7 @@
 
 pub(super) mod assessment;
 pub(super) mod attempts;
+mod coverage;
 pub(super) mod decisions;
 mod lossy;
 pub(super) mod overwrite;
@@ -125,11 +126,11 @@ impl Assessor {
         })
     }
 
-    /// The refusals that the stored state alone gives for a saved plan. Showing one contacts no target, so this is no
+    /// The refusals that the stored state alone gives for a saved plan. Only a dry run also reads its objects. This is no
     /// assessment: applying it makes one.
     ///
     /// # Errors
-    /// The store fails.
+    /// `PLAN_OUTDATED`; the store fails.
     pub(crate) async fn refusals_from_state(
         &self,
         prepared: &PreparedPlan,

@@ -49,11 +49,18 @@ impl Assessor {
                 effects.entry(row).or_default().push(step);
             }
         }
-        let touched = prepared.rows.iter().filter_map(|row| Some((row, effects.get(&row.id)?)));
-        let found = touched.filter_map(|(row, steps)| {
-            self.overwrite(row, prepared.observed.get(&row.id)?, steps, &attempts)
-        });
-        Ok(found.collect())
+        let mut found = Vec::new();
+        for row in &prepared.rows {
+            let (Some(steps), Some(seen)) = (effects.get(&row.id), prepared.observed.get(&row.id)) else {
+                continue;
+            };
+            if let Some(overwrite) = self.overwrite(row, seen, steps, &attempts)
+                && !self.is_own_gap(prepared, row, &overwrite.drift).await?
+            {
+                found.push(overwrite);
+            }
+        }
+        Ok(found)
     }
 
     /// The part of an object's drift that these steps overwrite, if any.

@@ -58,12 +58,15 @@ guards! {
     in_use,
     unverified_targets,
     rules,
+    // As late as it can be, so that little time is left for another operation to come between.
+    outdated,
+    changed_objects,
     // Nobody should be sent for an approval of a plan that a guard above refuses. Add new guards above this comment.
     approval,
     host,
 }
 
-/// Runs the guards that need only the stored state, and whose findings change while a saved plan waits.
+/// Runs the guards whose findings change while a saved plan waits. Unless it is a dry run, they need only the stored state.
 pub(super) async fn run_on_state(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
@@ -71,7 +74,9 @@ pub(super) async fn run_on_state(
     locks::check(context, assessment).await?;
     unknown_outcomes::check(context, assessment).await?;
     immutable::check(context, assessment).await?;
-    in_use::check(context, assessment).await
+    in_use::check(context, assessment).await?;
+    outdated::check(context, assessment).await?;
+    changed_objects::check(context, assessment).await
 }
 
 /// Logs the time until it is dropped. `cargo xtask bench safety` adds up these lines.

@@ -21,7 +21,9 @@ pub(super) async fn check(
     let GuardContext { prepared, assessor, .. } = *context;
     // Nobody reads the warnings of a stack policy's plan, and one rejection must not keep the rest from being restored.
     // The answer to a formation's deploy has no plan, and a rejected step fails by itself.
-    let deploys_formation = context.intent == Intent::Run && prepared.is_of_formation(assessor.conventions);
+    let deploys_formation = context.intent == Intent::Run
+        && !context.options.dry_run
+        && prepared.is_of_formation(assessor.conventions);
     if !prepared.is_unattended && !deploys_formation {
         assessment.changes = reviewed_changes(context).await?;
         mark_overwritten_drift(&mut assessment.changes, context.plan, &assessment.drift);

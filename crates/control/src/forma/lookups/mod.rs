@@ -6,10 +6,12 @@
 //! | file | job |
 //! |---|---|
 //! | `data.rs`, `outputs.rs` | answer a lookup |
+//! | `outdated.rs` | compare the outputs that a saved plan has looked up with the present ones |
 //! | `values.rs` | the form in which values leave the server |
 //! | `records.rs` | the lookups of a plan, and those that a stack keeps |
 
 mod data;
+mod outdated;
 mod outputs;
 mod records;
 mod values;

@@ -7,10 +7,13 @@ use crate::deploy::{Clearance, Effect, Effects};
 use crate::forma::FormaStacks;
 use crate::forma::outputs::{StackRows, references, refers_to_secret, resolved, row_of, shown};
 use formwork_core_model::{Expr, ExprLeaf, Json, ProjectId, Ref, RefTarget, Stored, StoredLeaf, digest_of};
-use formwork_forma_model::{Lookup, stack_id, wire};
+use formwork_forma_model::{Lookup, LookupKind, stack_id, wire};
 use indexmap::IndexMap;
 use serde::Deserialize as _;
 use std::collections::BTreeSet;
+
+/// A formation stores this in place of a secret output. A forma must not take it for the value.
+const MASK: &str = "***";
 
 /// The outputs that a lookup asks for.
 pub(crate) struct WantedOutputs {
@@ -21,11 +24,15 @@ pub(crate) struct WantedOutputs {
 
 impl WantedOutputs {
     pub(crate) fn of(request: &LookUp) -> Result<Self, ControlError> {
-        let names = Option::<BTreeSet<String>>::deserialize(request.arguments.expose())
+        Self::new(request.kind, &request.name, request.arguments.expose())
+    }
+
+    pub(super) fn new(kind: LookupKind, name: &str, arguments: &Json) -> Result<Self, ControlError> {
+        let names = Option::<BTreeSet<String>>::deserialize(arguments)
             .map_err(|_| ControlError::validation("`arguments` must be a list of the names of outputs."))?;
         let asked = Lookup {
-            kind: request.kind,
-            name: request.name.clone(),
+            kind,
+            name: name.to_owned(),
             target: None,
             arguments: serde_json::json!(names),
             values: Json::Null,
@@ -34,19 +41,34 @@ impl WantedOutputs {
         Ok(Self { asked, names })
     }
 
-    pub(crate) fn has(&self, name: &str) -> bool {
+    fn has(&self, name: &str) -> bool {
         self.names.as_ref().is_none_or(|names| names.contains(name))
     }
 
-    pub(crate) fn answered(self, outputs: &Stored, references: Vec<Json>) -> Result<Lookup, ControlError> {
+    fn answered(self, outputs: &Stored, references: Vec<Json>) -> Result<Lookup, ControlError> {
         values::answered(Lookup { references, ..self.asked }, outputs)
     }
 }
 
 impl FormaStacks {
     /// Takes the place of a secret output in an answer.
-    pub(crate) fn withheld_output(&self) -> Stored {
+    fn withheld_output(&self) -> Stored {
         Stored::Leaf(StoredLeaf::Digest(digest_of(&self.key, &Json::Null)))
+    }
+
+    /// Answers a lookup from the stored outputs of a formation.
+    pub(crate) fn formation_outputs(
+        &self,
+        wanted: WantedOutputs,
+        outputs: Json,
+    ) -> Result<Lookup, ControlError> {
+        let Json::Object(outputs) = outputs else {
+            return Err(failed(&wanted.asked, "they are not an object", "deploy the formation again"));
+        };
+        let outputs = outputs.into_iter().filter(|(name, _)| wanted.has(name));
+        let answer = |value: Json| if value == MASK { self.withheld_output() } else { Stored::Plain(value) };
+        let outputs = outputs.map(|(name, value)| (name.into(), answer(value))).collect();
+        wanted.answered(&Stored::object(outputs), Vec::new())
     }
 
     /// Resolves the wanted outputs of a stack against the state.
@@ -59,8 +81,19 @@ impl FormaStacks {
         project: &ProjectId,
         request: &LookUp,
     ) -> Result<Lookup, ControlError> {
-        let (label, wanted) = (&request.name, WantedOutputs::of(request)?);
-        p.cover(Effect::Refer(label.clone()).into()).await?;
+        let wanted = WantedOutputs::of(request)?;
+        p.cover(Effect::Refer(request.name.clone()).into()).await?;
+        self.stack_outputs(Some(p), project, wanted).await
+    }
+
+    /// Answers a lookup of a stack. `reader` is the caller who gets the answer, if anyone does.
+    pub(super) async fn stack_outputs(
+        &self,
+        reader: Option<&Clearance>,
+        project: &ProjectId,
+        wanted: WantedOutputs,
+    ) -> Result<Lookup, ControlError> {
+        let label = &wanted.asked.name;
         let Some(record) = self.known_stack(project, label).await?.record else {
             let hint =
                 "apply that stack first, from a forma of its own. Within one forma, use references (`.res`)";
@@ -76,9 +109,11 @@ impl FormaStacks {
                 failed(&wanted.asked, &why, &hint)
             };
             let declared = wire::read_value(stored.clone(), project).map_err(|_| unavailable())?;
-            let mut effects = Effects::default();
-            effects.add_shown(label, &declared);
-            p.cover(effects).await?;
+            if let Some(p) = reader {
+                let mut effects = Effects::default();
+                effects.add_shown(label, &declared);
+                p.cover(effects).await?;
+            }
             for reference in references(&declared) {
                 let RefTarget::Resource { stack: Some(stack), .. } = &reference.to else { continue };
                 if !rows.contains_key(&*stack.name) {
@@ -94,6 +129,11 @@ impl FormaStacks {
                 if *stack.name != **label {
                     elsewhere.push(wire::write_value(&Expr::Leaf(ExprLeaf::Ref(reference))));
                 }
+            }
+            if doc.unconfirmed_outputs.contains(name) {
+                let why = format!("the apply that declared `{name}` has not succeeded");
+                let hint = format!("apply `{label}` to the end, or read the other outputs with `outputsAs`");
+                return Err(failed(&wanted.asked, &why, &hint));
             }
             if refers_to_secret(&rows, &declared) {
                 outputs.insert(name.as_str().into(), secret.clone());

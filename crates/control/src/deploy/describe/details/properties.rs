@@ -80,11 +80,10 @@ fn patch(plan: &Plan, step: &Step, object: Option<&Object>, observed: Option<&St
     let (Some(desired), Some(pinned)) = (&step.after, plan.types.get(&step.type_name)) else {
         return Vec::new();
     };
-    let stack = plan.stacks.iter().find(|stack| stack.id == step.stack);
     let comparison = Comparison {
         schema: &pinned.schema,
         capabilities: &pinned.capabilities,
-        ownership: stack.map(|stack| stack.ownership).unwrap_or_default(),
+        ownership: plan.ownership(step),
         desired,
         object,
         observed,

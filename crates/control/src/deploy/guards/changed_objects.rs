@@ -1,0 +1,118 @@
+//! The dry run of a saved plan reads the objects that the plan changes, as the engine will before each step.
+
+use crate::ControlError;
+use crate::deploy::{Assessment, GuardContext, RefusalKind};
+use formwork_core_model::{
+    Action, Condition, Guard, Object, Observation, Plan, Planned, Row, RowId, Step, Stored, TARGET_TYPE,
+    WireCode, fingerprint, same,
+};
+use formwork_planner::{IgnoredChanges, declared_fingerprint, moved_only_as_declared};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Foresees the failure of each step whose object has changed since the plan was made, or cannot be read.
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    let GuardContext { plan, prepared, clearance, options, assessor, .. } = *context;
+    // The holder of a lock may be changing the objects.
+    if !options.dry_run || options.saved_at.is_none() || assessment.facts.is_locked {
+        return Ok(());
+    }
+    let mut first_steps: BTreeMap<&RowId, &Step> = BTreeMap::new();
+    for step in plan.steps.iter().filter(|step| reads_first(step)) {
+        if let Some(row) = step.row.existing() {
+            first_steps.entry(row).or_insert(step);
+        }
+    }
+    let is_read = |row: &&Row| {
+        first_steps.contains_key(&row.id) && row.intent.is_none() && assessor.locator.can_be_read(row)
+    };
+    let rows: Vec<Row> = prepared.rows.iter().filter(is_read).cloned().collect();
+    let observed = assessor.observer.observe(clearance, &plan.project, &rows, &prepared.rows).await?;
+    for row in &rows {
+        let (Some(object), Some(seen)) = (&row.current, observed.get(&row.id)) else { continue };
+        if let Some(failure) = failure(plan, first_steps[&row.id], object, seen) {
+            assessment.refuse(RefusalKind::Foreseen, failure);
+        }
+    }
+    Ok(())
+}
+
+/// Whether a step certainly compares its object with what the plan saw. A create does if the plan saw it gone.
+fn reads_first(step: &Step) -> bool {
+    let compares = match step.action {
+        Action::Create => true,
+        Action::Update | Action::Replace | Action::Record | Action::Delete { .. } => {
+            matches!(step.guard, Guard::Unchanged { baseline: Some(_), .. })
+        }
+        _ => false,
+    };
+    compares && step.when == Condition::Always
+}
+
+fn failure(plan: &Plan, step: &Step, object: &Object, seen: &Observation) -> Option<ControlError> {
+    let label = &step.label;
+    let change = match (seen, &step.action) {
+        // The plan may repair the target first.
+        (Observation::Failed { .. }, _) if changes_target(plan, step) => return None,
+        (Observation::Failed { message, .. }, _) => {
+            let message = format!("`{label}` could not be read: {message}. Restore access and try again.");
+            return Some(ControlError::new(WireCode::PluginUnavailable, message));
+        }
+        (Observation::Gone { .. }, Action::Create | Action::Delete { .. }) => return None,
+        (Observation::Gone { .. }, _) => "was deleted".to_owned(),
+        (Observation::Present { .. }, Action::Create) => "was created again".to_owned(),
+        (Observation::Present { properties, .. }, _) if is_as_planned(plan, step, object, properties) => {
+            return None;
+        }
+        (Observation::Present { properties, .. }, _) => {
+            format!("was changed{}", differences(step, properties))
+        }
+    };
+    let message = format!(
+        "`{label}` {change} outside Formwork since the plan was made, so its step would fail. Plan again."
+    );
+    Some(ControlError::new(WireCode::Drifted, message))
+}
+
+fn changes_target(plan: &Plan, step: &Step) -> bool {
+    let is_its_target = |other: &&Step| {
+        other.type_name.as_str() == TARGET_TYPE && other.label.as_str() == step.target.name.as_str()
+    };
+    plan.steps.iter().filter(is_its_target).any(|target| target.action.has_effect())
+}
+
+/// The engine's test of a step's guard.
+fn is_as_planned(plan: &Plan, step: &Step, object: &Object, live: &Stored) -> bool {
+    let Guard::Unchanged { baseline: Some(baseline), .. } = &step.guard else { return true };
+    let provider_plans = plan.types.get(&step.type_name).is_some_and(|pinned| pinned.abilities.plans);
+    let now = match IgnoredChanges::of_guard(&step.guard) {
+        Some(ignored) => ignored.baseline(live, &object.sent),
+        None if provider_plans => declared_fingerprint(live, &object.sent),
+        None => fingerprint(live),
+    };
+    if now == *baseline {
+        return true;
+    }
+    let (Some(before), Some(after)) = (&step.before, step.after.as_ref().and_then(Planned::comparable))
+    else {
+        return false;
+    };
+    provider_plans && moved_only_as_declared(&object.sent, before, live, &Stored::Plain(after))
+}
+
+/// The names of the properties that differ from what the plan saw, in parentheses after a space.
+fn differences(step: &Step, live: &Stored) -> String {
+    let before = step.before.as_ref().map(Stored::comparable).unwrap_or_default();
+    let live = live.comparable();
+    let all = [&before, &live].into_iter().filter_map(|properties| properties.as_object());
+    let names: BTreeSet<&str> = (all.flat_map(|members| members.keys()))
+        .filter(|name| !same(&before[*name], &live[*name]))
+        .map(String::as_str)
+        .collect();
+    if names.is_empty() {
+        return String::new();
+    }
+    format!(" (`{}`)", Vec::from_iter(names).join("`, `"))
+}

@@ -1,0 +1,60 @@
+//! Rejects a saved plan that would change an existing object on the strength of outputs which have changed since.
+//!
+//! Data sources are not asked again. Many answer differently each time or for each caller, and which of their attributes
+//! the forma has used is not known.
+
+use super::WantedOutputs;
+use crate::ControlError;
+use crate::forma::Formae;
+use formwork_core_model::{Action, Json, Plan, ProjectId, WireCode};
+use formwork_forma_model::{Lookup, LookupKind};
+
+impl Formae {
+    /// Compares the outputs that a saved plan has looked up with the present ones. The caller learns only whether they
+    /// differ, and so needs no permission to read them.
+    ///
+    /// # Errors
+    /// `PLAN_OUTDATED`.
+    pub(in crate::forma) async fn demand_lookups_unchanged(
+        &self,
+        plan: &Plan,
+        lookups: &[Lookup],
+    ) -> Result<(), ControlError> {
+        let mut actions = plan.steps.iter().map(|step| &step.action);
+        if !actions
+            .any(|action| *action == Action::Forget || action.has_effect() && *action != Action::Create)
+        {
+            return Ok(());
+        }
+        for lookup in lookups.iter().filter(|lookup| lookup.kind != LookupKind::Data) {
+            if self.present_outputs(&plan.project, lookup).await?.as_ref() != Some(&lookup.values) {
+                let message =
+                    format!("The plan was made with {lookup}, which have changed since. Plan again.");
+                return Err(ControlError::new(WireCode::PlanOutdated, message));
+            }
+        }
+        Ok(())
+    }
+
+    /// The answer that a lookup of outputs would get; `None` if it would fail.
+    async fn present_outputs(
+        &self,
+        project: &ProjectId,
+        lookup: &Lookup,
+    ) -> Result<Option<Json>, ControlError> {
+        let wanted = WantedOutputs::new(lookup.kind, &lookup.name, &lookup.arguments)?;
+        let answer = if lookup.kind == LookupKind::Stack {
+            self.stacks.stack_outputs(None, project, wanted).await
+        } else {
+            let Some(outputs) = self.formation_names.active_outputs(project, &lookup.name).await? else {
+                return Ok(None);
+            };
+            self.stacks.formation_outputs(wanted, outputs)
+        };
+        match answer {
+            Ok(answer) => Ok(Some(answer.values)),
+            Err(error) if error.code == WireCode::ValidationFailed => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! The file that a stack was applied from: it can remove the stack's last resource, and it can be renamed.
+
+use crate::world::{Cloud, World, forma};
+use formwork_control::{ApplyForma, ControlError, PlannedForma, RequestOptions, RequestSource};
+use formwork_core_model::{ErrorCode, Json};
+use serde_json::json;
+
+async fn apply_from(world: &World, file: &str, forma: Json) -> Result<PlannedForma, ControlError> {
+    let source = RequestSource::new(Some("shop".to_owned()), Some(file.to_owned())).unwrap();
+    let options = RequestOptions { source, ..RequestOptions::default() };
+    let applied =
+        world.control.formae().apply(&world.admin, ApplyForma { options, ..world.request(forma) }).await?;
+    if let Some(operation) = &applied.operation {
+        world.succeeds(operation).await;
+    }
+    Ok(applied.planned)
+}
+
+async fn with_one_resource() -> World {
+    let world = World::with(Cloud::default(), forma("a", 0)).await;
+    apply_from(&world, "main.pkl", forma("a", 1)).await.unwrap();
+    world
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_resource_is_deleted_like_any_other() {
+    let world = with_one_resource().await;
+    let planned = apply_from(&world, "main.pkl", forma("a", 0)).await.unwrap();
+    assert!(planned.changes_anything() && planned.warnings.is_empty(), "{planned:?}");
+    assert!(world.cloud().objects.is_empty());
+    assert!(!apply_from(&world, "main.pkl", forma("a", 0)).await.unwrap().changes_anything());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_file_with_only_settings_never_deletes() {
+    let world = with_one_resource().await;
+    let mut settings = forma("a", 0);
+    settings["Stacks"][0]["Description"] = json!("The shop");
+    for _ in 0..2 {
+        let planned = apply_from(&world, "settings.pkl", settings.clone()).await.unwrap();
+        assert!(planned.warnings.iter().any(|warning| warning.precise_code == Some(ErrorCode::EmptyStack)));
+    }
+    let in_doubt = apply_from(&world, "main.pkl", forma("a", 0)).await.unwrap_err();
+    assert_eq!(in_doubt.diagnostics[0].precise_code, Some(ErrorCode::EmptyStack));
+    assert_eq!(world.cloud().objects.len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_renamed_file_is_recorded_by_an_apply_that_changes_nothing() {
+    let world = with_one_resource().await;
+    let first = apply_from(&world, "shop.pkl", forma("a", 1)).await.unwrap();
+    assert_eq!(first.warnings[0].precise_code, Some(ErrorCode::StackAppliedElsewhere));
+    assert!(!first.changes_anything());
+    assert!(apply_from(&world, "shop.pkl", forma("a", 1)).await.unwrap().warnings.is_empty());
+    apply_from(&world, "shop.pkl", forma("a", 0)).await.unwrap();
+    assert!(world.cloud().objects.is_empty());
+}
