@@ -1,16 +1,24 @@
 //! Keeps declarations from the past from revealing what is secret now. Only an edit of the source lifts secrecy.
 
-use formwork_core_model::{Expr, ExprLeaf, Json, Path, Segment, Stored};
+use formwork_core_model::{Expr, ExprLeaf, Json, Path, Segment, Stored, TypeRules};
 use formwork_forma_model::secret;
+use formwork_planner::secret_paths;
 
 /// Marks each literal of a declaration that the row's `sent` properties have as a secret. An earlier value there is as
 /// secret as the present one.
-pub(crate) fn keep_secrecy(properties: &mut Expr, sent: &Stored) {
-    if sent.as_plain().is_none() {
-        *properties = rewritten(properties, &Path::root(), &mut |path, value| {
-            is_secret_at(sent, path).then(|| with_secret_literals(value))
-        });
+pub(crate) fn keep_secrecy(properties: &mut Expr, sent: &Stored, rules: &dyn TypeRules) {
+    if sent.as_plain().is_some() {
+        return;
     }
+    *properties = rewritten(properties, &Path::root(), &mut |path, value| {
+        if !is_secret_at(sent, path) {
+            return None;
+        }
+        // A literal that its type makes secret stays a literal, by which the history recognises its parameter.
+        let is_implied =
+            value.as_plain().is_some_and(|plain| secret_paths(rules, path, plain) == [Path::root()]);
+        Some(if is_implied { value.clone() } else { with_secret_literals(value) })
+    });
 }
 
 /// Whether sent properties have a secret at exactly this path.

@@ -1,8 +1,8 @@
 //! A secret stays secret, and otherwise behaves like any value (INV-39).
 
 use crate::world::{Cloud, World, forma};
-use formwork_control::{ForgetResources, RequestOptions};
-use formwork_core_model::{Json, NativeId, WireCode, mask};
+use formwork_control::{ForgetResources, PlannedForma, RequestOptions, RollBack};
+use formwork_core_model::{DiagnosticCode, Json, NativeId, OperationId, WireCode, mask};
 use serde_json::json;
 
 const TOKEN: &str = "live-token-4711";
@@ -55,9 +55,7 @@ async fn a_secret_that_was_removed_by_hand_is_drift() {
 #[tokio::test(start_paused = true)]
 async fn marking_conceals_a_value_in_its_users_and_in_the_history() {
     let world = World::with(Cloud::default(), forma("a", 0)).await;
-    let first = world.control.formae().apply(&world.admin, world.request(with_value(TOKEN.into()))).await;
-    let first = first.unwrap().operation.unwrap();
-    world.succeeds(&first).await;
+    let first = world.applying(with_value(TOKEN.into())).await;
     world.apply(with_value(secret(TOKEN))).await.unwrap();
     let past = world.control.history().plan(&world.admin, &first).await.unwrap();
     let shown = format!("{past:?}{}{}", world.shown_state("a0").await, world.shown_state("a1").await);
@@ -97,4 +95,56 @@ async fn discovery_conceals_the_secrets_of_retained_and_forgotten_objects() {
     let found = world.control.discovery().discover(&world.admin, None, None).await.unwrap().found;
     assert_eq!(found.iter().map(|object| &object.properties["value"]).collect::<Vec<_>>(), [&mask(); 2]);
     assert!(!format!("{found:?}").contains(TOKEN), "{found:?}");
+}
+
+impl World {
+    async fn applying(&self, declared: Json) -> OperationId {
+        let applied = self.control.formae().apply(&self.admin, self.request(declared)).await.unwrap();
+        let operation = applied.operation.unwrap();
+        self.succeeds(&operation).await;
+        operation
+    }
+
+    async fn rolling_back(&self, to: OperationId) -> PlannedForma {
+        let request = RollBack {
+            project_id: None,
+            stack: "a".to_owned(),
+            to,
+            exclude: Vec::new(),
+            force: Vec::new(),
+            simulate: false,
+            options: RequestOptions::default(),
+        };
+        let applied = self.control.formae().roll_back(&self.admin, &request).await.unwrap();
+        if let Some(operation) = &applied.operation {
+            self.succeeds(operation).await;
+        }
+        applied.planned
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_keeps_a_value_secret_that_was_marked_since() {
+    for later in [vec![with_value(secret(TOKEN))], vec![with_value(secret("another")), forma("a", 0)]] {
+        let world = World::with(Cloud::default(), forma("a", 0)).await;
+        let first = world.applying(with_value(TOKEN.into())).await;
+        for declared in later {
+            world.applying(declared).await;
+        }
+        let planned = world.rolling_back(first).await;
+        assert_eq!([&world.live("a0")["value"], &world.live("a1")["uses"]], [TOKEN; 2]);
+        let shown = format!("{planned:?}{}{}", world.shown_state("a0").await, world.shown_state("a1").await);
+        assert!(!shown.contains(TOKEN), "{shown}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rotated_secret_keeps_its_value_while_the_rest_is_rolling_back() {
+    let declared = |token, user| with_value(json!({ "user": user, "token": secret(token) }));
+    let world = World::with(Cloud::default(), forma("a", 0)).await;
+    let first = world.applying(declared("the first", "ada")).await;
+    world.applying(declared(TOKEN, "bob")).await;
+    let warnings = world.rolling_back(first).await.warnings;
+    assert_eq!(world.live("a0")["value"], json!({ "user": "ada", "token": TOKEN }));
+    assert!(warnings.iter().any(|warning| warning.code == DiagnosticCode::SecretUnavailable), "{warnings:?}");
 }

@@ -13,7 +13,7 @@ pub use content::{ContentHint, ContentNames};
 pub use coverage::CoverageHint;
 pub use host::{HostCase, HostSetting, HostSettingKind, HostUse};
 
-use crate::{Object, Path, Stored, TypeName};
+use crate::TypeName;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The hints of all plugins. They can only be added to, so no plugin can take away the protection of another.

@@ -338,6 +338,7 @@ mod tests {
             sent: sent.into(),
             observed: None,
             drifted_since: None,
+            kept_marks: std::collections::BTreeMap::new(),
             certainty: Certainty::Certain,
         }
     }
