@@ -11,7 +11,7 @@ use formwork_core_model::{
     Desired, Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode, ExprLeaf, Mode, Path, Row,
     Stored, is_target_stack, stricter,
 };
-use formwork_forma_model::Safeguards;
+use formwork_forma_model::{Forma, Safeguards};
 use formwork_planner::{Import, Imports};
 use formwork_secret::Redactor;
 use std::collections::HashMap;
