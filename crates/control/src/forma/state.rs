@@ -293,11 +293,6 @@ impl State {
             step.cause =
                 Cause::of(format!("`{}` is removed from the state; its object stays", step.label), None);
         }
-        // The engine needs the stored rows, not the retained copies that the planner saw.
-        prepared.rows.retain(|row| !going.contains(&row.id));
-        prepared
-            .rows
-            .extend(all.into_iter().flat_map(|(_, rows)| rows).filter(|row| going.contains(&row.id)));
         for (stack, row) in dependents {
             // The store lets a row go only if the operation holds the stacks that name it.
             planned_stack(Arc::make_mut(&mut prepared.plan), stack);
@@ -305,6 +300,11 @@ impl State {
             let warning = Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), message);
             warnings.push(warning.hint("when you remove that from the source, remove it there too"));
         }
+        // The engine needs the stored rows, not the retained copies that the planner saw.
+        prepared.rows.retain(|row| !going.contains(&row.id));
+        prepared
+            .rows
+            .extend(all.into_iter().flat_map(|(_, rows)| rows).filter(|row| going.contains(&row.id)));
         prepared.hash = prepared.plan.hash();
 
         prepared.state_edit = Some(StateEdit::Remove);
