@@ -10,8 +10,8 @@ use super::selection::{as_references, partial_plan, referred_by};
 use crate::ControlError;
 use crate::deploy::ResourceKey;
 use formwork_core_model::{
-    Action, Desired, Diagnostic, Mode, Path, Plan, ResourceDesired, Row, RowId, RowRef, TARGET_TYPE,
-    is_target_stack, target_stack,
+    Action, Catalog as _, Desired, Diagnostic, Mode, Path, Plan, ResourceDesired, Row, RowId, RowRef,
+    TARGET_TYPE, is_target_stack, target_stack,
 };
 use formwork_forma_model::{Selection, stack_id};
 use formwork_planner::{Move, possible_moves};
@@ -101,6 +101,7 @@ impl FormaPlanner {
         let owners = owners(desired, &rows, &moves);
         let dropped: Vec<&Row> = rows.iter().filter(|row| is_dropped(desired, row, &owners)).collect();
         let keys = with_dependents(desired, named(desired, &dropped, &selection.exclude)?);
+        self.check_no_guess(desired, &rows, &owners, &keys)?;
         for stack in &mut desired.stacks {
             let id = stack.id.clone();
             let is_excluded = |it: &mut ResourceDesired| {
@@ -118,6 +119,36 @@ impl FormaPlanner {
         let warning = warning(&labels.collect());
         input.exclusion.rows = aside.into_iter().map(|row| (row.id.clone(), row.clone())).collect();
         Ok(Some(warning))
+    }
+
+    /// Fails if a resource would be created because an excluded one declares the name of its object. Only the provider
+    /// can say whether that is a rename, and it is not asked about excluded resources.
+    fn check_no_guess(
+        &self,
+        desired: &Desired,
+        rows: &[Row],
+        owners: &BTreeMap<RowId, ResourceKey>,
+        excluded: &BTreeSet<ResourceKey>,
+    ) -> Result<(), ControlError> {
+        let live = || rows.iter().filter(|row| row.is_live());
+        let with_rows: BTreeSet<&ResourceKey> = live().filter_map(|row| owners.get(&row.id)).collect();
+        let created: BTreeSet<ResourceKey> = declared(desired)
+            .map(|(key, _)| key)
+            .filter(|key| !with_rows.contains(key) && !excluded.contains(key))
+            .collect();
+        for row in live().filter(|row| created.contains(&key_of_row(row))) {
+            let Some((_, _, taker)) = owners.get(&row.id).filter(|owner| excluded.contains(*owner)) else {
+                continue;
+            };
+            if self.catalog.get(&row.type_name).is_some_and(|rules| rules.abilities().plans) {
+                return Err(ControlError::validation(format!(
+                    "Cannot exclude `{taker}`: it declares the name that the object of `{0}` has, and `{0}` declares \
+                     another. Exclude both, or take back the edit of `{taker}` for this apply.",
+                    row.label
+                )));
+            }
+        }
+        Ok(())
     }
 }
 
