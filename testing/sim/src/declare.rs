@@ -46,6 +46,8 @@ pub struct Declared {
     pub after: Vec<String>,
     /// What becomes of its object when it is no longer wanted.
     pub policy: DeletionPolicy,
+    /// Whether it ignores the properties whose change replaces its object.
+    pub ignores_replacements: bool,
 }
 
 impl Declared {
@@ -62,6 +64,7 @@ impl Declared {
             knows: Vec::new(),
             after: Vec::new(),
             policy: DeletionPolicy::Delete,
+            ignores_replacements: false,
         }
     }
 
@@ -128,11 +131,16 @@ impl Declared {
             depends_on: depends_on.collect(),
             import: None,
             deletion_policy: self.policy,
-            metadata: Metadata::default(),
+            metadata: self.metadata(),
             properties_path: path.key("properties"),
             handling: PlanOverrides::default(),
             path,
         }
+    }
+
+    fn metadata(&self) -> Metadata {
+        let ignored = serde_json::json!({ "$ignore_changes": ["uses", "zone"] });
+        self.ignores_replacements.then_some(ignored).into()
     }
 
     fn properties(&self, stack: &str) -> Expr {

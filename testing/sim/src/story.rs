@@ -184,11 +184,7 @@ impl Story {
             if is_barred(&mut self.world, &stack) {
                 // A protected object that must be replaced: the declaration has to let it go first.
                 Grower::unprotect(&mut stack);
-                if is_barred(&mut self.world, &stack) {
-                    // An edit causes the replacement, so lifting the protection takes a deploy of its own.
-                    let lifting = with_applied_zones(&self.world, &stack);
-                    reach(&mut self.world, &lifting);
-                }
+                lift_protection(&mut self.world, &stack);
             }
             reach(&mut self.world, &stack);
             repeat(&mut self.world, &stack);
@@ -209,18 +205,21 @@ fn is_barred(world: &mut World, stack: &Declaration) -> bool {
         .is_err_and(|refusal| refusal.errors().all(|error| error.code == DiagnosticCode::ProtectedResource))
 }
 
-/// A declaration without the edits that replace objects.
-fn with_applied_zones(world: &World, stack: &Declaration) -> Declaration {
-    let rows = world.ledger();
-    let mut applied = stack.clone();
-    for resource in &mut applied.resources {
-        let name = resource.name(&stack.stack);
-        let mut sent = rows.iter().filter_map(|row| Some(row.current.as_ref()?.sent.comparable()));
-        if let Some(zone) = sent.find(|sent| sent["name"] == *name).and_then(|sent| sent["zone"].as_i64()) {
-            resource.zone = zone;
+/// Deploys a declaration that protects nothing, with the changes ignored that would replace protected objects.
+fn lift_protection(world: &mut World, stack: &Declaration) {
+    let mut lifting = stack.clone();
+    for resource in &mut lifting.resources {
+        resource.ignores_replacements = true;
+    }
+    for _ in 0..MOST_REPAIRS {
+        world.wait_for_calls(stack);
+        if !is_barred(world, stack)
+            || !matches!(world.deploy(&lifting), Deployed::Begun(_))
+            || !world.settle()
+        {
+            return;
         }
     }
-    applied
 }
 
 fn is_free(stack: &Declaration) -> bool {

@@ -83,8 +83,12 @@ pub(super) fn extend_gained(
     }
     let forma = &request.forma;
     for stack in &mut input.desired.stacks {
-        let Some(own) = forma.stacks.iter().find(|own| own.label == stack.key.name) else { continue };
-        let doc = stacks.iter().find(|known| known.id == stack.id).and_then(NamedStack::doc);
+        // A renamed stack removes resources under its old label.
+        let name = &stack.key.name;
+        let own = forma.stacks.iter().find(|own| own.label == *name || own.alias.as_ref() == Some(name));
+        let Some(own) = own else { continue };
+        let known = stacks.iter().find(|known| *known.label == *own.label);
+        let doc = known.and_then(|known| known.doc().or(known.inherited.as_ref()));
         let gained = own.safeguards.added_to(doc.map(|doc| doc.safeguards).unwrap_or_default());
         if gained.is_unset() {
             continue;

@@ -164,6 +164,10 @@ async fn a_stack_that_gains_a_safeguard_gives_it_to_the_resources_that_the_edit_
     world.applied(shop("a=a b=b")).await;
     assert_protected(&world.apply(flagged(shop("a=a"), "Protect")).await.unwrap_err());
 
+    let renamed = flagged(shop("a=a"), "Protect").to_string().replace("shop", "store");
+    let renamed = with(serde_json::from_str(&renamed).unwrap(), "/Stacks/0/Alias", "shop".into());
+    assert_protected(&world.apply(renamed).await.unwrap_err());
+
     // The failed create keeps the operation from forgetting `b`, and its stack gains nothing in the next.
     let retaining = flagged(shop("a=a c=c"), "Retain");
     world.provider.next(Operation::Create, "c", How::Refuse(OperationErrorCode::InvalidRequest, "no".into()));

@@ -372,7 +372,7 @@ impl<'a> Draft<'_, 'a> {
         patch: &[PatchOp],
     ) -> bool {
         self.has_create_only_ref(case, patch, |planned_outcome| planned_outcome.replaced)
-            && self.replacement_policy(case, object, patch) == DeletionPolicy::Delete
+            && case.replacement_policy(object) == DeletionPolicy::Delete
             && self.deletes_first(case, object, patch)
     }
 

@@ -96,8 +96,6 @@ pub(crate) struct Draft<'w, 'a> {
     pub(crate) adopted: BTreeMap<ImportKey, u32>,
     /// The safeguards that the source declares for rows which the plan removes.
     pub(crate) undeclared_policies: FxHashMap<usize, DeletionPolicy>,
-    /// The declared resources whose replacement follows from no edit.
-    pub(crate) repaired: FxHashSet<u32>,
 }
 
 impl<'w, 'a> Draft<'w, 'a> {
@@ -125,7 +123,6 @@ impl<'w, 'a> Draft<'w, 'a> {
             based: FxHashSet::default(),
             adopted: BTreeMap::new(),
             undeclared_policies: world.policies_of_undeclared(),
-            repaired: FxHashSet::default(),
         }
     }
 

@@ -81,10 +81,7 @@ impl<'a> Draft<'_, 'a> {
         if resource.import.is_some() {
             self.refuse_replacing(case, &patch);
         }
-        let policy = self.replacement_policy(case, change.object, &patch);
-        if self.is_repair(case, change.object, &patch) {
-            self.repaired.insert(case.index);
-        }
+        let policy = case.replacement_policy(change.object);
         if policy == DeletionPolicy::Protect {
             self.refuse_protected(case);
         }
@@ -255,12 +252,15 @@ impl<'a> Draft<'_, 'a> {
         let text = format!("`{}` is protected and would have to be replaced", resource.label);
         let error = Diagnostic::error(DiagnosticCode::ProtectedResource, resource.path.clone(), text);
         let place = declaration_place(self.world, resource);
-        let hint = if resource.deletion_policy == DeletionPolicy::Protect {
-            "set its deletion policy to `delete` or `retain` first"
-        } else {
-            "it is protected until that is lifted by a deploy without this change"
-        };
-        self.found.push(error.at(place).hint(hint));
+        let mut error = error.at(place).hint("set its deletion policy to `delete` or `retain` first");
+        if resource.deletion_policy != DeletionPolicy::Protect {
+            error.notes.push(
+                "lifting a protection takes an apply of its own. For that apply, take the change back, or list the \
+                 changed properties in `ignoreChanges` (`ignore_changes` in a template)"
+                    .to_owned(),
+            );
+        }
+        self.found.push(error);
     }
 
     fn replace_cause(

@@ -2,11 +2,10 @@
 
 use super::case::Case;
 use super::declare::existing;
-use super::draft::{Draft, Identity, blank};
-use super::request_index::{Referent, RequestIndex, Seen};
+use super::draft::{Draft, blank};
+use super::request_index::{RequestIndex, Seen};
 use formwork_core_model::{
-    Action, BaseRow, Cause, Certainty, DeletionPolicy, Expr, ExprLeaf, Guard, Object, PatchOp, PinnedType,
-    Ref, RefPath, Row, RowRef, Step, Stored, StoredLeaf, same, stricter,
+    Action, BaseRow, Cause, Certainty, DeletionPolicy, Guard, Object, PinnedType, Row, RowRef, Step, stricter,
 };
 use rustc_hash::FxHashMap;
 
@@ -14,6 +13,16 @@ impl Case<'_, '_> {
     /// The stricter of the declared policy and that of an object of this resource.
     pub(crate) fn policy_for(&self, object: &Object) -> DeletionPolicy {
         stricter(object.deletion_policy, self.resource().deletion_policy)
+    }
+
+    /// The policy for the object that a replacement leaves. Every apply replaces the remains of a failed create, so no
+    /// apply of its own could lift their safeguard.
+    pub(crate) fn replacement_policy(&self, object: &Object) -> DeletionPolicy {
+        if self.certainty() == Certainty::Tainted {
+            self.resource().deletion_policy
+        } else {
+            self.policy_for(object)
+        }
     }
 }
 
@@ -90,80 +99,6 @@ impl Draft<'_, '_> {
                 beside: Vec::new(),
             });
         }
-    }
-
-    /// The policy for the object that these changes replace.
-    pub(crate) fn replacement_policy(
-        &self,
-        case: &Case<'_, '_>,
-        object: &Object,
-        patch: &[PatchOp],
-    ) -> DeletionPolicy {
-        if self.is_repair(case, object, patch) {
-            case.resource().deletion_policy
-        } else {
-            case.policy_for(object)
-        }
-    }
-
-    /// Whether a replacement follows from no edit of the source: the object is the remains of a failed create, has
-    /// drifted, or refers to one that was lost. Every apply would replace it, so its safeguard could never be lifted
-    /// by an apply of its own.
-    pub(crate) fn is_repair(&self, case: &Case<'_, '_>, object: &Object, patch: &[PatchOp]) -> bool {
-        if case.certainty() == Certainty::Tainted {
-            return true;
-        }
-        let resource = case.resource();
-        let is_as_applied =
-            |change: &PatchOp| match (resource.properties.at(&change.path), object.sent.at(&change.path)) {
-                (Some(declared), Some(sent)) => self.is_as_applied(case, &declared, &sent),
-                _ => false,
-            };
-        let mut causes = patch.iter().filter(|change| change.immutable).peekable();
-        resource.handling.fixed.is_empty()
-            && self.recreated_parent(case).is_none()
-            && causes.peek().is_some()
-            && causes.all(is_as_applied)
-    }
-
-    /// Whether a value is declared as it was when it was sent, and no edit changes what it refers to.
-    fn is_as_applied(&self, case: &Case<'_, '_>, declared: &Expr, sent: &Stored) -> bool {
-        match (declared, sent) {
-            (Expr::Plain(declared), Stored::Plain(sent)) => same(declared, sent),
-            (Expr::Leaf(ExprLeaf::Ref(declared)), Stored::Leaf(StoredLeaf::Resolved { reference, .. })) => {
-                declared == &**reference && self.is_unedited(case, declared)
-            }
-            (Expr::Array(declared), Stored::Array(sent)) => {
-                declared.len() == sent.len()
-                    && declared
-                        .iter()
-                        .zip(sent)
-                        .all(|(declared, sent)| self.is_as_applied(case, declared, sent))
-            }
-            (Expr::Object(declared), Stored::Object(sent)) => {
-                declared.len() == sent.len()
-                    && declared.iter().all(|(key, declared)| {
-                        sent.get(key).is_some_and(|sent| self.is_as_applied(case, declared, sent))
-                    })
-            }
-            _ => false,
-        }
-    }
-
-    /// Whether no edit in this plan gives a reference another value.
-    fn is_unedited(&self, case: &Case<'_, '_>, reference: &Ref) -> bool {
-        let Referent::Node(index) = self.world.find(case.node.stack, &reference.to) else { return true };
-        let Some(outcome) = self.planned_outcomes[index as usize] else { return false };
-        let node = self.world.node(index);
-        let was_referred = node
-            .row
-            .zip(case.row)
-            .is_some_and(|(referred, own)| own.references.contains(&self.world.request.rows[referred].id));
-        let keeps_value = reference.path == RefPath::NativeId && outcome.identity == Identity::Stays;
-        let is_recreated = self.steps[outcome.step.index()].action == Action::Create;
-        was_referred
-            && !node.abilities.data_source
-            && (outcome.settled || keeps_value || is_recreated || self.repaired.contains(&index))
     }
 }
 

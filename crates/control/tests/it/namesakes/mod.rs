@@ -208,6 +208,7 @@ async fn a_rollback_deletes_no_object_that_a_create_took_over() {
         stack: "dev".to_owned(),
         to: first,
         exclude: Vec::new(),
+        force: Vec::new(),
         simulate: false,
         options: RequestOptions::default(),
     };
