@@ -40,7 +40,7 @@ pub(crate) fn refusal_to_delete(config: &Json) -> Option<String> {
     is_unused.then(|| {
         format!(
             "the target's root `{root}` has always been empty, like a mount point without its volume. Mount that and try \
-             again. If the files are gone for good, first run `touch` on that directory"
+             again. If the files are gone for good, first create any file in that directory"
         )
     })
 }
