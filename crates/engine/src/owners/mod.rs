@@ -141,6 +141,8 @@ impl OwnerSearch {
             }
             if self.namespaces.contains(namespace_of(&object.type_name)) {
                 self.names().add(row, object, pinned);
+            } else {
+                self.names().other_types.insert(object.type_name.clone());
             }
         }
     }

@@ -24,7 +24,7 @@ const MAX_PATH_SETS: usize = 16;
 /// The range in which no two objects have one name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Extent {
-    /// All targets, as for an absolute path.
+    /// All targets of a machine, as for an absolute path.
     Everywhere,
     /// The directory of a command, which the state does not record.
     Directory,
@@ -68,6 +68,8 @@ pub(super) struct NameIndex {
     paths: BTreeMap<TypeName, BTreeSet<Vec<Path>>>,
     /// The types of all objects.
     pub(super) types: BTreeSet<TypeName>,
+    /// The types of the project's objects in other namespaces.
+    pub(super) other_types: BTreeSet<TypeName>,
 }
 
 impl NameIndex {
@@ -191,8 +193,10 @@ fn given_name(subject: &Subject, identity: &ObjectIdentity) -> Option<Name> {
         let config = config(subject.target.as_ref()?);
         let directory = config[key].as_str().unwrap_or(".");
         extent = if directory.starts_with('/') { Extent::Everywhere } else { Extent::Directory };
+        // Providers start in the directory of this process. For a stack that was applied elsewhere, a read corrects this.
+        let directory = std::path::absolute(directory).unwrap_or_else(|_| directory.into());
         for value in values.values_mut() {
-            *value = with_plain_path(format!("{directory}/{}", value.as_str()?).into());
+            *value = with_plain_path(format!("{}/{}", directory.display(), value.as_str()?).into());
         }
     } else if identity.global_id.is_some() {
         extent = Extent::Everywhere;

@@ -130,6 +130,17 @@ impl OwnerSearch {
         })
     }
 
+    /// Whether the rows that [`find_namesakes`](Self::find_namesakes) has read include a group, whose objects it does not
+    /// compare.
+    pub fn has_seen_group(&self) -> bool {
+        let index = self.names();
+        index
+            .types
+            .iter()
+            .chain(&index.other_types)
+            .any(|type_name| self.observer.registry.is_group(type_name))
+    }
+
     /// The check that must pass before a call, if that is a create whose name or place the plan did not know.
     pub(crate) fn before_create(
         self: &Arc<Self>,

@@ -99,42 +99,54 @@ impl OwnerSearch {
         other: Held<'_>,
         extent: Extent,
     ) -> Result<Likeness, StoreError> {
-        if extent == Extent::Everywhere {
+        let is_one_stack = *own.stack == other.row.stack;
+        if extent == Extent::Everywhere && is_one_stack {
             return Ok(Likeness::Alike);
-        }
-        let named_place = compare_place_keys(&own.subject.properties, other.object);
-        if named_place == Likeness::Different {
-            return Ok(Likeness::Different);
         }
         let theirs = self.target_of(other, &self.plan.project).await?;
         let (Some(first), Some(second)) = (own.subject.target.as_deref(), theirs.as_ref()) else {
-            return Ok(Likeness::Unknown);
+            return Ok(if extent == Extent::Everywhere { Likeness::Alike } else { Likeness::Unknown });
         };
+        let named_place = match compare_place_keys(&own.subject.properties, &config(first), other.object) {
+            NamedPlace::Compared(likeness) => likeness,
+            NamedPlace::Part(part) => match self.scope_of_side(own).await? {
+                scope if scope.is_empty() => return Ok(Likeness::Unknown),
+                scope if scope.as_str().ends_with(Scope::default().part(&part).as_str()) => Likeness::Alike,
+                _ => Likeness::Different,
+            },
+        };
+        if named_place == Likeness::Different {
+            return Ok(Likeness::Different);
+        }
         let is_one_target = first.id == second.id;
-        if is_one_target && *own.stack == other.row.stack {
+        if is_one_target && is_one_stack {
             return Ok(Likeness::Alike);
         }
         let is_open = self.reaches(other.row).await?;
-        if extent != Extent::Directory {
+        let is_path = matches!(extent, Extent::Everywhere | Extent::Directory);
+        if !is_path {
             let there = self.scope_of(second, is_open || is_one_target).await?;
             let here = if is_one_target { there.clone() } else { self.scope_of_side(own).await? };
-            if here.is_empty() != there.is_empty() {
-                return Ok(Likeness::Unknown);
-            }
-            if !here.is_empty() {
+            if !here.is_empty() && !there.is_empty() {
                 let is_shared =
                     here == there || named_place == Likeness::Alike && !here.is_apart_from(&there);
                 return Ok(if is_shared { Likeness::Alike } else { Likeness::Different });
             }
+            // Its scope may still be asked for, which is better evidence than a read.
+            if !there.is_empty() && own.endpoint.is_some() && !own.may_connect {
+                return Ok(Likeness::Unknown);
+            }
         }
         let [here, there] = [first, second].map(config);
         let is_interchangeable = same(&here, &there);
-        let is_alike = is_interchangeable || is_one_target || extent == Extent::Directory;
+        let is_alike = is_interchangeable || is_one_target || is_path;
         if !is_alike && addresses_differ(&here, &there, true) {
             return Ok(Likeness::Different);
         }
-        // The variables or the directory of each command may still lead elsewhere, so a read decides.
+        // The variables, the directory or the machine of each command may still lead elsewhere, so a read decides.
         let reader = match own.endpoint {
+            // The path of the other object may start at a directory that only its own target names.
+            _ if is_path && is_open => Some(second),
             None if is_open || is_interchangeable => Some(first),
             Some(_) if is_open && is_alike => Some(second),
             _ => None,
@@ -236,21 +248,32 @@ impl OwnerSearch {
     }
 }
 
-/// Compares the places that an outline and an object name themselves, such as their regions. They are alike if the parts of
-/// a scope make no difference, and unknown if they do.
-fn compare_place_keys(own: &Json, other: &Object) -> Likeness {
+/// The evidence in the places that two objects name themselves, such as their regions.
+#[derive(Debug, PartialEq, Eq)]
+enum NamedPlace {
+    /// They are alike if the parts of a scope make no difference, and unknown if they do.
+    Compared(Likeness),
+    /// Only the other object names its place. They are alike if that is this part of the first one's scope.
+    Part(String),
+}
+
+/// Compares the place of an outline, at a target with `config`, with the one that an object names.
+fn compare_place_keys(own: &Json, config: &Json, other: &Object) -> NamedPlace {
     let theirs = described(other);
     // An identity includes the part of the place, if its object has one.
-    let has_identity = without_id_suffix(other.native_id.as_str()).is_none();
-    let mut likeness = if has_identity { Likeness::Alike } else { Likeness::Unknown };
+    let mut is_named = without_id_suffix(other.native_id.as_str()).is_none();
+    let mut is_left_to_targets = false;
+    let mut part = None;
     for (key, value) in theirs.as_object().into_iter().flatten().filter(|(key, _)| is_place_key(key)) {
-        match own.get(key) {
-            Some(named) if same(named, value) => {}
-            None if other.sent.at(&Path::of([key.as_str()])).is_none() => likeness = Likeness::Unknown,
-            _ => return Likeness::Different,
+        match own.get(key).or_else(|| config.get(key).filter(|default| !default.is_null())) {
+            Some(named) if same(named, value) => is_named = true,
+            Some(_) => return NamedPlace::Compared(Likeness::Different),
+            None if other.sent.at(&Path::of([key.as_str()])).is_none() => is_left_to_targets = true,
+            None => part = Some(value.as_str().map_or_else(|| value.to_string(), str::to_owned)),
         }
     }
-    likeness
+    let likeness = if is_named && !is_left_to_targets { Likeness::Alike } else { Likeness::Unknown };
+    part.map_or(NamedPlace::Compared(likeness), NamedPlace::Part)
 }
 
 /// A target's configuration, with its secrets as digests.

@@ -7,7 +7,7 @@ use crate::ControlError;
 use crate::deploy::locate::scopes::declared_target;
 use crate::deploy::{Assessment, GuardContext, HIDDEN_RESOURCE, PreparedPlan};
 use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Row, Step, TARGET_TYPE,
+    Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Row, Step, TARGET_TYPE, TargetName,
 };
 use formwork_engine::{DeclaredTargets, Namesake, may_take_over};
 use formwork_rules::shell_word;
@@ -18,7 +18,10 @@ const ACTOR: &str = "agent:plan";
 
 /// # Errors
 /// `VALIDATION_FAILED`, with a diagnostic for each such create.
-pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
     let GuardContext { plan, prepared, clearance, assessor, .. } = *context;
     if !plan.steps.iter().any(|step| may_take_over(plan, step)) {
         return Ok(());
@@ -34,18 +37,35 @@ pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Res
         declared.may_connect = true;
         namesakes = search.find_namesakes(&declared).await?;
     }
-    namesakes.retain(|namesake| namesake.is_certain);
-    if namesakes.is_empty() {
+    let mut found = Diagnostics::default();
+    if search.has_seen_group() {
+        found.extend(assessor.overwritten_in_groups(clearance, prepared).await?);
+    }
+    // Once a new target exists, the run decides.
+    let is_new_target = |target: &TargetName| {
+        let creates = |step: &&Step| matches!(step.action, Action::Create | Action::Replace);
+        let mut created = plan.steps.iter().filter(creates);
+        created.any(|step| step.type_name.as_str() == TARGET_TYPE && step.label.as_str() == target.as_str())
+    };
+    namesakes.retain(|namesake| {
+        namesake.is_certain
+            || !namesake.is_new
+                && plan.step(namesake.step).is_some_and(|step| !is_new_target(&step.target.name))
+    });
+    if namesakes.is_empty() && !found.has_errors() {
         return Ok(());
     }
     let stacks = assessor.conventions.stack_names(&*assessor.reader, &plan.project).await?;
     let hidden = clearance.hidden_stacks().await?;
-    let mut found = Diagnostics::default();
     for namesake in &namesakes {
         let Some(step) = plan.step(namesake.step) else { continue };
         if hidden.contains(&namesake.stack) {
             let hint = "give the object another name, or ask an admin to plan this change";
-            found.push(overwrites(step, HIDDEN_RESOURCE).hint(hint));
+            if namesake.is_certain {
+                found.push(overwrites(step, HIDDEN_RESOURCE).hint(hint));
+            } else {
+                assessment.warn([may_overwrite(step, HIDDEN_RESOURCE)]);
+            }
             continue;
         }
         let planned =
@@ -57,9 +77,13 @@ pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Res
         } else {
             format!("`{}` in stack `{stack}`", namesake.label)
         };
-        found.push(overwrites(step, &owner).hint(remedy(namesake, stack, are_formae)));
+        if namesake.is_certain {
+            found.push(overwrites(step, &owner).hint(remedy(namesake, stack, are_formae)));
+        } else {
+            assessment.warn([may_overwrite(step, &owner)]);
+        }
     }
-    Err(ControlError::invalid_template(&found))
+    if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
 }
 
 /// The targets that a plan creates or changes, as far as their configurations are known.
@@ -85,6 +109,17 @@ fn overwrites(step: &Step, owner: &str) -> Diagnostic {
     Diagnostic::error(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
         .refined(ErrorCode::SharedObject)
         .at(step.place.clone())
+}
+
+fn may_overwrite(step: &Step, owner: &str) -> Diagnostic {
+    let label = step.label.as_str();
+    let message = format!(
+        "`{label}` has the name of the object of {owner}, and overwrites that if both are in one place"
+    );
+    Diagnostic::warning(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
+        .refined(ErrorCode::SharedObject)
+        .at(step.place.clone())
+        .hint("the targets do not show whether they are; if in doubt, give the object another name")
 }
 
 /// The ways out. `are_formae` says whether the create's stack, and that of its namesake, come from formae.

@@ -25,7 +25,7 @@ fn site(stack: &str, account: &str, files: &[File<'_>]) -> Json {
         json!({ "Label": label, "Type": type_name, "Stack": stack, "Target": stack, "Properties": properties })
     };
     let schema = json!({
-        "Identifier": "id", "Fields": ["name", "value"], "Hints": {}, "Discoverable": false, "Extractable": true,
+        "Identifier": "id", "Fields": ["name", "value", "region"], "Hints": {}, "Discoverable": false, "Extractable": true,
         "Portable": false, "Parent": "", "ParentMappings": [],
     });
     json!({
@@ -113,6 +113,34 @@ async fn no_create_or_replacement_overwrites_the_object_of_another_stack() {
     refusal(world.apply(site("a-dev", "one", &[(PLAIN, "own", "x", "test")])).await);
     world.apply(site("far", "two", &[(PLAIN, "own", "x", "far")])).await.unwrap();
     assert_eq!(scene.values(), json!({ "one/x": "live", "one/y": "test", "two/x": "far" }));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_create_is_in_the_region_of_its_target_unless_it_names_one() {
+    let scene = Scene::new().await;
+    let mut east = site("east", "two", &[(PLAIN, "own", "x", "east")]);
+    east["Resources"][0]["Properties"]["region"] = json!("east");
+    scene.world.apply(east).await.unwrap();
+    let dev = |region: &str| {
+        let mut dev = site("dev", "two", &[(PLAIN, "own", "x", "test")]);
+        dev["Targets"][0]["Config"]["region"] = json!(region);
+        scene.world.request(dev)
+    };
+    let World { control, admin, .. } = &scene.world;
+    refusal(control.formae().plan(admin, &dev("east")).await);
+    control.formae().plan(admin, &dev("west")).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_read_decides_if_only_one_target_has_a_scope() {
+    let scene = Scene::new().await;
+    let dev = |name: &str| {
+        let mut dev = site("dev", "one", &[(PLAIN, "own", name, "test")]);
+        dev["Targets"][0]["Config"]["IsAnonymous"] = json!(true);
+        dev
+    };
+    scene.world.apply(dev("y")).await.unwrap();
+    refusal(scene.world.apply(dev("x")).await);
 }
 
 #[tokio::test(start_paused = true)]

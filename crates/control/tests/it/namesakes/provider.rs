@@ -52,7 +52,8 @@ impl ResourcePlugin for Disk {
     }
 
     async fn scope(&self, _: &CallContext, request: ScopeRequest) -> Result<Scope, PluginError> {
-        Ok(Scope::new(account(&request.target_config)))
+        let is_anonymous = request.target_config.expose()["IsAnonymous"] == true;
+        Ok(if is_anonymous { Scope::default() } else { Scope::new(account(&request.target_config)) })
     }
 
     async fn identify_objects(
@@ -154,7 +155,8 @@ pub(super) struct Types;
 impl Catalog for Types {
     fn get(&self, name: &TypeName) -> Option<Arc<dyn TypeRules>> {
         let any = || PropertySchema::new(Kind::Any, "");
-        let properties = [("name".into(), any().required()), ("value".into(), any())].into();
+        let properties =
+            [("name".into(), any().required()), ("value".into(), any()), ("region".into(), any())].into();
         let schema = Schema { type_name: name.clone(), doc: "".into(), properties };
         let capabilities = TypeCapabilities {
             lookup: LookupRule::Token,

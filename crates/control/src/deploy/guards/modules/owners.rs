@@ -11,7 +11,7 @@ use formwork_core_model::{
     Action, ActorId, Catalog as _, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Json,
     Path, Plan, ProjectId, Row, RowRef, StackId, Step, TARGET_TYPE, TypeName, is_target_stack, target_stack,
 };
-use formwork_engine::{Registry, addresses_differ, may_take_over};
+use formwork_engine::{Registry, addresses_differ};
 use formwork_plugin::ResourcePlugin;
 use formwork_rules::shell_word;
 use serde_json::json;
@@ -51,16 +51,37 @@ impl Assessor {
         p: &Clearance,
         prepared: &PreparedPlan,
     ) -> Result<Vec<Diagnostic>, ControlError> {
+        if deletes_or_changes_group(&prepared.plan) {
+            self.compare_with_groups(p, prepared).await
+        } else {
+            Ok(Vec::new())
+        }
+    }
+
+    /// The errors for plain creates that would overwrite an object of a group, unless
+    /// [`shared_with_groups`](Self::shared_with_groups) has looked for them. This reads all rows, so call it only for a
+    /// project that has a group.
+    pub(in crate::deploy::guards) async fn overwritten_in_groups(
+        &self,
+        p: &Clearance,
+        prepared: &PreparedPlan,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        if deletes_or_changes_group(&prepared.plan) {
+            Ok(Vec::new())
+        } else {
+            self.compare_with_groups(p, prepared).await
+        }
+    }
+
+    async fn compare_with_groups(
+        &self,
+        p: &Clearance,
+        prepared: &PreparedPlan,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
         let plan = &*prepared.plan;
         let project = &plan.project;
         let deletes = deletes(plan);
         let first_delete = deletes.values().min_by_key(|step| step.id);
-        let creates = |step: &Step| {
-            may_take_over(plan, step) || plan.is_group(&step.type_name) && step.action.has_effect()
-        };
-        if first_delete.is_none() && !plan.steps.iter().any(creates) {
-            return Ok(Vec::new());
-        }
         let stack_names = self.conventions.stack_names(&*self.reader, project).await?;
         let others = self.rows_outside(prepared, &stack_names).await?;
         let rows: Vec<&Row> = prepared.rows.iter().chain(&others).collect();
@@ -144,6 +165,11 @@ impl Assessor {
         }
         Ok(found)
     }
+}
+
+fn deletes_or_changes_group(plan: &Plan) -> bool {
+    let changes_group = |step: &Step| plan.is_group(&step.type_name) && step.action.has_effect();
+    plan.steps.iter().any(changes_group) || !deletes(plan).is_empty()
 }
 
 /// The loaded plugins that serve these types, each once.
