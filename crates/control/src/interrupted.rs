@@ -18,7 +18,7 @@ pub struct InterruptedOperation {
     /// The environment of that command, if it had one.
     pub environment: Option<String>,
     /// Whether ending it changes no object, because it comes from a backup or is canceled by force.
-    is_inert: bool,
+    pub is_inert: bool,
 }
 
 impl InterruptedOperation {

@@ -12,8 +12,8 @@ use crate::operation::Operation;
 use crate::{Act, ReadAnswer};
 use formwork_core_model::group::GroupChanges;
 use formwork_core_model::{
-    Action, Entry, Failure, Json, NativeId, OperationKind, Patch, PatchOp, Step, StepId, Timestamp, Undo,
-    WireCode,
+    Action, Entry, Failure, Json, NativeId, OperationKind, Patch, Planned, Segment, Step, StepId, Stored,
+    Timestamp, Undo, WireCode,
 };
 use std::collections::BTreeSet;
 
@@ -89,12 +89,16 @@ impl Operation {
         }
     }
 
-    /// Whether an update removes a part of its object, such as a module's object or a table's column.
+    /// Whether an update may remove a part of its object, such as a module's object or a table's column.
     fn removes_part(&self, step: &Step) -> bool {
-        if let Some(group) = GroupChanges::of(&self.plan, step) {
-            return group.deleted().next().is_some();
+        // Without a final patch, the changes are known only at the call.
+        let Patch::Final(changes) = &step.patch else { return true };
+        match GroupChanges::of(&self.plan, step) {
+            Some(group) => group.deleted().next().is_some(),
+            None => changes.iter().any(|change| {
+                change.before.as_ref().is_some_and(|before| may_lose_part(before, change.after.as_ref()))
+            }),
         }
-        matches!(&step.patch, Patch::Final(changes) if changes.iter().any(removes_value))
     }
 
     /// Takes the place of a withheld call. One that has begun is not retried.
@@ -196,14 +200,20 @@ impl Operation {
     }
 }
 
-/// Whether a change removes a property, or an element of a list.
-fn removes_value(change: &PatchOp) -> bool {
-    let Some(before) = &change.before else { return false };
-    let Some(after) = &change.after else { return true };
+/// Whether a value is removed, or may lose a member or an element at any depth.
+fn may_lose_part(before: &Stored, after: Option<&Planned>) -> bool {
+    let Some(after) = after else { return !before.as_plain().is_some_and(Json::is_null) };
+    if let Some(members) = before.members() {
+        return members
+            .into_iter()
+            .any(|(name, member)| may_lose_part(&member, after.child(&Segment::Key(name)).as_ref()));
+    }
     match (before.as_plain(), after.as_plain()) {
         (Some(Json::Array(before)), Some(Json::Array(after))) => {
             before.iter().any(|element| !after.contains(element))
         }
-        _ => false,
+        // Elements with a secret or a reference cannot be compared.
+        (Some(Json::Array(before)), _) => !before.is_empty(),
+        _ => matches!(before, Stored::Array(_)),
     }
 }

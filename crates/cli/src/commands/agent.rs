@@ -8,7 +8,7 @@ use crate::interrupt::StopRequest;
 use crate::ui::server_name::SERVER;
 use crate::ui::{machine, say};
 use formwork_client::error::SessionError;
-use formwork_client::session::{Holder, Host, current, destination, restored, running_command};
+use formwork_client::session::{Holder, Host, Recovery, current, destination, restored, running_command};
 use formwork_config::Settings;
 use formwork_server::Tls;
 use rustix::process::{Pid, Signal, kill_process};
@@ -54,7 +54,7 @@ async fn start(mut settings: Settings, arguments: &AgentStart) -> Result<Exit, C
     settings.tls_key = arguments.tls_key.clone().or(settings.tls_key);
     let listen = listener(&settings, arguments)?;
     let mut stop = StopRequest::listen();
-    let host = match occupy(&settings, listen.as_ref(), &mut stop).await? {
+    let host = match occupy(&settings, listen.as_ref(), Recovery::AsServer, &mut stop).await? {
         Started::Here(host) => host,
         Started::Already(pid) => {
             return Err(CommandError::Agent(format!("the server is already running (pid {pid})")));
@@ -86,11 +86,12 @@ pub(super) enum Started {
 pub(super) async fn occupy(
     settings: &Settings,
     listen: Option<&(SocketAddr, Option<Tls>)>,
+    recovery: Recovery,
     stop: &mut StopRequest,
 ) -> Result<Started, CommandError> {
     let mut has_announced_wait = false;
     loop {
-        if let Some(host) = Host::resident(&context(), settings, listen.cloned()).await? {
+        if let Some(host) = Host::resident(&context(), settings, listen.cloned(), recovery).await? {
             return Ok(Started::Here(Box::new(host)));
         }
         let command = match holder(settings)? {

@@ -10,8 +10,8 @@ use crate::session::Session;
 use crate::ui::server_name::SERVER;
 use crate::ui::{json, say};
 use formwork_api::HttpMethod;
-use formwork_client::session::Need;
 use formwork_client::session::destination::Destination;
+use formwork_client::session::{Need, Recovery};
 use formwork_config::{Environment, Settings};
 use std::io::{self, IsTerminal as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -29,7 +29,7 @@ pub(super) async fn run(global: &Global, arguments: &Console) -> Result<Exit, Co
     let settings = Settings { public_url: None, ..destination.settings()? };
     let listen = Some((address(&settings, arguments)?, None));
     let mut stop = StopRequest::listen();
-    let host = match agent::occupy(&settings, listen.as_ref(), &mut stop).await? {
+    let host = match agent::occupy(&settings, listen.as_ref(), Recovery::AsCommand, &mut stop).await? {
         Started::Here(host) => host,
         Started::Already(_) => return show_link(global, arguments).await,
         Started::Interrupted => return Ok(Exit::Interrupted),

@@ -28,6 +28,8 @@ impl RollbackPolicy {
             Static::Cancel(cancel) if cancel.yes => {
                 return Self { asks: false, otherwise: RollbackChoice::Delete };
             }
+            // A prompt would hold up its requests.
+            Static::Console(_) => return Self { asks: false, ..Self::UNCONFIRMED },
             // These have no `--yes`.
             Static::CreateFormation(_)
             | Static::UpdateFormation(_)

@@ -139,6 +139,10 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
             command => {
                 let rules = rules::to_send(&command)?;
                 let mut session = Session::connect(&global, need(&command)).await?;
+                if session.was_interrupted() {
+                    session.leave().await;
+                    return Err(CommandError::Interrupted);
+                }
                 session.send_rules(&rules);
                 history::report_source(&mut session, &global, &command);
                 let outcome = Box::pin(dispatch(&session, command)).await.map_err(rules::explain_old_agent);

@@ -28,20 +28,26 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    /// Connects to the configured server, or else to that of the data directory.
+    /// Connects to the configured server, or else to that of the data directory. Without a server, a command that changes
+    /// something first resumes its project's interrupted operations.
     ///
     /// # Errors
     /// The configuration cannot be used, or this process cannot serve the data directory.
     pub(crate) async fn connect(global: &Global, need: Need) -> Result<Self, SessionError> {
         let inner = session::Session::connect(&context(), need).await?;
-        Ok(Self {
+        let session = Self {
             signals: Signals::new(inner.client().clone(), inner.own_work()),
             inner,
             environment: context().environment().map(str::to_owned),
             progress: global.progress,
             lock_wait: LockWait::new(global.lock_timeout),
             supervision: None,
-        })
+        };
+        if let Err(error) = session.inner.catch_up().await {
+            session.leave().await;
+            return Err(error);
+        }
+        Ok(session)
     }
 
     /// Makes the operations that it starts record their source. `file` is the forma or the template.

@@ -46,8 +46,18 @@ pub struct Host {
     server: Mutex<Option<Serving>>,
     plugins: Arc<Plugins>,
     resumer: Resumer,
+    recovery: Recovery,
     /// The last field, so that the lock is released after everything else is dropped.
     lock: Option<DataLock>,
+}
+
+/// The interrupted operations that an agent resumes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Recovery {
+    /// All, in full: the user has started a server.
+    AsServer,
+    /// Those that a command would, without their deletes: the user has only asked for the console.
+    AsCommand,
 }
 
 /// The sockets of a host.
@@ -82,15 +92,18 @@ impl Host {
         context: &'a Context,
         settings: &'a Settings,
         listen: Option<(SocketAddr, Option<Tls>)>,
+        recovery: Recovery,
     ) -> BoxFuture<'a, Result<Option<Self>, SessionError>> {
         Box::pin(async move {
             if super::destination::names_database(context)? {
                 stores::demand_state_in_override(settings).await?;
             }
-            let Some(host) = Self::serve(context, settings, Holder::resident(now_millis()), listen).await?
+            let Some(mut host) =
+                Self::serve(context, settings, Holder::resident(now_millis()), listen).await?
             else {
                 return Ok(None);
             };
+            host.recovery = recovery;
             host.recover().await?;
             restored::announce(context, settings, &host.control).await?;
             Ok(Some(host))
@@ -110,6 +123,7 @@ impl Host {
         Ok(Self {
             context: context.clone(),
             resumer: Resumer::new(context.clone(), control.clone()),
+            recovery: Recovery::AsCommand,
             control,
             agents,
             client,
@@ -186,6 +200,7 @@ impl Host {
         Ok(Some(Self {
             context: context.clone(),
             resumer: Resumer::new(context.clone(), control.clone()),
+            recovery: Recovery::AsCommand,
             control,
             agents,
             client,
@@ -196,11 +211,14 @@ impl Host {
         }))
     }
 
-    /// Resumes, as a server, every operation that a dead process left unfinished, and reports them.
+    /// Resumes, as an agent, the operations that dead processes left unfinished, and reports them.
     ///
     /// # Errors
     /// The store can't be read or written.
     async fn recover(&self) -> Result<(), SessionError> {
+        if self.recovery == Recovery::AsCommand {
+            return self.resumer.resume_all(false).await;
+        }
         // The engine itself knows which processes of this data directory are dead.
         for operation in self.control.instance().recover(&|_| false).await? {
             self.context.notify(Notice::Recovering(operation.as_str()));

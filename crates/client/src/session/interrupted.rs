@@ -55,7 +55,8 @@ impl Resumer {
     /// until they end.
     pub(super) async fn resume_all(&self, wait: bool) -> Result<(), SessionError> {
         for operation in self.control.instance().interrupted().await? {
-            if self.memory().left.contains(&operation.record.id) {
+            // A forced cancel may have come since the operation was left alone.
+            if !operation.is_inert && self.memory().left.contains(&operation.record.id) {
                 continue;
             }
             match self.take_over(&operation, Involvement::Found).await {
@@ -169,15 +170,11 @@ impl Resumer {
         Ok(Some(handle))
     }
 
+    /// A cancel is no exception: it repeats the creates that were in flight, and its rollback deletes.
     fn may_take_over(&self, operation: &InterruptedOperation, involvement: Involvement) -> bool {
-        let mut project = self.context.project().ok().flatten().map(Project::id);
-        let mut environment = self.context.environment();
-        // A cancel names its operation and starts no step, so only another project or environment stands in its way.
-        if involvement == Involvement::Canceled {
-            project = project.or(operation.project.as_deref());
-            environment = environment.or(operation.environment.as_deref());
-        }
-        involvement == Involvement::Started || operation.may_be_resumed_in(project, environment)
+        let project = self.context.project().ok().flatten().map(Project::id);
+        involvement == Involvement::Started
+            || operation.may_be_resumed_in(project, self.context.environment())
     }
 
     /// Shows the deletes of the operation's rollback, if one is due, and asks whether to make them.

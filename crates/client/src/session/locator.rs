@@ -63,17 +63,12 @@ impl LocalServer {
         }
     }
 
-    /// Finds the directory's agent, or else opens the store. If it does that in order to write, it first resumes the
-    /// operations that dead processes of its project left.
+    /// Finds the directory's agent, or else opens the store.
     ///
     /// # Errors
     /// This process cannot open the directory, or another one holds its lock and does not respond.
     pub(super) async fn enter(&self) -> Result<(), SessionError> {
-        self.client().await?;
-        let Some(host) = self.writing_host() else { return Ok(()) };
-        host.resumer().resume_all(true).await?;
-        host.purge().await;
-        Ok(())
+        self.client().await.map(drop)
     }
 
     /// This process, if it is the server and its command changes something.

@@ -26,7 +26,7 @@ pub mod stores;
 pub mod telemetry;
 
 pub use device_sign_in::DeviceSignIn;
-pub use host::Host;
+pub use host::{Host, Recovery};
 pub use interrupted::Involvement;
 pub use left_behind::{Planned, ignore_local_state};
 pub use lock::{DataLock, Holder, current};
@@ -248,6 +248,22 @@ impl Session {
                     server.hosting().await.resumer().attend(&operation.into(), involvement).await
                 }
             }
+        })
+    }
+
+    /// Call this before a command's first change. If this process is the server, it resumes the operations that dead
+    /// processes of its project have left, and waits for them. It is not part of connecting, so that the caller can listen
+    /// for signals meanwhile.
+    ///
+    /// # Errors
+    /// The store can't be read or written.
+    pub fn catch_up(&self) -> BoxFuture<'_, Result<(), SessionError>> {
+        Box::pin(async move {
+            let Server::Local(server) = &self.location else { return Ok(()) };
+            let Some(host) = server.writing_host() else { return Ok(()) };
+            host.resumer().resume_all(true).await?;
+            host.purge().await;
+            Ok(())
         })
     }
 

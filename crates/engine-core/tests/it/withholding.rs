@@ -88,21 +88,29 @@ fn a_replacement_is_finished_only_if_its_object_is_already_deleted() {
 }
 
 #[test]
-fn an_update_that_removes_an_element_is_not_started() {
-    for (columns, expected) in [(json!(["id"]), vec![]), (json!(["id", "paid", "sent"]), vec!["update a"])] {
-        let mut world = World::new();
-        let before = json!(["id", "paid"]);
-        let row = world.existing("a", json!({"columns": before}));
-        world.update("a", &row, json!({"columns": columns}), &[]).patch = Patch::Final(vec![PatchOp {
-            path: Path::of(["columns"]),
-            before: Some(Stored::Plain(before)),
-            after: Some(Planned::Plain(columns)),
+fn an_update_that_may_remove_a_part_is_not_started() {
+    let before = json!({"columns": ["id", "paid"], "tags": {"team": "shop"}});
+    for (after, is_known, is_started) in [
+        (json!({"columns": ["id", "paid", "sent"], "tags": {"team": "blog"}}), true, true),
+        (json!({"columns": ["id", "paid", "sent"], "tags": {"team": "blog"}}), false, false),
+        (json!({"columns": ["id"], "tags": {"team": "shop"}}), true, false),
+        (json!({"columns": ["id", "paid"], "tags": {}}), true, false),
+    ] {
+        let change = PatchOp {
+            path: Path::of(["table"]),
+            before: Some(Stored::Plain(before.clone())),
+            after: Some(Planned::Plain(after.clone())),
             drift: false,
             immutable: false,
             place: None,
-        }]);
+        };
+        let mut world = World::new();
+        let row = world.existing("a", json!({"table": before}));
+        world.update("a", &row, json!({"table": after}), &[]).patch =
+            if is_known { Patch::Final(vec![change]) } else { Patch::AtRuntime };
         let original = world.run(Provider::of(&world));
-        assert_eq!(calls(&resumed(&world, &original, 1, &Provider::of(&world), &[])), expected);
+        let run = resumed(&world, &original, 1, &Provider::of(&world), &[]);
+        assert_eq!(calls(&run) == ["update a"], is_started, "{after}");
     }
 }
 

@@ -118,12 +118,13 @@ fn repeating_a_destroy_that_was_killed_in_its_last_delete_succeeds() {
 #[test]
 fn the_rollback_of_a_killed_apply_is_shown_and_needs_its_own_confirmation() {
     let apply = "apply net.pkl --environment prod --on-failure rollback --yes";
-    for (next, expected) in [("cancel --yes", vec![]), (apply, vec!["one", "two"])] {
+    for (next, expected) in [("cancel --environment prod --yes", vec![]), (apply, vec!["one", "two"])] {
         let world = with_project(World::with_short_deadlines());
         kill_during(&world, never_arrives(Operation::Create), apply);
         let created = world.id("a", "one");
 
-        let asked = run(&world, "cancel").exits(2);
+        run(&world, "cancel --environment dev --yes").exits(4);
+        let asked = run(&world, "cancel --environment prod").exits(2);
         let shown = format!("its rollback would delete:\n  - FAKE::Test::Resource net/one ({created})");
         assert!(asked.stderr.contains(&shown), "{}", asked.stderr);
         assert_eq!(world.names("a"), ["one"]);
