@@ -265,10 +265,11 @@ fn compare_place_keys(own: &Json, config: &Json, other: &Object) -> NamedPlace {
     let mut is_left_to_targets = false;
     let mut part = None;
     for (key, value) in theirs.as_object().into_iter().flatten().filter(|(key, _)| is_place_key(key)) {
-        match own.get(key).or_else(|| config.get(key).filter(|default| !default.is_null())) {
+        let is_declared = other.sent.at(&Path::of([key.as_str()])).is_some();
+        match own.get(key).or_else(|| config.get(key).filter(|default| is_declared && !default.is_null())) {
             Some(named) if same(named, value) => is_named = true,
             Some(_) => return NamedPlace::Compared(Likeness::Different),
-            None if other.sent.at(&Path::of([key.as_str()])).is_none() => is_left_to_targets = true,
+            None if !is_declared => is_left_to_targets = true,
             None => part = Some(value.as_str().map_or_else(|| value.to_string(), str::to_owned)),
         }
     }
