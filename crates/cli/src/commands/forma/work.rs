@@ -136,7 +136,7 @@ impl Work<'_> {
         }
         // With `--yes`, the run reports them itself. Some of them stop only one step, so the user may still go on.
         let refused =
-            (self.simulate || !self.yes).then(|| refusals::report(&planned.plan.refusals, &drawn)).flatten();
+            if self.simulate || !self.yes { self.report_refusals(&request, &planned, &drawn) } else { None };
         if let Some(members) = response.as_object_mut() {
             members.shift_remove("plan_file");
         }
@@ -237,6 +237,25 @@ impl Work<'_> {
             .into_iter()
             .map(|(name, value)| (name.to_owned(), value.to_owned()));
         Ok(ReviewRequest { body, query: query.collect() })
+    }
+
+    /// Prints the errors that a plan's run would end with, and returns its exit code. `plan --plan` shows a plan file
+    /// whether or not it is outdated, and so only warns of drift.
+    fn report_refusals(
+        &self,
+        request: &FormaCommand,
+        planned: &FormaResult,
+        drawn: &Arc<SourceMap>,
+    ) -> Option<Exit> {
+        let all = &planned.plan.refusals;
+        let only_shows = request.plan.is_some() && self.output.plan_format.is_some();
+        if !only_shows || all.iter().any(|refusal| refusal.code != WireCode::Drifted.as_str()) {
+            return refusals::report(all, drawn);
+        }
+        for refusal in all {
+            crate::ui::notice::warn(&format!("this plan is outdated: {}", refusal.message));
+        }
+        all.first().map(|_| Exit::Drifted)
     }
 
     /// Prints a saved plan that can no longer be applied, with the reason.
