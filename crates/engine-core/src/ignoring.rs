@@ -92,5 +92,5 @@ fn refilled(prepared: Prepared, sent: Stored, ignored: &IgnoredChanges, pinned: 
         }
         fills.extend(pieces.map(|pieces| SecretFill { path: path.clone(), pieces }));
     });
-    Prepared { sent, fills, kept, observed: prepared.observed }
+    Prepared { sent, fills, kept, marked_texts: prepared.marked_texts, observed: prepared.observed }
 }

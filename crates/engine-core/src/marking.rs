@@ -4,39 +4,55 @@ use crate::operation::Operation;
 use crate::step::recorded;
 use crate::step_properties::{Prepared, as_planned};
 use formwork_core_model::{
-    Action, Object, Outcome, Path, Row, SecretKeeping, Step, Stored, StoredLeaf, digest_of, same,
+    Action, Digest, Object, Outcome, Path, Row, SecretKeeping, Step, Stored, StoredLeaf, digest_of, same,
     secret_paths_of,
 };
 use formwork_planner::{newly_secret, with_declared_secrecy};
+use std::borrow::Cow;
+
+impl Prepared {
+    /// An object with the new digest of each text that has only become secret.
+    pub(crate) fn with_marked_texts<'o>(&self, object: &'o Object) -> Cow<'o, Object> {
+        let mut object = Cow::Borrowed(object);
+        for (path, digest) in &self.marked_texts {
+            object.to_mut().sent.replace_plain(path, |_| StoredLeaf::Digest(*digest));
+        }
+        object
+    }
+}
 
 impl Operation {
-    /// The last sent properties with the secrecy of the new ones; `None` if that is the secrecy that they have.
-    pub(crate) fn remarked(&self, step: &Step, before: &Stored, after: &Stored) -> Option<Stored> {
+    /// An object's sent properties with the secrecy of the new ones; `None` if that is the secrecy that they have.
+    pub(crate) fn remarked(&self, step: &Step, object: &Object, prepared: &Prepared) -> Option<Stored> {
         let is_stored_here = self.capabilities(step)?.secrets == SecretKeeping::Ledger;
-        if !is_stored_here || secret_paths_of(before) == secret_paths_of(after) {
+        if !is_stored_here || secret_paths_of(&object.sent) == secret_paths_of(&prepared.sent) {
             return None;
         }
-        let declared = as_planned(&Prepared { sent: after.clone(), ..Prepared::default() });
-        let remarked = with_declared_secrecy(before, &declared, &self.key);
-        (!same(&remarked.comparable(), &before.comparable())).then_some(remarked)
+        let remarked =
+            with_declared_secrecy(&prepared.with_marked_texts(object), &as_planned(prepared), &self.key);
+        (!same(&remarked.comparable(), &object.sent.comparable())).then_some(remarked)
     }
 
     /// The outcome of a conditional step whose references have kept their values. One that has become secret is recorded so.
     pub(crate) fn idle_outcome(&self, step: &Step, row: &Row, prepared: &Prepared) -> Outcome {
         let writes = matches!(step.action, Action::Update | Action::Replace);
-        let object = row.current.as_ref().filter(|_| writes);
-        if object.is_some_and(|object| self.differ_only_in_secrecy(step, &object.sent, &prepared.sent)) {
+        if writes
+            && row.current.as_ref().is_some_and(|object| self.changes_only_secrecy(step, object, prepared))
+        {
             return Outcome::Recorded { object: recorded(step, row, prepared) };
         }
         Outcome::NoOp
     }
 
-    fn differ_only_in_secrecy(&self, step: &Step, before: &Stored, after: &Stored) -> bool {
-        self.remarked(step, before, after)
-            .is_some_and(|before| same(&before.comparable(), &after.comparable()))
+    fn changes_only_secrecy(&self, step: &Step, object: &Object, prepared: &Prepared) -> bool {
+        let remarked = self.remarked(step, object, prepared);
+        remarked.is_some_and(|before| same(&before.comparable(), &prepared.sent.comparable()))
     }
 
     /// Completes the outcome of a step that leaves a row its object.
+    ///
+    /// The mark of a secret is made from all sent values. A new one looks like a new secret to the resources that use it, so
+    /// a secret that has certainly not changed keeps its mark.
     pub(crate) fn follow_marking(&self, step: &Step, outcome: &mut Outcome) {
         let Some(row) = self.row_for(&step.row) else { return };
         let (object, is_record) = match outcome {
@@ -51,18 +67,38 @@ impl Operation {
             object.kept_marks.clone_from(&before.kept_marks);
             return;
         }
-        if is_record && !self.abilities(&step.type_name).data_source {
+        object.kept_marks.clear();
+        let secrets = secret_paths_of(&object.sent);
+        if secrets.is_empty() && before.sent.as_plain().is_some()
+            || self.abilities(&step.type_name).data_source
+        {
+            return;
+        }
+        if is_record {
             self.conceal_responses(&before.sent, object);
         }
-        object.kept_marks.clear();
-        // A mark depends on the form of the sent values. A new one would look like a new secret to all who use it.
-        if self.differ_only_in_secrecy(step, &before.sent, &object.sent) {
-            let generated = self.capabilities(step).into_iter().flat_map(|found| &found.credential_outputs);
-            for path in generated.map(|name| Path::of([name])).chain(secret_paths_of(&before.sent)) {
-                object
-                    .kept_marks
-                    .extend(row.secret_mark(&self.key, &path).map(|mark| (path.pointer(), mark)));
+        let prepared = Prepared { sent: object.sent.clone(), ..Prepared::default() };
+        let is_marking = is_record && secrets != secret_paths_of(&before.sent)
+            || self.changes_only_secrecy(step, before, &prepared);
+        if is_marking {
+            for name in self.capabilities(step).into_iter().flat_map(|found| &found.credential_outputs) {
+                let path = Path::of([name]);
+                if object.sent.at(&path).is_none() {
+                    object
+                        .kept_marks
+                        .extend(row.secret_mark(&self.key, &path).map(|mark| (path.pointer(), mark)));
+                }
             }
+        }
+        for path in secrets {
+            let digest = secret_at(&object.sent, &path);
+            let mark = match secret_at(&before.sent, &path) {
+                // Its users have the value that was in the clear, which only its own digest can be compared with.
+                None if before.sent.at(&path).is_some() => digest,
+                earlier if earlier == digest => row.secret_mark(&self.key, &path),
+                _ => None,
+            };
+            object.kept_marks.extend(mark.map(|mark| (path.pointer(), mark)));
         }
     }
 
@@ -76,4 +112,8 @@ impl Operation {
             object.observed = None;
         }
     }
+}
+
+fn secret_at(sent: &Stored, path: &Path) -> Option<Digest> {
+    if let Stored::Leaf(leaf) = sent.at(path)? { leaf.digest() } else { None }
 }

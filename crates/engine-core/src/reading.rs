@@ -35,7 +35,8 @@ impl Operation {
         match answer {
             ReadAnswer::Present { properties, mark } => {
                 let moved = differs_from_baseline(&step.guard, &mark)
-                    && !self.moved_as_declared(step, &prepared, &properties);
+                    && !self.moved_as_declared(step, &prepared, &properties)
+                    || self.has_other_secrets(step, &properties);
                 self.on_object_present(now, &plan, step, *prepared, (properties, moved));
             }
             ReadAnswer::Gone | ReadAnswer::Failed { code: Some(Code::NotFound), .. } => {
@@ -50,6 +51,15 @@ impl Operation {
             }
             ReadAnswer::Failed { code, failure } => self.read_failed(now, step, code, failure),
         }
+    }
+
+    /// Whether a secret that reads leave out was changed since the plan saw the object.
+    fn has_other_secrets(&self, step: &Step, seen: &Stored) -> bool {
+        let object = self.row_for(&step.row).and_then(|row| row.current.as_ref());
+        matches!(step.guard, Guard::Unchanged { baseline: Some(_), .. })
+            && object.zip(step.before.as_ref()).is_some_and(|(object, planned)| {
+                formwork_planner::has_other_secrets(&object.sent, planned, seen)
+            })
     }
 
     fn on_object_present(

@@ -12,6 +12,7 @@ use formwork_core_model::{
     TypeCapabilities, WireCode, same,
 };
 use formwork_planner::{Comparison, IgnoredChanges, Verdict, diff, until_ready, with_fixed_secrecy};
+use std::borrow::Cow;
 use std::sync::Arc;
 
 impl Operation {
@@ -286,7 +287,7 @@ impl Operation {
         let now = compared.as_ref().unwrap_or(&prepared.sent);
         // Nor is a value that has only become secret.
         let remarked =
-            if step.action == Action::Update { None } else { self.remarked(step, &object.sent, now) };
+            if step.action == Action::Update { None } else { self.remarked(step, object, prepared) };
         references_changed(inputs, now, remarked.as_ref().unwrap_or(&object.sent), |bound| {
             listed.iter().any(|(on, path)| {
                 let named = self.plan.step(*on).is_some_and(|other| other.row == bound.row);
@@ -405,10 +406,14 @@ impl Operation {
         let failed = |failure| Outcome::Failed { failure };
         let pinned = self.pinned(&step.type_name).ok_or_else(|| failed(not_pinned(step)))?;
         let desired = as_planned(&prepared);
-        let remarked = with_fixed_secrecy(&pinned.schema, &object.sent, &desired, &self.key)
-            .filter(|_| pinned.capabilities.secrets == SecretKeeping::Ledger)
-            .map(|sent| Object { sent, ..object.clone() });
-        let object = remarked.as_ref().unwrap_or(object);
+        let mut remarked = Cow::Borrowed(object);
+        if pinned.capabilities.secrets == SecretKeeping::Ledger {
+            remarked = prepared.with_marked_texts(object);
+            if let Some(sent) = with_fixed_secrecy(&pinned.schema, &remarked, &desired, &self.key) {
+                remarked.to_mut().sent = sent;
+            }
+        }
+        let object = &*remarked;
         let unready = row.is_unready().then(|| Object { certainty: Certainty::Uncertain, ..object.clone() });
         let quiet = prepared.observed.as_ref().and_then(|seen| self.quietly(step, seen));
         let verdict = diff(&Comparison {

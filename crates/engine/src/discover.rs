@@ -61,7 +61,8 @@ impl FormerSecrets {
         self.0.entry(Self::key(type_name, native_id)).or_default().extend(paths);
     }
 
-    fn of(&self, type_name: &TypeName, native_id: &NativeId) -> impl Iterator<Item = &Path> {
+    /// The paths of an object's secrets.
+    pub fn of(&self, type_name: &TypeName, native_id: &NativeId) -> impl Iterator<Item = &Path> {
         self.0.get(&Self::key(type_name, native_id)).into_iter().flatten()
     }
 

@@ -25,8 +25,9 @@ mod secrecy;
 
 pub use change::{
     Comparison, IgnoredChanges, UndeclaredChanges, Verdict, changed_inner_secrets, changed_secrets,
-    declared_fingerprint, diff, drift, is_same, is_seen_as, moved_only_as_declared, newly_secret,
-    observed_as_declared, unabsorbed, until_ready, with_declared_secrecy, with_fixed_secrecy,
+    declared_fingerprint, diff, drift, has_other_secrets, is_same, is_seen_as, moved_only_as_declared,
+    newly_secret, observed_as_declared, spells, unabsorbed, until_ready, with_declared_secrecy,
+    with_fixed_secrecy,
 };
 pub use check::{PlanFault, check};
 pub use graph::{GraphEdge, GraphNode, Order, order};

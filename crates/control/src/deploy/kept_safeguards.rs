@@ -25,9 +25,6 @@ pub(crate) fn keep_safeguards(
             continue;
         }
         keep_ignored_paths(resource, row);
-        if let Some(rules) = catalog.get(&resource.type_name) {
-            super::kept_secrecy::keep_secrecy(&mut resource.properties, &object.sent, &*rules);
-        }
         if catalog.get(&resource.type_name).is_some_and(|rules| Lifecycle::is_left_to_provider(&*rules)) {
             keep_sent_paths(resource, object);
         }

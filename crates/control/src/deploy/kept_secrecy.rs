@@ -1,24 +1,107 @@
 //! Keeps declarations from the past from revealing what is secret now. Only an edit of the source lifts secrecy.
 
-use formwork_core_model::{Expr, ExprLeaf, Json, Path, Segment, Stored, TypeRules};
+use formwork_core_model::{
+    Catalog, Desired, Digest, Expr, ExprLeaf, InstanceKey, Json, Part, Path, Ref, RefTarget, Row, Secret,
+    Segment, Stored, StoredLeaf, digest_of,
+};
 use formwork_forma_model::secret;
-use formwork_planner::secret_paths;
+use formwork_planner::{referred_value, secret_paths};
 
-/// Marks each literal of a declaration that the row's `sent` properties have as a secret. An earlier value there is as
-/// secret as the present one.
-pub(crate) fn keep_secrecy(properties: &mut Expr, sent: &Stored, rules: &dyn TypeRules) {
-    if sent.as_plain().is_some() {
+/// The shortest value that is recognised as a secret at another path, in bytes. Shorter ones are equal by chance.
+const SHORTEST_TRACED: usize = 6;
+
+/// The secrets that a stack's source has stated.
+pub(crate) struct StatedSecrets(Vec<Digest>);
+
+impl StatedSecrets {
+    pub(crate) fn of<'s>(all_sent: impl IntoIterator<Item = &'s Stored>) -> Self {
+        let mut digests = Vec::new();
+        for sent in all_sent {
+            sent.for_each_leaf(&mut |_, leaf| digests.extend(own_digest(leaf)));
+        }
+        Self(digests)
+    }
+
+    /// Whether a value is one of them, and is not public at its path in the `present` properties too.
+    pub(crate) fn has(&self, value: &Expr, path: &Path, present: Option<&Stored>, key: &InstanceKey) -> bool {
+        let Some(plain @ Json::String(text)) = value.as_plain() else { return false };
+        text.len() >= SHORTEST_TRACED
+            && self.0.contains(&digest_of(key, plain))
+            && present.and_then(|sent| sent.at(path)).is_none_or(|sent| sent.as_plain() != Some(plain))
+    }
+}
+
+/// Marks the literals of an earlier template that are secret now, by their paths or by their values. `matched` is from
+/// [`formwork_planner::matched_rows`].
+pub(crate) fn keep_secrecy(
+    desired: &mut Desired,
+    rows: &[Row],
+    matched: &[Option<usize>],
+    catalog: &dyn Catalog,
+    key: &InstanceKey,
+) {
+    let stated = StatedSecrets::of(rows.iter().filter_map(sent));
+    if stated.0.is_empty() {
         return;
     }
-    *properties = rewritten(properties, &Path::root(), &mut |path, value| {
-        if !is_secret_at(sent, path) {
-            return None;
-        }
-        // A literal that its type makes secret stays a literal, by which the history recognises its parameter.
-        let is_implied =
-            value.as_plain().is_some_and(|plain| secret_paths(rules, path, plain) == [Path::root()]);
-        Some(if is_implied { value.clone() } else { with_secret_literals(value) })
-    });
+    let resources = desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources);
+    for (resource, row) in resources.zip(matched) {
+        let Some(rules) = catalog.get(&resource.type_name) else { continue };
+        let present = row.and_then(|row| sent(&rows[row]));
+        resource.properties = rewritten(&resource.properties, &Path::root(), &mut |path, value| {
+            // A literal that its type makes secret stays a literal, by which the history recognises its parameter.
+            if value.as_plain().is_some_and(|plain| secret_paths(&*rules, path, plain) == [Path::root()]) {
+                return Some(value.clone());
+            }
+            if present.is_some_and(|sent| is_secret_at(sent, path)) {
+                return Some(if is_public_text(value, rows) {
+                    with_secret_text(value)
+                } else {
+                    with_secret_literals(value)
+                });
+            }
+            let identifies = rules.identity().iter().any(|own| own.contains(path));
+            (!identifies && stated.has(value, path, present, key)).then(|| secret(value.clone()))
+        });
+    }
+}
+
+/// Whether a value is a text with references, and none of its parts is secret.
+fn is_public_text(value: &Expr, rows: &[Row]) -> bool {
+    let Expr::Leaf(ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts)) = value else { return false };
+    let is_public = |reference: &Ref| {
+        let RefTarget::Resource { label, .. } = &reference.to else { return true };
+        let row = rows.iter().find(|row| row.label == *label && row.current.is_some());
+        row.is_none_or(|row| referred_value(row, reference).is_some())
+    };
+    parts.iter().all(|part| match part {
+        Part::Text(_) => true,
+        Part::Ref(reference) => is_public(reference),
+        Part::Secret(_) => false,
+    })
+}
+
+/// The properties that were last sent to a row's object.
+pub(crate) fn sent(row: &Row) -> Option<&Stored> {
+    row.current.as_ref().map(|object| &object.sent)
+}
+
+/// The digest of a secret that is not a reference.
+pub(crate) fn own_digest(leaf: &StoredLeaf) -> Option<Digest> {
+    match leaf {
+        StoredLeaf::Sealed { digest, .. } | StoredLeaf::Digest(digest) => Some(*digest),
+        StoredLeaf::Resolved { .. } | StoredLeaf::Held { .. } => None,
+    }
+}
+
+/// A text with references, with its literal parts as secrets.
+pub(crate) fn with_secret_text(value: &Expr) -> Expr {
+    let Expr::Leaf(ExprLeaf::Template(parts)) = value else { return secret(value.clone()) };
+    let part = |part: &Part| match part {
+        Part::Text(text) => Part::Secret(Secret::new(Json::from(&**text))),
+        other => other.clone(),
+    };
+    Expr::Leaf(ExprLeaf::Template(parts.iter().map(part).collect()))
 }
 
 /// Whether sent properties have a secret at exactly this path.

@@ -9,6 +9,7 @@ use super::{FormationRecords, Formations};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
 use crate::deploy::kept_safeguards::keep_safeguards;
+use crate::deploy::kept_secrecy::keep_secrecy;
 use crate::deploy::{
     AssessRequest, Clearance, DeniedAction, Effect, Intent, PlanChange, PreparedPlan, Preview, Purpose,
     SavedAt, ShownPlan,
@@ -315,6 +316,7 @@ impl Formations {
             source == TemplateSource::Stored
                 && template["resources"][resource.label.as_str()]["properties"][name].is_object()
         };
+        keep_secrecy(desired, rows, &matched, &*self.catalog, &self.key);
         keep_safeguards(desired, rows, matched, &self.catalog, is_parameter);
     }
 

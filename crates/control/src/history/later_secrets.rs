@@ -3,77 +3,108 @@
 use super::History;
 use crate::deploy::history::{Subject, read_entry};
 use crate::{ControlError, Provenance};
-use formwork_core_model::{Json, OperationRecord, Plan, Row, is_target_stack, mask, secret_paths_of};
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use formwork_core_model::{
+    OperationId, OperationRecord, Plan, RowRef, is_target_stack, mask, secret_paths_of,
+};
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-/// The number of later operations that one query reads, and the most queries for one operation.
-const BATCH: usize = 16;
-const MAX_BATCHES: usize = 16;
+/// The number of operations that one query reads.
+const BATCH: usize = 32;
 
 impl History {
-    /// A past plan without the values at the paths that are secret in its resources now.
-    pub(super) async fn without_later_secrets(&self, mut plan: Arc<Plan>) -> Result<Arc<Plan>, ControlError> {
-        let mut rows = Vec::new();
+    /// An operation's plan without the values at the paths that are secret in its resources now.
+    pub(super) async fn without_later_secrets(
+        &self,
+        operation: &OperationId,
+        mut plan: Arc<Plan>,
+    ) -> Result<Arc<Plan>, ControlError> {
+        let mut rows = HashMap::new();
         for stack in &plan.stacks {
-            rows.extend(self.reader.rows(&stack.id).await?);
+            rows.extend(self.reader.rows(&stack.id).await?.into_iter().map(|row| (row.id.clone(), row)));
         }
-        rows.retain(|row| row.current.as_ref().is_some_and(|object| object.sent.as_plain().is_none()));
-        if rows.is_empty() {
-            return Ok(plan);
+        // A plan does not have the ids of the rows that it creates, and their labels may have changed since.
+        let mut created = HashMap::new();
+        if plan.steps.iter().any(|step| matches!(step.row, RowRef::New(_))) {
+            let events = self.reader.events(operation, 0, usize::MAX).await?;
+            created.extend(
+                events
+                    .into_iter()
+                    .filter_map(|event| event.subject)
+                    .map(|subject| (subject.step, subject.row)),
+            );
         }
-        let by_id: HashMap<_, &Row> = rows.iter().map(|row| (&row.id, row)).collect();
-        // The plan that created a row does not have its id.
-        let by_label: HashMap<_, &Row> = rows
-            .iter()
-            .map(|row| ((row.stack.clone(), row.type_name.clone(), row.label.clone()), row))
-            .collect();
-        for step in &mut Arc::make_mut(&mut plan).steps {
-            let row = step.row.existing().and_then(|id| by_id.get(id));
-            let row = row.or_else(|| by_label.get(&crate::deploy::key_of(step)));
-            let Some(object) = row.and_then(|row| row.current.as_ref()) else { continue };
-            let paths = [&object.sent, &object.echo].into_iter().flat_map(secret_paths_of).collect();
-            formwork_planner::conceal_in_step(step, paths, &self.key);
+        let mut secret = Vec::new();
+        for (at, step) in plan.steps.iter().enumerate() {
+            let Some(id) = step.row.existing().or_else(|| created.get(&step.id)) else { continue };
+            if !rows.contains_key(id) {
+                rows.extend(self.reader.row(id).await?.map(|moved| (id.clone(), moved)));
+            }
+            let Some(object) = rows.get(id).and_then(|row| row.current.as_ref()) else { continue };
+            let paths: Vec<_> = [&object.sent, &object.echo].into_iter().flat_map(secret_paths_of).collect();
+            if !paths.is_empty() {
+                secret.push((at, paths));
+            }
+        }
+        for (at, paths) in secret {
+            formwork_planner::conceal_in_step(&mut Arc::make_mut(&mut plan).steps[at], paths, &self.key);
         }
         Ok(plan)
     }
 
-    /// Masks each of an operation's variables that the latest operation on one of its stacks masks.
+    /// Masks each variable of some operations that the latest operation on one of their stacks masks. The history of each
+    /// project is read once, from its end until every variable is decided.
     pub(super) async fn mask_later_secrets(
         &self,
-        record: &OperationRecord,
-        variables: &mut BTreeMap<String, Json>,
+        shown: &mut [(&OperationRecord, &mut Provenance)],
     ) -> Result<(), ControlError> {
-        let shown = variables.iter().filter(|(_, value)| **value != mask());
-        let mut open: BTreeSet<String> = shown.map(|(name, _)| name.clone()).collect();
-        let key = Subject::About(&record.project).key();
-        let mut before = None;
-        for _ in 0..MAX_BATCHES {
-            if open.is_empty() {
-                break;
+        let projects: BTreeSet<_> = shown.iter().map(|(record, _)| record.project.clone()).collect();
+        for project in projects {
+            let mut open = Vec::new();
+            for (record, about) in shown.iter_mut().filter(|(record, _)| record.project == project) {
+                let public = about.variables.iter().filter(|(_, value)| **value != mask());
+                let undecided = public.map(|(name, _)| name.clone()).collect();
+                open.push(Shown { record, about, undecided });
             }
-            let batch = self.reader.history(&key, before, BATCH).await?;
-            let Some(last) = batch.last() else { break };
-            before = Some(last.number);
-            for entry in batch {
-                // A damaged record of another operation must not hide this one.
-                let (Ok(later), Ok(about)) = (entry.operation, read_entry::<Provenance>(entry.body)) else {
-                    continue;
-                };
-                if later.id == record.id {
-                    return Ok(());
-                }
-                if !later.stacks.iter().any(|stack| record.stacks.contains(stack) && !is_target_stack(stack))
-                {
-                    continue;
-                }
-                for (name, value) in about.variables {
-                    if open.remove(&name) && value == mask() {
-                        variables.insert(name, value);
+            let key = Subject::About(&project).key();
+            let mut before = None;
+            while open.iter().any(|operation| !operation.undecided.is_empty()) {
+                let batch = self.reader.history(&key, before, BATCH).await?;
+                let Some(last) = batch.last() else { break };
+                before = Some(last.number);
+                for entry in batch {
+                    // A damaged record of another operation must not hide these.
+                    if let (Ok(record), Ok(about)) = (entry.operation, read_entry::<Provenance>(entry.body)) {
+                        open.iter_mut().for_each(|operation| operation.follow(&record, &about));
                     }
                 }
             }
         }
         Ok(())
+    }
+}
+
+/// An operation whose variables are about to be shown.
+struct Shown<'a> {
+    record: &'a OperationRecord,
+    about: &'a mut Provenance,
+    /// The public variables that no later operation has had so far.
+    undecided: BTreeSet<String>,
+}
+
+impl Shown<'_> {
+    /// Takes the next older operation of the history into account.
+    fn follow(&mut self, record: &OperationRecord, about: &Provenance) {
+        if record.id == self.record.id {
+            self.undecided.clear();
+        }
+        if !record.stacks.iter().any(|stack| self.record.stacks.contains(stack) && !is_target_stack(stack)) {
+            return;
+        }
+        for (name, value) in &about.variables {
+            if self.undecided.remove(name) && *value == mask() {
+                self.about.variables.insert(name.clone(), mask());
+            }
+        }
     }
 }

@@ -60,17 +60,34 @@ impl History {
         p: &'a Principal,
         record: &'a OperationRecord,
     ) -> BoxFuture<'a, Result<Option<Provenance>, ControlError>> {
+        Box::pin(async move { Ok(self.provenances(p, &[record]).await?.pop().flatten()) })
+    }
+
+    /// The [`provenance`](Self::provenance) of each of some operations.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn provenances<'a>(
+        &'a self,
+        p: &'a Principal,
+        records: &'a [&'a OperationRecord],
+    ) -> BoxFuture<'a, Result<Vec<Option<Provenance>>, ControlError>> {
         Box::pin(async move {
-            let body = self.reader.history_of(&record.id, &Subject::About(&record.project).key()).await?;
-            let mut found: Option<Provenance> = body.map(read_entry).transpose()?;
-            match &mut found {
-                Some(found) if may_see_values(p, record) => {
-                    self.mask_later_secrets(record, &mut found.variables).await?
+            let mut all = Vec::with_capacity(records.len());
+            for record in records {
+                let body = self.reader.history_of(&record.id, &Subject::About(&record.project).key()).await?;
+                let mut found: Option<Provenance> = body.map(read_entry).transpose()?;
+                if let Some(found) = found.as_mut().filter(|_| !may_see_values(p, record)) {
+                    found.variables.clear();
                 }
-                Some(found) => found.variables.clear(),
-                None => {}
+                all.push(found);
             }
-            Ok(found)
+            let mut shown = Vec::new();
+            for (record, found) in records.iter().zip(&mut all) {
+                shown.extend(found.as_mut().map(|found| (*record, found)));
+            }
+            self.mask_later_secrets(&mut shown).await?;
+            Ok(all)
         })
     }
 
@@ -92,7 +109,7 @@ impl History {
             }
             let plan =
                 self.reader.plan(id).await?.ok_or_else(|| ControlError::not_found("Plan", id.as_str()))?;
-            let plan = self.without_later_secrets(plan).await?;
+            let plan = self.without_later_secrets(id, plan).await?;
             let settings = self.reader.history_of(id, &Subject::Settings(&record.project).key()).await?;
             let settings: StoredSettings = settings.map(read_entry).transpose()?.unwrap_or_default();
             let mut changes = self.pipeline.describer.past_changes(&plan, &settings);

@@ -21,13 +21,7 @@ pub fn changed_secrets(schema: &Schema, object: &Object, observed: &Stored) -> V
     if report.is_none() && (object.echo.as_plain().is_some() || *observed == object.echo) {
         return Vec::new();
     }
-    let lifecycle = object.sent.at(&Path::of([Lifecycle::PROPERTY]));
-    let ignored = lifecycle.and_then(|paths| IgnoredChanges::of_provider(&paths.comparable()));
-    let watched = |value: Option<Stored>| {
-        let value = value.unwrap_or_else(Stored::empty_object);
-        ignored.as_ref().map(|ignored| ignored.removed_from(&value)).unwrap_or(value)
-    };
-
+    let watched = |value| watched(&object.sent, value);
     let mut changes = Changes::new();
     let report = watched(observed.at(&Path::of([CHANGED_SECRETS])));
     add_reported(View::of(&report), View::of(&object.sent), &Path::root(), &mut changes);
@@ -44,6 +38,23 @@ pub fn changed_secrets(schema: &Schema, object: &Object, observed: &Stored) -> V
         place: None,
     };
     changes.into_iter().map(change).collect()
+}
+
+/// Whether two reads of an object differ in a declared secret that they leave out. A guard's fingerprint has no such secret.
+pub fn has_other_secrets(sent: &Stored, before: &Stored, now: &Stored) -> bool {
+    let mut changes = Changes::new();
+    if let Some(before) = omitted_secrets(before) {
+        add_omitted(&[watched(sent, Some(before)), watched(sent, omitted_secrets(now))], sent, &mut changes);
+    }
+    !changes.is_empty()
+}
+
+/// A value in the shape of the properties, without the paths that the provider was told to ignore.
+fn watched(sent: &Stored, value: Option<Stored>) -> Stored {
+    let value = value.unwrap_or_else(Stored::empty_object);
+    let lifecycle = sent.at(&Path::of([Lifecycle::PROPERTY]));
+    let ignored = lifecycle.and_then(|paths| IgnoredChanges::of_provider(&paths.comparable()));
+    ignored.map(|ignored| ignored.removed_from(&value)).unwrap_or(value)
 }
 
 /// The paths of the secret attributes of a group's objects that have changed since its last write.

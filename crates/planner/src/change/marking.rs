@@ -7,26 +7,79 @@ use super::compare_hinted::Hints;
 use super::create_only::is_fixed;
 use crate::moves::in_clear;
 use formwork_core_model::{
-    InstanceKey, Path, Planned, PlannedLeaf, Schema, Segment, Stored, StoredLeaf, digest_of,
+    InstanceKey, Object, Path, Planned, PlannedLeaf, Schema, Segment, Stored, StoredLeaf, TextPiece,
+    digest_of,
 };
+use std::convert::Infallible;
 
-/// Sent properties in which each unchanged value is secret exactly if it is declared so.
-pub fn with_declared_secrecy(sent: &Stored, declared: &Planned, key: &InstanceKey) -> Stored {
-    converted(sent, declared, key, &Path::root(), &|_| true)
+/// The most positions that are tried as the end of a secret within a text.
+const MAX_SPLITS: usize = 4096;
+
+/// An object's sent properties in which each unchanged value is secret exactly if it is declared so.
+pub fn with_declared_secrecy(object: &Object, declared: &Planned, key: &InstanceKey) -> Stored {
+    with_secrecy(object, declared, key, &|_| true)
 }
 
 /// [`with_declared_secrecy`] for the create-only values alone; `None` if that changes nothing.
 pub fn with_fixed_secrecy(
     schema: &Schema,
-    sent: &Stored,
+    object: &Object,
     declared: &Planned,
     key: &InstanceKey,
 ) -> Option<Stored> {
-    if sent.as_plain().is_some() && declared.as_plain().is_some() {
+    if object.sent.as_plain().is_some() && declared.as_plain().is_some() {
         return None;
     }
-    let converted = converted(sent, declared, key, &Path::root(), &|path| is_create_only(schema, path));
-    (converted.comparable() != sent.comparable()).then_some(converted)
+    let converted = with_secrecy(object, declared, key, &|path| is_create_only(schema, path));
+    (converted.comparable() != object.sent.comparable()).then_some(converted)
+}
+
+/// Whether a text that was sent in the clear consists of these pieces, of which the secret ones are known by their digests.
+pub fn spells(text: &str, pieces: &[TextPiece], key: &InstanceKey) -> bool {
+    match pieces {
+        [] => text.is_empty(),
+        [TextPiece::Text(literal), rest @ ..] => {
+            text.strip_prefix(literal.as_str()).is_some_and(|text| spells(text, rest, key))
+        }
+        [TextPiece::Secret(digest), rest @ ..] => {
+            let may_end = |end: &usize| match rest.first() {
+                None => *end == text.len(),
+                Some(TextPiece::Text(next)) => {
+                    text.get(*end..).is_some_and(|after| after.starts_with(next.as_str()))
+                }
+                Some(TextPiece::Secret(_)) => text.is_char_boundary(*end),
+            };
+            // A number or a document is embedded as its JSON.
+            let is_secret = |part: &str| {
+                digest_of(key, &part.into()) == *digest
+                    || serde_json::from_str(part).is_ok_and(|value| digest_of(key, &value) == *digest)
+            };
+            let mut ends = (0..=text.len()).filter(may_end).take(MAX_SPLITS);
+            ends.find(|end| is_secret(&text[..*end])).is_some_and(|end| spells(&text[end..], rest, key))
+        }
+    }
+}
+
+fn with_secrecy(
+    object: &Object,
+    declared: &Planned,
+    key: &InstanceKey,
+    is_selected: &dyn Fn(&Path) -> bool,
+) -> Stored {
+    // The digest of a text with secret parts is made from those parts. The response has that of the whole text.
+    let Ok(sent) = object.sent.try_map::<_, Infallible>(&mut |path, leaf| {
+        let returned = match (leaf.digest(), object.echo.at(path)) {
+            (Some(_), Some(Stored::Leaf(StoredLeaf::Digest(returned)))) if is_selected(path) => returned,
+            _ => return Ok(Some(Stored::Leaf(leaf.clone()))),
+        };
+        let is_declared = match declared.at(path) {
+            Some(Planned::Plain(value)) => digest_of(key, &value) == returned,
+            Some(Planned::Leaf(PlannedLeaf::Secret(digest))) => digest == returned,
+            _ => false,
+        };
+        Ok(Some(Stored::Leaf(if is_declared { StoredLeaf::Digest(returned) } else { leaf.clone() })))
+    });
+    converted(&sent.unwrap_or_default(), declared, key, &Path::root(), is_selected)
 }
 
 /// The paths at which a declaration has a secret, and a value was sent in the clear.
@@ -99,8 +152,35 @@ fn is_create_only(schema: &Schema, path: &Path) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_core_model::{FieldHint, Kind, PropertySchema};
+    use formwork_core_model::{Certainty, DeletionPolicy, FieldHint, Kind, PropertySchema, TargetRev};
     use serde_json::json;
+
+    fn object(sent: &Stored) -> Object {
+        Object {
+            native_id: "id".into(),
+            type_name: "T".into(),
+            target: TargetRev::default(),
+            deletion_policy: DeletionPolicy::Delete,
+            sent: sent.clone(),
+            echo: sent.clone(),
+            observed: None,
+            drifted_since: None,
+            kept_marks: std::collections::BTreeMap::new(),
+            certainty: Certainty::Certain,
+        }
+    }
+
+    #[test]
+    fn a_text_is_recognised_by_the_digests_of_its_secret_parts() {
+        let key = InstanceKey::from_bytes([7; 32]);
+        let text = |text: &str| TextPiece::Text(text.to_owned());
+        let secret = |value| TextPiece::Secret(digest_of(&key, &value));
+        let pieces = [text("v-"), secret(json!("é-b")), text("-"), secret(json!(12)), secret(json!("c"))];
+        assert!(spells("v-é-b-12c", &pieces, &key));
+        for other in ["v-é-x-12c", "v-é-b-12", "v-é-b-12cc", ""] {
+            assert!(!spells(other, &pieces, &key), "{other}");
+        }
+    }
 
     #[test]
     fn only_an_unchanged_create_only_value_takes_its_declared_secrecy() {
@@ -115,13 +195,16 @@ mod tests {
         let marked = |path: Path, value: &str| {
             let mut declared = Planned::Plain(values.clone());
             declared.replace_plain(&path, |_| PlannedLeaf::Secret(digest_of(&key, &json!(value))));
-            with_fixed_secrecy(&schema, &sent, &declared, &key)
+            with_fixed_secrecy(&schema, &object(&sent), &declared, &key)
         };
         assert_eq!(marked(Path::of(["note"]), "n"), None);
         assert_eq!(marked(Path::of(["seed"]).index(1), "other"), None);
 
         let secret = marked(Path::of(["seed"]).index(1), "b").expect("it is the same value");
         assert_eq!(secret.masked(), json!({ "seed": ["a", { "no_echo": true }], "note": "n" }));
-        assert_eq!(with_fixed_secrecy(&schema, &secret, &Planned::Plain(values.clone()), &key), Some(sent));
+        assert_eq!(
+            with_fixed_secrecy(&schema, &object(&secret), &Planned::Plain(values.clone()), &key),
+            Some(sent)
+        );
     }
 }

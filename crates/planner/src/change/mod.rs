@@ -20,12 +20,12 @@ mod unready;
 mod view;
 
 pub use absorb::unabsorbed;
-pub use changed_secrets::{changed_inner_secrets, changed_secrets};
+pub use changed_secrets::{changed_inner_secrets, changed_secrets, has_other_secrets};
 pub use compare_hinted::{is_same, is_seen_as};
 pub use declared::{declared_fingerprint, moved_only_as_declared, observed_as_declared};
 pub use drift::drift;
 pub use ignored::IgnoredChanges;
-pub use marking::{newly_secret, with_declared_secrecy, with_fixed_secrecy};
+pub use marking::{newly_secret, spells, with_declared_secrecy, with_fixed_secrecy};
 pub use reverted::UndeclaredChanges;
 pub use unready::until_ready;
 

@@ -6,8 +6,10 @@ use super::draft::Draft;
 use crate::change::{Bag, Subject, Verdict, newly_secret, with_fixed_secrecy};
 use crate::opinion::Piece;
 use formwork_core_model::{
-    Json, Object, Operand, Path, Planned, PlannedLeaf, SecretKeeping, Stored, StoredLeaf, same,
+    Json, Object, Operand, Planned, PlannedLeaf, SecretKeeping, Stored, StoredLeaf, digest_of,
 };
+use std::collections::BTreeMap;
+use std::convert::Infallible;
 
 impl<'a> Draft<'_, 'a> {
     /// The verdict without the changes of create-only values that differ only in their secrecy. Also notes the values that
@@ -15,7 +17,7 @@ impl<'a> Draft<'_, 'a> {
     pub(super) fn apart_from_marking(
         &mut self,
         case: &Case<'_, 'a>,
-        subject: &Subject<'_>,
+        subject: &Subject<'a>,
         bag: &Bag<'_>,
         verdict: Verdict,
     ) -> Verdict {
@@ -33,9 +35,10 @@ impl<'a> Draft<'_, 'a> {
             case.capabilities.secrets == SecretKeeping::Ledger && patch.iter().any(|change| change.immutable);
         let mut sent = None;
         if is_decisive {
-            let computed = self.with_computed_secrets(case, &declared, &marked);
-            let base = computed.as_ref().unwrap_or(&object.sent);
-            sent = with_fixed_secrecy(case.schema, base, &declared, self.world.request.key).or(computed);
+            let computed = self.with_computed_secrets(case, object, &declared);
+            let base = computed.as_ref().unwrap_or(object);
+            sent = with_fixed_secrecy(case.schema, base, &declared, self.world.request.key)
+                .or(computed.map(|computed| computed.sent));
         }
         if !marked.is_empty() {
             self.consultation.marked.insert(case.index, marked);
@@ -48,32 +51,53 @@ impl<'a> Draft<'_, 'a> {
         }
     }
 
-    /// The sent properties with the declared digest in place of each `marked` value that a formula still computes; `None`
-    /// if there is none. Such a digest is made from the formula, so only an evaluation shows that the value is the same.
+    /// The object with the declared digest in place of each sent value that a secret text or formula still yields; `None` if
+    /// there is none. Such a digest is made from the parts, so only the value shows that it is the same.
     fn with_computed_secrets(
         &self,
         case: &Case<'_, 'a>,
+        object: &'a Object,
         declared: &Planned,
-        marked: &[Path],
-    ) -> Option<Stored> {
-        let before = &case.object().filter(|_| !marked.is_empty())?.sent;
-        let sources = self.resolve_quietly(case.index, Some(before), Values::Planned).1.into_inner();
-        let mut sent = before.clone();
-        for path in marked {
-            let Some(Planned::Leaf(PlannedLeaf::Secret(digest))) = declared.at(path) else { continue };
-            let value =
-                sources.iter().find(|(of, _)| *of == digest).and_then(|(_, pieces)| evaluated(pieces));
-            if value.zip(before.at(path)).is_some_and(|(value, before)| same(&value, &before.comparable())) {
-                sent.replace_plain(path, |_| StoredLeaf::Digest(digest));
-            }
+    ) -> Option<Object> {
+        if declared.as_plain().is_some() {
+            return None;
         }
-        (sent.comparable() != before.comparable()).then_some(sent)
+        let key = self.world.request.key;
+        let sources = self.resolve_quietly(case.index, Some(&object.sent), Values::Planned).1.into_inner();
+        let mut unchanged = BTreeMap::new();
+        declared.for_each_leaf(&mut |path, leaf| {
+            let PlannedLeaf::Secret(digest) = leaf else { return };
+            let value = sources.iter().find(|(of, _)| of == digest).and_then(|(_, pieces)| evaluated(pieces));
+            let whole = value.map(|value| digest_of(key, &value)).filter(|whole| whole != digest);
+            let before = match (object.sent.at(path), object.echo.at(path)) {
+                (Some(Stored::Plain(sent)), _) => Some(digest_of(key, &sent)),
+                (Some(Stored::Leaf(_)), Some(Stored::Leaf(returned))) => returned.digest(),
+                _ => None,
+            };
+            if whole.is_some() && whole == before {
+                unchanged.insert(path.clone(), *digest);
+            }
+        });
+        let Ok(sent) = object.sent.try_map::<_, Infallible>(&mut |path, leaf| {
+            Ok(Some(Stored::Leaf(
+                unchanged.get(path).map_or_else(|| leaf.clone(), |digest| StoredLeaf::Digest(*digest)),
+            )))
+        });
+        let mut sent = sent?;
+        for (path, digest) in &unchanged {
+            sent.replace_plain(path, |_| StoredLeaf::Digest(*digest));
+        }
+        (sent.comparable() != object.sent.comparable()).then(|| Object { sent, ..object.clone() })
     }
 }
 
-/// The value of a formula whose secrets are all in the source.
+/// The value of a secret, unless a part of it has to be fetched.
 fn evaluated(pieces: &[Piece]) -> Option<Json> {
-    let [Piece::Formula(formula), operands @ ..] = pieces else { return None };
+    let (formula, operands) = match pieces {
+        [Piece::Value(value)] => return Some(value.expose().clone()),
+        [Piece::Formula(formula), operands @ ..] => (formula, operands),
+        _ => return None,
+    };
     let operand = |piece: &Piece| match piece {
         Piece::Value(value) => Operand::Known(value.expose().clone()),
         Piece::Operand(operand) => operand.clone(),

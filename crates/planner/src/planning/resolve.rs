@@ -11,7 +11,7 @@ use super::consult::Values;
 use super::draft::{Identity, PlannedOutcome};
 use super::in_place::name_paths;
 use super::request_index::{Referent, RequestIndex};
-use crate::change::{Bag, Member, View, hint};
+use crate::change::{Bag, Member, View, hint, spells};
 use crate::opinion::{Opinion, Piece, overlap};
 use crate::secrecy::Secrecy;
 use formwork_core_model::{
@@ -268,8 +268,14 @@ impl<'a> Resolver<'_, 'a> {
         }
         // A referenced secret is known only by its digest, so the string's digest is derived from its pieces.
         if hidden {
-            let digest = digest_of_text(key, pieces);
-            self.note_source(digest, || self.text_pieces(parts));
+            let digest = digest_of_text(key, pieces.iter().cloned());
+            self.note_source(digest, || match self.previous_at(path) {
+                // It was sent in the clear, and a part has only become secret since.
+                Some(Stored::Plain(sent)) if sent.as_str().is_some_and(|text| spells(text, &pieces, key)) => {
+                    Some(vec![Piece::Value(Secret::new(sent))])
+                }
+                _ => self.text_pieces(parts),
+            });
             return Planned::Leaf(PlannedLeaf::Secret(digest));
         }
         let value = Json::String(text);

@@ -133,10 +133,11 @@ async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> 
 async fn statuses(app: &App, principal: &Principal, found: &[CommandView], more: bool) -> Answer {
     let commands = found.iter().map(views::command).collect();
     let mut answer = serde_json::json!(wire::CommandStatuses { commands, more });
-    for (at, command) in found.iter().enumerate() {
+    let records: Vec<_> = found.iter().map(|command| &command.record).collect();
+    let provenances = app.control.history().provenances(principal, &records).await?;
+    for (at, (command, about)) in found.iter().zip(provenances).enumerate() {
         let mut details = wire::CommandDetails::default();
         details.state_edit = command.state_edit.map(str::to_owned);
-        let about = app.control.history().provenance(principal, &command.record).await?;
         details.provenance = about.map(super::history::provenance);
         crate::plan_views::merge(&mut answer["Commands"][at], &details);
     }

@@ -155,8 +155,8 @@ fn marking_replaces_nothing_and_a_rollback_does_not_undo_it() {
     let resources = |word: &str| {
         format!(
             r#"local a = new fs.File {{ label = "a"; path = "a"; content = {word} }}
-local own = new random.Password {{ label = "own"; length = 20; keepers {{ ["word"] = {word} }} }}
-local next = new random.Password {{ label = "next"; length = 20; keepers {{ ["sum"] = a.res.sha256 }} }}
+local own = new random.Password {{ label = "own"; length = 20; keepers {{ ["word"] = {word}; ["text"] = formae.embed("\({word}) \(a.res.path)") }} }}
+local next = new random.Password {{ label = "next"; length = 20; keepers {{ ["sum"] = a.res.sha256; ["text"] = formae.embed("v-\(a.res.content)") }} }}
 a; own; next
 new fs.File {{ label = "b"; path = "b"; secretContent = own.res.secretValue }}
 new fs.File {{ label = "c"; path = "c"; secretContent = next.res.secretValue }}"#

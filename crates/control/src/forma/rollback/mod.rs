@@ -104,7 +104,7 @@ impl Formae {
         let Selected { undone, excluded } = without_excluded(undone, &now, request)?;
         let stack_policy = stack.doc().map(|doc| doc.safeguards.policy()).unwrap_or_default();
         let mut resources = self.earlier_declarations(project, &now, undone, stack_policy).await?;
-        warnings.extend(secrets.keep(&mut resources, &*self.catalog, &self.key));
+        warnings.extend(secrets.keep(&mut resources, &self.catalog, &self.key));
         let targets: Vec<_> = resources.iter().filter_map(|it| it.target.clone()).collect();
         self.stacks.reaped(project).await?.demand_none_of(&targets)?;
         let mut records = Vec::new();

@@ -2,23 +2,22 @@
 //! because the history has only digests.
 
 use super::past::Undone;
-use crate::deploy::kept_secrecy::{is_secret_at, rewritten, with_secret_literals};
+use crate::TypeCatalog;
+use crate::deploy::kept_secrecy::{
+    StatedSecrets, is_secret_at, own_digest, rewritten, sent, with_secret_literals, with_secret_text,
+};
 use formwork_core_model::{
-    Catalog, Diagnostic, DiagnosticCode, Digest, Expr, ExprLeaf, InstanceKey, Json, Part, Path,
-    ResourceDesired, Row, RowId, Secret, Segment, Stored, StoredLeaf, digest_of,
+    Catalog as _, ContentHint, Diagnostic, DiagnosticCode, Digest, Expr, ExprLeaf, InstanceKey, Path,
+    ResourceDesired, Row, RowId, Segment, Stored, TypeRules, digest_of,
 };
 use formwork_forma_model::{Annotations, secret};
 use std::collections::BTreeMap;
-
-/// The shortest value that is recognised as another resource's secret, in bytes. Shorter ones are equal by chance.
-const SHORTEST_TRACED: usize = 6;
 
 /// The secrets of a stack as they are before a rollback.
 pub(super) struct PresentSecrets {
     /// By the row of the earlier declaration.
     resources: BTreeMap<RowId, Versions>,
-    /// The digests of all secrets that the source has stated.
-    digests: Vec<Digest>,
+    stated: StatedSecrets,
 }
 
 /// The sent properties of one resource.
@@ -40,20 +39,16 @@ impl PresentSecrets {
             let versions = Versions { earlier: object.sent.clone(), latest, exists: present.is_some() };
             resources.insert(then.id.clone(), versions);
         }
-        let mut digests = Vec::new();
-        for properties in
-            now.iter().filter_map(sent).chain(resources.values().map(|versions| &versions.latest))
-        {
-            properties.for_each_leaf(&mut |_, leaf| digests.extend(own_digest(leaf)));
-        }
-        Self { resources, digests }
+        let latest = resources.values().map(|versions| &versions.latest);
+        let stated = StatedSecrets::of(now.iter().filter_map(sent).chain(latest));
+        Self { resources, stated }
     }
 
     /// Keeps the secrets in the earlier declarations. Returns a warning for each value that is not rolled back.
     pub(super) fn keep(
         &self,
         resources: &mut [ResourceDesired],
-        catalog: &dyn Catalog,
+        catalog: &TypeCatalog,
         key: &InstanceKey,
     ) -> Vec<Diagnostic> {
         let mut warnings = Vec::new();
@@ -64,41 +59,69 @@ impl PresentSecrets {
             let identity = rules.as_ref().map_or(&[][..], |rules| rules.identity());
             let mut has_secret_text = false;
             let mut not_undone = Vec::new();
+            let present = versions.exists.then_some(&versions.latest);
             resource.properties = rewritten(&resource.properties, &Path::root(), &mut |path, value| {
                 if !is_secret_at(&versions.latest, path) {
                     let identifies = identity.iter().any(|own| own.contains(path));
                     return versions.unmarked(path).or_else(|| {
-                        (!identifies && self.is_secret_elsewhere(versions, path, value, key))
+                        (!identifies && self.stated.has(value, path, present, key))
                             .then(|| secret(value.clone()))
                     });
                 }
-                let is_text = matches!(value, Expr::Leaf(ExprLeaf::Template(_) | ExprLeaf::Formula(..)));
-                has_secret_text |= is_text;
-                if is_text && !versions.exists {
+                if matches!(value, Expr::Leaf(ExprLeaf::Template(_) | ExprLeaf::Formula(..))) {
+                    has_secret_text = true;
                     return Some(with_secret_text(value));
                 }
-                // The digest of a text with references depends on its secret parts, which only the source knows.
-                let keeps_present = is_text || versions.earlier_secret(path).is_some();
-                if keeps_present && !versions.is_unchanged(path, key) {
+                if versions.earlier_secret(path).is_some() && !versions.is_unchanged(path, key) {
                     not_undone.push(path.clone());
                 }
-                Some(if is_text { present_value() } else { with_secret_literals(value) })
+                Some(with_secret_literals(value))
             });
             if has_secret_text {
                 Annotations::drop_secret_texts(resource);
+            }
+            if let (Some(present), Some(rules)) = (present, &rules) {
+                not_undone.extend(keep_write_only(
+                    &mut resource.properties,
+                    present,
+                    &**rules,
+                    catalog.hints().contents(&resource.type_name),
+                ));
             }
             warnings.extend(not_undone.iter().map(|path| not_rolled_back(resource, path)));
         }
         warnings
     }
+}
 
-    /// Whether a string is a secret at another path or in another resource, and is not public here too.
-    fn is_secret_elsewhere(&self, versions: &Versions, path: &Path, value: &Expr, key: &InstanceKey) -> bool {
-        let Some(plain @ Json::String(text)) = value.as_plain() else { return false };
-        let is_public =
-            versions.exists && versions.latest.at(path).is_some_and(|sent| sent.as_plain() == Some(plain));
-        text.len() >= SHORTEST_TRACED && !is_public && self.digests.contains(&digest_of(key, plain))
+/// Adds the write-only secrets that were first declared later, and returns their paths. Taking a password away would lock its
+/// users out, and nothing could bring it back.
+fn keep_write_only(
+    properties: &mut Expr,
+    present: &Stored,
+    rules: &dyn TypeRules,
+    contents: &[ContentHint],
+) -> Vec<Path> {
+    let mut members = properties.members().unwrap_or_default();
+    let mut kept = Vec::new();
+    for (name, value) in present.members().unwrap_or_default() {
+        let is_write_only = rules.schema().property(&name).is_some_and(|property| property.hint.write_only);
+        let is_own_secret = matches!(&value, Stored::Leaf(leaf) if own_digest(leaf).is_some());
+        // A content has several spellings, of which the earlier declaration has another.
+        let is_content = contents.iter().any(|content| content.secret_property.as_deref() == Some(&*name));
+        if is_write_only
+            && is_own_secret
+            && !is_content
+            && members.iter().all(|(declared, _)| *declared != name)
+        {
+            kept.push(Path::of([&name]));
+            members.push((name, present_value()));
+        }
     }
+    if !kept.is_empty() {
+        *properties = Expr::object(members.into_iter().collect());
+    }
+    kept
 }
 
 impl Versions {
@@ -135,18 +158,6 @@ pub(super) fn lost_secret(then: &Row, now: Option<&Row>, key: &InstanceKey) -> O
     lost
 }
 
-fn sent(row: &Row) -> Option<&Stored> {
-    row.current.as_ref().map(|object| &object.sent)
-}
-
-/// The digest of a secret that is not a reference.
-fn own_digest(leaf: &StoredLeaf) -> Option<Digest> {
-    match leaf {
-        StoredLeaf::Sealed { digest, .. } | StoredLeaf::Digest(digest) => Some(*digest),
-        StoredLeaf::Resolved { .. } | StoredLeaf::Held { .. } => None,
-    }
-}
-
 fn digest_at(sent: &Stored, path: &Path, key: &InstanceKey) -> Option<Digest> {
     match sent.at(path)? {
         Stored::Leaf(leaf) => leaf.digest(),
@@ -156,16 +167,6 @@ fn digest_at(sent: &Stored, path: &Path, key: &InstanceKey) -> Option<Digest> {
 
 fn present_value() -> Expr {
     Expr::Leaf(ExprLeaf::Once(Box::new(Expr::Leaf(ExprLeaf::KeepPrevious))))
-}
-
-/// A text with references, with its literal parts as secrets.
-fn with_secret_text(value: &Expr) -> Expr {
-    let Expr::Leaf(ExprLeaf::Template(parts)) = value else { return secret(value.clone()) };
-    let part = |part: &Part| match part {
-        Part::Text(text) => Part::Secret(Secret::new(Json::from(&**text))),
-        other => other.clone(),
-    };
-    Expr::Leaf(ExprLeaf::Template(parts.iter().map(part).collect()))
 }
 
 fn not_rolled_back(resource: &ResourceDesired, path: &Path) -> Diagnostic {

@@ -5,7 +5,7 @@
 
 use super::{ExtractInput, Extractor};
 use crate::deploy::import::stand_in;
-use crate::deploy::{Effects, Purpose};
+use crate::deploy::{Effects, Purpose, former_secrets};
 use crate::{ControlError, Principal};
 use formwork_core_model::{Catalog as _, Json, Label, ProjectId, RowId, Secret, TypeName, target_stack};
 use formwork_engine::ImportQuestion;
@@ -46,6 +46,7 @@ impl Extractor {
             .importer
             .import_in_place(p, project, asked, &self.reader.rows(&stack).await?)
             .await?;
+        let former = former_secrets::load(&*self.reader, project).await?;
         let mut by_target = BTreeMap::<_, (Vec<_>, Vec<_>)>::new();
         for (position, resource) in std::mem::take(&mut material.resources).into_iter().enumerate() {
             let report = |loss, message: &str| resource.report(String::new(), loss, message);
@@ -53,7 +54,15 @@ impl Extractor {
                 None => material.resources.push(resource),
                 Some(Ok(None)) => material.reports.push(report(Loss::Gone, "it no longer exists")),
                 Some(Err(failure)) => material.reports.push(report(Loss::Unreadable, &failure.message)),
-                Some(Ok(Some(found))) => {
+                Some(Ok(Some(mut found))) => {
+                    // The plugin does not know which values were secret while the object was managed.
+                    if let Some(native_id) = &resource.native_id {
+                        let declaration = found.answer.declaration.as_ref().map(Secret::expose);
+                        let paths = former.of(&resource.type_name, native_id);
+                        let paths = paths
+                            .filter(|path| declaration.is_some_and(|declared| path.get(declared).is_some()));
+                        found.answer.secret_paths.extend(paths.cloned());
+                    }
                     material.reports.extend(found.answer.warnings.iter().map(|it| report(Loss::Differs, it)));
                     let (resources, objects) = by_target.entry(resource.target.clone()).or_default();
                     objects.push(linkable(resource.label.clone(), resource.type_name.clone(), found.answer));

@@ -85,3 +85,29 @@ async fn a_secret_that_a_data_source_returns_stays_secret_whenever_it_is_read() 
     assert_eq!(scene.apply(&declared).await, None);
     assert!(!scene.stores(TOKEN).await);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_secret_that_is_changed_after_the_plan_is_not_overwritten() {
+    let declared = |key| json!({ "a": { "name": "a", "key": secret(key) } });
+    let scene = Scene::with(&declared("placeholder")).await;
+    let operation = scene.start(&declared("the next one")).await.unwrap();
+    scene.provider.cloud().objects.values_mut().next().unwrap()["key"] = TOKEN.into();
+    scene.control.operations().wait(&operation).await.unwrap();
+    let record = scene.control.operations().record(&scene.admin, &operation).await.unwrap();
+    assert_eq!(record.failure.unwrap().code, WireCode::Drifted.as_str());
+    assert_eq!(scene.object("a")["key"], TOKEN);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_users_of_a_secret_see_no_change_when_another_property_is_edited() {
+    let declared = |value| {
+        json!({
+            "a": { "name": "a", "value": value, "key": secret(TOKEN) },
+            "t": { "name": "t", "value": to("a", "key") },
+        })
+    };
+    let scene = Scene::with(&declared("1")).await;
+    assert_eq!(scene.apply(&declared("2")).await, None);
+    assert_eq!(scene.writes(), ["update a"]);
+    assert!(scene.plan(&declared("2")).await.unwrap().plan.is_no_op());
+}

@@ -12,7 +12,7 @@ pub use properties::PropertyChange;
 use crate::deploy::StackConventions;
 use formwork_core_model::{
     Action, Catalog, DeletionPolicy, Json, Metadata, Observation, Path, Plan, Row, RowRef, Segment, Step,
-    StepId, TargetName,
+    StepId, TargetName, mask,
 };
 use formwork_planner::PartialText;
 use std::collections::{BTreeMap, BTreeSet};
@@ -157,7 +157,15 @@ pub(in crate::deploy) fn settings(
     // If the object changes, in this step or the next, the diff of its properties shows how they are declared.
     let next = plan.step(StepId(step.id.0 + 1)).filter(|next| next.row == step.row);
     if step.action == Action::Record && !next.is_some_and(|next| next.action.has_effect()) {
-        let [before, after] = conventions.changed_forms(&step.stack, metadata.map(Metadata::annotations));
+        let [mut before, after] = conventions.changed_forms(&step.stack, metadata.map(Metadata::annotations));
+        // The earlier form of a text that becomes secret has its literal parts.
+        if let (Some(Json::Object(forms)), Some(declared)) = (&mut before, &step.after) {
+            declared.for_each_leaf(&mut |path, _| {
+                if let Some(form) = forms.get_mut(&path.to_string()).filter(|form| **form != "setOnce") {
+                    *form = mask();
+                }
+            });
+        }
         changes.extend(PropertyChange::between("declaration", before, after));
     }
     // If properties change too, their diff already shows the references.
