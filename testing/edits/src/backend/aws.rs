@@ -118,8 +118,9 @@ impl Site for Aws<'_> {
             Place::Home if respelled => format!(r#"; region = "{REGION}""#),
             Place::Home => String::new(),
         };
+        // The emulator can answer 500 if it lists a bucket while another request deletes from it.
         format!(
-            r#"new tfaws.Config {{ skipMetadataApiCheck = "true"; s3UsePathStyle = true; maxRetries = 1{address} }}"#
+            r#"new tfaws.Config {{ skipMetadataApiCheck = "true"; s3UsePathStyle = true; maxRetries = 4{address} }}"#
         )
     }
 

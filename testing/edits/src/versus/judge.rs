@@ -4,8 +4,10 @@ use super::config::{Config, GENERATED};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The refusals that Formwork may make where OpenTofu loses nothing: the error's code, and the reason.
-pub(super) const ACCEPTED_REFUSALS: [(&str, &str); 1] =
-    [("protected-resource", "protection is in the state, so lifting it takes an apply of its own")];
+pub(super) const ACCEPTED_REFUSALS: [(&str, &str); 2] = [
+    ("ambiguous-rename", "labels and names disagree, and one reading deletes an object or skips a change"),
+    ("protected-resource", "protection is in the state, so lifting it takes an apply of its own"),
+];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Object {
