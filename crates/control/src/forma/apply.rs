@@ -6,7 +6,7 @@ use super::start::show_or_start;
 use crate::access::stacks::APPLY;
 use crate::deploy::{Intent, Purpose, retry_if_outdated};
 use crate::{ControlError, PlannedForma, Principal, RequestOptions};
-use formwork_core_model::{ErrorCode, Mode, OnFailure, OperationId, OperationKind, ProjectId};
+use formwork_core_model::{Mode, OnFailure, OperationId, OperationKind, ProjectId};
 use formwork_forma_model::Forma;
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
@@ -62,10 +62,7 @@ impl Formae {
         let p = &self.planner.clear(p, &project, Purpose::Apply, &request.forma).await?;
         let assessed = self.assess_forma(p, &project, request, Intent::Run).await?;
         let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
-        let mut codes = applied.planned.warnings.iter().map(|warning| warning.precise_code);
-        if codes.any(|code| code == Some(ErrorCode::StackAppliedElsewhere)) {
-            self.record_file(&project, request).await?;
-        }
+        self.record_files(self.file_changes(&project, request, &applied.planned.warnings).await?).await;
         applied.planned.lookups.clone_from(&request.forma.lookups);
         Ok(applied)
     }

@@ -1,23 +1,37 @@
 //! Stacks that a forma declares without resources.
 //!
-//! If the stack's resources came from the same file, the last of them was removed there, and is deleted like any other.
-//! Another file may declare the stack only for its policies, and leaves the resources alone.
+//! That means one of three things. The stack's last resource was removed, and is deleted like any other. Or the file
+//! holds only the stack's policies. Or it declares a stack for each environment, and fills one of them at a time.
 
 use super::FormaStacks;
 use super::left_behind::destroy_command;
-use super::stacks::NamedStack;
+use super::stacks::{NamedStack, StackDoc};
 use crate::{ApplyForma, ControlError};
 use formwork_core_model::{
-    Desired, Diagnostic, DiagnosticCode, ErrorCode, Matching, Mode, Ownership, ProjectId, StackDesired,
-    StackKey,
+    Desired, Diagnostic, DiagnosticCode, Matching, Mode, OperationRecord, Ownership, ProjectId, StackDesired,
+    StackId, StackKey, is_target_stack,
 };
+use formwork_forma_model::Stack;
 use formwork_store_core::HistoryKey;
 
+/// How many of a stack's latest operations are searched for one with the forma's other stacks.
+const MAX_OPERATIONS: usize = 20;
+
+/// The meaning of a stack without resources.
+enum Reading {
+    /// Its last resource was removed.
+    Emptied,
+    /// This apply is not about its resources.
+    Untouched,
+    /// It may be either.
+    Doubtful,
+}
+
 impl FormaStacks {
-    /// Adds the stacks that a reconcile empties to its desired state.
+    /// Adds the stacks that a reconcile certainly empties to its desired state.
     ///
     /// # Errors
-    /// `VALIDATION_FAILED` if that is in doubt: another file was applied since, or an earlier release wrote the record.
+    /// `VALIDATION_FAILED` for a stack that it may be meant to empty.
     pub(super) async fn add_emptied(
         &self,
         request: &ApplyForma,
@@ -27,49 +41,86 @@ impl FormaStacks {
         if request.mode != Mode::Reconcile {
             return Ok(());
         }
-        let origin = request.origin();
+        let filled: Vec<StackId> =
+            desired.stacks.iter().map(|stack| stack.id.clone()).filter(|id| !is_target_stack(id)).collect();
         for declared in &request.forma.stacks {
             let Some(stack) = stacks.iter().find(|stack| stack.label == *declared.label) else { continue };
             let Some(doc) = stack.doc() else { continue };
-            if desired.stacks.iter().any(|other| other.id == stack.id) {
+            if filled.contains(&stack.id) {
                 continue;
             }
-            let had_resources = origin.has_declared_resources(doc);
-            let may_have_had = doc.resources_file.is_none()
-                && origin.has_applied(doc)
-                && !self.last_changed_only_settings(&desired.project, stack).await?;
-            if had_resources && origin.has_applied(doc) {
-                let key = StackKey::new(desired.project.clone(), stack.label.as_str());
-                let emptied =
-                    StackDesired::nothing(stack.id.clone(), key, Ownership::Full, Matching::TypeLabelTarget);
-                desired.stacks.push(StackDesired { on_failure: request.on_failure, ..emptied });
-            } else if had_resources || may_have_had {
-                let message =
-                    format!("The stack `{}` is declared without resources, but still has some", stack.label);
-                let hint = format!(
-                    "to delete them, run `{}`. To keep them, apply this file with `--mode patch`",
-                    destroy_command(&stack.label, request.project_id.as_ref())
-                );
-                let error =
-                    Diagnostic::error(DiagnosticCode::BlockedDeletion, declared.path.clone(), message)
-                        .refined(ErrorCode::EmptyStack)
-                        .at(request.forma.source_map.place(&declared.path))
-                        .hint(hint);
-                return Err(ControlError::validation("Nothing was changed.").with_diagnostics([error]));
+            match self.reading(request, &desired.project, &stack.id, doc, &filled).await? {
+                Reading::Emptied => {
+                    let key = StackKey::new(desired.project.clone(), stack.label.as_str());
+                    let emptied = StackDesired::nothing(
+                        stack.id.clone(),
+                        key,
+                        Ownership::Full,
+                        Matching::TypeLabelTarget,
+                    );
+                    desired.stacks.push(StackDesired { on_failure: request.on_failure, ..emptied });
+                }
+                Reading::Untouched => {}
+                Reading::Doubtful => return Err(in_doubt(request, declared)),
             }
         }
         Ok(())
     }
 
-    /// Whether a stack's last operation planned none of its resources, as that of a file with only policies does.
-    async fn last_changed_only_settings(
+    /// `filled` has the stacks for which the forma declares resources.
+    async fn reading(
         &self,
+        request: &ApplyForma,
         project: &ProjectId,
-        stack: &NamedStack,
-    ) -> Result<bool, ControlError> {
-        let key = HistoryKey::of_stack(project, &stack.label);
-        let Some(last) = self.reader.history(&key, None, 1).await?.pop() else { return Ok(false) };
-        let plan = self.reader.plan_outline(&last.operation?.id).await?;
-        Ok(plan.is_some_and(|plan| plan.steps.iter().all(|step| step.stack != stack.id)))
+        id: &StackId,
+        doc: &StackDoc,
+        filled: &[StackId],
+    ) -> Result<Reading, ControlError> {
+        let origin = request.origin();
+        let had_resources = origin.has_declared_resources(doc);
+        // An earlier release recorded the file, but not whether that had resources.
+        let may_have_had = doc.resources_file.is_none() && origin.has_applied(doc);
+        if !had_resources && !may_have_had {
+            return Ok(Reading::Untouched);
+        }
+        let entries =
+            self.reader.history(&HistoryKey::of_stack(project, &doc.label), None, MAX_OPERATIONS).await?;
+        let operations: Vec<OperationRecord> =
+            entries.into_iter().map(|entry| entry.operation).collect::<Result<_, _>>()?;
+        if may_have_had && self.changed_only_settings(operations.first(), id).await? {
+            return Ok(Reading::Untouched);
+        }
+        // The stacks of different environments are never filled at the same time.
+        let was_with_the_others =
+            operations.iter().any(|operation| filled.iter().all(|other| operation.stacks.contains(other)));
+        let has_same_inputs = doc.source_inputs == self.inputs_digest(&request.forma);
+        Ok(match (filled.is_empty() || was_with_the_others, has_same_inputs) {
+            (true, true) if had_resources && origin.has_applied(doc) => Reading::Emptied,
+            (false, false) => Reading::Untouched,
+            _ => Reading::Doubtful,
+        })
     }
+
+    /// Whether an operation planned none of a stack's resources, as that of a file with only policies does.
+    async fn changed_only_settings(
+        &self,
+        operation: Option<&OperationRecord>,
+        stack: &StackId,
+    ) -> Result<bool, ControlError> {
+        let Some(operation) = operation else { return Ok(false) };
+        let plan = self.reader.plan_outline(&operation.id).await?;
+        Ok(plan.is_some_and(|plan| plan.steps.iter().all(|step| step.stack != *stack)))
+    }
+}
+
+fn in_doubt(request: &ApplyForma, stack: &Stack) -> ControlError {
+    let message = format!("The stack `{}` is declared without resources, but still has some", stack.label);
+    let hint = format!(
+        "to delete them, run `{}`. To keep them, leave the stack out of this forma, or apply with `--mode patch`",
+        destroy_command(&stack.label, request.project_id.as_ref())
+    );
+    let error = Diagnostic::error(DiagnosticCode::BlockedDeletion, stack.path.clone(), message)
+        .at(request.forma.source_map.place(&stack.path))
+        .hint(hint);
+    ControlError::validation("Nothing was changed.").with_diagnostics([error])
 }

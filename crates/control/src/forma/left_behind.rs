@@ -37,10 +37,6 @@ impl FormaStacks {
         for stack in forma.stacks.iter().filter(|_| request.mode == Mode::Reconcile) {
             let is_empty = forma.resources.iter().all(|resource| resource.stack != stack.label);
             let Some(known) = known.iter().find(|it| is_empty && it.label == *stack.label) else { continue };
-            // The plan empties such a stack, apart from what `--exclude` leaves out.
-            if known.doc().is_some_and(|doc| request.origin().has_declared_resources(doc)) {
-                continue;
-            }
             let count = untouched(&self.reader.rows(&known.id).await?, plan).len();
             if count == 0 {
                 continue;

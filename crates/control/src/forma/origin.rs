@@ -13,7 +13,7 @@ use formwork_core_model::{
     Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Mode, Path, Plan, ProjectId, WireCode,
 };
 use formwork_forma_model::Forma;
-use formwork_store_core::DomainTx;
+use formwork_store_core::{DomainTx, ObjectChange};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -289,19 +289,20 @@ impl FormaStacks {
 }
 
 impl Formae {
-    /// Records the file of a reconcile on the stacks that it has found as declared. That is no change, so it needs no
-    /// operation.
-    pub(super) async fn record_file(
+    /// The changes that record the file of a reconcile on the stacks that were last applied from another one.
+    pub(super) async fn file_changes(
         &self,
         project: &ProjectId,
         request: &ApplyForma,
-    ) -> Result<(), ControlError> {
+        warnings: &[Diagnostic],
+    ) -> Result<Vec<ObjectChange>, ControlError> {
         let forma = &request.forma;
-        if request.mode != Mode::Reconcile
-            || !forma.selection.only.is_empty()
-            || !forma.selection.exclude.is_empty()
-        {
-            return Ok(());
+        let is_whole = forma.selection.only.is_empty() && forma.selection.exclude.is_empty();
+        let is_warned =
+            warnings.iter().any(|warning| warning.precise_code == Some(ErrorCode::StackAppliedElsewhere));
+        let mut changes = Vec::new();
+        if request.mode != Mode::Reconcile || !is_whole || !is_warned {
+            return Ok(changes);
         }
         let origin = request.origin();
         let labels = forma.resources.iter().map(|resource| resource.stack.to_string()).collect();
@@ -312,14 +313,20 @@ impl Formae {
             record.doc.source_file.clone_from(&origin.file);
             record.doc.resources_file.clone_from(&origin.file);
             record.doc.source_inputs = self.stacks.inputs_digest(forma);
-            let change = rewrite(&*self.reader, project, &record).await?;
+            changes.push(rewrite(&*self.reader, project, &record).await?);
+        }
+        Ok(changes)
+    }
+
+    /// Stores [`file_changes`](Self::file_changes) after an apply. Another file is no change, so it needs no operation.
+    pub(super) async fn record_files(&self, changes: Vec<ObjectChange>) {
+        for change in changes {
             let job = Box::new(move |tx: &mut dyn DomainTx| tx.update(change).map(|_| Json::Null));
-            // The apply has succeeded. If an operation came between, the next apply records the file.
+            // It fails if an operation has written the record since, and so its own file.
             if let Err(error) = self.store.domain(None, None, job).await {
                 tracing::debug!(%error, "the file of a stack was not recorded");
             }
         }
-        Ok(())
     }
 }
 

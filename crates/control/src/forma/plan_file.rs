@@ -22,7 +22,7 @@ use formwork_core_model::{
     is_target_stack, read_stored, sha256_hex,
 };
 use formwork_secret::KeyId;
-use formwork_store_core::ObjectWrite;
+use formwork_store_core::{ObjectChange, ObjectWrite};
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -96,6 +96,9 @@ struct SealedPart {
     effects: Effects,
     #[serde(default)]
     notes: Notes,
+    /// The changes that record its file on stacks which it leaves as they are.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    file_changes: Vec<ObjectChange>,
     /// The number of the project's latest operation when planning began.
     #[serde(default)]
     after_operation: Option<u64>,
@@ -138,6 +141,7 @@ impl Formae {
         let Preview { shown, prepared, places } =
             self.assess_forma(p, &project, request, intent).await?.preview()?;
         let stacks = self.stacks.stacks_labelled(&project, &labels_of(&prepared.plan)).await?;
+        let file_changes = self.file_changes(&project, request, &shown.warnings).await?;
         let public = PublicPart {
             formwork_plan: if request.forma.lookups.is_empty() { FORMAT } else { FORMAT_WITH_LOOKUPS },
             lookups: request.forma.lookups.clone(),
@@ -165,6 +169,7 @@ impl Formae {
             partial_texts: prepared.partial_texts,
             effects: p.effects(),
             notes: prepared.notes,
+            file_changes,
             after_operation,
             destroy: None,
         };
@@ -294,6 +299,9 @@ impl Formae {
             let assessed =
                 self.pipeline.assessor.assess(prepared, request, &FrontEndWarnings(Vec::new())).await?;
             let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
+            if !options.dry_run {
+                self.record_files(rest.file_changes).await;
+            }
             applied.planned.lookups = public.lookups;
             Ok(applied)
         })

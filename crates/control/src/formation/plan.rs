@@ -368,8 +368,10 @@ impl Formations {
         let missing = missing_parameters(&checked.template, plan_input.supplied);
         let incomplete = !plan_input.strict && !missing.is_empty();
         // A property whose parameter has no value yet is left out, but still declared.
-        if !incomplete {
-            super::dropped_properties::mark_for_removal(&mut desired, &rows, &self.catalog);
+        if !incomplete
+            && let Some(Ok(previous)) = plan_input.existing.map(|record| record.template(&self.key))
+        {
+            super::dropped_properties::mark_for_removal(&mut desired, &previous, &rows, &self.catalog)?;
         }
         let request = PlanRequest {
             kind,

@@ -2,7 +2,7 @@
 
 use crate::world::{Cloud, World, forma};
 use formwork_control::{ApplyForma, ControlError, PlannedForma, RequestOptions, RequestSource};
-use formwork_core_model::{ErrorCode, Json};
+use formwork_core_model::{DiagnosticCode, ErrorCode, Json};
 use serde_json::json;
 
 async fn apply_from(world: &World, file: &str, forma: Json) -> Result<PlannedForma, ControlError> {
@@ -41,7 +41,7 @@ async fn a_file_with_only_settings_never_deletes() {
         assert!(planned.warnings.iter().any(|warning| warning.precise_code == Some(ErrorCode::EmptyStack)));
     }
     let in_doubt = apply_from(&world, "main.pkl", forma("a", 0)).await.unwrap_err();
-    assert_eq!(in_doubt.diagnostics[0].precise_code, Some(ErrorCode::EmptyStack));
+    assert_eq!(in_doubt.diagnostics[0].code, DiagnosticCode::BlockedDeletion);
     assert_eq!(world.cloud().objects.len(), 1);
 }
 
@@ -54,4 +54,20 @@ async fn a_renamed_file_is_recorded_by_an_apply_that_changes_nothing() {
     assert!(apply_from(&world, "shop.pkl", forma("a", 1)).await.unwrap().warnings.is_empty());
     apply_from(&world, "shop.pkl", forma("a", 0)).await.unwrap();
     assert!(world.cloud().objects.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_file_that_fills_one_of_its_stacks_at_a_time_never_empties_the_other() {
+    let world = with_one_resource().await;
+    let mut other = forma("b", 1);
+    other["Stacks"] = json!([{ "Label": "a" }, { "Label": "b" }]);
+    let in_doubt = apply_from(&world, "main.pkl", other.clone()).await.unwrap_err();
+    assert!(in_doubt.diagnostics[0].hint.as_ref().unwrap().contains("destroy --query stack:a"));
+    assert_eq!(world.cloud().objects.len(), 1);
+
+    let mut both = other.clone();
+    both["Resources"].as_array_mut().unwrap().push(forma("a", 1)["Resources"][0].take());
+    apply_from(&world, "main.pkl", both).await.unwrap();
+    apply_from(&world, "main.pkl", other).await.unwrap();
+    assert_eq!(world.cloud().objects.len(), 1);
 }

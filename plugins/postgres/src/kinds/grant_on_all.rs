@@ -57,7 +57,11 @@ struct Object {
     oid: u32,
     /// Its qualified name, quoted by PostgreSQL.
     name: String,
+    /// Its own name.
+    short_name: String,
     owner: u32,
+    /// Whether nothing was ever granted or revoked on it.
+    is_untouched: bool,
     held: Held,
 }
 
@@ -76,13 +80,14 @@ impl Found {
     /// The objects of the schema, except those of extensions and those that the role owns.
     async fn objects(&self, session: &Session) -> Result<Vec<Object>, Failure> {
         let ((table, acl, owner, schema), letter) = (self.kind.catalog(), self.kind.letter());
-        let (alias, filter) = match self.kind {
-            ObjectType::Function => ("regprocedure", "prokind <> 'p'"),
-            ObjectType::Sequence => ("regclass", "relkind = 'S'"),
-            _ => ("regclass", "relkind IN ('r', 'p', 'v', 'm', 'f')"),
+        let (alias, name, filter) = match self.kind {
+            ObjectType::Function => ("regprocedure", "proname", "prokind <> 'p'"),
+            ObjectType::Sequence => ("regclass", "relname", "relkind = 'S'"),
+            _ => ("regclass", "relname", "relkind IN ('r', 'p', 'v', 'm', 'f')"),
         };
         let sql = format!(
-            "SELECT o.oid, o.oid::{alias}::text, {owner}, a.privilege_type, a.is_grantable FROM {table} AS o \
+            "SELECT o.oid, o.oid::{alias}::text, {owner}, a.privilege_type, a.is_grantable, {name}::text, \
+               {acl} IS NULL FROM {table} AS o \
              LEFT JOIN LATERAL aclexplode(coalesce({acl}, acldefault('{letter}', {owner}))) AS a ON a.grantee = $2 \
              WHERE {schema} = $1 AND {owner} <> $2 AND {filter} AND NOT EXISTS (SELECT FROM pg_depend \
                WHERE classid = '{table}'::regclass AND objid = o.oid AND deptype = 'e')"
@@ -90,7 +95,14 @@ impl Found {
         let mut objects = BTreeMap::new();
         for row in session.rows(&sql, &[&self.schema, &self.grantee]).await? {
             let (oid, name, owner): (u32, _, _) = (row.try_get(0)?, row.try_get(1)?, row.try_get(2)?);
-            let object = objects.entry(oid).or_insert(Object { oid, name, owner, held: Held::default() });
+            let object = objects.entry(oid).or_insert(Object {
+                oid,
+                name,
+                short_name: row.try_get(5)?,
+                owner,
+                is_untouched: row.try_get(6)?,
+                held: Held::default(),
+            });
             if let Some(privilege) = row.try_get::<_, Option<String>>(3)? {
                 object.held.add(privilege, row.try_get(4)?);
             }
@@ -177,15 +189,24 @@ impl Kind for GrantOnAll {
         let Ok(found) = Found::find(session, id).await? else { return Ok(None) };
         let (model, letter) = (known.first().copied(), found.kind.letter());
         let objects = found.objects(session).await?;
-        let holds_vacuously = objects.is_empty() && model.is_some();
+        // A delete of the grant would have left its mark on the objects, so they are all newer than it.
+        let holds_vacuously = objects.iter().all(|object| object.is_untouched) && model.is_some();
         if objects.iter().all(|object| object.held.is_empty()) && !holds_vacuously && !expects_nothing(known)
         {
             return Ok(None);
         }
         let expected = model.map(Held::of_model).unwrap_or_default().expanded(session, letter).await?;
-        let other = objects.into_iter().map(|object| object.held).find(|held| *held != expected);
+        let mut differing = objects;
+        differing.retain(|object| object.held != expected);
         let mut properties = json!({ "database": id.part(0), "schema": id.part(1), "objectType": id.part(2), "role": id.part(3) });
-        other.unwrap_or(expected).describe(session, (letter, false), model, &mut properties).await?;
+        // Formwork tells by these ids whether it has created the tables itself, which is no drift.
+        if matches!(found.kind, ObjectType::Table) && model.is_some() && !differing.is_empty() {
+            let id_of =
+                |object: &Object| Id::of([id.part(0), id.part(1), &object.short_name]).native().to_string();
+            properties["$uncovered"] = differing.iter().map(id_of).collect();
+        }
+        let shown = differing.into_iter().next().map_or(expected, |object| object.held);
+        shown.describe(session, (letter, false), model, &mut properties).await?;
         Ok(Some(properties))
     }
 

@@ -143,7 +143,9 @@ async fn a_grant_on_all_tables_covers_each_table_that_the_role_does_not_own() {
     );
     assert_eq!(fixture.made(GRANT_ON_ALL, declared.clone()).await.1, made, "a repeated create");
     fixture.sql("CREATE TABLE app.later ()").await;
-    assert_eq!(fixture.seen(GRANT_ON_ALL, &id, Some(&made)).await["privileges"], json!([]));
+    let seen = fixture.seen(GRANT_ON_ALL, &id, Some(&made)).await;
+    assert_eq!(seen["privileges"], json!([]));
+    assert_eq!(seen["$uncovered"], json!([format!("{}/app/later", fixture.database)]));
     succeeded(fixture.delete(GRANT_ON_ALL, &id).await);
     assert!(!may(&fixture, "on_all", "t", "SELECT").await && may(&fixture, "on_all", "own", "DELETE").await);
     assert_eq!(fixture.read(GRANT_ON_ALL, &id, Some(&made)).await.error_code, Some(NotFound));

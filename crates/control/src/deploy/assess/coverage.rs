@@ -3,46 +3,57 @@
 //! A grant on all tables lacks a table that another stack, a patch or a failed apply has added since it was written.
 
 use crate::deploy::history::Subject;
-use crate::deploy::locate::scopes::is_target_named;
-use crate::deploy::{Assessor, PreparedPlan, ResourceDrift};
+use crate::deploy::{Assessor, ResourceDrift};
 use crate::{ControlError, DriftChange, DriftFound};
-use formwork_core_model::{Json, OperationStatus, Path, Row, is_target_stack};
-use formwork_planner::stored_text;
+use formwork_core_model::{Json, NativeId, Observation, OperationStatus, Path, Row, Stored, TypeName};
+use std::collections::BTreeSet;
+
+/// The output in which a read of a covering object lists the ids of all objects that make it differ.
+const UNCOVERED: &str = "$uncovered";
 
 impl Assessor {
-    /// Whether a row's object only lacks something, and Formwork has since created an object that it should cover.
+    /// Whether a row's object only fails to cover objects that Formwork has created since it was written.
     pub(super) async fn is_own_gap(
         &self,
-        prepared: &PreparedPlan,
         row: &Row,
+        seen: &Observation,
         drift: &ResourceDrift,
     ) -> Result<bool, ControlError> {
         let hints = self.catalog.hints().coverage(&row.type_name);
-        let Some(object) = &row.current else { return Ok(false) };
-        if hints.is_empty() || !only_lacks(&drift.found) {
+        let Observation::Present { properties, .. } = seen else { return Ok(false) };
+        let Some(Stored::Plain(Json::Array(uncovered))) = properties.at(&Path::of([UNCOVERED])) else {
+            return Ok(false);
+        };
+        if uncovered.is_empty() || !only_lacks(&drift.found) {
             return Ok(false);
         }
         let Some(written) = self.last_written(row).await? else { return Ok(false) };
-        let name = object.target.name.as_str();
-        let shared =
-            prepared.rows.iter().find(|other| is_target_stack(&other.stack) && is_target_named(other, name));
-        let neighbours = match shared {
-            Some(target) => self.locator.rows_at(&prepared.plan.project, target).await?,
-            None => prepared.rows.clone(),
-        };
-        for neighbour in &neighbours {
-            let Some(other) = &neighbour.current else { continue };
-            let is_covered = other.target.name == object.target.name
-                && hints.iter().any(|hint| {
-                    let own = |path: &Path| stored_text(&object.sent, path);
-                    hint.may_cover(&own, &other.type_name, &|path| stored_text(&other.sent, path))
-                });
-            if !is_covered {
-                continue;
+        let types: BTreeSet<&TypeName> = hints.iter().map(|hint| &hint.covered_type).collect();
+        for id in &uncovered {
+            let id = NativeId::new(id.as_str().unwrap_or_default());
+            if !self.was_created_after(written, row, &types, &id).await? {
+                return Ok(false);
             }
-            let created = self.reader.history(&Subject::Created(&neighbour.id).key(), None, 1).await?;
-            if created.first().is_some_and(|entry| entry.number > written) {
-                return Ok(true);
+        }
+        Ok(true)
+    }
+
+    /// Whether an operation after this one has created an object of one of these types at a row's target.
+    async fn was_created_after(
+        &self,
+        operation: u64,
+        row: &Row,
+        types: &BTreeSet<&TypeName>,
+        id: &NativeId,
+    ) -> Result<bool, ControlError> {
+        for type_name in types {
+            for owner in self.locator.owners(type_name, id).await? {
+                let created = self.reader.history(&Subject::Created(&owner.id).key(), None, 1).await?;
+                if owner.target() == row.target()
+                    && created.first().is_some_and(|entry| entry.number > operation)
+                {
+                    return Ok(true);
+                }
             }
         }
         Ok(false)
@@ -71,8 +82,7 @@ fn only_lacks(found: &DriftFound) -> bool {
         _ => false,
     };
     match found {
-        DriftFound::Gone => true,
         DriftFound::Changed(changes) => changes.iter().all(has_shrunk),
-        DriftFound::Unreadable(_) => false,
+        DriftFound::Gone | DriftFound::Unreadable(_) => false,
     }
 }

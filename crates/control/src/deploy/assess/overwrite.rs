@@ -55,7 +55,7 @@ impl Assessor {
                 continue;
             };
             if let Some(overwrite) = self.overwrite(row, seen, steps, &attempts)
-                && !self.is_own_gap(prepared, row, &overwrite.drift).await?
+                && !self.is_own_gap(row, seen, &overwrite.drift).await?
             {
                 found.push(overwrite);
             }

@@ -8,13 +8,14 @@ use crate::ControlError;
 use crate::forma::Formae;
 use formwork_core_model::{Action, Json, Plan, ProjectId, WireCode};
 use formwork_forma_model::{Lookup, LookupKind};
+use formwork_store_core::HistoryKey;
 
 impl Formae {
     /// Compares the outputs that a saved plan has looked up with the present ones. The caller learns only whether they
     /// differ, and so needs no permission to read them.
     ///
     /// # Errors
-    /// `PLAN_OUTDATED`.
+    /// `PLAN_OUTDATED`; `OPERATION_IN_PROGRESS` if it is too early to tell.
     pub(in crate::forma) async fn demand_lookups_unchanged(
         &self,
         plan: &Plan,
@@ -28,12 +29,28 @@ impl Formae {
         }
         for lookup in lookups.iter().filter(|lookup| lookup.kind != LookupKind::Data) {
             if self.present_outputs(&plan.project, lookup).await?.as_ref() != Some(&lookup.values) {
+                self.demand_idle_source(&plan.project, lookup).await?;
                 let message =
                     format!("The plan was made with {lookup}, which have changed since. Plan again.");
                 return Err(ControlError::new(WireCode::PlanOutdated, message));
             }
         }
         Ok(())
+    }
+
+    /// Fails while an operation runs on the stack or formation of a lookup, whose outputs may be the same afterwards.
+    async fn demand_idle_source(&self, project: &ProjectId, lookup: &Lookup) -> Result<(), ControlError> {
+        let last = self.reader.history(&HistoryKey::of_stack(project, &lookup.name), None, 1).await?.pop();
+        if last
+            .map(|entry| entry.operation)
+            .transpose()?
+            .is_none_or(|operation| operation.finished_at.is_some())
+        {
+            return Ok(());
+        }
+        let message =
+            format!("An operation is changing {lookup}, which the plan uses. Try again when it has ended.");
+        Err(ControlError::new(WireCode::OperationInProgress, message))
     }
 
     /// The answer that a lookup of outputs would get; `None` if it would fail.
