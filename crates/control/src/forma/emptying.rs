@@ -91,14 +91,32 @@ impl FormaStacks {
             return Ok(Reading::Untouched);
         }
         // The stacks of different environments are never filled at the same time.
-        let was_with_the_others =
-            operations.iter().any(|operation| filled.iter().all(|other| operation.stacks.contains(other)));
+        let is_together = filled.is_empty() || self.planned_together(&operations, id, filled).await?;
         let has_same_inputs = doc.source_inputs == self.inputs_digest(&request.forma);
-        Ok(match (filled.is_empty() || was_with_the_others, has_same_inputs) {
+        Ok(match (is_together, has_same_inputs) {
             (true, true) if had_resources && origin.has_applied(doc) => Reading::Emptied,
             (false, false) => Reading::Untouched,
             _ => Reading::Doubtful,
         })
+    }
+
+    /// Whether one of these operations planned resources of a stack and of all the others.
+    async fn planned_together(
+        &self,
+        operations: &[OperationRecord],
+        stack: &StackId,
+        others: &[StackId],
+    ) -> Result<bool, ControlError> {
+        for operation in operations {
+            if !others.iter().all(|other| operation.stacks.contains(other)) {
+                continue;
+            }
+            let Some(plan) = self.reader.plan_outline(&operation.id).await? else { continue };
+            if others.iter().chain([stack]).all(|id| plan.steps.iter().any(|step| step.stack == *id)) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Whether an operation planned none of a stack's resources, as that of a file with only policies does.

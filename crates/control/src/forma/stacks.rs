@@ -342,8 +342,11 @@ impl FormaStacks {
                 after.lookups = super::lookups::kept(forma);
                 if forma.resources.iter().any(|resource| *resource.stack == **label) {
                     after.resources_file.clone_from(&after.source_file);
-                } else if request.origin().takes_over(&before) {
-                    // The same path in the new owner's project is another file.
+                } else if request.origin().takes_over(&before)
+                    || after.resources_file == after.source_file
+                        && after.source_inputs != before.source_inputs
+                {
+                    // Under another owner or with other variables, this file has not declared the resources.
                     after.resources_file = None;
                 }
             }
