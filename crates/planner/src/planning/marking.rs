@@ -17,7 +17,7 @@ impl<'a> Draft<'_, 'a> {
     pub(super) fn apart_from_marking(
         &mut self,
         case: &Case<'_, 'a>,
-        subject: &Subject<'a>,
+        subject: &Subject<'_>,
         bag: &Bag<'_>,
         verdict: Verdict,
     ) -> Verdict {
@@ -35,7 +35,7 @@ impl<'a> Draft<'_, 'a> {
             case.capabilities.secrets == SecretKeeping::Ledger && patch.iter().any(|change| change.immutable);
         let mut sent = None;
         if is_decisive {
-            let computed = self.with_computed_secrets(case, object, &declared);
+            let computed = self.with_computed_secrets(case, &declared);
             let base = computed.as_ref().unwrap_or(object);
             sent = with_fixed_secrecy(case.schema, base, &declared, self.world.request.key)
                 .or(computed.map(|computed| computed.sent));
@@ -53,15 +53,11 @@ impl<'a> Draft<'_, 'a> {
 
     /// The object with the declared digest in place of each sent value that a secret text or formula still yields; `None` if
     /// there is none. Such a digest is made from the parts, so only the value shows that it is the same.
-    fn with_computed_secrets(
-        &self,
-        case: &Case<'_, 'a>,
-        object: &'a Object,
-        declared: &Planned,
-    ) -> Option<Object> {
+    fn with_computed_secrets(&self, case: &Case<'_, 'a>, declared: &Planned) -> Option<Object> {
         if declared.as_plain().is_some() {
             return None;
         }
+        let object = case.object()?;
         let key = self.world.request.key;
         let sources = self.resolve_quietly(case.index, Some(&object.sent), Values::Planned).1.into_inner();
         let mut unchanged = BTreeMap::new();
