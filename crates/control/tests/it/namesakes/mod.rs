@@ -3,6 +3,7 @@
 mod provider;
 
 use crate::Paused;
+use crate::effects::allow;
 use crate::world::{Cloud, World, open};
 use formwork_control::{
     ApplyPlanFile, ControlError, CreateFormation, DestroySelector, PluginTypes, RequestOptions, RollBack,
@@ -106,7 +107,8 @@ async fn no_create_or_replacement_overwrites_the_object_of_another_stack() {
             "{previewed}"
         );
         assert_eq!(previewed, refusal(world.apply(dev.clone()).await));
-        let concealed = refusal(world.apply_for(&world.developer(&[]), dev).await);
+        let developer = world.developer(&[allow("targets:UseTarget", "target:prod")]);
+        let concealed = refusal(world.apply_for(&developer, dev).await);
         assert!(!concealed.contains("prod") && !concealed.contains("ledger"), "{concealed}");
     }
     world.apply(site("a-dev", "one", &[(PLAIN, "own", "y", "test")])).await.unwrap();
